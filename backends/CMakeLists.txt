@@ -70,7 +70,33 @@ if(WAYBILL_WITH_POSTGRES)
   add_dependencies(waybill_backends waybill_sql_postgres)
 endif()
 
-waybill_cold_sources(waybill_backends backup builtin diagnose drift errors init_run open options rollup schema
+# The libraries for compressed logs are loaded at first use. The switch is on where their headers are found.
+find_path(WAYBILL_ZLIB_INCLUDE_DIR zlib.h DOC "Where zlib.h is (Debian: zlib1g-dev)")
+find_path(WAYBILL_ZSTD_INCLUDE_DIR zstd.h DOC "Where zstd.h is (Debian: libzstd-dev)")
+if(WAYBILL_WITH_MYSQL AND NOT (WAYBILL_ZLIB_INCLUDE_DIR AND WAYBILL_ZSTD_INCLUDE_DIR))
+  if(WAYBILL_WITH_LOG)
+    message(FATAL_ERROR "WAYBILL_WITH_LOG needs zlib.h and zstd.h (Debian: zlib1g-dev, libzstd-dev)")
+  endif()
+  message(STATUS "waybill: without sources for logs, which need zlib.h and zstd.h (Debian: zlib1g-dev, libzstd-dev)")
+elseif(WAYBILL_WITH_MYSQL OR WAYBILL_WITH_POSTGRES)
+  option(WAYBILL_WITH_LOG "Build the sources that follow the log of MySQL, MariaDB or PostgreSQL" ON)
+elseif(WAYBILL_WITH_LOG)
+  set(WAYBILL_WITH_LOG OFF)
+  set(WAYBILL_WITH_LOG OFF PARENT_SCOPE)
+endif()
+if(WAYBILL_WITH_LOG)
+  waybill_sources_in(waybill_backends src/log log_options log_reader log_table)
+  if(WAYBILL_WITH_MYSQL)
+    waybill_sources_in(waybill_backends src/mysql/log binlog_columns binlog_compression binlog_json binlog_parser
+      binlog_place binlog_rows binlog_server binlog_statement binlog_stream binlog_values mysql_log)
+    target_include_directories(waybill_backends SYSTEM PRIVATE ${WAYBILL_ZLIB_INCLUDE_DIR} ${WAYBILL_ZSTD_INCLUDE_DIR})
+  endif()
+  if(WAYBILL_WITH_POSTGRES)
+    waybill_sources_in(waybill_backends src/postgres/log postgres_log replication_connection replication_slot)
+  endif()
+endif()
+
+waybill_cold_sources(waybill_backends binlog_columns binlog_server replication_slot backup builtin diagnose drift errors init_run open options rollup schema
   sqlite_btree sqlite_damage sqlite_draft sqlite_lost_rows sqlite_raw_file sqlite_rebuild sqlite_recovery sqlite_salvage
   _dialect adopted_fields column_times
   shape adopted_filters adopted_sql adopted_table repetitions sql_template table_facts unoffered zone_watch _writer

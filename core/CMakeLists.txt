@@ -3,8 +3,8 @@ add_compile_options($<$<CXX_COMPILER_ID:Clang>:-Wexit-time-destructors>)
 
 waybill_library(core)
 waybill_sources_in(waybill_core src appender database_url delivery_policy endpoint error event event_no event_repository
-  janitor lifecycle limits memory_budget notes options origin owner product_layouts published quoting redaction
-  retry_policy routing snowflake table_model text_file time url wait wording writer_findings)
+  janitor lifecycle limits long_texts memory_budget notes options origin owner product_layouts published quoting
+  redaction retry_policy routing shared_library snowflake table_model text_file time url wait wording writer_findings)
 waybill_sources_in(waybill_core src/codec binary_body cloudevents codec envelope json json_grammar json_object json_path
   quick_json)
 waybill_sources_in(waybill_core src/relay batch_scheduler blame breaker death_runs dispatcher endpoint_breakers gate
@@ -24,7 +24,8 @@ if(WAYBILL_WITH_SUBSCRIPTIONS)
 endif()
 target_include_directories(waybill_core PRIVATE src)
 target_compile_definitions(waybill_core PRIVATE WAYBILL_VERSION="${PROJECT_VERSION}")
-target_link_libraries(waybill_core PUBLIC Threads::Threads PRIVATE nlohmann_json::nlohmann_json simdjson::simdjson)
+target_link_libraries(waybill_core PUBLIC Threads::Threads
+  PRIVATE nlohmann_json::nlohmann_json simdjson::simdjson ${CMAKE_DL_LIBS})
 if(CMAKE_SIZEOF_VOID_P EQUAL 4)
   # Files over 2 GB, times after 2038. PUBLIC: the linker keeps one copy of the standard library's inline functions,
   # some of which take a timespec.
@@ -32,4 +33,4 @@ if(CMAKE_SIZEOF_VOID_P EQUAL 4)
 endif()
 waybill_cold_sources(waybill_core control/ service/ activity counts cures explain_event health holdups inspection losses
   manual_change delivery_policy janitor memory_budget options outage_ owner partition_lease product_layouts redaction retry_policy stop_on_signals table_model text_file
-  wording writer_findings /subscriptions.cpp subscription_runner database_url)
+  shared_library wording writer_findings /subscriptions.cpp subscription_runner database_url)

@@ -25,7 +25,7 @@ waybill_library(transports SOURCES
   src/handler/handler_transport.cpp
   src/stdout/line_transport.cpp)
 target_include_directories(waybill_transports PRIVATE src)
-target_link_libraries(waybill_transports PUBLIC waybill::core PRIVATE ${CMAKE_DL_LIBS})
+target_link_libraries(waybill_transports PUBLIC waybill::core)
 if(WAYBILL_WITH_SUBSCRIPTIONS)
   target_compile_definitions(waybill_transports PRIVATE WAYBILL_WITH_SUBSCRIPTIONS=1)
 endif()
@@ -34,7 +34,7 @@ add_subdirectory(src/source)
 set_source_files_properties(src/broker/catalog.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
 # The switch WAYBILL_WITH_<name> for src/<name>/; by default it is on where the client's header is found. The library
-# itself is not linked but loaded at first use (src/broker/shared_library.hpp).
+# itself is not linked but loaded at first use (waybill/detail/shared_library.hpp).
 function(waybill_broker name)
   cmake_parse_arguments(ARG "" "HEADER;PACKAGE" "" ${ARGN})
   set(found ON)

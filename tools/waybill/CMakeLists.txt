@@ -9,6 +9,7 @@ add_executable(waybill_command
   config/filter.cpp
   config/help.cpp
   config/route_arguments.cpp
+  config/source_list.cpp
   config/store_list.cpp
   config/time_spellings.cpp
   config/toml_text.cpp
@@ -117,6 +118,9 @@ if(WAYBILL_WITH_POSTGRES)
 endif()
 if(WAYBILL_WITH_MYSQL)
   target_compile_definitions(waybill_command PRIVATE WAYBILL_WITH_MYSQL=1)
+endif()
+if(WAYBILL_WITH_LOG)
+  target_compile_definitions(waybill_command PRIVATE WAYBILL_WITH_LOG=1)
 endif()
 if(WAYBILL_WITH_SQLITE)
   target_compile_definitions(waybill_command PRIVATE WAYBILL_WITH_SQLITE=1)

@@ -23,13 +23,19 @@ constexpr unsigned kMostWorkers = 256;                  ///< of a relay, over al
 constexpr unsigned kMostWorkersOfAllStores = 1024;
 constexpr std::size_t kMostStores = 256;
 
+/// One [[source]].
+struct ConfiguredSource {
+  std::string url{};
+  std::optional<TableModel> table{};  ///< The table whose log it reads, if the URL does not say enough.
+};
+
 /// One [[store]]. What it has not is the file's.
 struct ListedStore {
   std::string name{};
   std::string url{};
   std::optional<TableModel> table{};
   std::vector<RouteOptions> routes{};
-  std::vector<std::string> sources{};
+  std::vector<ConfiguredSource> sources{};
 };
 
 struct CommonOptions {
@@ -42,7 +48,7 @@ struct CommonOptions {
   std::optional<TableModel> table{};        ///< the configuration file's [table]
   std::vector<RouteOptions> routes{};       ///< and its [[route]]s
   ConfiguredSubscriptions subscriptions{};  ///< and its [[subscription]]s
-  std::vector<std::string> sources{};       ///< and the URLs of its [[source]]s
+  std::vector<ConfiguredSource> sources{};  ///< and its [[source]]s
   std::string store_in_file{};              ///< and its store, also where a flag or a variable wins
   std::vector<ListedStore> listed{};        ///< and its [[store]]s, while `store` is none of them
   std::string listed_as{};                  ///< the name of the one that `store` is

@@ -14,16 +14,6 @@
 namespace waybill::backends {
 namespace {
 
-using NamedTexts = std::vector<std::pair<std::string, std::string>>;
-
-struct RawValue {
-  std::optional<detail::JsonPath> path;
-  std::string content_type;
-  NamedTexts headers;
-  std::optional<std::string> value;
-  bool is_binary{false};
-};
-
 /// Returns nullopt for a text that only begins with the mark, as a row of waybill's own table on SQLite could.
 std::optional<RawValue> parse_raw(std::string_view text) {
   if (!text.starts_with(kRawMark)) return std::nullopt;
@@ -103,35 +93,42 @@ std::optional<std::string> bytes_of_hex(std::string_view digits) {
 }
 
 // A value that lacks the path is taken whole.
-std::string payload_of_selected(std::string_view selected) {
-  const std::optional<RawValue> raw = parse_raw(selected);
-  if (!raw) return std::string(selected);
-  if (!raw->value) return "null";
-  const std::string& whole = *raw->value;
-  const std::optional<std::string_view> part = raw->path ? detail::json_at(whole, *raw->path) : std::nullopt;
-  const std::string& type = raw->content_type;
+std::string payload_of(RawValue raw) {
+  if (!raw.value) return "null";
+  const std::string& whole = *raw.value;
+  const std::optional<std::string_view> part = raw.path ? detail::json_at(whole, *raw.path) : std::nullopt;
+  const std::string& type = raw.content_type;
   const bool has_type = is_content_type(type) && type != detail::kUnknownBytes;
   if (has_type && !is_json_type(type))
     return binary_payload(type, part && part->starts_with('"') ? json_unquote(*part) : part.value_or(whole));
-  if (part || !json_fault(whole)) return std::string(part.value_or(whole));
+  if (part) return std::string(*part);
+  if (!json_fault(whole)) return std::move(*raw.value);
   if (has_type) return binary_payload(type, whole);
-  return is_raw_text(*raw, whole) ? json_string(whole) : binary_payload(detail::kUnknownBytes, whole);
+  return is_raw_text(raw, whole) ? json_string(whole) : binary_payload(detail::kUnknownBytes, whole);
 }
 
-std::optional<std::string> headers_of_selected(std::optional<std::string> selected) {
-  std::optional<RawValue> raw = selected ? parse_raw(*selected) : std::nullopt;
-  if (!raw) return selected;
-  std::optional<std::string> own = std::move(raw->value);
-  if (own && raw->path) {
-    const std::optional<std::string_view> part = detail::json_at(*own, *raw->path);
+std::optional<std::string> headers_of(RawValue raw) {
+  std::optional<std::string> own = std::move(raw.value);
+  if (own && raw.path) {
+    const std::optional<std::string_view> part = detail::json_at(*own, *raw.path);
     own = part && *part != "null" ? std::optional<std::string>(*part) : std::nullopt;
   } else if (own && json_fault(*own)) {
     own = json_string(*own);
   }
   // A binary body has its type within the payload.
-  if (is_json_type(raw->content_type) && raw->content_type != "application/json")
-    raw->headers.emplace_back("datacontenttype", raw->content_type);
-  return raw->headers.empty() ? own : with_members(own, raw->headers);
+  if (is_json_type(raw.content_type) && raw.content_type != "application/json")
+    raw.headers.emplace_back("datacontenttype", raw.content_type);
+  return raw.headers.empty() ? own : with_members(own, raw.headers);
+}
+
+std::string payload_of_selected(std::string_view selected) {
+  std::optional<RawValue> raw = parse_raw(selected);
+  return raw ? payload_of(std::move(*raw)) : std::string(selected);
+}
+
+std::optional<std::string> headers_of_selected(std::optional<std::string> selected) {
+  std::optional<RawValue> raw = selected ? parse_raw(*selected) : std::nullopt;
+  return raw ? headers_of(std::move(*raw)) : std::move(selected);
 }
 
 }  // namespace waybill::backends

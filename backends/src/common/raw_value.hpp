@@ -8,6 +8,10 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
+
+#include "waybill/detail/table_mapping.hpp"
 
 namespace waybill::backends {
 
@@ -24,6 +28,20 @@ template <class Letter>
 [[nodiscard]] std::string letter_sql(Letter letter) {
   return {'\'', static_cast<char>(letter), '\''};
 }
+
+using NamedTexts = std::vector<std::pair<std::string, std::string>>;
+
+/// A column's value, with what the model says about it.
+struct RawValue {
+  std::optional<detail::JsonPath> path{};
+  std::string content_type{};
+  NamedTexts headers{};
+  std::optional<std::string> value{};
+  bool is_binary{false};
+};
+
+[[nodiscard]] std::string payload_of(RawValue raw);
+[[nodiscard]] std::optional<std::string> headers_of(RawValue raw);
 
 /// Return the event's field for what a statement has selected. A value without kRawMark is returned as it is.
 [[nodiscard]] std::string payload_of_selected(std::string_view selected);

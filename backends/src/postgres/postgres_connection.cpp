@@ -19,23 +19,6 @@ using std::chrono::milliseconds;
 constexpr milliseconds kLongestLockWait{5000};
 constexpr std::size_t kStatementBytes = 16U << 20U;
 
-/// What the connection text says wins over the keys before it, and those give way to libpq's variables.
-PGconn* connect_to(const PostgresOptions& options) {
-  const auto unless_set = [](const char* variable, const char* value) {
-    return std::getenv(variable) == nullptr ? value : nullptr;
-  };
-  const std::array<const char*, 6> keys{
-      "fallback_application_name", "connect_timeout", "target_session_attrs", "dbname", "client_encoding", nullptr};
-  const std::array<const char*, 6> values{
-      "waybill",
-      unless_set("PGCONNECT_TIMEOUT", "5"),
-      unless_set("PGTARGETSESSIONATTRS", options.mode == OpenMode::read_only ? "any" : "read-write"),
-      options.connection.c_str(),
-      "UTF8",
-      nullptr};
-  return PQconnectdbParams(keys.data(), values.data(), 1);
-}
-
 class Writer final : public remote::BatchWriter {
  public:
   using BatchWriter::BatchWriter;
@@ -53,6 +36,23 @@ class Writer final : public remote::BatchWriter {
 };
 
 }  // namespace
+
+// What the connection text says wins over the keys before it, and those give way to libpq's variables.
+PGconn* connect_to(const PostgresOptions& options) {
+  const auto unless_set = [](const char* variable, const char* value) {
+    return std::getenv(variable) == nullptr ? value : nullptr;
+  };
+  const std::array<const char*, 6> keys{
+      "fallback_application_name", "connect_timeout", "target_session_attrs", "dbname", "client_encoding", nullptr};
+  const std::array<const char*, 6> values{
+      "waybill",
+      unless_set("PGCONNECT_TIMEOUT", "5"),
+      unless_set("PGTARGETSESSIONATTRS", options.mode == OpenMode::read_only ? "any" : "read-write"),
+      options.connection.c_str(),
+      "UTF8",
+      nullptr};
+  return PQconnectdbParams(keys.data(), values.data(), 1);
+}
 
 Connection::Connection(const PostgresOptions& options)
     : remote::Connection(options.clock),

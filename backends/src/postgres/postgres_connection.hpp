@@ -48,6 +48,9 @@ class Connection final : public remote::Connection {
   std::optional<Duration> next_try_;
 };
 
+/// Returns a connection of libpq, which may have failed. The caller closes it.
+[[nodiscard]] PGconn* connect_to(const PostgresOptions& options);
+
 /// Appends one batch within a transaction, as remote::BatchWriter describes.
 [[nodiscard]] std::vector<AppendResult> insert_batch(Statements& statements, backends::Batch& batch);
 

@@ -44,6 +44,8 @@ struct RunnerOptions {
   /// they stay leased until they have ended and are recorded. Its result is not used. Must not throw.
   std::function<bool()> on_stuck{};
   std::string partition_owner{};  ///< The runner's name in the lease on partitions; by default a unique one.
+  /// A drain is not over while this returns true. It may be empty, and must be thread-safe.
+  std::function<bool()> expects_events{};
 };
 
 /// The sums over all workers' steps.

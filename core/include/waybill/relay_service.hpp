@@ -162,8 +162,8 @@ class RelayService {
   /// Works until stop() is called or a destination is gone for good. Errors of stores and destinations are logged and
   /// waited out. Throws as open(), and what has ended a source.
   ServiceReport run();
-  /// As run(), but it ends when nothing is left to do now, or at an error that waiting can't mend. Sources are drained
-  /// first. Retention is applied last.
+  /// As run(), but it ends when nothing is left to do now, or at an error that waiting can't mend. Deliveries go on
+  /// until the sources are drained. Retention is applied last.
   ServiceReport drain();
   /// As run(), but on a thread of its own. Throws as open(); a later error ends the service and is logged.
   void start();

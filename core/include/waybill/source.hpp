@@ -25,7 +25,7 @@ struct SourceStatus {
   std::uint64_t uncounted_losses{0};   ///< Losses for which the broker gave no number of messages.
 };
 
-/// One run of a source. run() is called once; the other methods may be called from any thread at any time.
+/// One run of a source. run() is called once; stop() and status() may be called from any thread at any time.
 class IEventSource {
  public:
   virtual ~IEventSource() = default;
@@ -34,6 +34,8 @@ class IEventSource {
   virtual void run() = 0;
   virtual void stop() noexcept = 0;
   [[nodiscard]] virtual SourceStatus status() const = 0;
+  /// Is called once when both run() and the service's deliveries have ended, for a last note of how far all has come.
+  virtual void finish() noexcept {}
 };
 
 /// Adds something to a connection, such as tracing. It may be empty.

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "relay/batch_scheduler.hpp"
+#include "waybill/detail/long_texts.hpp"
 #include "waybill/in_order.hpp"
 
 namespace waybill {
@@ -312,7 +313,8 @@ std::optional<std::vector<Outcome>> Dispatcher::offer(Route& route, std::span<co
                                                       Duration budget) const {
   std::vector<Outcome> outcomes;
   try {
-    outcomes = route.transport->deliver(events, budget);
+    const std::optional<std::vector<Event>> whole = detail::with_long_texts(events);
+    outcomes = route.transport->deliver(whole ? std::span<const Event>(*whole) : events, budget);
   } catch (const TransportError& error) {
     outcomes.assign(events.size(), Outcome::unavailable(error.what()));
   } catch (const std::exception& error) {

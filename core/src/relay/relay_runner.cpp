@@ -147,6 +147,8 @@ void RelayRunner::work(Worker& worker) {
 // One step, and the wait after it when there was nothing to do. False: this worker is done.
 bool RelayRunner::step(Worker& worker) {
   const std::uint64_t seen = progress();
+  // This is asked before the claim, which then sees the last event of a source that has ended.
+  const bool may_end = options_.drain && !(options_.expects_events && options_.expects_events());
   steer(worker);
   worker.calls_seen = calls_;
   const auto begun = steady_clock::now();
@@ -162,16 +164,17 @@ bool RelayRunner::step(Worker& worker) {
   }
   if (result.claimed > 0 || result.more || worker.relay.in_flight().size() > result.locked) return true;
   // A drain is not over while partitions change hands.
-  if (options_.drain && sharing_ && !(sharing_->renew(*worker.repository) && worker.calls_seen == calls_)) {
+  if (may_end && sharing_ && !(sharing_->renew(*worker.repository) && worker.calls_seen == calls_)) {
     pause(sharing_->interval() / 8);
     return true;
   }
-  if (options_.drain && !result.limited) return others_may_bring_work(worker, seen);
+  if (may_end && !result.limited) return others_may_bring_work(worker, seen);
   worker.listens = result.looked;
   worker.at_rest = result.at_rest || (options_.trust_wakeups && !result.looked);
   const bool will_be_woken = shares_looks() && (result.looked || result.next_due || is_paused_by_hand(worker.relay));
   Duration wait = will_be_woken ? kLongestSleep : look_interval(worker);
   wait = std::min(wait, result.rescan_in.value_or(wait));
+  if (options_.drain && !may_end) wait = std::min(wait, kIdleLook);
   if (result.next_due) wait = std::clamp(*result.next_due - worker.repository->now(), Duration{0}, wait);
   const auto until = steady_clock::now() + wait;
   // Each commit is news to all workers, and for most of them in vain: together they must not take the store's time from

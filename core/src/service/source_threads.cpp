@@ -13,11 +13,14 @@ SourceThreads::~SourceThreads() {
 }
 
 void SourceThreads::start(const std::function<void()>& on_error) {
+  running_ = sources_.size();
   for (const auto& source : sources_)
     threads_.emplace_back([this, &source = *source, on_error] {
       try {
         source.run();
+        --running_;
       } catch (...) {
+        --running_;
         if (!is_failure(std::current_exception())) return;
         std::unique_lock lock(mutex_);
         if (!error_) error_ = std::current_exception();
@@ -51,6 +54,10 @@ std::exception_ptr SourceThreads::wait() {
   for (std::thread& thread : threads_) thread.join();
   threads_.clear();
   return error_;
+}
+
+void SourceThreads::finish() noexcept {
+  for (const auto& source : sources_) source->finish();
 }
 
 std::vector<SourceStatus> SourceThreads::status() const {

@@ -13,7 +13,7 @@
 
 namespace waybill {
 
-/// start() and wait() are for one thread; the other methods are thread-safe.
+/// start(), wait() and finish() are for one thread; the other methods are thread-safe.
 class SourceThreads {
  public:
   /// Opens the sources, and throws what that throws.
@@ -27,6 +27,9 @@ class SourceThreads {
   void stop() noexcept;
   /// Waits until all have ended. Returns the first exception that ended one, if any did.
   std::exception_ptr wait();
+  /// Call it after wait(), when the deliveries have ended too.
+  void finish() noexcept;
+  [[nodiscard]] bool is_any_running() const noexcept { return running_ > 0; }
   [[nodiscard]] std::vector<SourceStatus> status() const;
 
  private:
@@ -35,6 +38,7 @@ class SourceThreads {
   LogSink log_;
   bool drain_;
   std::atomic<bool> is_stopped_{false};
+  std::atomic<std::size_t> running_{0};
   std::vector<std::unique_ptr<IEventSource>> sources_;
   std::vector<std::thread> threads_;
   std::mutex mutex_;

@@ -89,6 +89,7 @@ std::unique_ptr<RelayRunner> StoreService::open_runner() {
   if (routes_.empty()) return nullptr;
   RunnerOptions options = options_;
   options.drain = drain_;
+  options.expects_events = [this] { return sources_.is_any_running(); };
   if (!write_once_) options.partition_group = listed_.partition_group;
   options.partition_owner = listed_.partition_owner;
   options.trust_wakeups = traits_.wakes_for_all_work;
@@ -163,7 +164,7 @@ StoreReport StoreService::run() {
   sources_.start([this] {
     if (!drain_) stop(false);
   });
-  if (drain_ || !runner_) sources_.wait();
+  if (!runner_) sources_.wait();
   if (runner_) {
     if (follows_write_once_) follow_write_once_relays();
     subscriptions_->begin();
@@ -172,6 +173,7 @@ StoreReport StoreService::run() {
   }
   sources_.stop();
   error_ = sources_.wait();
+  sources_.finish();
   report.sources = sources_.status();
   maintenance_->drained();
   return report;

@@ -63,7 +63,7 @@ class ConfigFile {
   [[nodiscard]] const toml::table& root() const { return root_; }
   [[nodiscard]] std::optional<TableModel> read_table(const toml::table& owner) const;
   [[nodiscard]] std::vector<RouteOptions> read_routes(const toml::table& owner) const;
-  [[nodiscard]] std::vector<std::string> read_sources(const toml::table& owner) const;
+  [[nodiscard]] std::vector<ConfiguredSource> read_sources(const toml::table& owner) const;
   [[nodiscard]] std::vector<ListedStore> read_stores() const;
   [[nodiscard]] ConfiguredSubscriptions read_subscriptions() const;
 
@@ -312,19 +312,19 @@ std::vector<RouteOptions> ConfigFile::read_routes(const toml::table& owner) cons
   return routes;
 }
 
-std::vector<std::string> ConfigFile::read_sources(const toml::table& owner) const {
-  std::vector<std::string> urls;
+std::vector<ConfiguredSource> ConfigFile::read_sources(const toml::table& owner) const {
+  std::vector<ConfiguredSource> sources;
   const toml::array* list = sections_at(owner, kSourceSection);
   if (list == nullptr && &owner != &root_ && owner.contains(kSourceSection))
     fail(owner, "the sources of a store are listed as [[store.source]], with two brackets");
-  if (list == nullptr) return urls;
+  if (list == nullptr) return sources;
   for (const toml::node& one : *list) {
-    check_table(*one.as_table(), "[[source]]", {"url"});
+    check_table(*one.as_table(), "[[source]]", {"url", "table"});
     const toml::node* url = one.as_table()->get("url");
     if (url == nullptr) fail(one, R"(a [[source]] has a URL, such as url = "nats://localhost/orders.>")");
-    urls.push_back(value(*url));
+    sources.push_back({value(*url), read_table(*one.as_table())});
   }
-  return urls;
+  return sources;
 }
 
 ListedStore ConfigFile::read_store(const toml::table& table) const {

@@ -164,9 +164,8 @@ ServiceOptions service_options(const RelayArguments& arguments, std::span<const 
   options.on_stuck = end_programs;  // A run that is stuck is the process's last.
   for (const Session& store : stores) {
     ServedStore served{.store = connect(store), .name = store.common.served_as};
-    if (arguments.sources) {
-      served.sources = arguments.sources(store);
-    } else {
+    if (arguments.sources) served.sources = arguments.sources(store);
+    if (arguments.has_routes()) {
       served.routes = chosen_routes(arguments.to, store);
       served.subscriptions = store.common.subscriptions;
       served.advice = "--retry spreads attempts over a longer time; " + revival_advice(store);
@@ -178,7 +177,7 @@ ServiceOptions service_options(const RelayArguments& arguments, std::span<const 
 }
 
 Connectors service_connectors(const RelayArguments& arguments, const TransportRegistry& transports) {
-  if (arguments.sources) return {};
+  if (!arguments.has_routes()) return {};
   if constexpr (kWithSubscriptions) return connectors_of(transports, AllowedDestinations{arguments.allowed});
   return connectors_of(transports);
 }
@@ -210,7 +209,7 @@ int run_relay(const RelayArguments& arguments, const Session& session) {
     check_relay(session, arguments, stores);
     return kDone;
   }
-  if (!arguments.sources) {
+  if (arguments.has_routes()) {
     // A closed pipe or a file-size limit is an outcome of a delivery, not the end of the process.
     std::signal(SIGPIPE, SIG_IGN);
     std::signal(SIGXFSZ, SIG_IGN);

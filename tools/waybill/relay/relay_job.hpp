@@ -22,12 +22,14 @@ struct RelayArguments {
   std::string retry{RetryPolicy{}.to_string()};
   std::string listen{};
   std::vector<std::string> allowed{};  ///< The globs of --allow-destination.
-  /// The function is set for `consume`, which has no routes, and returns the sources of a store.
+  /// The function returns the sources of a store, and is empty if none are to run.
   std::function<std::vector<Source>(const Session&)> sources{};
   bool drain{false};
   bool fail_on_dead{false};
   bool check{false};
   bool create_tables{false};
+
+  [[nodiscard]] bool has_routes() const { return verb != "consume"; }
 };
 
 /// Returns the options for the stores of these sessions, whose connections `connect` makes. Throws ConfigError.

@@ -68,12 +68,13 @@ std::string revival_advice(const Session& store) {
 
 int report_relay(const Session& session, const RelayArguments& arguments, std::span<const Session> stores,
                  const ServiceReport& report) {
-  if (arguments.sources) {
+  if (!arguments.has_routes()) {
     tell_of_sources(session, report.sources);
   } else if (session.common.json) {
     // There is no warning of dead events, because programs read the summary from where the log goes.
     print_summary_json(report, stores);
   } else {
+    tell_of_sources(session, report.sources);
     for (std::size_t at = 0; at < stores.size(); ++at) tell_of_store(stores[at], report.stores[at]);
     if (!session.common.listed.empty()) session.tell(summary_line(report, "a store"));
   }

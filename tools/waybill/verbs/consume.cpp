@@ -1,11 +1,11 @@
-// `waybill consume`: a broker's messages into the store, or through its inbox. Acknowledged only after the commit.
+// `waybill consume`: a broker's messages or a database's log into the store, or through its inbox.
 
 #include <CLI/CLI.hpp>
 #include <atomic>
 #include <mutex>
-#include <set>
 
 #include "config/arguments.hpp"
+#include "config/source_list.hpp"
 #include "config/store_list.hpp"
 #include "config/warnings.hpp"
 #include "output/text.hpp"
@@ -13,8 +13,6 @@
 #include "verb.hpp"
 #include "waybill/codec.hpp"
 #include "waybill/detail/source_notes.hpp"
-#include "waybill/redaction.hpp"
-#include "waybill/transports/sources.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -24,18 +22,23 @@ constexpr const char* kConsumeExamples =
 stay what they are. With accept=any in the URL, every other message becomes one event; without it, a message must be
 something that `put` takes. One that gives no event is kept as a dead event of the type waybill.unreadable, and
 --reread tries those again. Goes on by itself when the broker or the store was away.
+With the URL of PostgreSQL, MySQL or MariaDB it follows the inserts into an outbox table in the database's log.
 `waybill urls` lists the options of the URLs. Without a URL it reads all [[source]] sections of --config at once.
 
 Examples:
   waybill consume 'kafka://localhost:9092/orders?group=billing&accept=any' --store sqlite:events.db
   waybill consume 'amqp://localhost/?queue=orders&number={id}&type={body.kind}' --store sqlite:events.db --drain
   waybill consume 'mqtt://localhost/commands/%23?client_id=pump7&accept=any' --store sqlite:events.db
-  waybill consume 'nats://localhost/orders.>' --store sqlite:events.db --inbox billing >> orders.ndjson)";
+  waybill consume 'nats://localhost/orders.>' --store sqlite:events.db --inbox billing >> orders.ndjson
+  waybill consume 'postgres://app@localhost/shop?table=debezium' --store sqlite:events.db)";
 
 struct ConsumeArguments {
   RelayArguments relay{.verb = "consume"};
   BrokerSourceOptions source{};
   bool reread{false};
+  bool remove{false};
+
+  [[nodiscard]] std::span<const std::string> urls() const { return {&source.url, source.url.empty() ? 0U : 1U}; }
 };
 
 void print_new_events(std::span<const Event> events) {
@@ -46,26 +49,31 @@ void print_new_events(std::span<const Event> events) {
 }
 
 /// Returns the sources of one store. The URL of the command line wins over those of the file.
-std::vector<BrokerSourceOptions> sources_of(const ConsumeArguments& arguments, const Session& store) {
-  std::vector<BrokerSourceOptions> sources;
-  std::set<std::string> names;
-  for (const std::string& url :
-       arguments.source.url.empty() ? store.common.sources : std::vector{arguments.source.url}) {
-    BrokerSourceOptions& source = sources.emplace_back(arguments.source);
-    source.url = url;
-    if (!source.inbox.empty()) source.on_new = print_new_events;
-    try {
-      if (!arguments.reread) (void)broker_source(source);
-      // The name is the key of a source's stored place and of its metrics.
-      if (!names.insert(source_name(Url::parse(url))).second)
-        throw ConfigError("it is listed twice; remove one, or give it another group, queue or client_id");
-    } catch (const ConfigError& error) {
-      if (!arguments.source.url.empty()) throw;
-      throw ConfigError(store.common.log_prefix + "source '" + redact_url(url) + "': " + error.what());
-    }
-  }
+std::vector<ChosenSource> sources_of(const ConsumeArguments& arguments, const Session& store) {
+  std::vector<ChosenSource> sources = chosen_sources(store, arguments.urls(), arguments.source, [&](const auto& one) {
+    if (!arguments.reread) (void)one.source();
+  });
   if (sources.empty()) throw ConfigError("there is no source: give a broker's URL, or [[source]] sections in --config");
   return sources;
+}
+
+bool forget_log_position(IEventRepository& store, const std::string& source) {
+  if (read_source_place(store, log_place_name(source)).checkpoint.empty()) return false;
+  write_source_place(store, log_place_name(source), {});
+  return true;
+}
+
+int remove_from_servers(const ConsumeArguments& arguments, const Session& session) {
+  for (const Session& store : store_sessions(session))
+    for (const ChosenSource& source : sources_of(arguments, store)) {
+      if (!source.log) throw ConfigError("--remove is for the log of a database; " + source.name + " is a broker");
+      std::vector<std::string> removed = source.log->remove();
+      if (!store.common.store.empty() && forget_log_position(*store.open(OpenMode::read_write), source.name))
+        removed.emplace_back("the position in the store");
+      for (const std::string& what : removed) store.tell(store.common.log_prefix + source.name + ": removed " + what);
+      if (removed.empty()) store.tell(store.common.log_prefix + source.name + ": there was nothing to remove");
+    }
+  return kDone;
 }
 
 int reread(const ConsumeArguments& arguments, const Session& session) {
@@ -76,30 +84,36 @@ int reread(const ConsumeArguments& arguments, const Session& session) {
   const auto trace = [&](std::unique_ptr<IEventRepository> store) { return observer->trace_store(std::move(store)); };
   int status = kDone;
   for (const Session& store : store_sessions(session))
-    for (const BrokerSourceOptions& source : sources_of(arguments, store)) {
-      const RereadResult result = reread_messages(source, {store.connector(OpenMode::read_write), store.log(), trace},
-                                                  [&] { return !stopped; });
-      store.tell(store.common.log_prefix + "read " + counted(result.read, "message") + " of " +
-                 source_name(Url::parse(source.url)) + " again, still dead " + std::to_string(result.still_dead));
+    for (const ChosenSource& source : sources_of(arguments, store)) {
+      const RereadResult result =
+          source.reread({store.connector(OpenMode::read_write), store.log(), trace}, [&] { return !stopped; });
+      store.tell(store.common.log_prefix + "read " + counted(result.read, "message") + " of " + source.name +
+                 " again, still dead " + std::to_string(result.still_dead));
       if (result.still_dead > 0) status = kNotAccepted;
     }
   return status;
 }
 
 int consume(ConsumeArguments& arguments, Session& session) {
+  if (!arguments.source.inbox.empty()) arguments.source.on_new = print_new_events;
+  const bool needs_store = !arguments.remove || !session.common.listed.empty();
   // A source that belongs to no [[store]] needs a single store, and store_url() throws if there are several.
-  if (!arguments.source.url.empty() || !session.common.sources.empty()) (void)session.store_url();
+  if (needs_store && (!arguments.source.url.empty() || !session.common.sources.empty())) (void)session.store_url();
   std::erase_if(session.common.listed, [](const ListedStore& store) { return store.sources.empty(); });
   for (const Session& store : store_sessions(session))
-    for (const BrokerSourceOptions& source : sources_of(arguments, store)) warn_of_url(store.log(), source.url);
+    for (const ChosenSource& source : sources_of(arguments, store)) {
+      warn_of_url(store.log(), source.options.url);
+      if (source.log && !arguments.remove && store.store_url().scheme == "memory")
+        throw ConfigError("nobody would deliver from memory:; run `waybill relay --from URL --store memory: --to …`");
+    }
   if (arguments.reread && arguments.relay.check) throw ConfigError("--check and --reread can't be used together");
+  if (arguments.remove && (arguments.reread || arguments.relay.check))
+    throw ConfigError("--remove can't be used with --check or --reread");
+  if (arguments.remove) return remove_from_servers(arguments, session);
   if (arguments.reread) return reread(arguments, session);
   arguments.relay.service.maintenance.every = Duration{0};
   arguments.relay.sources = [&arguments](const Session& store) {
-    std::vector<Source> sources;
-    for (BrokerSourceOptions& source : sources_of(arguments, store))
-      sources.push_back(broker_source(std::move(source)));
-    return sources;
+    return sources_to_run(store, arguments.urls(), arguments.source);
   };
   return run_relay(arguments.relay, session);
 }
@@ -109,18 +123,21 @@ int consume(ConsumeArguments& arguments, Session& session) {
 Action define_consume(CLI::App& app, Session& session) {
   const auto options = std::make_shared<ConsumeArguments>();
   app.add_option("URL", options->source.url,
-                 "the broker, and its topic or queue; by default the [[source]]s of --config");
+                 "a broker with its topic or queue, or a database; by default the [[source]]s of --config");
   app.add_option("--inbox", options->source.inbox,
                  "print each new event instead of storing it; the store's inbox remembers it under this name")
       ->type_name("NAME")
       ->check([](const std::string& name) -> std::string {
         return name.empty() || utf8_length(name).value_or(SIZE_MAX) > 64 ? "takes 1 to 64 characters" : "";
       });
-  app.add_flag("--drain", options->relay.drain, "end when nothing has come for a second, or at an error");
+  app.add_flag("--drain", options->relay.drain,
+               "end when nothing has come for a second, a log is read, or at an error");
   add_count(app, "--count", options->source.count, "end with the batch that makes so many new events; 0: never");
   app.add_flag(
       "--reread", options->reread,
       "instead of connecting, read this source's messages that were kept as dead again, with the URL's options");
+  refuse_shared_settings(*app.add_flag("--remove", options->remove,
+                                       "instead of reading a database's log, drop its slot and forget its position"));
   refuse_shared_settings(*app.add_option("--listen", options->relay.listen, kListenHelp)->type_name("ADDRESS"));
   refuse_shared_settings(*app.add_flag("--check", options->relay.check, "only open the store and read the URLs"));
   session.add_otlp_option(app);

@@ -4,7 +4,9 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "config/arguments.hpp"
 #include "config/command_line.hpp"
+#include "config/source_list.hpp"
 #include "output/health_report.hpp"
 #include "output/text.hpp"
 #include "session.hpp"
@@ -180,26 +182,56 @@ void print_findings(const std::vector<Finding>& findings, const Session& session
   session.common.json ? print_json(findings) : print_table(findings);
 }
 
-int run_doctor(const Session& session, bool strict) {
-  std::unique_ptr<IEventRepository> store;
-  try {
-    store = session.open(OpenMode::read_only);
-  } catch (const StorageError& error) {
-    print_findings({failure("open", error, session)}, session);
-    return kUnknown;
+struct DoctorArguments {
+  bool strict{false};
+  std::vector<std::string> from;
+};
+
+/// Examines the logs that --from or the file's [[source]]s name. A broker has nothing to examine.
+std::vector<Finding> log_findings(Session session, const std::vector<std::string>& urls) {
+  std::erase_if(session.common.sources, [](const ConfiguredSource& source) { return !names_log(source.url); });
+  const std::vector<ChosenSource> sources = chosen_sources(session, urls);
+  std::vector<Finding> findings;
+  for (const ChosenSource& source : sources) {
+    if (!source.log) throw ConfigError("--from takes the URL of a database; " + source.name + " is a broker");
+    for (Finding& finding : source.log->diagnose()) {
+      if (sources.size() > 1) finding.detail.insert(0, source.name + ": ");
+      findings.push_back(std::move(finding));
+    }
   }
-  const Examination examination(*store, session, strict);
-  print_findings(examination.findings, session);
-  return static_cast<int>(examination.worst);
+  return findings;
+}
+
+int run_doctor(const Session& session, const DoctorArguments& arguments) {
+  std::vector<Finding> findings = log_findings(session, arguments.from);
+  int status = kDone;
+  for (const Finding& finding : findings) status = std::max(status, static_cast<int>(finding.level));
+  const std::string& url = session.common.store;
+  try {
+    // A log that goes straight through has no store to examine.
+    if (findings.empty() || !(url.empty() || url.starts_with("memory:"))) {
+      const Examination examination(*session.open(OpenMode::read_only), session, arguments.strict);
+      findings.insert(findings.begin(), examination.findings.begin(), examination.findings.end());
+      status = std::max(status, static_cast<int>(examination.worst));
+    }
+  } catch (const StorageError& error) {
+    findings.insert(findings.begin(), failure("open", error, session));
+    status = kUnknown;
+  }
+  print_findings(findings, session);
+  return status;
 }
 
 }  // namespace
 
 Action define_doctor(CLI::App& app, Session& session) {
-  const auto strict = std::make_shared<bool>(false);
-  app.add_flag("--strict", *strict, "destinations, relays and sources count for the exit status too");
+  const auto arguments = std::make_shared<DoctorArguments>();
+  app.add_flag("--strict", arguments->strict, "destinations, relays and sources count for the exit status too");
+  refuse_shared_settings(
+      *add_list(app, "--from", arguments->from, "a database whose log is to be followed; by default those of --config")
+           ->type_name("URL"));
   app.footer(kDoctorExamples);
-  return [strict, &session] { return run_doctor(session, *strict); };
+  return [arguments, &session] { return run_doctor(session, *arguments); };
 }
 
 }  // namespace waybill::cli

@@ -4,6 +4,8 @@
 
 #include "config/arguments.hpp"
 #include "config/route_arguments.hpp"
+#include "config/source_list.hpp"
+#include "config/warnings.hpp"
 #include "relay/relay_job.hpp"
 #include "session.hpp"
 #include "store/store_setup.hpp"
@@ -27,6 +29,9 @@ The store's subscriptions (`waybill subscriptions`) are served beside the routes
 them, and so are the [[subscription]] sections of --config. --to subscriptions: finishes the events that need no other
 route; a relay that has subscriptions and no route takes that one.
 
+--from URL follows the log of a database, or reads a broker, into the store that this relay delivers from. With
+--store memory: a log goes straight through: its position moves behind delivered events, and no event is written.
+
 --retry POLICY is a list of delays, the last one repeats (1m,5m,30m,2h), or exponential:BASE,FACTOR,CAP
 (exponential:1s,2,1h); either may end in ;jitter=0.2.
 
@@ -44,7 +49,8 @@ Examples:
   waybill relay --store sqlite:events.db --to stdout:
   waybill relay --store sqlite:events.db --to stdout: --order aggregate --drain > out.ndjson
   waybill relay --store sqlite:events.db --to 'order.*=stdout:?format=payload' --retry exponential:1s,2,1h
-  waybill relay --config waybill.toml)";
+  waybill relay --config waybill.toml
+  waybill relay --from 'postgres://app@localhost/shop?table=debezium' --store memory: --to stdout:)";
 
 constexpr const char* kWorkExamples =
     R"(Runs PROGRAM once for each message of biz_message_event (or of the table that the store's URL or [table] in
@@ -68,6 +74,28 @@ struct WorkArguments {
   std::string format{"cloudevents"};
   std::string env;
 };
+
+struct SourceArguments {
+  std::vector<std::string> urls;
+  bool of_file{false};
+};
+
+void add_sources(const SourceArguments& given, RelayArguments& arguments, Session& session) {
+  CommonOptions& common = session.common;
+  if (!given.of_file) common.sources.clear();
+  for (ListedStore& store : common.listed)
+    if (!given.of_file) store.sources.clear();
+  for (const std::string& url : given.urls) common.sources.push_back({url});
+  for (const ConfiguredSource& source : common.sources) warn_of_url(session.log(), source.url);
+  // A source that belongs to no [[store]] needs a single store, and store_url() throws if there are several.
+  if (!common.sources.empty()) (void)session.store_url();
+  const auto has_none = [](const ListedStore& store) { return store.sources.empty(); };
+  if (common.sources.empty() && std::all_of(common.listed.begin(), common.listed.end(), has_none))
+    throw ConfigError("--sources: there is no [[source]] section in --config");
+  // Without a name, each connection would get a database of its own.
+  if (common.store == "memory:" || common.store.starts_with("memory:?")) common.store.insert(7, "relay");
+  arguments.sources = [](const Session& store) { return sources_to_run(store, {}); };
+}
 
 /// The exec: URL of the program.
 std::string exec_url(const WorkArguments& arguments) {
@@ -150,11 +178,19 @@ void add_timing_options(CLI::App& app, RelayArguments& arguments) {
 Action define_relay(CLI::App& app, Session& session) {
   const auto arguments = std::make_shared<RelayArguments>();
   add_list(app, "--to", arguments->to, "where events go; repeat for more routes")->type_name("[PATTERN=]URL");
+  const auto sources = std::make_shared<SourceArguments>();
+  refuse_shared_settings(
+      *add_list(app, "--from", sources->urls, "also take events in from this source, as `consume` does")
+           ->type_name("URL"));
+  refuse_shared_settings(*app.add_flag("--sources", sources->of_file, "do so from the [[source]]s of --config"));
   add_delivery_options(app, *arguments);
   add_timing_options(app, *arguments);
   session.add_otlp_option(app);
   app.footer(kRelayExamples);
-  return [arguments, &session] { return run_relay(*arguments, session); };
+  return [arguments, sources, &session] {
+    if (sources->of_file || !sources->urls.empty()) add_sources(*sources, *arguments, session);
+    return run_relay(*arguments, session);
+  };
 }
 
 Action define_work(CLI::App& app, Session& session) {

@@ -6,6 +6,7 @@
 #include "output/text.hpp"
 #include "session.hpp"
 #include "verb.hpp"
+#include "waybill/backends/log.hpp"
 #include "waybill/transports/broker.hpp"
 
 namespace waybill::cli {
@@ -76,6 +77,10 @@ TransportRegistry sources_of_consume() {
                          "messages from " + std::string{broker->name},
                          brokers::options_of(*broker, brokers::Role::consumer)});
   }
+#ifdef WAYBILL_WITH_LOG
+  const FactoryRegistry<IChangeLog> logs = builtin_logs();
+  for (const auto& [scheme, entry] : logs.entries()) sources.add(scheme, {{}, entry.usage, entry.help, entry.options});
+#endif
   return sources;
 }
 

@@ -43,7 +43,7 @@ amqp_socket_t* AmqpConnection::secure_socket(const Tls& tls, const Host& host) c
   amqp_socket_t* socket = api_.amqp_ssl_socket_new(state());
   if (socket == nullptr) return socket;
   // The library knows neither the system's authorities nor certificates for IP addresses; the OpenSSL behind it does.
-  const SharedLibrary& ssl = api_.library;
+  const detail::SharedLibrary& ssl = api_.library;
   void* context = api_.amqp_ssl_socket_get_context(socket);
   void* checks = ssl.function<void* (*)(void*)>("SSL_CTX_get0_param")(context);
   const bool is_address =

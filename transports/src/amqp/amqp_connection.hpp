@@ -15,13 +15,13 @@
 #include <string>
 #include <string_view>
 
-#include "broker/shared_library.hpp"
+#include "waybill/detail/shared_library.hpp"
 #include "waybill/transports/broker_client.hpp"
 
 namespace waybill::brokers {
 
 struct RabbitApi {
-  SharedLibrary library{"librabbitmq.so.4", "librabbitmq4"};
+  detail::SharedLibrary library{"librabbitmq.so.4", "librabbitmq4"};
   WAYBILL_IMPORT(amqp_basic_ack);
   WAYBILL_IMPORT(amqp_basic_cancel);
   WAYBILL_IMPORT(amqp_basic_consume);

@@ -4,7 +4,7 @@
 #include <new>
 #include <stdexcept>
 
-#include "broker/shared_library.hpp"
+#include "waybill/detail/shared_library.hpp"
 
 #if __has_include(<zlib.h>)
 #include <zlib.h>
@@ -13,7 +13,7 @@ namespace waybill::transports {
 namespace {
 
 struct ZlibApi {
-  brokers::SharedLibrary library{"libz.so.1", "zlib1g"};
+  detail::SharedLibrary library{"libz.so.1", "zlib1g"};
   WAYBILL_IMPORT(deflate);
   WAYBILL_IMPORT(deflateBound);
   WAYBILL_IMPORT(deflateEnd);

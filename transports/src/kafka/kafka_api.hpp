@@ -9,13 +9,13 @@
 #include <utility>
 #include <vector>
 
-#include "broker/shared_library.hpp"
+#include "waybill/detail/shared_library.hpp"
 #include "waybill/transports/broker_client.hpp"
 
 namespace waybill::brokers {
 
 struct KafkaApi {
-  SharedLibrary library{"librdkafka.so.1", "librdkafka1"};
+  detail::SharedLibrary library{"librdkafka.so.1", "librdkafka1"};
   WAYBILL_IMPORT(rd_kafka_assign);
   WAYBILL_IMPORT(rd_kafka_assignment);
   WAYBILL_IMPORT(rd_kafka_clusterid);

@@ -13,13 +13,13 @@
 #include <utility>
 #include <vector>
 
-#include "broker/shared_library.hpp"
+#include "waybill/detail/shared_library.hpp"
 #include "waybill/transports/broker.hpp"
 
 namespace waybill::brokers {
 
 struct MosquittoApi {
-  SharedLibrary library{"libmosquitto.so.1", "libmosquitto1"};
+  detail::SharedLibrary library{"libmosquitto.so.1", "libmosquitto1"};
   WAYBILL_IMPORT(mosquitto_connack_string);
   WAYBILL_IMPORT(mosquitto_connect_bind_v5);
   WAYBILL_IMPORT(mosquitto_connect_v5_callback_set);

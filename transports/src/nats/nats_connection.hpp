@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "broker/shared_library.hpp"
+#include "waybill/detail/shared_library.hpp"
 #include "waybill/transports/broker_client.hpp"
 
 namespace waybill::brokers {
@@ -15,7 +15,7 @@ namespace waybill::brokers {
 struct NatsApi {
   // The library's structures change with each minor version, and so does its file name.
   static std::string version() { return std::to_string(NATS_VERSION_MAJOR) + "." + std::to_string(NATS_VERSION_MINOR); }
-  SharedLibrary library{"libnats.so." + version(), "libnats" + version()};
+  detail::SharedLibrary library{"libnats.so." + version(), "libnats" + version()};
   WAYBILL_IMPORT(jsConsumerConfig_Init);
   WAYBILL_IMPORT(jsConsumerInfo_Destroy);
   WAYBILL_IMPORT(jsCtx_Destroy);

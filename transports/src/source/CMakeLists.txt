@@ -14,10 +14,13 @@ endif()
 
 waybill_library(sources SOURCES
   broker_source.cpp
+  log_consumer.cpp
+  log_source.cpp
   message_reader.cpp
   message_sink.cpp
   reread.cpp
   source_health.cpp
+  undelivered.cpp
   unreadable.cpp)
 waybill_sources_in(waybill_sources ../input byte_source calendar compression encoding event_reader input_file
   json_framing read_ahead spelling table_framing table_rows)

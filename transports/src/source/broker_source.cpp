@@ -1,4 +1,4 @@
-// Takes a broker's messages into a store or through its inbox, and acknowledges them only after the commit.
+// Takes a consumer's messages into a store or through its inbox, and acknowledges them only after the commit.
 
 #include <algorithm>
 #include <chrono>
@@ -16,12 +16,12 @@ namespace {
 
 class BrokerSource final : public IEventSource {
  public:
-  BrokerSource(const BrokerSourceOptions& options, const SourceContext& context)
-      : options_(options),
-        drain_(context.drain),
-        log_(context.log),
-        sink_(options, context, [this](const StorageError& error) { return wait_for_store(error); }),
-        health_(sink_.source(), brokers::settings_of(brokers::broker_of(url_), brokers::Role::consumer, url_)) {}
+  BrokerSource(SourceKind kind, BrokerSourceOptions options, SourceContext context)
+      : kind_(std::move(kind)),
+        options_(std::move(options)),
+        context_(std::move(context)),
+        sink_(kind_, options_, context_, [this](const StorageError& error) { return wait_for_store(error); }),
+        health_(kind_.name, kind_.in_flight, kind_.longest_call) {}
 
   void run() override {
     try {
@@ -35,6 +35,14 @@ class BrokerSource final : public IEventSource {
   }
 
   void stop() noexcept override { stop_.stop(); }
+
+  void finish() noexcept override {
+    try {
+      if (consumer_ && kind_.finish) kind_.finish(*consumer_);
+    } catch (const std::exception& error) {
+      log_(LogLevel::warning, std::string{error.what()} + "; the next run may repeat the last events");
+    }
+  }
 
   [[nodiscard]] SourceStatus status() const override { return health_.status(); }
 
@@ -60,14 +68,14 @@ class BrokerSource final : public IEventSource {
     use_notes([&] { reader = store_origin(sink_.plain_store()); });
     use_notes([&] { place_ = read_source_place(sink_.plain_store(), sink_.source()); });
     wanted_bytes_ = place_.wanted_bytes;
-    consumer_ = brokers::make_consumer(brokers::broker_of(url_), url_, std::move(reader), place_.checkpoint);
+    consumer_ = kind_.open(sink_, context_, std::move(reader), place_.checkpoint);
     update_room();
   }
 
   /// Returns false when the source is done.
   bool step() {
     const bool was_ready = consumer_->ready();
-    health_.wait_for("its broker");
+    health_.wait_for(kind_.peer);
     const std::vector<brokers::Message> messages = consumer_->receive(was_ready ? kWait : kWait / 10);
     health_.received(messages);
     save_progress();
@@ -81,7 +89,7 @@ class BrokerSource final : public IEventSource {
     if (!messages.empty() || !was_ready) quiet_since_ = now;
     if (options_.count != 0 && sink_.counts().taken >= options_.count) return false;
     if (!drain_) return true;
-    const bool drained = consumer_->ready() && now - quiet_since_ >= kWait * 9 / 10;
+    const bool drained = consumer_->ready() && (kind_.knows_end || now - quiet_since_ >= kWait * 9 / 10);
     if (drained && !trouble.empty()) throw TransportError(trouble);
     return !drained;
   }
@@ -96,7 +104,7 @@ class BrokerSource final : public IEventSource {
     }
     wanted_bytes_ = 0;
     update_room();
-    health_.wait_for("its broker");
+    health_.wait_for(kind_.peer);
     consumer_->acknowledge();
     save_progress();
   }
@@ -179,14 +187,15 @@ class BrokerSource final : public IEventSource {
   }
 
   void announce() {
-    if (health_.report("", consumer_->lag())) log_(LogLevel::info, "consuming " + url_.redacted());
+    if (health_.report("", consumer_->lag())) log_(LogLevel::info, "consuming " + kind_.shown);
     backoff_.reset();
   }
 
+  const SourceKind kind_;
   const BrokerSourceOptions options_;
-  const Url url_{Url::parse(options_.url)};
-  const bool drain_;
-  const LogSink log_;
+  const SourceContext context_;
+  const bool drain_{context_.drain};
+  const LogSink& log_{context_.log};
   MessageSink sink_;
   std::unique_ptr<brokers::IConsumer> consumer_;
   SourcePlace place_;  ///< The place as it is stored.
@@ -200,16 +209,34 @@ class BrokerSource final : public IEventSource {
 };
 
 }  // namespace
+
+SourceKind kind_of_broker(const Url& url) {
+  const brokers::Broker& broker = brokers::broker_of(url);
+  const auto reader = std::make_shared<const MessageReader>(broker, url);
+  SourceKind kind{.name = source_name(url), .shown = url.redacted(), .peer = "its broker"};
+  if (!reader->takes_any()) kind.advice = "; accept=any in the URL makes an event of any message";
+  kind.read = std::bind_front(&MessageReader::read, reader);
+  kind.open = [&broker, url](MessageSink&, const SourceContext&, std::string name, std::string checkpoint) {
+    return brokers::make_consumer(broker, url, std::move(name), std::move(checkpoint));
+  };
+  return kind;
+}
+
+Source source_of(SourceKind kind, BrokerSourceOptions options) {
+  if (options.inbox.empty() == static_cast<bool>(options.on_new))
+    throw ConfigError("a source needs both `inbox` and `on_new`, or neither");
+  return [kind = std::move(kind), options = std::move(options)](const SourceContext& context) {
+    return std::make_unique<BrokerSource>(kind, options, context);
+  };
+}
+
 }  // namespace waybill::input
 
 waybill::Source waybill::broker_source(BrokerSourceOptions options) {
   const Url url = Url::parse(options.url);
-  const brokers::Broker& broker = brokers::broker_of(url);
-  static_cast<void>(brokers::settings_of(broker, brokers::Role::consumer, url));
-  static_cast<void>(brokers::MessageMapping(broker, url));
-  if (options.inbox.empty() == static_cast<bool>(options.on_new))
-    throw ConfigError("a source needs both `inbox` and `on_new`, or neither");
-  return [options = std::move(options)](const SourceContext& context) {
-    return std::make_unique<input::BrokerSource>(options, context);
-  };
+  const brokers::Settings settings = brokers::settings_of(brokers::broker_of(url), brokers::Role::consumer, url);
+  input::SourceKind kind = input::kind_of_broker(url);
+  kind.in_flight = settings.in_flight;
+  kind.longest_call = settings.connect_timeout + settings.timeout;
+  return input::source_of(std::move(kind), std::move(options));
 }

@@ -40,28 +40,29 @@ void take_body(const brokers::Message& message, Format format, const Limits& lim
 
 }  // namespace
 
-MessageContent MessageReader::read(const brokers::Message& message, std::string_view spare_number) const {
-  MessageContent content = read_events(message);
+MessageContent MessageReader::read(const brokers::Message& message, std::string_view spare_number,
+                                   const Limits& limits) const {
+  MessageContent content = read_events(message, limits);
   if (!takes_any() || (content.refusal.empty() && !content.events.empty())) return content;
   // A faulty CloudEvent is a message like any other, and keeps its attributes among the headers or in the payload.
   content = {};
   try {
-    take_item({.event = mapping_.event_of(message, spare_number)}, message, limits_, content, Travel::headers);
+    take_item({.event = mapping_.event_of(message, spare_number)}, message, limits, content, Travel::headers);
   } catch (const InvalidEvent& error) {
     content.refusal = error.what();
   }
   return content;
 }
 
-MessageContent MessageReader::read_events(const brokers::Message& message) const {
+MessageContent MessageReader::read_events(const brokers::Message& message, const Limits& limits) const {
   try {
     MessageContent content;
     if (auto event = brokers::binary_event(binding_, message))
-      take_item({.event = std::move(*event), .is_cloudevent = true}, message, limits_, content);
+      take_item({.event = std::move(*event), .is_cloudevent = true}, message, limits, content);
     else if (!takes_any())
-      take_body(message, Format::any, limits_, content);
+      take_body(message, Format::any, limits, content);
     else if (message.body.starts_with(kGzipMark) || message.body.find(R"("specversion")") != std::string::npos)
-      take_body(message, Format::cloudevents, limits_, content);
+      take_body(message, Format::cloudevents, limits, content);
     return content;
   } catch (const InvalidEvent& error) {
     return {{}, error.what()};

@@ -31,21 +31,19 @@ struct MessageContent {
 class MessageReader {
  public:
   /// Throws ConfigError.
-  MessageReader(const brokers::Broker& broker, const Url& url, const Limits& limits)
-      : binding_(broker.binding), mapping_(broker, url), limits_(limits) {}
+  MessageReader(const brokers::Broker& broker, const Url& url) : binding_(broker.binding), mapping_(broker, url) {}
 
   /// A CloudEvent stays what it is. Any other message becomes one event if the URL asks for that, and is otherwise read
   /// as EventReader does. MessageMapping::event_of() explains `spare_number`.
-  [[nodiscard]] MessageContent read(const brokers::Message& message, std::string_view spare_number) const;
+  [[nodiscard]] MessageContent read(const brokers::Message& message, std::string_view spare_number,
+                                    const Limits& limits) const;
   [[nodiscard]] bool takes_any() const noexcept { return mapping_.takes_any(); }
-  [[nodiscard]] const Limits& limits() const noexcept { return limits_; }
 
  private:
-  [[nodiscard]] MessageContent read_events(const brokers::Message& message) const;
+  [[nodiscard]] MessageContent read_events(const brokers::Message& message, const Limits& limits) const;
 
   brokers::Binding binding_;
   brokers::MessageMapping mapping_;
-  Limits limits_;
 };
 
 }  // namespace waybill::input

@@ -5,11 +5,9 @@
 
 #include "source/unreadable.hpp"
 #include "waybill/detail/hash.hpp"
-#include "waybill/detail/source_notes.hpp"
 #include "waybill/detail/wording.hpp"
 #include "waybill/fitted.hpp"
 #include "waybill/origin.hpp"
-#include "waybill/transports/broker.hpp"
 
 namespace waybill::input {
 namespace {
@@ -19,31 +17,28 @@ std::string inbox_number(const NewEvent& event) {
   return fitted(event.event_no + " " + event.event_source + " " + event.remark.value_or(""));
 }
 
-IConsumingStore& as_consuming(IEventRepository& store) {
-  auto* const consuming = dynamic_cast<IConsumingStore*>(&store);
-  if (consuming == nullptr) throw ConfigError("a source needs a store that lasts, such as sqlite:FILE");
-  return *consuming;
-}
-
 }  // namespace
 
-MessageSink::MessageSink(const BrokerSourceOptions& options, const SourceContext& context, WaitForStore wait_for_store)
-    : options_(options),
+MessageSink::MessageSink(const SourceKind& kind, const BrokerSourceOptions& options, const SourceContext& context,
+                         WaitForStore wait_for_store)
+    : kind_(kind),
+      options_(options),
       wait_for_store_(std::move(wait_for_store)),
       log_(context.log),
-      source_(source_name(Url::parse(options.url))),
       store_(context.store.connect()),
       plain_store_(*store_),
-      consuming_(as_consuming(*store_)),
-      reader_(brokers::broker_of(Url::parse(options.url)), Url::parse(options.url), store_->store_traits().limits),
+      consuming_(dynamic_cast<IConsumingStore*>(store_.get())),
+      limits_(store_->store_traits().limits),
       run_(detail::random_hex(24)) {
+  if (!is_durable() && (!kind.awaits_delivery || !options.inbox.empty()))
+    throw ConfigError("a source needs a store that lasts, such as sqlite:FILE");
   store_ = receiving(std::move(store_));
   if (context.wrap_store) store_ = context.wrap_store(std::move(store_));
 }
 
 std::size_t MessageSink::room(std::size_t payload_bytes) const {
   std::size_t events = SIZE_MAX;
-  if (options_.inbox.empty()) retry([&] { events = consuming_.room(payload_bytes); });
+  if (options_.inbox.empty() && is_durable()) retry([&] { events = consuming_->room(payload_bytes); });
   return events;
 }
 
@@ -73,7 +68,7 @@ void MessageSink::begin(std::span<const brokers::Message> messages) {
 }
 
 void MessageSink::read(const brokers::Message& message, std::string spare_number) {
-  MessageContent content = reader_.read(message, spare_number);
+  MessageContent content = kind_.read(message, spare_number, limits_);
   for (MessageEvent& one : content.events) {
     events_.push_back(std::move(one.event));
     message_of_.push_back(refusals_.size());
@@ -131,7 +126,7 @@ void MessageSink::pass_new_events() {
   for (const NewEvent& event : events_) {
     const std::string number = inbox_number(event);
     bool seen = false;
-    retry([&] { seen = consuming_.is_consumed(options_.inbox, number); });
+    retry([&] { seen = consuming_->is_consumed(options_.inbox, number); });
     if (seen || !fresh.insert(number).second) continue;
     Event& shown = passed.emplace_back();
     static_cast<EventContent&>(shown) = event;
@@ -139,7 +134,7 @@ void MessageSink::pass_new_events() {
   }
   if (!passed.empty()) options_.on_new(passed);
   const std::vector<std::string> numbers(fresh.begin(), fresh.end());
-  if (!numbers.empty()) retry([&] { consuming_.mark_consumed(options_.inbox, numbers); });
+  if (!numbers.empty()) retry([&] { consuming_->mark_consumed(options_.inbox, numbers); });
   counts_.taken += numbers.size();
   counts_.repeated += events_.size() - numbers.size();
 }
@@ -155,8 +150,7 @@ void MessageSink::keep_dead(std::size_t end) {
     if (refusals_[at].empty()) continue;
     const brokers::Message& message = messages_[at];
     const std::string identity = message.position.empty() ? spare_numbers_[at] : message.topic + ' ' + message.position;
-    for (NewEvent& part : unreadable_events(message, source_, identity, reader_.limits()))
-      dead.push_back(std::move(part));
+    for (NewEvent& part : unreadable_events(message, source(), identity, limits_)) dead.push_back(std::move(part));
     reasons.resize(dead.size(), refusals_[at]);
     message_of.resize(dead.size(), at);
     ++refused;
@@ -164,10 +158,11 @@ void MessageSink::keep_dead(std::size_t end) {
   message_of.push_back(end);
   kept_ = message_of.front();
   if (dead.empty()) return;
-  log_(LogLevel::warning, counted(refused, "message") + " kept as dead; " + dead[0].event_no + ": " + reasons[0] +
-                              (reader_.takes_any() ? "" : "; accept=any in the URL makes an event of any message"));
+  const std::string fate = is_durable() ? " kept as dead; " + dead[0].event_no : " gave no event";
+  log_(LogLevel::warning, counted(refused, "message") + fate + ": " + reasons[0] + kind_.advice);
   const auto write = [&](std::size_t first, std::size_t count) {
-    consuming_.append_dead(std::span(dead).subspan(first, count), std::span(reasons).subspan(first, count));
+    if (is_durable())
+      consuming_->append_dead(std::span(dead).subspan(first, count), std::span(reasons).subspan(first, count));
     kept_ = message_of[first + count];
   };
   in_parts({dead, write}, 0, dead.size());

@@ -6,9 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "source/message_reader.hpp"
+#include "source/source_kind.hpp"
 #include "waybill/consuming_store.hpp"
-#include "waybill/transports/sources.hpp"
 
 namespace waybill::input {
 
@@ -18,11 +17,13 @@ class MessageSink {
   /// Is asked when a call of the store has failed in a way that waiting may mend. It returns true after waiting.
   using WaitForStore = std::function<bool(const StorageError&)>;
 
-  /// Connects to the store. Throws ConfigError and StorageError.
-  MessageSink(const BrokerSourceOptions& options, const SourceContext& context, WaitForStore wait_for_store);
+  /// Connects to the store. The kind must outlive the sink. Throws ConfigError and StorageError.
+  MessageSink(const SourceKind& kind, const BrokerSourceOptions& options, const SourceContext& context,
+              WaitForStore wait_for_store);
 
-  /// Returns source_name() of the URL.
-  [[nodiscard]] const std::string& source() const noexcept { return source_; }
+  [[nodiscard]] const std::string& source() const noexcept { return kind_.name; }
+  /// Returns false for a store in memory. A message that gives no event is then only logged and counted as dead.
+  [[nodiscard]] bool is_durable() const noexcept { return consuming_ != nullptr; }
   /// Returns the connection without what is wrapped around it.
   [[nodiscard]] IEventRepository& plain_store() const noexcept { return plain_store_; }
   /// Returns about how many more events of that size can be taken.
@@ -60,14 +61,14 @@ class MessageSink {
   void keep_dead(std::size_t end);
   void in_parts(const Writer& writer, std::size_t first, std::size_t count);
 
+  const SourceKind& kind_;
   const BrokerSourceOptions options_;
   const WaitForStore wait_for_store_;
   const LogSink log_;
-  const std::string source_;
   std::unique_ptr<IEventRepository> store_;
   IEventRepository& plain_store_;
-  IConsumingStore& consuming_;  ///< The store is the same object as plain_store_.
-  const MessageReader reader_;
+  IConsumingStore* const consuming_;  ///< The store is the same object as plain_store_, or null.
+  const Limits limits_;
   SourceStatus counts_;
   std::string run_;  ///< The run's random name, with a count, names a message that has no position.
   std::uint64_t unnamed_{0};

@@ -22,7 +22,12 @@ void cancel_parts(input::MessageSink& sink, const Event& first, EventFilter filt
 
 RereadResult reread_messages(const BrokerSourceOptions& options, const SourceContext& context,
                              const std::function<bool()>& goes_on) {
-  input::MessageSink sink(options, context, [&](const StorageError& error) {
+  return input::reread(input::kind_of_broker(Url::parse(options.url)), options, context, goes_on);
+}
+
+RereadResult input::reread(const SourceKind& kind, const BrokerSourceOptions& options, const SourceContext& context,
+                           const std::function<bool()>& goes_on) {
+  input::MessageSink sink(kind, options, context, [&](const StorageError& error) {
     if (error.code() != ErrorCode::busy || (goes_on && !goes_on())) return false;
     std::this_thread::sleep_for(Backoff::kFirst);
     return true;

@@ -13,9 +13,9 @@ constexpr Duration kRoundTrip = std::chrono::milliseconds{10};
 
 }  // namespace
 
-SourceHealth::SourceHealth(std::string name, const brokers::Settings& settings)
-    : in_flight_(settings.in_flight),
-      longest_call_(settings.connect_timeout + settings.timeout + kLeastLag),
+SourceHealth::SourceHealth(std::string name, std::size_t in_flight, Duration longest_call)
+    : in_flight_(in_flight),
+      longest_call_(longest_call + kLeastLag),
       status_{.name = std::move(name), .trouble = "it has not connected yet"} {}
 
 void SourceHealth::wait_for(const char* what) {

@@ -16,7 +16,7 @@ namespace waybill::input {
 /// Holds the status of one source. status() may be called from any thread, and the rest from the source's.
 class SourceHealth {
  public:
-  SourceHealth(std::string name, const brokers::Settings& settings);
+  SourceHealth(std::string name, std::size_t in_flight, Duration longest_call);
 
   /// Notes that the source begins a call that may hang. `what` is a literal such as "its store".
   void wait_for(const char* what);

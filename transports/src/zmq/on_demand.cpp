@@ -5,12 +5,12 @@
 
 #include <cerrno>
 
-#include "broker/shared_library.hpp"
+#include "waybill/detail/shared_library.hpp"
 
 namespace {
 
-const waybill::brokers::SharedLibrary& loaded_libzmq() {
-  static const auto& library = *new waybill::brokers::SharedLibrary("libzmq.so.5", "libzmq5");
+const waybill::detail::SharedLibrary& loaded_libzmq() {
+  static const auto& library = *new waybill::detail::SharedLibrary("libzmq.so.5", "libzmq5");
   return library;
 }
 

@@ -91,6 +91,13 @@ template <class Items, class Item>
   return text;
 }
 
+/// Returns whether the SQL has the name as a word, in any letter case.
+[[nodiscard]] inline bool mentions(std::string sql, std::string name) {
+  const auto lower = [](unsigned char c) { return static_cast<char>(std::tolower(c)); };
+  for (std::string* text : {&sql, &name}) std::transform(text->begin(), text->end(), text->begin(), lower);
+  return contains("_" + identifier_of(sql) + "_", "_" + identifier_of(name) + "_");
+}
+
 /// The FNV-1a of 32 bits. Its values are stored, so it must never change.
 [[nodiscard]] inline std::uint32_t hash_of_text(std::string_view text) noexcept {
   return static_cast<std::uint32_t>(detail::fnv1a(text, 0x811c9dc5, 0x01000193));

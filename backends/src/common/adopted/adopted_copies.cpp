@@ -11,13 +11,6 @@ constexpr const char* kWritersCure =
     "Waybill cannot keep this event, because a column that it maps has changed: correct the mapping, and run waybill "
     "init";
 
-/// Returns whether the SQL has the name as a word, in any letter case.
-bool mentions(std::string sql, std::string name) {
-  const auto lower = [](unsigned char c) { return static_cast<char>(std::tolower(c)); };
-  for (std::string* text : {&sql, &name}) std::transform(text->begin(), text->end(), text->begin(), lower);
-  return contains("_" + identifier_of(sql) + "_", "_" + identifier_of(name) + "_");
-}
-
 }  // namespace
 
 RowCopies::RowCopies(Statements& statements, TableModel model, TableFacts original)

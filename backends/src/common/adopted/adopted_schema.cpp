@@ -159,6 +159,11 @@ ServedTable read_served_table(Statements& statements, const TableModel& given) {
   return {std::move(table), std::move(filter.scope), std::move(filter.findings), std::move(copies)};
 }
 
+std::pair<TableModel, TableFacts> read_fitting_model(Statements& statements, const TableModel& model) {
+  Described found = describe(statements, model);
+  return {std::move(found.model), std::move(found.facts)};
+}
+
 std::vector<std::string> tables_of(Statements& statements, const TableModel& given) {
   Described found = describe(statements, given);
   follow_rename(statements, found, false);

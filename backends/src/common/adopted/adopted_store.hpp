@@ -24,6 +24,10 @@ struct ServedTable {
 /// has made its delivery table, and for this very table.
 [[nodiscard]] ServedTable read_served_table(Statements& statements, const TableModel& model);
 
+/// Returns the model with its layout resolved and its names spelt as in the table, and that table. It needs nothing of
+/// `waybill init`. Throws StorageError `schema` if the two do not fit.
+[[nodiscard]] std::pair<TableModel, TableFacts> read_fitting_model(Statements& statements, const TableModel& model);
+
 /// One connection's view of an adopted table; rows() is its delivery table. A dialect adds how it inserts and locks.
 ///
 /// Rows behind the newest known key are looked at with every claim; all rows that say they are not finished, every so

@@ -25,6 +25,9 @@ struct SourcePlace {
 [[nodiscard]] SourcePlace read_source_place(IEventQueries& store, const std::string& source);
 void write_source_place(IEventQueries& store, const std::string& source, const SourcePlace& place);
 
+/// A source that follows a database's log keeps its position under this name, apart from its SourcePlace.
+[[nodiscard]] inline std::string log_place_name(const std::string& source) { return source + " log"; }
+
 /// What one source could not get from its broker, in all.
 struct SourceLosses {
   std::string source;

@@ -1,12 +1,14 @@
 #pragma once
-// A broker's messages as events of a store, as `waybill consume` takes them (docs/consuming.md). Programs link
-// waybill::sources for this.
+// A broker's messages, or the rows in a database's log, as events of a store, as `waybill consume` takes them
+// (docs/consuming.md, docs/log.md). Programs link waybill::sources for this.
 
 #include <cstddef>
 #include <functional>
+#include <memory>
 #include <span>
 #include <string>
 
+#include "waybill/change_log.hpp"
 #include "waybill/source.hpp"
 
 namespace waybill {
@@ -25,6 +27,10 @@ struct BrokerSourceOptions {
 /// that comes again, and keeps a message that gives no event as a dead one. Throws ConfigError for wrong options.
 [[nodiscard]] Source broker_source(BrokerSourceOptions options);
 
+/// Does the same for a log of open_log() (waybill/backends/log.hpp); the options' URL is not used. With a store in
+/// memory, the position in the log moves only behind events that are delivered, and those are purged at once.
+[[nodiscard]] Source log_source(std::shared_ptr<const IChangeLog> log, BrokerSourceOptions options = {});
+
 struct RereadResult {
   std::size_t read{0};        ///< The messages that now gave their events.
   std::size_t still_dead{0};  ///< The messages that still give none.
@@ -35,5 +41,8 @@ struct RereadResult {
 /// StorageError.
 RereadResult reread_messages(const BrokerSourceOptions& options, const SourceContext& context,
                              const std::function<bool()>& goes_on = {});
+/// Does the same for the rows of a log, with the limits that the store has now.
+RereadResult reread_rows(std::shared_ptr<const IChangeLog> log, const BrokerSourceOptions& options,
+                         const SourceContext& context, const std::function<bool()>& goes_on = {});
 
 }  // namespace waybill

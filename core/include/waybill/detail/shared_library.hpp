@@ -1,40 +1,33 @@
 #pragma once
-// A broker's client library is loaded when a URL asks for it: a program that uses no Kafka needs no librdkafka on its
+// Libraries that few users need are loaded at their first use: a program that uses no Kafka needs no librdkafka on its
 // machine, and pays for it with neither memory nor time to start.
 
-#include <dlfcn.h>
-
 #include <string>
-#include <utility>
 
-#include "waybill/error.hpp"
+#include "waybill/detail/cxx20.hpp"
 
-namespace waybill::brokers {
+namespace waybill::detail {
 
 /// Thread-safe. A library is never unloaded, because these libraries leave threads and exit handlers behind.
 class SharedLibrary {
  public:
   /// Throws ConfigError, which names the package to install.
-  SharedLibrary(std::string soname, const std::string& package)
-      : soname_(std::move(soname)), handle_(::dlopen(soname_.c_str(), RTLD_NOW | RTLD_LOCAL)) {
-    if (handle_ == nullptr)
-      throw ConfigError("this URL needs " + soname_ + "; install the package " + package + " (" + ::dlerror() + ")");
-  }
+  SharedLibrary(std::string soname, const std::string& package);
 
   /// Throws ConfigError.
   template <class Pointer>
   [[nodiscard]] Pointer function(const char* name) const {
-    void* found = ::dlsym(handle_, name);
-    if (found == nullptr) throw ConfigError(soname_ + " is too old: it lacks " + name);
-    return reinterpret_cast<Pointer>(found);
+    return reinterpret_cast<Pointer>(address_of(name));
   }
 
  private:
+  [[nodiscard]] void* address_of(const char* name) const;
+
   std::string soname_;
   void* handle_;
 };
 
-}  // namespace waybill::brokers
+}  // namespace waybill::detail
 
 /// Declares a member with a library function's name and type, in a struct that begins with `SharedLibrary library`.
 // NOLINTNEXTLINE(bugprone-macro-parentheses): it declares the name

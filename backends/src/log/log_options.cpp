@@ -1,0 +1,108 @@
+#include "log/log_options.hpp"
+
+#include <algorithm>
+#include <array>
+
+#include "waybill/backends/log.hpp"
+#include "waybill/detail/hash.hpp"
+#include "waybill/detail/text.hpp"
+
+namespace waybill {
+namespace logs {
+namespace {
+
+/// PostgreSQL allows 63 characters, and a second slot has the name with a suffix.
+constexpr std::size_t kLongestSlot = 56;
+constexpr std::string_view kSlotCharacters = "abcdefghijklmnopqrstuvwxyz0123456789_";
+
+constexpr std::array<OptionSpec, 5> kLogOptions{{
+    {"table", OptionType::text, "",
+     "the outbox: biz_outbox_event, a layout such as debezium, or by default that of [source.table] in --config"},
+    {"slot", OptionType::text, "", "names the position, and on PostgreSQL the slot; default: waybill_DATABASE_TABLE"},
+    {"existing", OptionType::choice, "deliver", "first start: deliver the unfinished rows that are there, or skip them",
+     "deliver|skip"},
+    {"in_flight", OptionType::integer, "1000", "rows stored in one transaction", "1..10000"},
+    {"buffer", OptionType::bytes, "16MiB", "with the store memory:, how much undelivered events may take",
+     "64KiB..1GiB"},
+}};
+
+bool has_option(std::span<const OptionSpec> specs, std::string_view name) {
+  return std::any_of(specs.begin(), specs.end(), [&](const OptionSpec& one) { return one.name == name; });
+}
+
+TableModel own_table_model() {
+  TableModel model;
+  model.table = "biz_outbox_event";
+  for (const char* name :
+       {"id", "event_no", "aggregate_type", "aggregate_id", "event_type", "event_version", "event_source",
+        "publish_channel", "topic", "routing_key", "event_payload", "event_headers", "publish_status",
+        "max_retry_count", "next_retry_time", "trace_id", "remark", "deleted", "create_time"})
+    model.columns.emplace(name, name);
+  model.status = known_table("biz_message_event")->status;
+  return model;
+}
+
+std::string default_slot(const Url& url, const TableModel& model) {
+  const std::string* option = url.option("dbname");
+  const std::string* schema = url.option("schema");
+  const std::string whole = "waybill_" + (option != nullptr ? *option : std::string(detail::trim(url.path, "/"))) +
+                            (schema != nullptr ? "_" + *schema : "") + "_" +
+                            (model.table.empty() ? model.layout : model.table);
+  std::string slot = detail::folded(whole);
+  const auto is_foreign = [](char c) { return kSlotCharacters.find(c) == std::string_view::npos; };
+  if (slot.size() <= kLongestSlot && std::none_of(slot.begin(), slot.end(), is_foreign)) return slot;
+  std::replace_if(slot.begin(), slot.end(), is_foreign, '_');
+  return slot.substr(0, kLongestSlot - 9) + "_" + detail::hex_digits(detail::fnv1a(whole)).substr(8);
+}
+
+}  // namespace
+
+std::vector<OptionSpec> log_option_specs(std::span<const OptionSpec> own, std::span<const OptionSpec> store) {
+  std::vector<OptionSpec> specs(kLogOptions.begin(), kLogOptions.end());
+  specs.insert(specs.end(), own.begin(), own.end());
+  for (const OptionSpec& one : store)
+    if (!has_option(specs, one.name) && one.name != "max_payload" && one.name != "indexes" && one.name != "attempts" &&
+        one.name != "payload")
+      specs.push_back(one);
+  return specs;
+}
+
+LogOptions read_log_options(const std::string& kind, const Url& url, const OpenContext& context,
+                            std::span<const OptionSpec> specs, std::span<const OptionSpec> store) {
+  LogOptions options{Options(url, specs), url};
+  const Options& given = options.given;
+  std::erase_if(options.store_url.query, [&](const auto& one) { return !has_option(store, one.first); });
+  options.model = chosen_table(given.text("table"), context.table).value_or(own_table_model());
+  options.reads_existing = given.text("existing") != "skip" && !options.model.skip_existing;
+  options.slot = given.given("slot") ? given.text("slot") : default_slot(url, options.model);
+  const std::string& slot = options.slot;
+  if (slot.empty() || slot.size() > kLongestSlot || slot.find_first_not_of(kSlotCharacters) != std::string::npos)
+    throw ConfigError("slot: '" + slot + "' can't be a slot's name; it has 1 to 56 lower-case letters, digits and '_'");
+  options.settings = {.name = kind + ":" + slot,
+                      .shown = url.redacted(),
+                      .in_flight = static_cast<std::size_t>(given.integer("in_flight")),
+                      .buffer = static_cast<std::size_t>(given.bytes("buffer")),
+                      .timeout = given.duration("timeout")};
+  return options;
+}
+
+}  // namespace logs
+
+FactoryRegistry<IChangeLog> builtin_logs() {
+  FactoryRegistry<IChangeLog> registry("log");
+#ifdef WAYBILL_WITH_MYSQL
+  for (const char* scheme : {"mysql", "mariadb"}) registry.add(scheme, logs::mysql_log(scheme));
+#endif
+#ifdef WAYBILL_WITH_POSTGRES
+  for (const char* scheme : {"postgres", "postgresql"}) registry.add(scheme, logs::postgres_log(scheme));
+#endif
+  return registry;
+}
+
+std::shared_ptr<const IChangeLog> open_log(std::string_view url, const std::optional<TableModel>& table) {
+  OpenContext context;
+  context.table = table;
+  return builtin_logs().open(url, context);
+}
+
+}  // namespace waybill

@@ -1,0 +1,115 @@
+#include "mysql/log/binlog_columns.hpp"
+
+#include <algorithm>
+#include <array>
+
+#include "mysql/mysql_dialect.hpp"
+
+namespace waybill::mysql {
+namespace {
+
+using Definitions = std::vector<logs::Column>;
+
+/// The declared types that are logged as each type. The first is the one to assume.
+constexpr std::array<std::pair<LogType, std::string_view>, 24> kDeclaredTypes{{
+    {LogType::tiny, "tinyint"},
+    {LogType::small, "smallint"},
+    {LogType::medium, "mediumint"},
+    {LogType::integer, "int"},
+    {LogType::big, "bigint"},
+    {LogType::single_float, "float"},
+    {LogType::double_float, "double"},
+    {LogType::decimal, "decimal"},
+    {LogType::bit, "bit"},
+    {LogType::year, "year"},
+    {LogType::date, "date"},
+    {LogType::time, "time"},
+    {LogType::datetime, "datetime"},
+    {LogType::timestamp, "timestamp"},
+    {LogType::enumeration, "enum"},
+    {LogType::set, "set"},
+    {LogType::json, "json"},
+    {LogType::vector, "vector"},
+    {LogType::fixed_text, "char binary uuid inet4 inet6"},
+    {LogType::varchar, "varchar varbinary vector"},
+    {LogType::compressed_varchar, "varchar varbinary"},
+    {LogType::blob, "text tinytext mediumtext longtext blob tinyblob mediumblob longblob"},
+    {LogType::compressed_blob, "text tinytext mediumtext longtext blob tinyblob mediumblob longblob"},
+    {LogType::geometry,
+     "geometry point linestring polygon multipoint multilinestring multipolygon geometrycollection geomcollection"},
+}};
+
+std::vector<std::string_view> declared_types(const ColumnImage& image) {
+  const auto is_it = [&](const auto& one) { return one.first == image.type; };
+  return detail::split_at(' ', std::find_if(kDeclaredTypes.begin(), kDeclaredTypes.end(), is_it)->second);
+}
+
+bool agrees(const ColumnImage& image, const logs::Column& column) {
+  const std::vector<std::string_view> types = declared_types(image);
+  return std::count(types.begin(), types.end(), column.type.substr(0, column.type.find_first_of("( "))) != 0;
+}
+
+/// MariaDB logs hidden columns behind the others: the hash of a long unique key, and the times of a versioned table.
+bool describes(const Definitions& columns, const TableMap& map) {
+  const auto is_hidden = [](const ColumnImage& one) {
+    return one.type == LogType::big || one.type == LogType::timestamp;
+  };
+  if (columns.empty() || columns.size() > map.images.size()) return false;
+  const auto visible_end = map.images.begin() + static_cast<std::ptrdiff_t>(columns.size());
+  return std::equal(map.images.begin(), visible_end, columns.begin(), agrees) &&
+         std::all_of(visible_end, map.images.end(), is_hidden);
+}
+
+std::vector<std::string> names_of_rows(const TableMap& map, const logs::LogPosition& position,
+                                       const backends::TableFacts& now, const std::vector<std::string>& told) {
+  const Definitions& before = position.columns;
+  const std::size_t count = map.images.size();
+  const auto first_names = [&](const Definitions& columns) {
+    std::vector<std::string> names(count);
+    for (std::size_t at = 0; at < std::min(count, columns.size()); ++at) names[at] = columns[at].name;
+    return names;
+  };
+  const auto is_exact = [&](const Definitions& columns) { return columns.size() == count && describes(columns, map); };
+  if (!map.names.empty()) return map.names;
+  if (is_exact(before) && !(position.may_be_altered && describes(now.columns, map))) return first_names(before);
+  if (is_exact(now.columns)) return first_names(now.columns);
+  if (told.size() == count) return told;
+  // Several ALTERs lie between the rows and now. If all have left the older columns in their places, so had the first.
+  const auto stays = [](const logs::Column& a, const logs::Column& b) { return a.name.empty() || a.name == b.name; };
+  const bool has_only_grown = before.size() <= count && count <= now.columns.size() &&
+                              std::equal(before.begin(), before.end(), now.columns.begin(), stays);
+  if (has_only_grown || describes(now.columns, map)) return first_names(now.columns);
+  throw StorageError(ErrorCode::schema,
+                     "table '" + now.name +
+                         "' was altered more than once behind the rows that come next, and the log does "
+                         "not name their " +
+                         std::to_string(count) +
+                         " columns; list them in order with columns=a,b,… in the "
+                         "source's URL, and SET GLOBAL binlog_row_metadata = FULL for the future");
+}
+
+}  // namespace
+
+bool holds_bytes(const logs::Column& column) {
+  return dialect().may_hold_bytes(column) || agrees({LogType::geometry}, column) || agrees({LogType::vector}, column);
+}
+
+std::vector<logs::Column> columns_of(const TableMap& map, const logs::LogPosition& position,
+                                     const backends::TableFacts& now, const std::vector<std::string>& told) {
+  backends::TableFacts before;
+  before.columns = position.columns;
+  Definitions columns;
+  for (const std::string& name : names_of_rows(map, position, now, told)) {
+    const ColumnImage& image = map.images[columns.size()];
+    std::array<const logs::Column*, 2> known{before.column(name), now.column(name)};
+    if (position.may_be_altered) std::swap(known[0], known[1]);
+    const auto* const found = std::find_if(known.begin(), known.end(),
+                                           [&](const auto* one) { return one != nullptr && agrees(image, *one); });
+    columns.push_back(found != known.end()
+                          ? **found
+                          : logs::Column{.name = name, .type = std::string(declared_types(image)[0]), .collation = {}});
+  }
+  return columns;
+}
+
+}  // namespace waybill::mysql

@@ -1,0 +1,18 @@
+#pragma once
+// By default a binary log names neither its columns nor all of their types, and the table may have been altered since.
+
+#include "log/log_position.hpp"
+#include "mysql/log/binlog_rows.hpp"
+
+namespace waybill::mysql {
+
+/// Returns whether the values are bytes, as those of a BLOB, a geometry or a vector are.
+[[nodiscard]] bool holds_bytes(const logs::Column& column);
+
+/// Returns the columns that the rows of this table map have. `position` has those of the rows before, `now` is the
+/// table, and `told` are the names of the URL's option `columns`. Throws StorageError `schema` if it can't tell.
+[[nodiscard]] std::vector<logs::Column> columns_of(const TableMap& map, const logs::LogPosition& position,
+                                                   const backends::TableFacts& now,
+                                                   const std::vector<std::string>& told);
+
+}  // namespace waybill::mysql

@@ -1,0 +1,202 @@
+#include "mysql/log/binlog_parser.hpp"
+
+#include "waybill/detail/hash.hpp"
+#include "waybill/detail/text.hpp"
+
+namespace waybill::mysql {
+namespace {
+
+constexpr std::size_t kChecksumBytes = 4;
+
+bool is_insert(EventType type) {
+  using enum EventType;
+  return type == write_rows || type == write_rows_v1 || type == compressed_write_rows ||
+         type == compressed_write_rows_v1;
+}
+
+bool cut_front(std::string_view& text, std::string_view front) {
+  const bool has_it = text.starts_with(front);
+  if (has_it) text.remove_prefix(front.size());
+  return has_it;
+}
+
+std::uint64_t savepoint_hash(std::string_view name) { return detail::fnv1a(detail::folded(detail::trim(name, "`\""))); }
+
+}  // namespace
+
+BinlogParser::BinlogParser(Handler& handler, FollowedTable table, BinlogPlace start, BinlogPlace end)
+    : handler_(handler), table_(std::move(table)), place_(std::move(start)), end_(std::move(end)) {
+  // The server would say so only with its first heartbeat.
+  has_reached_end_ = place_.has_gtids && place_.gtids.text() == end_.gtids.text();
+}
+
+bool BinlogParser::advance(Duration wait) {
+  if (is_releasing_) {
+    release_next();
+  } else if (payload_) {
+    const std::optional<std::string_view> event = payload_->next();
+    event ? take(*event) : payload_.reset();
+  } else if (const std::optional<std::string_view> event = handler_.next_event(wait)) {
+    take_from_server(*event);
+  } else {
+    return false;
+  }
+  return true;
+}
+
+void BinlogParser::take_from_server(std::string_view event) {
+  const EventHeader header = EventHeader::of(event);
+  if (event.size() < EventHeader::kSize + (has_checksums_ ? kChecksumBytes : 0))
+    logs::refuse_message("an event is cut");
+  if (header.type == EventType::format) {
+    has_checksums_ = event[event.size() - kChecksumBytes - 1] == 1;
+    if (!place_.has_gtids && place_.file_begun != 0 && place_.file_begun != header.seconds)
+      throw LogGone("the binary log " + place_.file + " is another file than before, as after RESET BINARY LOGS");
+    place_.file_begun = header.seconds;
+  } else if (has_checksums_) {
+    event.remove_suffix(kChecksumBytes);
+  }
+  ByteReader body(event.substr(EventHeader::kSize));
+  if (header.type == EventType::rotate) {
+    open_.reset();  // A crash may have left the file with half a transaction.
+    place_.offset = offset_ = static_cast<std::uint32_t>(body.little_endian(8));
+    if (place_.file != body.rest()) place_.file_begun = 0;
+    place_.file = body.rest();
+    has_wrapped_ = false;
+  } else if (header.end != 0 && header.type != EventType::format) {
+    has_wrapped_ = has_wrapped_ || (open_ && header.end < offset_);
+    offset_ = header.end;
+  }
+  has_reached_end_ = has_reached_end_ || std::tuple(place_.file.size(), std::string_view(place_.file), offset_) >=
+                                             std::tuple(end_.file.size(), std::string_view(end_.file), end_.offset);
+  header.type == EventType::transaction_payload ? void(payload_.emplace(body.rest())) : take(event);
+}
+
+void BinlogParser::take(std::string_view event) {
+  using enum EventType;
+  const EventHeader header = EventHeader::of(event);
+  const EventType type = header.type;
+  ByteReader body(event.substr(EventHeader::kSize));
+  if (type == gtid || type == anonymous_gtid || type == tagged_gtid || type == mariadb_gtid) return begin(header, body);
+  if (type == incident) {
+    handler_.take_statement(StatementEffect::inserts, "an incident in " + place_.file, {});
+    if (!open_) place_.offset = offset_;
+    if (open_) end_transaction();
+  } else if (!open_) {
+    if (type == table_map) logs::refuse_message("rows stand outside of a transaction");
+  } else if (type == query || type == compressed_query || type == load_query) {
+    take_query(type, body);
+  } else if (type == table_map) {
+    const TableName name = read_table_name(body);
+    if (table_.is(name.database, name.table))
+      table_id_ = name.id;
+    else if (table_id_ == name.id)
+      table_id_.reset();
+    if (table_id_ == name.id) hold(event);
+  } else if (is_insert(type)) {
+    if (table_id_ == body.little_endian(6)) hold(event);
+  } else if (type == xid || type == xa_prepare) {
+    const bool is_prepared = type == xa_prepare && body.byte() == 0;  // Otherwise it is XA COMMIT … ONE PHASE.
+    if (is_prepared && open_->rows.size() > 0)
+      prepared_.push_back({open_->xid, std::exchange(open_->rows, {}), place_});
+    end_transaction();
+  }
+}
+
+void BinlogParser::begin(const EventHeader& header, ByteReader body) {
+  Transaction& next = open_.emplace();
+  next.time = Timestamp{std::chrono::seconds{header.seconds}};
+  if (header.type == EventType::tagged_gtid) {
+    next.gtid = Gtid::of_tagged(body);
+  } else if (header.type == EventType::mariadb_gtid) {
+    constexpr unsigned kStandalone = 1;
+    constexpr unsigned kPreparedXa = 64;
+    next.gtid.number = body.little_endian(8);
+    next.gtid.source = std::to_string(body.little_endian(4)) + "-" + std::to_string(header.server_id);
+    const unsigned flags = body.byte();
+    next.has_begin = (flags & kStandalone) == 0;
+    next.is_xa = (flags & kPreparedXa) != 0;
+  } else {
+    next.gtid = Gtid::of_mysql(body);
+    // Behind 17 bytes for parallel replicas comes the time of the commit, in 55 bits.
+    if (body.rest().size() < 24) return;
+    body.bytes(17);
+    next.time = Timestamp{Duration{body.little_endian(7) & ((std::uint64_t{1} << 55U) - 1)}};
+  }
+}
+
+void BinlogParser::take_query(EventType type, ByteReader body) {
+  body.bytes(8);
+  const std::uint8_t database_size = body.byte();
+  body.bytes(2);
+  const std::uint64_t status_size = body.little_endian(2);
+  body.bytes((type == EventType::load_query ? 13 : 0) + status_size);
+  const std::string_view database = body.bytes(database_size);
+  body.byte();
+  const std::string unpacked = type == EventType::compressed_query ? uncompressed_event(body.rest()) : "";
+  std::string_view sql = type == EventType::compressed_query ? unpacked : body.rest();
+  Transaction& open = *open_;
+  if (sql == "BEGIN") {
+    open.has_begin = true;
+  } else if (sql == "COMMIT" || sql == "ROLLBACK") {
+    if (sql == "ROLLBACK") open.rows.cut_to(0);
+    end_transaction();
+  } else if (cut_front(sql, "SAVEPOINT ")) {
+    open.savepoints.emplace_back(savepoint_hash(sql), open.rows.size());
+  } else if (cut_front(sql, "ROLLBACK TO ")) {
+    const auto is_it = [hash = savepoint_hash(sql)](const auto& one) { return one.first == hash; };
+    const auto found = std::find_if(open.savepoints.rbegin(), open.savepoints.rend(), is_it);
+    if (found != open.savepoints.rend()) open.rows.cut_to(found->second);
+  } else if (cut_front(sql, "XA ")) {
+    take_xa(sql);
+  } else {
+    const StatementEffect effect = effect_on(table_, database, sql);
+    if (effect != StatementEffect::none) handler_.take_statement(effect, transaction_name(), open.time);
+    if (!open.has_begin) end_transaction();
+  }
+}
+
+void BinlogParser::take_xa(std::string_view sql) {
+  const std::string_view verb = detail::cut_word(sql);
+  if (verb == "START") open_->has_begin = open_->is_xa = true;
+  if (verb == "END") open_->xid = sql;
+  if (verb != "COMMIT" && verb != "ROLLBACK") return;
+  committed_ = std::find_if(prepared_.begin(), prepared_.end(), [&](const Prepared& one) { return one.xid == sql; });
+  if (committed_ != prepared_.end() && verb == "COMMIT") open_->rows = std::move(committed_->rows);
+  end_transaction();
+}
+
+void BinlogParser::hold(std::string_view event) {
+  open_->rows.add(event);
+  is_releasing_ = open_->rows.size() >= HeldEvents::kMostInMemory && !open_->is_xa && open_->savepoints.empty();
+}
+
+void BinlogParser::end_transaction() {
+  open_->has_ended = is_releasing_ = true;
+  if (open_->rows.size() == 0) release_next();
+}
+
+void BinlogParser::release_next() {
+  if (const std::optional<std::string_view> event = open_->rows.next()) {
+    const EventType type = EventHeader::of(*event).type;
+    ByteReader body(event->substr(EventHeader::kSize));
+    if (type != EventType::table_map) return handler_.take_rows(type, body.rest(), transaction_name(), open_->time);
+    (void)read_table_name(body);
+    return handler_.take_table_map(body.rest());
+  }
+  is_releasing_ = false;
+  if (!open_->has_ended) return;
+  place_.has_gtids = open_->gtid.number != 0;
+  if (place_.has_gtids) place_.gtids.add(open_->gtid);
+  if (!has_wrapped_) place_.offset = offset_;
+  if (committed_ != prepared_.end()) prepared_.erase(std::exchange(committed_, prepared_.end()));
+  open_.reset();
+}
+
+std::string BinlogParser::transaction_name() const {
+  if (open_->gtid.number != 0) return open_->gtid.source + ":" + std::to_string(open_->gtid.number);
+  return place_.file + ":" + std::to_string(place_.offset) + "@" +
+         std::to_string(open_->time.time_since_epoch().count());
+}
+
+}  // namespace waybill::mysql

@@ -1,0 +1,142 @@
+#include "mysql/log/binlog_place.hpp"
+
+#include <algorithm>
+#include <bit>
+
+#include "common/raw_value.hpp"
+#include "common/text_lists.hpp"
+#include "waybill/detail/text.hpp"
+
+namespace waybill::mysql {
+namespace {
+
+constexpr std::size_t kUuidLength = 36;
+
+std::string source_text(std::string_view uuid) {
+  std::string text = backends::hex_digits_of(uuid);
+  for (const std::size_t at : {20U, 16U, 12U, 8U}) text.insert(at, 1, '-');
+  return text;
+}
+
+/// Reads a number of MySQL's serialization library, whose first byte ends in a one for each further byte.
+std::uint64_t serialized_number(logs::ByteReader& bytes) {
+  const std::uint8_t first = bytes.byte();
+  const auto more = static_cast<unsigned>(std::countr_one(first));
+  const std::uint64_t rest = bytes.little_endian(more);
+  return more == 8 ? rest : (rest << 8U | first) >> (more + 1);
+}
+
+std::uint64_t decimal_or_zero(std::string_view text) { return detail::parse_number<std::uint64_t>(text).value_or(0); }
+
+}  // namespace
+
+Gtid Gtid::of_mysql(logs::ByteReader& body) {
+  body.byte();
+  return {source_text(body.bytes(16)), body.little_endian(8)};
+}
+
+// After a version, a size and the last field that can't be ignored, each field follows its number: flags, the UUID byte
+// by byte, the transaction's number with a sign in its lowest bit, and the tag.
+Gtid Gtid::of_tagged(logs::ByteReader& body) {
+  for (int skipped = 0; skipped < 6; ++skipped) serialized_number(body);
+  std::string uuid;
+  while (uuid.size() < 16) uuid += static_cast<char>(serialized_number(body));
+  Gtid gtid{source_text(uuid)};
+  serialized_number(body);
+  gtid.number = serialized_number(body) >> 1U;
+  serialized_number(body);
+  const std::string_view tag = body.bytes(serialized_number(body));
+  if (tag.empty() || tag.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789_") != std::string_view::npos)
+    logs::refuse_message("a GTID has no valid tag");
+  gtid.source.append(":").append(tag);
+  return gtid;
+}
+
+GtidSet GtidSet::parse(std::string_view text) {
+  GtidSet set;
+  while (!text.empty()) {
+    std::string_view part = detail::trim(detail::cut_word(text, ','));
+    if (const std::size_t dash = part.rfind('-'); part.find(':') == std::string_view::npos) {
+      if (dash != std::string_view::npos)
+        set.add({std::string(part.substr(0, dash)), decimal_or_zero(part.substr(dash + 1))});
+      continue;
+    }
+    const std::string uuid(detail::cut_word(part, ':'));
+    for (std::string source = uuid; !part.empty();) {
+      std::string_view range = detail::cut_word(part, ':');
+      const std::string_view front = detail::cut_word(range, '-');
+      if (const std::optional<std::uint64_t> first = detail::parse_number<std::uint64_t>(front))
+        set.ranges_[source][*first] = std::max(*first, decimal_or_zero(range));
+      else
+        source = uuid + ":" + std::string(front);
+    }
+  }
+  return set;
+}
+
+std::string GtidSet::text() const {
+  std::vector<std::string> parts;
+  for (const auto& [source, ranges] : ranges_) {
+    parts.push_back(source);
+    for (const auto& [first, last] : ranges) parts.back() += ":" + std::to_string(first) + "-" + std::to_string(last);
+  }
+  for (const auto& [domain, last] : domains_) parts.push_back(last.source + "-" + std::to_string(last.number));
+  return backends::list_of(parts, ",");
+}
+
+// A set with tags has the format's number on both sides of the count, and a tag behind each UUID.
+std::string GtidSet::encoded() const {
+  const bool has_tags =
+      std::any_of(ranges_.begin(), ranges_.end(), [](const auto& one) { return one.first.size() > kUuidLength; });
+  const std::uint64_t count = ranges_.size();
+  std::string bytes;
+  logs::append_little_endian(bytes, has_tags ? std::uint64_t{1} << 56U | count << 8U | 1U : count, 8);
+  for (const auto& [source, ranges] : ranges_) {
+    std::string_view tag = source;
+    std::string uuid(detail::cut_word(tag, ':'));
+    std::erase(uuid, '-');
+    bytes += backends::bytes_of_hex(uuid).value_or("");
+    if (has_tags) bytes.append(1, static_cast<char>(tag.size() * 2)).append(tag);
+    logs::append_little_endian(bytes, ranges.size(), 8);
+    for (const auto& [first, last] : ranges)
+      for (const std::uint64_t bound : {first, last + 1}) logs::append_little_endian(bytes, bound, 8);
+  }
+  return bytes;
+}
+
+void GtidSet::add(const Gtid& gtid) {
+  if (gtid.source.size() < kUuidLength) {
+    domains_[gtid.source.substr(0, gtid.source.find('-'))] = gtid;
+    return;
+  }
+  auto& ranges = ranges_[gtid.source];
+  const auto after = ranges.upper_bound(gtid.number);
+  const bool extends = after != ranges.begin() && std::prev(after)->second + 1 >= gtid.number;
+  std::uint64_t& last = extends ? std::prev(after)->second : ranges[gtid.number];
+  last = std::max(last, gtid.number);
+  if (after == ranges.end() || after->first != last + 1) return;
+  last = after->second;
+  ranges.erase(after);
+}
+
+bool GtidSet::shares_source_with(const GtidSet& other) const {
+  return std::any_of(ranges_.begin(), ranges_.end(),
+                     [&](const auto& one) { return other.ranges_.contains(one.first); });
+}
+
+BinlogPlace BinlogPlace::parse(std::string_view text) {
+  BinlogPlace place;
+  place.has_gtids = detail::cut_word(text) == "gtid";
+  place.gtids = GtidSet::parse(detail::cut_word(text));
+  place.offset = static_cast<std::uint32_t>(decimal_or_zero(detail::cut_word(text)));
+  place.file_begun = static_cast<std::uint32_t>(decimal_or_zero(detail::cut_word(text)));
+  place.file = text;
+  return place;
+}
+
+std::string BinlogPlace::text() const {
+  return (has_gtids ? "gtid " : "file ") + gtids.text() + ' ' + std::to_string(offset) + ' ' +
+         std::to_string(file_begun) + ' ' + file;
+}
+
+}  // namespace waybill::mysql

@@ -1,0 +1,48 @@
+#pragma once
+// A place in a binary log: by file and offset, which holds for one server, and by GTIDs, which hold for its replicas.
+
+#include <map>
+
+#include "log/byte_reader.hpp"
+
+namespace waybill::mysql {
+
+/// The name of one transaction.
+struct Gtid {
+  std::string source{};  ///< MySQL: the server's UUID, maybe with a colon and a tag. MariaDB: `DOMAIN-SERVER`.
+  std::uint64_t number{0};
+
+  /// These read the bodies of the events, and throw StorageError `corrupt`.
+  [[nodiscard]] static Gtid of_mysql(logs::ByteReader& body);
+  [[nodiscard]] static Gtid of_tagged(logs::ByteReader& body);
+};
+
+/// MySQL's set of transactions, or MariaDB's last transaction of each domain.
+class GtidSet {
+ public:
+  /// Reads what either server shows.
+  [[nodiscard]] static GtidSet parse(std::string_view text);
+  [[nodiscard]] std::string text() const;
+  /// Returns MySQL's set as COM_BINLOG_DUMP_GTID takes it.
+  [[nodiscard]] std::string encoded() const;
+
+  void add(const Gtid& gtid);
+  [[nodiscard]] bool shares_source_with(const GtidSet& other) const;
+
+ private:
+  std::map<std::string, std::map<std::uint64_t, std::uint64_t>> ranges_;  ///< The first and last numbers, by source.
+  std::map<std::string, Gtid> domains_;
+};
+
+struct BinlogPlace {
+  std::string file{};
+  std::uint32_t offset{0};
+  std::uint32_t file_begun{0};  ///< The time tells the file from a later one of its name; it is 0 if it is not known.
+  bool has_gtids{false};        ///< The last transaction had a GTID, so `gtids` stands for this place.
+  GtidSet gtids{};
+
+  [[nodiscard]] static BinlogPlace parse(std::string_view text);
+  [[nodiscard]] std::string text() const;
+};
+
+}  // namespace waybill::mysql

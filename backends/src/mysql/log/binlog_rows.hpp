@@ -1,0 +1,83 @@
+#pragma once
+// The events of a binary log that describe a table and hold its new rows. All throws StorageError `corrupt`.
+
+#include <optional>
+#include <span>
+
+#include "mysql/log/binlog_values.hpp"
+
+namespace waybill::mysql {
+
+/// The numbers are the servers'; those from 160 on are MariaDB's.
+enum class EventType : std::uint8_t {
+  query = 2,
+  rotate = 4,
+  format = 15,
+  xid = 16,
+  load_query = 18,
+  table_map = 19,
+  write_rows_v1 = 23,
+  incident = 26,
+  heartbeat = 27,
+  write_rows = 30,
+  gtid = 33,
+  anonymous_gtid = 34,
+  xa_prepare = 38,
+  transaction_payload = 40,
+  tagged_gtid = 42,
+  mariadb_gtid = 162,
+  compressed_query = 165,
+  compressed_write_rows_v1 = 166,
+  compressed_write_rows = 169,
+};
+
+struct EventHeader {
+  static constexpr std::size_t kSize = 19;
+
+  std::uint32_t seconds;
+  EventType type;
+  std::uint32_t server_id;
+  std::uint32_t size;
+  std::uint32_t end;  ///< The offset of the next event in the file, or 0 if this one is in none.
+
+  [[nodiscard]] static EventHeader of(std::string_view event);
+};
+
+/// Reads the protocol's number of 1, 3, 4 or 9 bytes.
+std::uint64_t packed_number(ByteReader& bytes);
+
+struct TableName {
+  std::uint64_t id;
+  std::string_view database;
+  std::string_view table;
+};
+/// Reads the start of a table map's body.
+[[nodiscard]] TableName read_table_name(ByteReader& body);
+
+struct TableMap {
+  std::vector<ColumnImage> images{};
+  std::vector<std::string> names{};  ///< The log has them only with binlog_row_metadata=FULL.
+};
+/// Reads the rest of that body.
+[[nodiscard]] TableMap read_table_map(ByteReader body);
+
+/// The rows of one event.
+class RowImages {
+ public:
+  /// The body must outlive this object. The images are those of the table map before it.
+  RowImages(EventType type, std::string_view body, std::span<const ColumnImage> images);
+
+  /// Returns false for a column that binlog_row_image has left out. Its values read as NULL.
+  [[nodiscard]] bool has(std::size_t column) const;
+  /// Reads the next row's values for ValueFormat::text(). Returns false at the end.
+  [[nodiscard]] bool next(std::vector<std::optional<std::string_view>>& values);
+
+ private:
+  std::span<const ColumnImage> images_;
+  std::string_view present_;
+  std::size_t present_count_{0};
+  std::string uncompressed_;
+  ByteReader rest_;
+};
+
+}  // namespace waybill::mysql

@@ -1,0 +1,157 @@
+#include "mysql/log/binlog_stream.hpp"
+
+#include <fcntl.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <random>
+
+#ifdef MARIADB_PACKAGE_VERSION
+#include <mariadb_rpl.h>
+#endif
+
+namespace waybill::mysql {
+namespace {
+
+constexpr std::size_t kMostFetched = std::size_t{1} << 20U;
+constexpr unsigned kLostConnection = 2013;
+
+/// A server drops the older of two readers with one id, and does not wait for more events with the id 0.
+unsigned random_server_id() { return std::random_device{}() | 0x80000000U; }
+
+}  // namespace
+
+#ifdef MARIADB_PACKAGE_VERSION
+
+/// Connector/C knows nothing of MySQL's GTIDs, and mariadb_rpl_fetch() fails on MySQL's compressed transactions.
+class BinlogStream::Dump {
+ public:
+  Dump(MYSQL* mysql, const std::string& file, std::uint32_t offset, const std::string& gtids) : mysql_(mysql) {
+    gtids.empty() ? ask_by_file(file, offset) : ask_by_gtids(gtids);
+  }
+
+  std::string_view fetch() {
+    const unsigned long size = mysql_net_read_packet(mysql_);
+    if (size == packet_error) throw_last_error(mysql_, "read the binary log");
+    return {reinterpret_cast<const char*>(mysql_->net.read_pos), size};
+  }
+
+ private:
+  void ask_by_file(const std::string& file, std::uint32_t offset) {
+    const std::unique_ptr<MARIADB_RPL, decltype(&mariadb_rpl_close)> request(mariadb_rpl_init(mysql_),
+                                                                             mariadb_rpl_close);
+    if (!request) throw_last_error(mysql_, "ask for the binary log");
+    if (!file.empty()) mariadb_rpl_optionsv(request.get(), MARIADB_RPL_FILENAME, file.c_str(), file.size());
+    mariadb_rpl_optionsv(request.get(), MARIADB_RPL_START, static_cast<unsigned long>(offset));
+    mariadb_rpl_optionsv(request.get(), MARIADB_RPL_SERVER_ID, random_server_id());
+    if (mariadb_rpl_open(request.get()) != 0) throw_last_error(mysql_, "ask for the binary log");
+  }
+
+  // The command has flags, the reader's id, an empty file name, an offset and the set.
+  void ask_by_gtids(const std::string& gtids) {
+    constexpr int kDumpByGtids = 30;
+    std::string command(2, '\0');
+    for (const std::uint64_t number : {std::uint64_t{random_server_id()}, std::uint64_t{0}, std::uint64_t{4},
+                                       std::uint64_t{0}, std::uint64_t{gtids.size()}})
+      logs::append_little_endian(command, number, 4);
+    command += gtids;
+    if (mysql_->methods->db_command(mysql_, static_cast<enum_server_command>(kDumpByGtids), command.data(),
+                                    command.size(), 1, nullptr) != 0)
+      throw_last_error(mysql_, "ask for the binary log");
+  }
+
+  MYSQL* mysql_;
+};
+
+#else
+
+class BinlogStream::Dump {
+ public:
+  Dump(MYSQL* mysql, const std::string& file, std::uint32_t offset, std::string gtids) : mysql_(mysql) {
+    request_.file_name = file.c_str();
+    request_.file_name_length = file.size();
+    request_.start_position = offset;
+    request_.server_id = random_server_id();
+    request_.flags = gtids.empty() ? 0 : MYSQL_RPL_GTID;
+    request_.gtid_set_arg = gtids.data();
+    request_.gtid_set_encoded_size = gtids.size();
+    if (mysql_binlog_open(mysql_, &request_) != 0) throw_last_error(mysql_, "ask for the binary log");
+  }
+
+  std::string_view fetch() {
+    if (mysql_binlog_fetch(mysql_, &request_) != 0) throw_last_error(mysql_, "read the binary log");
+    return {reinterpret_cast<const char*>(request_.buffer), request_.size};
+  }
+
+ private:
+  MYSQL* mysql_;
+  MYSQL_RPL request_{};
+};
+
+#endif
+
+// With the checksum NONE, only the events behind a file's format description have one.
+BinlogStream::BinlogStream(const MysqlOptions& options, const BinlogPlace& start) : connection_(options) {
+  const std::string period =
+      std::to_string(std::min<Duration>(options.timeout / 4, std::chrono::seconds{1}).count() * 1000);
+  connection_.execute(
+      "SET @master_binlog_checksum = 'NONE', @source_binlog_checksum = 'NONE', @master_heartbeat_period = " + period +
+      ", @source_heartbeat_period = " + period + ", @mariadb_slave_capability = 4");
+  const bool by_state = start.has_gtids && is_mariadb(connection_.handle());
+  if (by_state) connection_.execute("SET @slave_connect_state = " + backends::enclosed(start.gtids.text(), '\''));
+  dump_ = start.has_gtids ? std::make_unique<Dump>(connection_.handle(), "", 4, by_state ? "" : start.gtids.encoded())
+                          : std::make_unique<Dump>(connection_.handle(), start.file, start.offset, "");
+  socket_ = ::fcntl(connection_.handle()->net.fd, F_DUPFD_CLOEXEC, 0);
+  thread_ = std::thread([this] { fetch_all(); });
+}
+
+BinlogStream::~BinlogStream() {
+  std::unique_lock lock(mutex_);
+  is_stopped_ = true;
+  lock.unlock();
+  changed_.notify_all();
+  (void)::shutdown(socket_, SHUT_RD);
+  thread_.join();
+  (void)::close(socket_);
+}
+
+void BinlogStream::fetch_all() noexcept {
+  (void)mysql_thread_init();
+  try {
+    for (;;) {
+      const std::string_view packet = dump_->fetch();
+      if (!packet.starts_with('\0')) throw_error(kLostConnection, "read the binary log", "the server has ended it");
+      std::unique_lock lock(mutex_);
+      changed_.wait(lock, [this] { return is_stopped_ || fetched_.size() < kMostFetched; });
+      if (is_stopped_) break;
+      const bool is_first = fetched_.empty();
+      logs::append_little_endian(fetched_, packet.size() - 1, 4);
+      fetched_ += packet.substr(1);
+      lock.unlock();
+      if (is_first) changed_.notify_all();
+    }
+  } catch (...) {
+    const std::lock_guard lock(mutex_);
+    error_ = std::current_exception();
+    changed_.notify_all();
+  }
+  mysql_thread_end();
+}
+
+std::optional<std::string_view> BinlogStream::next(Duration wait) {
+  if (unread_.empty()) {
+    taken_.clear();
+    if (taken_.capacity() > 4 * kMostFetched) taken_.shrink_to_fit();
+    std::unique_lock lock(mutex_);
+    if (wait > Duration{0}) changed_.wait_for(lock, wait, [this] { return !fetched_.empty() || error_; });
+    if (fetched_.empty() && error_) std::rethrow_exception(error_);
+    if (fetched_.empty()) return std::nullopt;
+    taken_.swap(fetched_);
+    lock.unlock();
+    changed_.notify_all();
+    unread_ = logs::ByteReader(taken_);
+  }
+  return unread_.bytes(unread_.little_endian(4));
+}
+
+}  // namespace waybill::mysql

@@ -1,0 +1,43 @@
+#pragma once
+// Receives the events of a binary log, as a replica does.
+
+#include <condition_variable>
+#include <mutex>
+#include <thread>
+
+#include "mysql/log/binlog_place.hpp"
+#include "mysql/mysql_connection.hpp"
+
+namespace waybill::mysql {
+
+/// Both client libraries block until an event comes, and neither tells whether one waits in its buffers. So a thread
+/// fetches them, up to a megabyte ahead. The methods are for one thread, and throw StorageError.
+class BinlogStream {
+ public:
+  BinlogStream(const MysqlOptions& options, const BinlogPlace& start);
+  ~BinlogStream();
+  BinlogStream(const BinlogStream&) = delete;
+  BinlogStream& operator=(const BinlogStream&) = delete;
+
+  /// The event is valid until the next call. Returns nullopt if none has come within `wait`.
+  [[nodiscard]] std::optional<std::string_view> next(Duration wait);
+
+ private:
+  class Dump;
+  void fetch_all() noexcept;
+
+  Connection connection_;
+  int socket_{-1};  ///< The socket is a duplicate, since a library closes its own at an error.
+  std::unique_ptr<Dump> dump_;
+  std::string taken_;
+  logs::ByteReader unread_{{}};  ///< The rest of taken_.
+
+  std::mutex mutex_;  ///< The mutex guards the members below.
+  std::condition_variable changed_;
+  std::string fetched_;  ///< Events, each behind its length.
+  std::exception_ptr error_;
+  bool is_stopped_{false};
+  std::thread thread_;
+};
+
+}  // namespace waybill::mysql

@@ -1,0 +1,251 @@
+#include "mysql/log/binlog_values.hpp"
+
+#include <arpa/inet.h>
+
+#include <algorithm>
+#include <array>
+#include <bit>
+#include <charconv>
+#include <cmath>
+
+#include "common/text_lists.hpp"
+#include "mysql/log/binlog_compression.hpp"
+#include "waybill/detail/text.hpp"
+#include "waybill/time.hpp"
+
+namespace waybill::mysql {
+namespace {
+
+using logs::refuse_message;
+
+constexpr unsigned kGroupDigits = 9;
+/// A DECIMAL is kept in groups of nine digits. These are the bytes of a group with so many digits.
+constexpr std::array<unsigned, 10> kGroupBytes{0, 1, 1, 2, 2, 3, 3, 4, 4, 4};
+
+unsigned decimal_bytes(unsigned digits) { return digits / kGroupDigits * 4 + kGroupBytes[digits % kGroupDigits]; }
+
+std::string with_zeros(std::string digits, std::size_t width) {
+  return digits.insert(0, width - std::min(width, digits.size()), '0');
+}
+
+std::string padded_number(std::uint64_t number, std::size_t width) { return with_zeros(std::to_string(number), width); }
+
+std::string day_text(std::uint64_t year, std::uint64_t month, std::uint64_t day) {
+  return padded_number(year, 4) + '-' + padded_number(month, 2) + '-' + padded_number(day, 2);
+}
+
+/// The last bytes of a time count hundredths, ten thousandths or millionths of a second.
+std::uint64_t microseconds_of(std::uint64_t fraction, unsigned scale) {
+  return fraction * (scale <= 2 ? 10'000 : scale <= 4 ? 100 : 1);
+}
+
+std::string temporal_text(std::string_view raw, const ColumnImage& image) {
+  ByteReader value(raw);
+  const unsigned scale = image.scale;
+  const std::size_t fraction_bytes = (scale + 1) / 2;
+  if (image.type == LogType::time) {
+    const std::uint64_t zero = std::uint64_t{1} << (8 * raw.size() - 1);
+    const std::uint64_t stored = value.big_endian(raw.size());
+    const std::uint64_t size = stored < zero ? zero - stored : stored - zero;
+    const std::uint64_t fraction = size & ((std::uint64_t{1} << (8 * fraction_bytes)) - 1);
+    return time_text(stored < zero, size >> (8 * fraction_bytes), microseconds_of(fraction, scale), scale);
+  }
+  const std::uint64_t whole = value.big_endian(raw.size() - fraction_bytes);
+  const std::uint64_t micros = microseconds_of(value.big_endian(fraction_bytes), scale);
+  if (image.type == LogType::datetime || whole == 0) return datetime_text(whole & 0x7FFFFFFFFF, micros, scale);
+  std::string text = format_time(Timestamp{std::chrono::seconds{whole} + Duration{micros}});
+  text[10] = ' ';
+  return text.substr(0, scale == 0 ? 19 : 20 + scale);
+}
+
+/// Reads the labels of `enum('a','it''s')`.
+std::vector<std::string> labels_of(std::string_view type) {
+  std::vector<std::string> labels;
+  bool is_inside = false;
+  for (std::size_t at = 0; at + 1 < type.size(); ++at) {
+    const char c = type[at];
+    if (is_inside && (c == '\\' || (c == '\'' && type[at + 1] == '\''))) {
+      const char escaped = type[++at];
+      labels.back() += escaped == 'n' ? '\n' : escaped == 'r' ? '\r' : escaped == '0' ? '\0' : escaped;
+    } else if (c == '\'') {
+      is_inside = !is_inside;
+      if (is_inside) labels.emplace_back();
+    } else if (is_inside) {
+      labels.back() += c;
+    }
+  }
+  return labels;
+}
+
+/// Lays out `D.DDDe±XX` as the server does: without an exponent, unless that takes more than 14 further zeros.
+std::string without_short_exponent(std::string_view scientific) {
+  const std::string sign = scientific.starts_with('-') ? "-" : "";
+  scientific.remove_prefix(sign.size());
+  std::string digits(detail::cut_word(scientific, 'e'));
+  std::erase(digits, '.');
+  digits.resize(std::max<std::size_t>(1, digits.find_last_not_of('0') + 1));
+  const int exponent = detail::parse_number<int>(scientific.substr(scientific.starts_with('+') ? 1 : 0)).value_or(0);
+  const auto point = static_cast<std::size_t>(std::abs(exponent + 1));
+  if (exponent < -15 || (exponent >= 15 && digits.size() <= point))
+    return sign + digits.insert(1, digits.size() > 1 ? "." : "") + 'e' + std::to_string(exponent);
+  if (exponent < 0) return sign + "0." + std::string(point, '0') + digits;
+  return sign + (digits.size() > point ? digits.insert(point, ".") : digits.append(point - digits.size(), '0'));
+}
+
+template <class... Format>
+std::string chars_of(double number, Format... format) {
+  if (!std::isfinite(number)) refuse_message("a number is not finite");
+  std::array<char, 600> text{};
+  return {text.data(), std::to_chars(text.data(), text.data() + text.size(), number, format...).ptr};
+}
+
+}  // namespace
+
+std::string double_text(double number) {
+  return without_short_exponent(chars_of(number, std::chars_format::scientific));
+}
+
+std::string decimal_text(std::string_view raw, unsigned precision, unsigned scale) {
+  if (raw.empty() || scale > precision) refuse_message("a DECIMAL has no digits");
+  std::string bytes(raw);
+  const bool is_negative = (static_cast<unsigned char>(bytes[0]) & 0x80U) == 0;
+  bytes[0] = static_cast<char>(static_cast<unsigned char>(bytes[0]) ^ 0x80U);
+  for (char& c : bytes) c = is_negative ? static_cast<char>(~static_cast<unsigned char>(c)) : c;
+  ByteReader groups(bytes);
+  const auto group = [&](unsigned digits) { return padded_number(groups.big_endian(kGroupBytes[digits]), digits); };
+  std::string text = group((precision - scale) % kGroupDigits);
+  for (unsigned count = (precision - scale) / kGroupDigits; count > 0; --count) text += group(kGroupDigits);
+  text.erase(0, std::min(text.find_first_not_of('0'), text.size() - 1));
+  if (scale > 0) text += '.';
+  for (unsigned left = scale; left > 0; left -= std::min(left, kGroupDigits))
+    text += group(std::min(left, kGroupDigits));
+  return is_negative ? '-' + text : text;
+}
+
+std::string time_text(bool is_negative, std::uint64_t packed, std::uint64_t microseconds, unsigned scale) {
+  return (is_negative ? "-" : "") + padded_number(packed >> 12U, 2) + ':' + padded_number(packed >> 6U & 63U, 2) + ':' +
+         padded_number(packed & 63U, 2) + (scale == 0 ? "" : '.' + padded_number(microseconds, 6).substr(0, scale));
+}
+
+std::string datetime_text(std::uint64_t packed, std::uint64_t microseconds, unsigned scale) {
+  const std::uint64_t months = packed >> 22U;
+  return day_text(months / 13, months % 13, packed >> 17U & 31U) + ' ' +
+         time_text(false, packed & 0x1FFFFU, microseconds, scale);
+}
+
+ColumnImage read_column_image(std::uint8_t type, ByteReader& metadata) {
+  using enum LogType;
+  ColumnImage image{static_cast<LogType>(type)};
+  const LogType is = image.type;
+  if (is == tiny || is == year || is == small || is == medium || is == date || is == integer || is == big) {
+    image.size = is == big ? 8 : is == integer ? 4 : is == small ? 2 : is == tiny || is == year ? 1 : 3;
+  } else if (is == single_float || is == double_float) {
+    metadata.byte();
+    image.size = is == single_float ? 4 : 8;
+  } else if (is == timestamp || is == datetime || is == LogType::time) {
+    image.scale = std::min<unsigned>(metadata.byte(), 6);
+    image.size = (is == datetime ? 5 : is == timestamp ? 4 : 3) + (image.scale + 1) / 2;
+  } else if (is == decimal) {
+    image.precision = metadata.byte();
+    image.scale = std::min<unsigned>(metadata.byte(), image.precision);
+    image.size = decimal_bytes(image.precision - image.scale) + decimal_bytes(image.scale);
+  } else if (is == bit) {
+    image.size = metadata.byte() == 0 ? 0 : 1;
+    image.size += metadata.byte();
+  } else if (is == varchar || is == compressed_varchar) {
+    image = {is, metadata.little_endian(2) > 255 ? 2U : 1U, true};
+  } else if (is == blob || is == compressed_blob || is == json || is == geometry || is == vector) {
+    image = {is, metadata.byte(), true};
+  } else if (is == fixed_text) {
+    // The first byte is the real type. A CHAR of over 255 bytes has two bits of its length there.
+    const unsigned real = metadata.byte();
+    const std::uint8_t length = metadata.byte();
+    const bool is_text = (real | 0x30U) == static_cast<unsigned>(fixed_text);
+    image = is_text ? ColumnImage{is, (real & 0x30U) == 0x30U ? 1U : 2U, true}
+                    : ColumnImage{static_cast<LogType>(real), length};
+    if (!is_text && image.type != enumeration && image.type != set) refuse_message("a CHAR is of an unknown kind");
+  } else if (is == old_time || is == old_datetime || is == old_timestamp) {
+    refuse_message("a time column has the format of MySQL 5.5; renew it with ALTER TABLE … FORCE");
+  } else {
+    refuse_message("a column has the unknown type " + std::to_string(type));
+  }
+  return image;
+}
+
+ValueFormat::ValueFormat(ColumnImage image, std::string declared, JsonBlanks blanks)
+    : image_(image), declared_(std::move(declared)), blanks_(blanks), labels_(labels_of(declared_)) {
+  std::string_view rest = declared_;
+  detail::cut_word(rest, '(');
+  std::string_view numbers = detail::cut_word(rest, ')');
+  width_ = detail::parse_number<std::uint8_t>(detail::cut_word(numbers, ',')).value_or(0);
+  if (image_.type == LogType::single_float || image_.type == LogType::double_float) {
+    image_.precision = numbers.empty() ? 0 : 1;  // FLOAT(M,D) is shown with D digits behind its point.
+    image_.scale = detail::parse_number<std::uint8_t>(numbers).value_or(0);
+  }
+}
+
+std::string ValueFormat::number_text(std::string_view raw) const {
+  if (image_.type == LogType::decimal) return decimal_text(raw, image_.precision, image_.scale);
+  const std::uint64_t bits = ByteReader(raw).little_endian(raw.size());
+  if (image_.type == LogType::single_float || image_.type == LogType::double_float) {
+    const bool is_single = image_.type == LogType::single_float;
+    const double number =
+        is_single ? std::bit_cast<float>(static_cast<std::uint32_t>(bits)) : std::bit_cast<double>(bits);
+    if (image_.precision != 0) return chars_of(number, std::chars_format::fixed, static_cast<int>(image_.scale));
+    return is_single ? without_short_exponent(chars_of(number, std::chars_format::scientific, 5)) : double_text(number);
+  }
+  if (declared_.find("unsigned") != std::string::npos)
+    return padded_number(bits, declared_.ends_with("zerofill") ? width_ : 0);
+  const std::size_t unused = 64 - 8 * raw.size();
+  return std::to_string(static_cast<std::int64_t>(bits << unused) /
+                        static_cast<std::int64_t>(std::uint64_t{1} << unused));
+}
+
+std::string ValueFormat::label_text(std::uint64_t number) const {
+  if (image_.type == LogType::enumeration)
+    return number == 0                ? ""
+           : number <= labels_.size() ? labels_[static_cast<std::size_t>(number - 1)]
+                                      : std::to_string(number);
+  std::string text;
+  for (std::size_t at = 0; at < labels_.size() && number != 0; ++at, number >>= 1U)
+    if ((number & 1U) != 0) text += labels_[at] + (number == 1 ? "" : ",");
+  return text;
+}
+
+// The log leaves out the zeros at the end of a BINARY, and MariaDB's UUID and addresses are such.
+std::string_view ValueFormat::padded_text(std::string_view raw) {
+  const bool is_address = declared_.starts_with("inet");
+  if (!declared_.starts_with("binary") && declared_ != "uuid" && !is_address) return raw;
+  text_ = raw;
+  text_.resize(std::max(raw.size(), declared_.starts_with("binary") ? width_ : 16));
+  if (declared_ == "uuid") {
+    text_ = backends::hex_digits_of(text_);
+    for (const std::size_t at : {20U, 16U, 12U, 8U}) text_.insert(at, 1, '-');
+  } else if (is_address) {
+    std::array<char, INET6_ADDRSTRLEN> address{};
+    (void)::inet_ntop(declared_ == "inet4" ? AF_INET : AF_INET6, text_.data(), address.data(), address.size());
+    text_ = address.data();
+  }
+  return text_;
+}
+
+std::string_view ValueFormat::text(std::string_view raw) {
+  using enum LogType;
+  const LogType is = image_.type;
+  if (is == varchar || is == blob || is == geometry || is == vector) return raw;
+  if (is == fixed_text) return padded_text(raw);
+  if (is == compressed_blob || is == compressed_varchar) return text_ = uncompressed_column(raw);
+  if (is == timestamp || is == datetime || is == LogType::time) return text_ = temporal_text(raw, image_);
+  if (is == bit) return text_ = std::to_string(ByteReader(raw).big_endian(raw.size()));
+  if (is == json) {
+    text_.clear();
+    append_json(text_, raw, blanks_);
+    return text_;
+  }
+  if (is != enumeration && is != set && is != year && is != date) return text_ = number_text(raw);
+  const std::uint64_t number = ByteReader(raw).little_endian(raw.size());
+  if (is == date) return text_ = day_text(number >> 9U, number >> 5U & 15U, number & 31U);
+  return text_ = is == year ? padded_number(number == 0 ? 0 : 1900 + number, 4) : label_text(number);
+}
+
+}  // namespace waybill::mysql

@@ -1,0 +1,59 @@
+#pragma once
+// The messages of the pgoutput plugin, in version 1 of its protocol, that describe a table and its new rows.
+
+#include <vector>
+
+#include "common/raw_value.hpp"
+#include "log/byte_reader.hpp"
+
+namespace waybill::postgres {
+
+struct Relation {
+  struct Column {
+    std::string name;
+    std::uint64_t type;
+    bool operator==(const Column&) const = default;
+  };
+  std::uint64_t oid{0};
+  std::string name{};  ///< The schema, a dot and the table.
+  std::vector<Column> columns{};
+
+  bool operator==(const Relation&) const = default;
+};
+
+/// Reads a Relation message behind its first byte.
+[[nodiscard]] inline Relation read_relation(logs::ByteReader& message) {
+  Relation relation{.oid = message.big_endian(4)};
+  relation.name = std::string(message.until_nul()) + ".";
+  relation.name += message.until_nul();
+  message.byte();  // The replica identity does not concern inserts.
+  for (std::uint64_t count = message.big_endian(2); count > 0; --count) {
+    message.byte();
+    relation.columns.push_back({std::string(message.until_nul()), message.big_endian(4)});
+    message.bytes(4);
+  }
+  return relation;
+}
+
+/// Reads the values of an Insert message behind its relation's OID.
+inline void read_new_tuple(logs::ByteReader& message, std::vector<std::optional<std::string_view>>& values) {
+  if (message.byte() != 'N') logs::refuse_message("an insert has no new row");
+  values.clear();
+  for (std::uint64_t count = message.big_endian(2); count > 0; --count) {
+    const std::uint8_t kind = message.byte();
+    if (kind != 'n' && kind != 't') logs::refuse_message("a value of an insert is neither NULL nor text");
+    values.push_back(kind == 'n' ? std::nullopt : std::optional(message.bytes(message.big_endian(4))));
+  }
+}
+
+/// Returns a value as `CAST(… AS text)` shows it, or the bytes of a bytea, which are then kept in `room`.
+[[nodiscard]] inline std::string_view plain_value(std::string_view sent, std::string_view type, std::string& room) {
+  if (type == "bool") return sent == "t" ? "true" : "false";
+  if (type == "bpchar") return sent.substr(0, sent.find_last_not_of(' ') + 1);
+  if (type != "bytea") return sent;
+  std::optional<std::string> bytes = sent.starts_with("\\x") ? backends::bytes_of_hex(sent.substr(2)) : std::nullopt;
+  if (!bytes) logs::refuse_message("a bytea is not in hexadecimal digits");
+  return room = std::move(*bytes);
+}
+
+}  // namespace waybill::postgres

@@ -1,0 +1,43 @@
+#pragma once
+// A connection in PostgreSQL's replication protocol.
+
+#include "postgres/postgres_connection.hpp"
+
+namespace waybill::postgres {
+
+/// A place in the write-ahead log.
+using Lsn = std::uint64_t;
+
+[[nodiscard]] std::string lsn_text(Lsn lsn);
+/// Returns 0 for a text that is none.
+[[nodiscard]] Lsn parse_lsn(std::string_view text);
+
+/// Thread-confined. Throws ServerError, also when the server has been silent for the options' timeout.
+class ReplicationConnection {
+ public:
+  explicit ReplicationConnection(PostgresOptions options);
+  ~ReplicationConnection();
+  ReplicationConnection(const ReplicationConnection&) = delete;
+  ReplicationConnection& operator=(const ReplicationConnection&) = delete;
+
+  /// Runs a command, and returns its first row. START_REPLICATION returns when the stream has begun.
+  std::vector<std::string> run(const std::string& command);
+  [[nodiscard]] bool is_streaming() const noexcept { return is_streaming_; }
+  /// Returns the next message of the stream, which is valid until the next call, or nullopt after `wait`.
+  [[nodiscard]] std::optional<std::string_view> next(Duration wait);
+  /// Tells the server what has arrived, and up to where the slot may move. With 0 the slot stays.
+  void send_status(Lsn received, Lsn confirmed, bool wants_reply);
+
+ private:
+  /// Reads what the server has sent, after waiting for it if `until` has not come.
+  void receive(Duration until);
+  [[nodiscard]] Result result();
+
+  std::unique_ptr<PGconn, decltype(&PQfinish)> handle_;
+  std::unique_ptr<char, decltype(&PQfreemem)> message_{nullptr, PQfreemem};
+  Duration timeout_;
+  Duration heard_at_{};
+  bool is_streaming_{false};
+};
+
+}  // namespace waybill::postgres

@@ -1,0 +1,80 @@
+#include "config/source_list.hpp"
+
+#include <algorithm>
+
+#include "waybill/backends/log.hpp"
+#include "waybill/detail/source_notes.hpp"
+#include "waybill/redaction.hpp"
+
+namespace waybill::cli {
+namespace {
+
+ChosenSource choose_source(const ConfiguredSource& given, const BrokerSourceOptions& options) {
+  const Url url = Url::parse(given.url);
+  ChosenSource chosen{source_name(url), options};
+  chosen.options.url = given.url;
+  if (names_log(given.url)) {
+#ifdef WAYBILL_WITH_LOG
+    chosen.log = open_log(given.url, given.table);
+    chosen.name = chosen.log->settings().name;
+#else
+    throw ConfigError("this build can't follow a database's log; build with -DWAYBILL_WITH_LOG=ON");
+#endif
+  } else if (given.table) {
+    throw ConfigError("only the source of a database's log has a [source.table]");
+  }
+  return chosen;
+}
+
+}  // namespace
+
+bool names_log(std::string_view url) {
+  const std::string_view scheme = url.substr(0, url.find(':'));
+  return scheme == "mysql" || scheme == "mariadb" || scheme == "postgres" || scheme == "postgresql";
+}
+
+Source ChosenSource::source() const {
+#ifdef WAYBILL_WITH_LOG
+  if (log) return log_source(log, options);
+#endif
+  return broker_source(options);
+}
+
+RereadResult ChosenSource::reread(const SourceContext& context, const std::function<bool()>& goes_on) const {
+#ifdef WAYBILL_WITH_LOG
+  if (log) return reread_rows(log, options, context, goes_on);
+#endif
+  return reread_messages(options, context, goes_on);
+}
+
+std::vector<ChosenSource> chosen_sources(const Session& store, std::span<const std::string> urls,
+                                         const BrokerSourceOptions& options,
+                                         const std::function<void(const ChosenSource&)>& check) {
+  std::vector<ConfiguredSource> given;
+  for (const std::string& url : urls) given.push_back({url});
+  std::vector<ChosenSource> all;
+  for (const ConfiguredSource& one : urls.empty() ? store.common.sources : given) {
+    try {
+      ChosenSource chosen = choose_source(one, options);
+      if (check) check(chosen);
+      // The name is the key of a source's stored place and of its metrics.
+      if (std::any_of(all.begin(), all.end(), [&](const ChosenSource& other) { return other.name == chosen.name; }))
+        throw ConfigError(std::string{"it is listed twice; remove one, or give it another "} +
+                          (chosen.log ? "slot" : "group, queue or client_id"));
+      all.push_back(std::move(chosen));
+    } catch (const ConfigError& error) {
+      if (urls.size() == 1) throw;
+      throw ConfigError(store.common.log_prefix + "source '" + redact_url(one.url) + "': " + error.what());
+    }
+  }
+  return all;
+}
+
+std::vector<Source> sources_to_run(const Session& store, std::span<const std::string> urls,
+                                   const BrokerSourceOptions& options) {
+  std::vector<Source> sources;
+  (void)chosen_sources(store, urls, options, [&](const ChosenSource& one) { sources.push_back(one.source()); });
+  return sources;
+}
+
+}  // namespace waybill::cli

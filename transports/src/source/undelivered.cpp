@@ -1,0 +1,93 @@
+#include "source/undelivered.hpp"
+
+#include <algorithm>
+
+#include "waybill/detail/wording.hpp"
+
+namespace waybill::input {
+namespace {
+
+/// A purge reads every event, so behind one that is not finished it is tried only this often.
+constexpr Duration kPurgeEvery = std::chrono::milliseconds{100};
+constexpr Duration kStuckAfter = std::chrono::seconds{10};
+constexpr Duration kLongHoldup = std::chrono::minutes{1};
+
+}  // namespace
+
+void Undelivered::add(LogProgress progress, std::size_t bytes) {
+  if (bytes == 0) {
+    (batches_.empty() ? delivered_ : batches_.back().progress) = std::move(progress);
+    return;
+  }
+  bytes += progress.position.size();
+  bytes_ += bytes;
+  moved_at_ = steady_time();
+  // Ids rise, and an event that is gone already was finished.
+  batches_.push_back({std::move(progress), end_event(true).value_or(Event{}).id, bytes, moved_at_});
+}
+
+std::optional<Event> Undelivered::end_event(bool newest) const {
+  std::vector<Event> events = store_.query({}, {.limit = 1, .newest_first = newest, .after_id = {}, .payloads = false});
+  return events.empty() ? std::nullopt : std::optional(std::move(events.front()));
+}
+
+// The store purges no event that a subscription is owed, so one rule serves routes and subscriptions.
+void Undelivered::purge() {
+  purged_at_ = steady_time();
+  if (store_.purge(store_.now() + std::chrono::years{100}, SIZE_MAX) == 0) return;
+  moved_at_ = purged_at_;
+  has_gaps_ = true;
+  oldest_ = end_event(false);
+}
+
+std::size_t Undelivered::look() {
+  oldest_ = end_event(false);
+  const bool is_blocked = oldest_ && !is_final(oldest_->publish_status);
+  const bool is_due = steady_time() - purged_at_ >= kPurgeEvery;
+  if (oldest_ && (!is_blocked || is_due)) purge();
+  for (; !batches_.empty() && (!oldest_ || batches_.front().last_id < oldest_->id); batches_.pop_front()) {
+    bytes_ -= batches_.front().bytes;
+    delivered_ = std::move(batches_.front().progress);
+  }
+  const bool waits_long = oldest_ && oldest_->publish_status != Status::in_progress;
+  if (bytes_ >= most_bytes_ && waits_long && std::exchange(has_gaps_, false)) recount();
+  is_stuck_ = bytes_ >= most_bytes_ && steady_time() - moved_at_ >= kStuckAfter && store_.backlog().in_progress == 0;
+  return most_bytes_ - std::min(bytes_, most_bytes_);
+}
+
+bool Undelivered::has_any_left() {
+  purge();
+  (void)look();
+  return !batches_.empty();
+}
+
+// Without this, one event that waits for its retry would stop all others once the batches behind it fill the buffer.
+void Undelivered::recount() {
+  for (Batch& batch : batches_) batch.bytes = 0;
+  auto batch = batches_.begin();
+  for (Page page{.limit = 500, .after_id = {}, .max_bytes = 1U << 20U}; batch != batches_.end();) {
+    const std::vector<Event> events = store_.query({}, page);
+    if (events.empty()) break;
+    page.after_id = events.back().id;
+    for (const Event& event : events) {
+      batch = std::find_if(batch, batches_.end(), [&](const Batch& one) { return one.last_id >= event.id; });
+      if (batch != batches_.end()) batch->bytes += event.event_payload.size() + kBytesAroundEvent;
+    }
+  }
+  std::deque<Batch> all = std::exchange(batches_, {});
+  bytes_ = 0;
+  for (Batch& one : all) {
+    if (one.bytes == 0) add(std::move(one.progress), 0);
+    if (one.bytes != 0) bytes_ += batches_.emplace_back(std::move(one)).bytes;
+  }
+}
+
+std::string Undelivered::holdup() const {
+  if (!oldest_ || batches_.empty()) return {};
+  const std::string event = "event " + shown_number(oldest_->event_no);
+  if (is_dead(*oldest_)) return event + " is dead (" + oldest_->fail_reason.value_or("") + ")";
+  if (is_stuck_) return event + " is not delivered, and the buffer is full";
+  return steady_time() - batches_.front().added < kLongHoldup ? "" : event + " has waited for over a minute";
+}
+
+}  // namespace waybill::input
