@@ -1,0 +1,204 @@
+"""The binary logs of MySQL and MariaDB, as they are operated."""
+
+import unittest
+
+from case import FILE, KIND, MEMORY, Case, only_on
+from servers import Server
+
+IS_MARIADB = KIND == "mariadb"
+
+
+class Binlog(Case):
+    def set_globally(self, name, value):
+        [(before,)] = self.sql(f"SELECT @@global.{name}")
+        self.stack.callback(self.session(), f"SET GLOBAL {name} = %s", before)
+        self.sql(f"SET GLOBAL {name} = %s", value)
+
+    def purge(self):
+        def has_one_file():
+            self.sql(f"PURGE BINARY LOGS TO '{self.sql('SHOW BINARY LOGS')[-1][0]}'")
+            return len(self.sql("SHOW BINARY LOGS")) == 1
+
+        self.sql("FLUSH BINARY LOGS")
+        (self.folder / "log").touch()
+        self.wait(has_one_file)
+
+    def prepare(self, name, numbers, **how):
+        session = self.session()
+        session(f"XA START '{name}'")
+        self.insert(numbers, session, **how)
+        session.each(f"XA END '{name}'", f"XA PREPARE '{name}'")
+        return session
+
+    def test_xa_transaction_counts_at_its_commit_also_after_a_restart(self):
+        self.drain()
+        large = range(100, 400)
+        sessions = [self.prepare("a", [1]), self.prepare("b", [2]), self.prepare("c", large, note="x" * 9000)]
+        self.insert([3])
+        self.assertEqual(self.drained(), [3])
+        for session, end in zip(sessions, ["ROLLBACK 'a'", "COMMIT 'b'", "COMMIT 'c'"], strict=True):
+            session(f"XA {end}")
+        self.sql("XA START 'd'")
+        self.insert([4])
+        self.sql.each("XA END 'd'", "XA COMMIT 'd' ONE PHASE")
+        self.assertEqual(self.drained(), [2, *large, 4])
+        self.assertEqual(self.drained(), [])
+        self.assertIn("seen before 0", self.said)
+
+    def test_first_start_waits_for_a_prepared_transaction(self):
+        session = self.prepare("early", [1])
+        self.drain(status=1)
+        self.assertIn("XA RECOVER", self.said)
+        session("XA COMMIT 'early'")
+        self.assertEqual(self.drained(), [1])
+
+    def test_rows_that_a_savepoint_takes_back_are_no_events_though_the_log_has_them(self):
+        if not IS_MARIADB:
+            self.use(Server.of(self.stack, KIND, "--gtid-mode=OFF", "--enforce-gtid-consistency=OFF").start())
+        self.sql("CREATE TABLE untransacted (n integer) ENGINE = MyISAM")
+        self.drain()
+        self.sql("BEGIN")
+        self.insert([1])
+        self.sql("SAVEPOINT Here")
+        self.insert(range(100, 400), note="x" * 9000)
+        self.sql.each("INSERT INTO untransacted VALUES (1)", "ROLLBACK TO here")
+        self.insert([2])
+        self.sql("COMMIT")
+        file = self.sql("SHOW BINARY LOGS")[-1][0]
+        self.assertIn("ROLLBACK TO `here`", [event[-1] for event in self.sql(f"SHOW BINLOG EVENTS IN '{file}'")])
+        self.assertEqual(self.drained(), [1, 2])
+
+    def test_compressed_transactions_rotation_and_no_checksums(self):
+        self.drain()
+        if IS_MARIADB:
+            self.set_globally("log_bin_compress", 1)
+        else:
+            self.sql("SET binlog_transaction_compression = ON")
+        self.insert(range(400), note="x" * 9000)
+        self.set_globally("binlog_checksum", "NONE")
+        self.sql(f"ALTER TABLE outboxevent ADD COLUMN extra text COMMENT '{'x' * 900}' FIRST")
+        self.insert([400], note="x" * 900)
+        self.sql("FLUSH BINARY LOGS")
+        self.insert([401])
+        self.assertEqual(self.drained(), list(range(402)))
+
+    def test_purged_log_is_a_loss_and_what_is_left_is_read(self):
+        self.drain()
+        self.insert([1, 2])
+        self.sql("DELETE FROM outboxevent WHERE id = 'E00001'")
+        self.purge()
+        self.insert([3])
+        self.sql("DELETE FROM outboxevent WHERE id = 'E00003'")
+        self.assertEqual(self.drained(), [2, 3])
+        self.assert_loss("no longer has its binary log")
+        self.purge()
+        self.drain()
+        self.assertNotIn("may be lost", self.said)
+
+    @only_on("mysql9")
+    def test_server_without_gtids_is_followed_by_file_and_a_reset_is_a_loss(self):
+        self.use(Server.of(self.stack, KIND, "--gtid-mode=OFF").start())
+        self.assertIn("gtid_mode", self.doctor(1)["log-gtids"]["detail"])
+        self.drain()
+        for number in 1, 2:
+            self.sql("FLUSH BINARY LOGS")
+            self.insert([number])
+            self.assertEqual(self.drained(), [number])
+        self.sql.each("RESET BINARY LOGS AND GTIDS", "FLUSH BINARY LOGS", "FLUSH BINARY LOGS", "FLUSH BINARY LOGS")
+        self.insert(range(3, 50))
+        self.assertEqual(self.drained(), list(range(3, 50)))
+        self.assert_loss("")
+
+    def test_gtids_with_tags_or_domains(self):
+        self.drain()
+        for number, tag in enumerate(["billing", "shop", "billing"]):
+            self.sql(f"SET gtid_domain_id = {len(tag)}" if IS_MARIADB else f"SET gtid_next = 'AUTOMATIC:{tag}'")
+            self.insert([number])
+            self.assertEqual(self.drained(), [number])
+            self.assertIn("seen before 0", self.said)
+        self.assertEqual(self.drained(MEMORY, slot="new", existing="skip"), [])
+
+    def test_rows_that_the_log_lacks_are_a_loss_or_dead(self):
+        self.sql("ALTER TABLE outboxevent ALTER COLUMN type SET DEFAULT 'Paid'")
+        self.sql("CREATE TABLE copies LIKE outboxevent")
+        self.drain()
+        self.sql.each("SET binlog_row_image = 'MINIMAL'",
+                      "INSERT INTO outboxevent (id, aggregatetype, aggregateid, payload) VALUES ('E1', 'O', '1', '1')",
+                      "SET binlog_format = 'STATEMENT'", "INSERT INTO copies SELECT * FROM outboxevent")
+        self.assertEqual(self.drain(), [])
+        self.assertIn("binlog_row_image is not FULL", self.said)
+        self.assertNotIn("may be lost", self.said)
+        self.sql(f"/* by hand */ INSERT IGNORE `{self.database}`.outboxevent VALUES ('E2', 'O', '1', 'T', '2')")
+        self.drain()
+        self.assertRegex(self.said, "may be lost: .*binlog_format is not ROW")
+
+    def test_table_of_the_same_name_in_another_database_is_ignored(self):
+        self.drain()
+        self.sql.each(f"CREATE DATABASE {self.database}_2", f"CREATE TABLE {self.database}_2.outboxevent (n integer)",
+                      f"INSERT INTO {self.database}_2.outboxevent VALUES (1)")
+        self.insert([1])
+        self.assertEqual(self.drained(), [1])
+
+    def alter_twice(self):
+        for number, change in enumerate(["first integer FIRST", "second integer AFTER id"]):
+            self.sql(f"ALTER TABLE outboxevent ADD COLUMN {change}")
+            self.insert([number])
+
+    def test_source_that_is_two_alters_behind_asks_for_the_columns_instead_of_guessing(self):
+        self.drain()
+        self.alter_twice()
+        self.assertEqual(self.drained(status=1), [])
+        self.assertIn("columns=", self.said)
+        self.assertEqual(self.drained(columns="first,id,aggregatetype,aggregateid,type,payload"), [0, 1])
+
+    def test_names_in_the_log_serve_any_number_of_alters(self):
+        self.set_globally("binlog_row_metadata", "FULL")
+        self.drain()
+        self.alter_twice()
+        self.assertEqual(self.drained(), [0, 1])
+
+    def test_columns_that_were_only_appended_need_no_names_and_a_swapped_table_is_followed(self):
+        self.drain()
+        for number in range(3):
+            self.sql(f"ALTER TABLE outboxevent ADD COLUMN extra{number} integer")
+            self.insert([number])
+        self.assertEqual(self.drained(), [0, 1, 2])
+        self.sql.each("CREATE TABLE ghost LIKE outboxevent", "ALTER TABLE ghost MODIFY type varchar(255) AFTER id",
+                      "INSERT INTO ghost (id, aggregatetype, aggregateid) SELECT id, '', '' FROM outboxevent",
+                      "RENAME TABLE outboxevent TO old, ghost TO outboxevent")
+        self.insert([3])
+        self.assertEqual([(one["event_type"], one["aggregate_type"]) for one in self.drain()], [("Paid", "Order")])
+
+    def test_old_rows_keep_their_character_set_and_hidden_columns_are_passed_over(self):
+        self.sql.each("ALTER TABLE outboxevent MODIFY type varchar(255) CHARACTER SET latin1, ADD COLUMN note text",
+                      "CREATE UNIQUE INDEX by_note ON outboxevent " + ("(note)" if IS_MARIADB else "((length(note)))"))
+        self.drain()
+        for number in 1, 2:
+            self.sql(f"INSERT INTO outboxevent VALUES ('E{number}', 'O', '1', 'Größe €', '1', NULL)")
+            self.sql("ALTER TABLE outboxevent MODIFY type varchar(255) CHARACTER SET utf8mb4")
+        self.assertEqual([one["event_type"] for one in self.drain()], ["Größe €"] * 2)
+
+    def test_doctors_statements_are_all_that_an_account_needs(self):
+        name = self.database
+        self.sql.each(f"CREATE USER {name} IDENTIFIED BY 'secret'", f"GRANT SELECT ON outboxevent TO {name}")
+        self.insert([1])
+        self.set_globally("binlog_format", "MIXED")
+        self.set_globally("binlog_row_image", "MINIMAL")
+        login = {"login": f"{name}:secret"}
+        errors = [one for one in self.doctor(2, **login).values() if one["level"] == "error"]
+        self.assertEqual([one["name"] for one in errors], ["log-format", "log-image", "log-rights"])
+        self.drain(status=1, **login)
+        self.assertIn("binlog_format is MIXED", self.said)
+        self.sql.each(*(one["advice"].partition(";")[0].partition(", and")[0].replace("PERSIST", "GLOBAL") for one in errors))
+        self.assertEqual(self.drained(MEMORY, status=1, **login), [])
+        self.assertIn("position_file=", self.said)
+        self.assertEqual(self.drained(MEMORY, position_file="position", **login), [1])
+        self.insert([2])
+        self.assertEqual(self.drained(MEMORY, position_file="position", **login), [2])
+        self.assertEqual(self.sql("SHOW TABLES"), [("outboxevent",)])
+        self.waybill("consume", self.url(position_file="position", **login), "--store", FILE, "--remove")
+        self.assertFalse((self.folder / "position").exists())
+
+
+if __name__ == "__main__":
+    unittest.main()

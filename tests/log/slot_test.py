@@ -1,0 +1,155 @@
+"""PostgreSQL's slots and publications, as they are operated."""
+
+import unittest
+
+from case import FILE, MEMORY, Case
+from servers import Server, run
+
+
+class Slot(Case):
+    def slots(self):
+        return [name for (name,) in self.sql("SELECT slot_name FROM pg_replication_slots")]
+
+    def test_removing_the_source_leaves_nothing(self):
+        self.insert(range(30))
+        self.waybill("consume", self.url(in_flight=5), "--store", FILE, "--count", 5)
+        self.assertEqual(len(self.slots()), 2)
+        self.waybill("consume", self.url(), "--store", FILE, "--remove")
+        self.assertEqual((self.slots(), self.sql("SELECT * FROM pg_publication")), ([], []))
+        self.assertEqual(len(self.drained()), 30)
+        self.assertNotIn("may be lost", self.said)
+        self.assertEqual(len(self.slots()), 1)
+
+    def test_application_can_update_a_table_without_a_replica_identity(self):
+        self.drain()
+        self.insert([1])
+        self.sql.each("ALTER TABLE outboxevent REPLICA IDENTITY NOTHING", "UPDATE outboxevent SET type = 'x'",
+                      "DELETE FROM outboxevent")
+        self.assertEqual(self.drained(), [1])
+
+    def test_slot_that_is_gone_is_a_loss_and_the_table_is_read_again(self):
+        for store in MEMORY, FILE:
+            self.drain(store, slot=store[:6])
+            self.insert([len(store)])
+            self.drop_slots()
+            self.assertIn(len(store), self.drained(store, slot=store[:6]))
+            self.assertRegex(self.said, "may be lost: slot .* is gone")
+        self.assert_loss("is gone")
+        self.drain(slot="sqlite")
+        self.assertNotIn("may be lost", self.said)
+
+    def test_slot_that_the_server_gave_up_is_a_loss(self):
+        self.use(Server.of(self.stack, "postgres", "--max-slot-wal-keep-size=1MB", "--wal-keep-size=0").start())
+        self.drain()
+        for number in range(4):
+            self.insert([number])
+            self.sql.each("SELECT pg_switch_wal()", "CHECKPOINT")
+        self.assertIn("given up", self.doctor(2)["log-slot"]["detail"])
+        self.assertEqual(self.drained(), [0, 1, 2, 3])
+        self.assert_loss("max_slot_wal_keep_size")
+
+    def test_store_that_is_restored_behind_its_slot_is_a_loss(self):
+        self.drain()
+        self.waybill("backup", "--store", FILE, "old.db")
+        self.insert([1])
+        self.drain()
+        for file in self.folder.glob("events.db*"):
+            file.unlink()
+        (self.folder / "old.db").rename(self.folder / "events.db")
+        self.assertEqual(self.drained(), [1])
+        self.assert_loss("ahead of the store's position")
+
+    def test_table_that_is_made_anew_beside_a_running_relay_is_published_again(self):
+        self.start_relay(FILE)
+        self.wait_for_log("consuming")
+        self.insert([1])
+        self.sql("DROP TABLE outboxevent")
+        self.create_outbox()
+        self.insert([2])
+        self.wait_for_log("may be lost: .*not in its publication")
+        self.insert([3])
+        self.wait_for([2, 3])
+
+    def test_debeziums_slot_is_taken_over_and_its_publication_is_left(self):
+        self.insert([1])
+        self.sql.each("CREATE PUBLICATION dbz_publication FOR ALL TABLES",
+                      "SELECT pg_create_logical_replication_slot('debezium', 'pgoutput')",
+                      "CREATE TABLE other (n integer PRIMARY KEY)", "INSERT INTO other VALUES (1)")
+        self.insert([2])
+        self.sql("DELETE FROM outboxevent")
+        self.assertIn("pg_drop_replication_slot('debezium')", self.doctor(1)["log-other-slot"]["advice"])
+        self.drain(slot="debezium", status=1)
+        self.assertIn("publication=", self.said)
+        self.assertEqual(self.drained(slot="debezium", publication="dbz_publication"), [2])
+        self.waybill("consume", self.url(slot="debezium", publication="dbz_publication"), "--remove")
+        self.assertEqual((self.slots(), self.sql("SELECT pubname FROM pg_publication")), ([], [("dbz_publication",)]))
+
+    def test_prepared_transaction_counts_at_its_commit(self):
+        self.drain()
+        for number in 1, 2:
+            self.sql("BEGIN")
+            self.insert([number])
+            self.sql(f"PREPARE TRANSACTION 'x{number}'")
+        self.insert([3])
+        self.assertEqual(self.drained(), [3])
+        self.sql.each("ROLLBACK PREPARED 'x1'", "COMMIT PREPARED 'x2'")
+        self.assertEqual(self.drained(), [2])
+
+    def test_first_start_waits_for_an_open_transaction_and_says_so(self):
+        writer = self.session()
+        writer("BEGIN")
+        self.insert([1], writer)
+        self.drain(timeout="1s", status=1)
+        self.assertIn("open transactions", self.said)
+        writer("COMMIT")
+        self.assertEqual(self.drained(), [1])
+        self.assertNotIn("may be lost", self.said)
+
+    def test_partitioned_table_in_a_schema_with_unusual_settings(self):
+        self.sql.each("CREATE SCHEMA \"Sales\"", f"ALTER DATABASE {self.database} SET bytea_output = 'escape'",
+                      "CREATE TABLE \"Sales\".\"Outbox\" (id integer PRIMARY KEY, body bytea) PARTITION BY RANGE (id)",
+                      "CREATE TABLE low PARTITION OF \"Sales\".\"Outbox\" FOR VALUES FROM (0) TO (10)")
+        (self.folder / "source.toml").write_text(f'[[source]]\nurl = "{self.url(table=None)}"\n[source.table]\n'
+                                                 'name = "Sales.Outbox"\ncolumns = {event_payload = "body"}')
+        self.drain(FILE, "--config", "source.toml", "--sources")
+        self.sql.each("CREATE TABLE high PARTITION OF \"Sales\".\"Outbox\" DEFAULT",
+                      "INSERT INTO \"Sales\".\"Outbox\" VALUES (1, 'é'), (11, '[2]')")
+        self.assertEqual([one["event_payload"] for one in self.drain(FILE, "--config", "source.toml", "--sources")],
+                         ["é", [2]])
+
+    def test_doctors_statements_are_all_that_a_role_needs(self):
+        self.use(Server.of(self.stack, "postgres", "--wal-level=replica").start())
+        self.sql("CREATE ROLE reader LOGIN")
+        self.insert([1])
+        lines = self.waybill("doctor", "--from", self.url(login="reader"), status=2).stdout
+        advice = [line.partition("-> ")[2] for line in lines.splitlines() if "-> " in line]
+        self.assertEqual(len(advice), 4, lines)
+        self.assertIn("wal_level = logical", advice[0])
+        self.sql.each(*(one.removeprefix("as the table's owner: ") for one in advice[1:]))
+        self.server.stop()
+        self.server.options = ()
+        self.server.start()
+        self.assertEqual(self.drained(MEMORY, login="reader"), [1])
+        self.assertRegex(self.doctor(0, login="reader")["log-slot"]["detail"], r"holds \d+ \w+ of log")
+
+    def test_server_shuts_down_while_an_event_holds_the_position_and_a_standby_has_no_slot(self):
+        self.use(Server.of(self.stack, "postgres").start())
+        self.drain()
+        relay = self.start_relay(MEMORY, "--retry", "1h", answer=lambda n: 500 if n == 1 else 200, slot="held")
+        self.wait_for_log("consuming")
+        self.insert([1, 2])
+        self.wait_for([2])
+        standby = Server.of(self.stack, "postgres")
+        standby.address = run(standby.script, "standby", standby.folder, self.server.folder, "--",
+                              *standby.settings).stdout.strip()
+        self.server.stop()
+        self.assertIn("database system is shut down", (self.server.folder / "log").read_text())
+        self.stop(relay)
+        run(standby.script, "promote", standby.folder)
+        self.server = standby
+        self.assertEqual(self.drained(), [1, 2])
+        self.assert_loss("as after a failover")
+
+
+if __name__ == "__main__":
+    unittest.main()
