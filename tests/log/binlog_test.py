@@ -52,9 +52,8 @@ class Binlog(Case):
         session("XA COMMIT 'early'")
         self.assertEqual(self.drained(), [1])
 
+    @only_on("mariadb")  # MySQL 9 takes them out of its log.
     def test_rows_that_a_savepoint_takes_back_are_no_events_though_the_log_has_them(self):
-        if not IS_MARIADB:
-            self.use(Server.of(self.stack, KIND, "--gtid-mode=OFF", "--enforce-gtid-consistency=OFF").start())
         self.sql("CREATE TABLE untransacted (n integer) ENGINE = MyISAM")
         self.drain()
         self.sql("BEGIN")
@@ -189,7 +188,8 @@ class Binlog(Case):
         self.assertEqual([one["name"] for one in errors], ["log-format", "log-image", "log-rights"])
         self.drain(status=1, **login)
         self.assertIn("binlog_format is MIXED", self.said)
-        self.sql.each(*(one["advice"].partition(";")[0].partition(", and")[0].replace("PERSIST", "GLOBAL") for one in errors))
+        for one in errors:
+            self.sql(one["advice"].partition(";")[0].partition(", and")[0].replace("PERSIST", "GLOBAL"))
         self.assertEqual(self.drained(MEMORY, status=1, **login), [])
         self.assertIn("position_file=", self.said)
         self.assertEqual(self.drained(MEMORY, position_file="position", **login), [1])

@@ -1,4 +1,4 @@
-"""What the tests of this folder begin and end with. All of one file share a server of the kind WAYBILL_TEST_DATABASE."""
+"""What the tests of this folder begin and end with. Those of one file share a server of WAYBILL_TEST_DATABASE."""
 
 import atexit
 import contextlib

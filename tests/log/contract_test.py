@@ -3,10 +3,12 @@ rows, and the rule for the position."""
 
 import json
 import os
+import re
 import signal
 import sqlite3
 import threading
 import unittest
+import urllib.request
 
 from case import FILE, KIND, MEMORY, Case
 from servers import Server, run
@@ -15,7 +17,8 @@ from servers import Server, run
 class Source(Case):
     def stored(self, column="json_extract(event_payload, '$.n')", where="true"):
         with sqlite3.connect(self.folder / "events.db") as file:
-            return [value for (value,) in file.execute(f"SELECT {column} FROM biz_outbox_event WHERE {where} ORDER BY id")]
+            rows = file.execute(f"SELECT {column} FROM biz_outbox_event WHERE {where} ORDER BY id")
+            return [value for (value,) in rows]
 
     def test_committed_inserts_come_in_commit_order_even_if_deleted(self):
         for store in FILE, MEMORY:
@@ -144,7 +147,8 @@ class Source(Case):
     def test_inbox_prints_each_row_once(self):
         self.insert(range(3))
         words = "consume", self.url(), "--store", FILE, "--inbox", "billing", "--drain"
-        self.assertEqual([json.loads(line)["data"]["n"] for line in self.waybill(*words).stdout.splitlines()], [0, 1, 2])
+        lines = self.waybill(*words).stdout.splitlines()
+        self.assertEqual([json.loads(line)["data"]["n"] for line in lines], [0, 1, 2])
         self.waybill("consume", self.url(), "--store", FILE, "--remove")
         self.assertEqual(self.waybill(*words).stdout, "")
 
@@ -246,6 +250,21 @@ class StraightThrough(Case):
         self.wait_for(range(300))
         self.stop(relay)
         self.assertEqual(sorted(self.arrived), list(range(300)))
+
+    def test_listed_store_in_memory_delivers_and_shows_its_source_in_the_metrics(self):
+        (self.folder / "waybill.toml").write_text(
+            f'[[store]]\nname = "shop"\nurl = "memory:"\n[[store.source]]\nurl = "{self.url()}"\n')
+        self.insert([1])
+        self.start("relay", "--config", "waybill.toml", "--sources", "--to", "stdout:", "--listen", "127.0.0.1:0")
+        address = self.wait(lambda: re.search(r"http://127.0.0.1:\d+", self.log()))[0]
+
+        def has_all():
+            with urllib.request.urlopen(address + "/metrics") as page:
+                text = page.read().decode()
+            return all(re.search(rf"^waybill_{name}\b.* 1$", text, re.MULTILINE)
+                       for name in ("source_up", "events_delivered_total"))
+
+        self.wait(has_all)
 
     def test_consume_refuses_a_store_that_nobody_delivers_from(self):
         self.assertIn("relay --from", self.waybill("consume", self.url(), "--store", MEMORY, status=2).stderr)

@@ -6,6 +6,7 @@ import decimal
 import json
 import os
 import random
+import re
 import unittest
 
 from case import FILE, KIND, MEMORY, Case, only_on
@@ -49,9 +50,10 @@ class Mapping(Case):
     def test_waybills_own_table(self):
         def write():
             for number, status, deleted in (1, 0, 0), (2, 2, 0), (3, 0, 1), (4, 4, 0), (5, 0, 0):
-                self.sql("INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, event_source, "
-                         "publish_channel, topic, event_payload, event_headers, publish_status, deleted, event_version, "
-                         "max_retry_count, remark, create_time) VALUES (%s, '订单', '7', 'PAID', 'shop', 'HTTP', 'a.b', "
+                self.sql("INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, "
+                         "event_source, publish_channel, topic, event_payload, event_headers, publish_status, deleted, "
+                         "event_version, max_retry_count, remark, create_time) "
+                         "VALUES (%s, '订单', '7', 'PAID', 'shop', 'HTTP', 'a.b', "
                          "'{\"b\": [1, 2.5], \"a\": \"é😀\"}', '{\"tenant\": \"eu\"}', %s, %s, 3, 9, 'r', "
                          "'2026-03-04 05:06:07.089')", f"E{number}", status, deleted)
 
@@ -61,7 +63,8 @@ class Mapping(Case):
         self.waybill("init", "--store", self.url(table=None))
         self.drain(table=None)
         self.sql("INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, event_source, "
-                 "publish_channel, event_payload, next_retry_time) VALUES ('E', 'O', '7', 'P', 's', 'MQ', '1', '2090-06-01')")
+                 "publish_channel, event_payload, next_retry_time) "
+                 "VALUES ('E', 'O', '7', 'P', 's', 'MQ', '1', '2090-06-01')")
         self.assertEqual(self.drain(table=None), [])
         self.assertIn("2090-0", self.waybill("show", "--store", FILE, "E").stdout)
 
@@ -82,13 +85,13 @@ class Mapping(Case):
                  f"who {'bytea' if IS_POSTGRES else 'varbinary(16)'}, PRIMARY KEY (tenant, n))")
         table = """name = "shop"\nfilter = "lower(t.tenant) <> 'us' AND t.n < 90"\ntime_zone = "Asia/Shanghai"
             columns = {event_payload = "body", publish_status = "state", create_time = "at", "header.who" = "who"}
-            paths = {event_payload = "$.data", aggregate_id = "$.order.id", event_version = "$.v", event_type = "$.kind"}
+            paths = {event_payload = "$.data", aggregate_id = "$.order.id", event_version = "$.v", event_type = "$.is"}
             constants = {topic = "shop.{event_type}", "header.fixed" = "yes"}
             status = {pending = "NEW", succeeded = "DONE", failed = "DEAD"}"""
 
         def write():
-            bodies = [{"kind": "A", "v": 2, "order": {"id": 17}, "data": {"x": [1]}}, {"kind": "B é", "order": {"id": ""}},
-                      {"kind": "C", "v": "3", "order": {"id": 'a"b'}, "data": "text"}]
+            bodies = [{"is": "A", "v": 2, "order": {"id": 17}, "data": {"x": [1]}}, {"is": "B é", "order": {"id": ""}},
+                      {"is": "C", "v": "3", "order": {"id": 'a"b'}, "data": "text"}]
             for number, body in enumerate(bodies * 2):
                 for tenant in "e:u", "US":
                     self.sql("INSERT INTO shop VALUES (%s, %s, %s, %s, '2026-07-01 08:00:00.5', %s)", tenant, number,
@@ -126,7 +129,8 @@ class Mapping(Case):
             self.insert([2 * number])
             self.sql(f"ALTER TABLE outboxevent {change}")
             self.insert([2 * number + 1])
-            self.assertEqual([(one["event_payload"]["n"], one["aggregate_id"], one["event_type"]) for one in self.drain()],
+            events = self.drain()
+            self.assertEqual([(one["event_payload"]["n"], one["aggregate_id"], one["event_type"]) for one in events],
                              [(n, str(n % 3), "Paid") for n in (2 * number, 2 * number + 1)], change)
 
     def test_renamed_column_stops_the_source_until_the_mapping_follows(self):
@@ -198,7 +202,8 @@ def mysql_types(chance):
             lambda: chance.choice(labels[:4] + labels[-2:]),
         "set('a','b','c','d','e','f','g','h','i')": whole(9, False), "json": lambda: json.dumps(random_json(chance))}
     if KIND == "mariadb":
-        types |= {"uuid": lambda: f"{chance.getrandbits(32):08x}-0000-{chance.choice('147')}abc-8def-{chance.getrandbits(32):08x}0000",
+        types |= {"uuid": lambda: f"{chance.getrandbits(32):08x}-0000-{chance.choice('147')}abc-8def-"
+                                  f"{chance.getrandbits(32):08x}0000",
                   "inet4": lambda: chance.choice(["10.0.0.0", "192.0.2.7"]),
                   "inet6": lambda: chance.choice(["::", "2001:db8::", "::ffff:192.0.2.7", "2001:db8:0:1::9"]),
                   "text COMPRESSED": lambda: random_text(chance, 900),
@@ -226,7 +231,7 @@ class Values(Case):
 
     def compare_with_select(self, types, count):
         """`types` maps a type to a function that gives a value's SQL."""
-        binary = [name for name in types if any(word in name for word in ("bin", "blob", "bytea", "attach", "geom", "vec"))]
+        binary = [name for name in types if re.search("bin|blob|bytea|attachment|geometry|vector", name)]
         big = [name for name in types if name.startswith(("json", "text", "mediumtext"))]
         groups = [[name] for name in binary + big] + [[name for name in types if name not in binary + big]]
         groups = [group for group in groups if group]

@@ -22,7 +22,7 @@ def run(*words, status=0, **how):
     done = subprocess.run([str(word) for word in words], capture_output=True, text=True, check=False, input="",
                           timeout=5 * PATIENCE, **how)
     if status is not None and done.returncode != status:
-        raise AssertionError(f"{' '.join(done.args)}: exit status {done.returncode}\n{done.stdout[-2000:]}{done.stderr}")
+        raise AssertionError(f"{' '.join(done.args)}: status {done.returncode}\n{done.stdout[-2000:]}{done.stderr}")
     return done
 
 

@@ -132,6 +132,16 @@ class Slot(Case):
         self.assertEqual(self.drained(MEMORY, login="reader"), [1])
         self.assertRegex(self.doctor(0, login="reader")["log-slot"]["detail"], r"holds \d+ \w+ of log")
 
+    def test_commits_do_not_wait_for_the_source_where_any_standby_may_be_the_synchronous_one(self):
+        settings = "--synchronous-standby-names=*", "--synchronous-commit=local"
+        self.use(Server.of(self.stack, "postgres", *settings).start())
+        self.assertIn("log-synchronous", self.doctor(1))
+        self.start_relay(FILE)
+        self.insert([1])
+        self.wait_for([1])
+        self.wait(lambda: self.sql("SELECT 1 FROM pg_replication_slots HAVING count(*) = 1"))
+        self.wait(lambda: self.sql("SELECT 1 FROM pg_stat_replication WHERE write_lsn > '0/0' AND flush_lsn IS NULL"))
+
     def test_server_shuts_down_while_an_event_holds_the_position_and_a_standby_has_no_slot(self):
         self.use(Server.of(self.stack, "postgres").start())
         self.drain()

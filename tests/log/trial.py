@@ -37,8 +37,8 @@ class Database:
             with self.replica.session() as sql:
                 sql.each(f"CHANGE REPLICATION SOURCE TO SOURCE_HOST = '127.0.0.1', SOURCE_USER = 'waybill', "
                          f"SOURCE_PORT = {int((self.primary.folder / 'port').read_text())}, SOURCE_CONNECT_RETRY = 1, "
-                         "SOURCE_PASSWORD = 'waybill', SOURCE_SSL = 1, SOURCE_AUTO_POSITION = 1, SOURCE_RETRY_COUNT = 0",
-                         "START REPLICA")
+                         "SOURCE_PASSWORD = 'waybill', SOURCE_SSL = 1, SOURCE_AUTO_POSITION = 1, "
+                         "SOURCE_RETRY_COUNT = 0", "START REPLICA")
         with self.primary.session() as sql:
             sql.each("CREATE TABLE outboxevent (id varchar(36) PRIMARY KEY, aggregatetype varchar(255), "
                      f"aggregateid varchar(255), type varchar(255), payload {self.primary.json})",
@@ -154,7 +154,8 @@ def play(options, stack):
         relay.await_events(options.events)
     for relay in relays:
         relay.kill()
-        print(f"{relay.name}: {len(relay.seen):,} events, {relay.repeated:,} repeated, {len(relay.out_of_order)} out of order")
+        print(f"{relay.name}: {len(relay.seen):,} events, {relay.repeated:,} repeated, "
+              f"{len(relay.out_of_order)} out of order")
         assert relay.seen == set(range(options.events)), "events have arrived that were not written"
         assert not relay.out_of_order, relay.out_of_order[:10]
         assert "may be lost" not in relay.log.read_text(), relay.log.read_text()

@@ -26,7 +26,9 @@ MAY_KNOW = {
 # What comes over a network is parsed behind these private headers: fuzz/ may include them, and no others.
 FUZZED = ("transports/src/http/http_outcome.hpp", "transports/src/zmq/live_stream.hpp", "transports/src/zmq/wire.hpp",
           "transports/src/rocketmq/rocketmq_wire.hpp", "transports/src/http/answer_text.hpp",
-          "transports/src/http/html_text.hpp")
+          "transports/src/http/html_text.hpp", "backends/src/mysql/log/binlog_parser.hpp",
+          "backends/src/postgres/log/pgoutput.hpp", "backends/src/log/log_position.hpp",
+          "backends/src/log/log_times.hpp")
 # Values without a clock, which only a test of their own can run in simulated time, or without a server.
 TESTED_DIRECTLY = {"tests/backends/sharing_test.cpp": "backends/src/sqlite/sqlite_pace.hpp",
                    "tests/backends/cursor_test.cpp": "backends/src/common/claim/new_event_cursor.hpp",

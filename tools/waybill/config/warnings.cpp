@@ -71,10 +71,14 @@ void warn_of_settings(const Session& session) {
         common.store_variable + " wins over the store in '" + common.config + "': using " + session.store_name());
   warn_of_url(log, common.store);
   const auto has_secret = [](const RouteOptions& route) { return !secrets_of_url(route.url).empty(); };
-  bool lists_secret = false;
+  const auto has_secret_source = [](const std::vector<ConfiguredSource>& sources) {
+    return std::any_of(sources.begin(), sources.end(),
+                       [](const auto& one) { return !secrets_of_url(one.url).empty(); });
+  };
+  bool lists_secret = has_secret_source(common.sources);
   for (const ListedStore& store : common.listed) {
     warn_of_url(log, store.url);
-    lists_secret = lists_secret || !secrets_of_url(store.url).empty() ||
+    lists_secret = lists_secret || !secrets_of_url(store.url).empty() || has_secret_source(store.sources) ||
                    std::any_of(store.routes.begin(), store.routes.end(), has_secret);
   }
   if (lists_secret || !secrets_of_url(common.store_in_file).empty() ||

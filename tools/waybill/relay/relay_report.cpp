@@ -63,6 +63,8 @@ void tell_of_store(const Session& session, const StoreReport& report) {
 }  // namespace
 
 std::string revival_advice(const Session& store) {
+  if (store.common.store.starts_with("memory:"))
+    return "a store in memory has its dead events only until this run ends";
   return "`" + command_for(store, "retry") + " --status dead` gives dead events a fresh start, unless cancelled";
 }
 

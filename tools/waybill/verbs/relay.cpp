@@ -93,7 +93,11 @@ void add_sources(const SourceArguments& given, RelayArguments& arguments, Sessio
   if (common.sources.empty() && std::all_of(common.listed.begin(), common.listed.end(), has_none))
     throw ConfigError("--sources: there is no [[source]] section in --config");
   // Without a name, each connection would get a database of its own.
-  if (common.store == "memory:" || common.store.starts_with("memory:?")) common.store.insert(7, "relay");
+  const auto name_memory = [](std::string& url, const std::string& name) {
+    if (url == "memory:" || url.starts_with("memory:?")) url.insert(url.find(':') + 1, name);
+  };
+  name_memory(common.store, "relay");
+  for (ListedStore& store : common.listed) name_memory(store.url, store.name);
   arguments.sources = [](const Session& store) { return sources_to_run(store, {}); };
 }
 

@@ -49,7 +49,8 @@ std::size_t Undelivered::look() {
     bytes_ -= batches_.front().bytes;
     delivered_ = std::move(batches_.front().progress);
   }
-  const bool waits_long = oldest_ && oldest_->publish_status != Status::in_progress;
+  if (const std::int64_t id = oldest_ ? oldest_->id : 0; id != holder_.first) holder_ = {id, steady_time()};
+  const bool waits_long = steady_time() - holder_.second >= 2 * kPurgeEvery;
   if (bytes_ >= most_bytes_ && waits_long && std::exchange(has_gaps_, false)) recount();
   is_stuck_ = bytes_ >= most_bytes_ && steady_time() - moved_at_ >= kStuckAfter && store_.backlog().in_progress == 0;
   return most_bytes_ - std::min(bytes_, most_bytes_);

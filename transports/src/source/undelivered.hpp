@@ -55,6 +55,7 @@ class Undelivered {
   std::deque<Batch> batches_;
   LogProgress delivered_;
   std::optional<Event> oldest_;
+  std::pair<std::int64_t, Duration> holder_;  ///< The id of oldest_, and since when it has been the oldest.
   std::size_t bytes_{0};
   Duration purged_at_{steady_time()};
   Duration moved_at_{steady_time()};  ///< An event was last added or purged at this time.

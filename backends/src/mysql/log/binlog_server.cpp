@@ -145,16 +145,17 @@ BinlogPlace BinlogServer::log_end() {
           GtidSet::parse(is_mariadb_ ? ask("SELECT @@global.gtid_binlog_pos").at(0).at(0) : status.at(4))};
 }
 
+BinlogServer::Rows BinlogServer::prepared() {
+  try {
+    return ask("XA RECOVER");
+  } catch (const ServerError& error) {
+    if (constexpr unsigned kXaError = 1401; error.number() != kXaError && !error.traits().lacks_right) throw;
+    return {};
+  }
+}
+
 // A transaction is in the log before its rows are visible, and a prepared one long before.
 void BinlogServer::await_logged_transactions() {
-  const auto prepared = [&] {
-    try {
-      return ask("XA RECOVER");
-    } catch (const ServerError& error) {
-      if (constexpr unsigned kXaError = 1401; error.number() != kXaError && !error.traits().lacks_right) throw;
-      return Rows{};
-    }
-  };
   const Rows before = prepared();
   std::this_thread::sleep_for(std::chrono::seconds{1});
   const Rows after = prepared();

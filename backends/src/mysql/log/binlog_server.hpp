@@ -22,6 +22,8 @@ class BinlogServer {
 
   [[nodiscard]] BinlogPlace log_start();
   [[nodiscard]] BinlogPlace log_end();
+  /// Returns false too if this account may not see them.
+  [[nodiscard]] bool has_prepared_transactions() { return !prepared().empty(); }
   /// Returns when the transactions that the log has by now are probably visible, and the prepared ones have ended.
   void await_logged_transactions();
   /// Returns false if another connection has the slot's lock. This one keeps it until it ends.
@@ -38,6 +40,7 @@ class BinlogServer {
   /// Runs a statement that can't be prepared. NULL comes as an empty text.
   [[nodiscard]] Rows ask(const std::string& sql);
   [[nodiscard]] Rows log_status();
+  [[nodiscard]] Rows prepared();
   [[nodiscard]] std::string setting_advice(const std::string& assignment) const;
   [[nodiscard]] Finding rights_finding();
 

@@ -90,13 +90,14 @@ class BinlogStream::Dump {
 
 #endif
 
-// With the checksum NONE, only the events behind a file's format description have one.
+// With the checksum NONE, only the events behind a file's format description have one. A slow destination may take
+// longer for the events in the buffers than the server would wait by default.
 BinlogStream::BinlogStream(const MysqlOptions& options, const BinlogPlace& start) : connection_(options) {
   const std::string period =
       std::to_string(std::min<Duration>(options.timeout / 4, std::chrono::seconds{1}).count() * 1000);
   connection_.execute(
       "SET @master_binlog_checksum = 'NONE', @source_binlog_checksum = 'NONE', @master_heartbeat_period = " + period +
-      ", @source_heartbeat_period = " + period + ", @mariadb_slave_capability = 4");
+      ", @source_heartbeat_period = " + period + ", @mariadb_slave_capability = 4, net_write_timeout = 3600");
   const bool by_state = start.has_gtids && is_mariadb(connection_.handle());
   if (by_state) connection_.execute("SET @slave_connect_state = " + backends::enclosed(start.gtids.text(), '\''));
   dump_ = start.has_gtids ? std::make_unique<Dump>(connection_.handle(), "", 4, by_state ? "" : start.gtids.encoded())

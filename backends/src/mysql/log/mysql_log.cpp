@@ -92,13 +92,14 @@ class MysqlReader final : public logs::LogReader, BinlogParser::Handler {
 
  private:
   // While the table is locked, each of its rows is either in the snapshot or behind the end of the log. Without the
-  // lock some are in both. Writers wait behind a lock that waits, so it is given up after a second.
+  // lock some are in both. Writers wait behind a lock that waits, so it is given up after a second, and not tried where
+  // a prepared transaction would make each start fail anew.
   void begin_anew() {
     position_.columns = table_.facts().columns;
     position_.reads_existing = options_.reads_existing;
     std::optional<Connection> locker;
     try {
-      if (position_.reads_existing) {
+      if (position_.reads_existing && !server_.has_prepared_transactions()) {
         locker.emplace(login_).execute("SET autocommit = 0, lock_wait_timeout = 1, innodb_lock_wait_timeout = 1");
         auto rows = std::make_unique<Connection>(login_);
         locker->execute("LOCK TABLES " + table_.quoted_name() + " READ");

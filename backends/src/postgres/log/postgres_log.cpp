@@ -24,8 +24,8 @@ constexpr std::array<OptionSpec, 1> kSlotOptions{
 
 constexpr std::string_view kReaderLock = "SELECT pg_try_advisory_lock(1463899469, hashtext(?))";
 constexpr std::string_view kRelationName = R"(
-SELECT pg_class.oid::bigint, nspname || '.' || relname FROM pg_class JOIN pg_namespace ON pg_namespace.oid = relnamespace
-WHERE pg_class.oid = to_regclass(?))";
+SELECT pg_class.oid::bigint, nspname || '.' || relname
+FROM pg_class JOIN pg_namespace ON pg_namespace.oid = relnamespace WHERE pg_class.oid = to_regclass(?))";
 
 std::string cast_parameter(const logs::Column& column) {
   return "CAST(CAST(? AS text) AS " + column.definition + ")" + column.collation;
@@ -79,18 +79,22 @@ class PostgresReader final : public logs::LogReader {
     has_marker_ = state.has_marker || is_new || !gap.empty();
     if (has_marker_ && !state.has_marker) slot_.create_marker();
     if (!is_published) slot_.publish(table_);
-    at_ = std::max(state.confirmed, is_same_history ? parse_lsn(position_.at) : 0);
+    first_ = state.confirmed;
+    at_ = std::max(first_, is_same_history ? parse_lsn(position_.at) : 0);
     const std::string snapshot = is_new ? create_slot() : "";
     if (position_.reads_existing) open_snapshot(snapshot);
   }
 
   void confirm(const std::string& position) override {
     const logs::LogPosition safe = logs::LogPosition::parse(position);
-    if (safe.reads_existing || position_.reads_existing || safe.server != position_.server) return;
+    const Lsn lsn = parse_lsn(safe.at);
+    // A position from before a gap says nothing of the slot as it is now.
+    if (safe.reads_existing || position_.reads_existing || safe.server != position_.server || lsn < first_) return;
     if (std::exchange(has_marker_, false)) slot_.drop_marker();
     open_stream();
-    // A position from before a gap must not move the new slot back.
-    if (const Lsn lsn = parse_lsn(safe.at); lsn >= first_) stream_->send_status(received_, lsn, false);
+    stream_->send_status(received_, lsn, false);
+    // With synchronous_standby_names = '*', commits may wait for any reader whose last status confirms something.
+    stream_->send_status(received_, 0, false);
   }
 
  private:
@@ -98,7 +102,8 @@ class PostgresReader final : public logs::LogReader {
   [[nodiscard]] std::string gap_in(const ReplicationSlot::State& state, bool is_published) const {
     const std::string slot = "slot " + slot_.name();
     const bool has_run = !position_.at.empty() || (state.made_publication && !state.has_marker);
-    if (state.is_invalidated) return "the server gave up " + slot + " and removed its log (max_slot_wal_keep_size)";
+    if (state.is_invalidated)
+      return "the server gave up " + slot + " and removed its log, as past max_slot_wal_keep_size";
     if (!state.has_slot) return has_run ? slot + " is gone, as after a failover or pg_drop_replication_slot()" : "";
     if (!is_published)
       return "table '" + table_.facts().name + "' was not in its publication, as after it was made anew";
@@ -232,7 +237,7 @@ class PostgresReader final : public logs::LogReader {
   std::vector<logs::Value> values_;
   std::vector<std::string> rooms_;
   Lsn at_{0};
-  Lsn first_{0};  ///< The start of a slot that this reader has made.
+  Lsn first_{0};  ///< The slot was here when this reader started.
   Lsn end_{0};    ///< The end of the log when this reader started.
   Lsn received_{0};
   Timestamp committed_at_{};
@@ -262,7 +267,7 @@ class PostgresLog final : public IChangeLog {
     return logs::findings_of([&](std::vector<Finding>& findings) {
       Connection connection(server_);
       ReplicationSlot slot(connection.statements(), options_);
-      findings = slot.held_log();
+      findings = slot.advice();
       const auto needed = slot.requirements(logs::LogTable(connection.statements(), options_.model, kTableOnServer));
       findings.insert(findings.begin(), needed.begin(), needed.end());
     });

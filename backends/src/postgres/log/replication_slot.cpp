@@ -35,6 +35,7 @@ SELECT slot_name::text, active, wal_status = 'lost', held, pg_size_pretty(held),
     current_setting('max_slot_wal_keep_size')
 FROM pg_replication_slots, CAST(COALESCE(pg_current_wal_lsn() - restart_lsn, 0) AS bigint) AS held
 WHERE database = current_database() ORDER BY slot_name)";
+constexpr std::string_view kAnyStandbyCounts = "SELECT strpos(current_setting('synchronous_standby_names'), '*')";
 constexpr std::string_view kCreateMarker =
     "SELECT 1 FROM pg_create_physical_replication_slot(?::text::name, false, false)";
 constexpr std::string_view kDropSlot =
@@ -128,9 +129,13 @@ std::vector<Finding> ReplicationSlot::requirements(const logs::LogTable& table) 
   return findings;
 }
 
-std::vector<Finding> ReplicationSlot::held_log() {
+std::vector<Finding> ReplicationSlot::advice() {
   using Level = Finding::Level;
   std::vector<Finding> findings;
+  if (statements_.integer(kAnyStandbyCounts) != 0)
+    findings.push_back({Level::warning, "log-synchronous",
+                        "synchronous_standby_names has *, so the source may acknowledge commits in a standby's place",
+                        "list the standbys by their names in synchronous_standby_names"});
   for (const Query row(statements_.get(kHeldLog)); row->next();) {
     const std::string slot(row->text(0));
     const bool is_active = row->integer(1) != 0;

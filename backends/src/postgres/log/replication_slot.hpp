@@ -31,8 +31,8 @@ class ReplicationSlot {
   [[nodiscard]] bool publishes(const logs::LogTable& table);
   /// Returns what must hold before the log can be followed.
   [[nodiscard]] std::vector<Finding> requirements(const logs::LogTable& table);
-  /// Tells how much log this slot holds, and which other slots hold some without being read.
-  [[nodiscard]] std::vector<Finding> held_log();
+  /// Tells how much log this slot holds, which other slots hold some without being read, and what else is unwise.
+  [[nodiscard]] std::vector<Finding> advice();
 
   void publish(const logs::LogTable& table);
   void create_marker();

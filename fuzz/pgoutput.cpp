@@ -1,0 +1,34 @@
+// What PostgreSQL sends of a table and its rows, and the times and positions that any log's reader parses.
+
+#include "postgres/log/pgoutput.hpp"
+
+#include "fuzz.hpp"
+#include "log/log_position.hpp"
+#include "log/log_times.hpp"
+
+namespace waybill::fuzz {
+
+void check(std::string_view input) {
+  (void)unless_refused<StorageError>([&] {
+    logs::ByteReader message(input);
+    return postgres::read_relation(message);
+  });
+  (void)unless_refused<StorageError>([&] {
+    logs::ByteReader message(input);
+    std::vector<std::optional<std::string_view>> values;
+    postgres::read_new_tuple(message, values);
+    std::string room;
+    for (const auto& value : values)
+      for (const char* type : {"bpchar", "bytea"})
+        if (value) must(postgres::plain_value(*value, type, room).size() <= value->size(), "a value does not grow");
+    return true;
+  });
+
+  if (const std::optional<logs::WrittenTime> written = logs::read_written_time(input))
+    if (const std::optional<Timestamp> time = logs::storable_time(written->time))
+      must(parse_time(format_time(*time)) == time, "a row's time can be stored");
+  const std::string position = logs::LogPosition::parse(input).text();
+  must(logs::LogPosition::parse(position).text() == position, "a position is read back");
+}
+
+}  // namespace waybill::fuzz

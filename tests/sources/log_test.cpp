@@ -1,0 +1,154 @@
+// The rule for a log's position, on a log in memory that fails now and then.
+
+#include <atomic>
+#include <mutex>
+#include <random>
+#include <set>
+#include <thread>
+
+#include "support/catch.hpp"
+#include "support/patience.hpp"
+#include "support/seed.hpp"
+#include "support/temp_dir.hpp"
+#include "waybill/backends/open.hpp"
+#include "waybill/transports/connectors.hpp"
+#include "waybill/transports/sources.hpp"
+
+namespace waybill::test {
+namespace {
+
+/// A position is the number of rows before it. Every batch is a milestone, so that every position is confirmed.
+class ListLog final : public IChangeLog {
+ public:
+  std::vector<LogRow> rows;
+  std::function<void(std::size_t)> on_confirm{[](std::size_t) {}};
+  std::function<bool()> breaks{[] { return false; }};
+  mutable std::atomic<std::size_t> confirmed{0};
+
+  void add(const std::string& aggregate, std::string headers = "{}") {
+    const std::string number = std::to_string(rows.size());
+    rows.push_back({{{"event_no", number},
+                     {"aggregate_type", "ORDER"},
+                     {"aggregate_id", aggregate},
+                     {"event_type", "PAID"},
+                     {"event_headers", std::move(headers)},
+                     {"max_retry_count", "1000"}},
+                    number,
+                    number});
+  }
+
+  [[nodiscard]] const Settings& settings() const noexcept override { return settings_; }
+  [[nodiscard]] std::unique_ptr<ILogReader> connect(PositionKeeper /*keeper*/) const override {
+    return std::make_unique<Reader>(*this);
+  }
+  [[nodiscard]] std::vector<Finding> diagnose() const override { return {}; }
+  [[nodiscard]] std::vector<std::string> remove() const override { return {}; }
+
+ private:
+  class Reader final : public ILogReader {
+   public:
+    explicit Reader(const ListLog& log) : log_(log) {}
+    void start(const std::string& position) override {
+      at_ = position.empty() ? log_.confirmed.load() : std::stoul(position);
+    }
+    LogBatch read(Duration /*wait*/, std::size_t /*most_bytes*/) override {
+      if (log_.breaks()) throw StorageError(ErrorCode::unavailable, "the connection was lost");
+      LogBatch batch{.is_milestone = true};
+      while (at_ < log_.rows.size() && batch.rows.size() < log_.settings_.in_flight)
+        batch.rows.push_back(log_.rows[at_++]);
+      if (batch.rows.empty()) short_rest();
+      batch.position = std::to_string(at_);
+      batch.has_caught_up = at_ == log_.rows.size();
+      return batch;
+    }
+    void confirm(const std::string& position) override {
+      log_.on_confirm(std::stoul(position));
+      log_.confirmed = std::stoul(position);
+    }
+
+   private:
+    const ListLog& log_;
+    std::size_t at_{0};
+  };
+
+  Settings settings_{.name = "list:log", .shown = "list:", .in_flight = 7, .buffer = 30'000, .timeout = kForever};
+};
+
+RelayService log_relay(const std::shared_ptr<ListLog>& log, const Store& store, HandlerMap::Handler handler) {
+  const auto handlers = std::make_shared<HandlerMap>();
+  handlers->add("*", std::move(handler));
+  ServiceOptions options{.stores = {{.store = store, .routes = {{.url = "handler:"}}, .sources = {log_source(log)}}}};
+  options.ordering = Ordering::aggregate;
+  options.retry = RetryPolicy::parse("1ms");
+  return {options, builtin_connectors({}, handlers)};
+}
+
+}  // namespace
+
+TEST_CASE("a log's position never passes an event that is neither delivered nor durably stored") {
+  const bool is_durable = GENERATE(false, true);
+  const TempDir folder{"waybill-log", quick_root()};
+  const std::string url = is_durable ? "sqlite:" + (folder.path() / "events.db").string() : "memory:";
+  std::mt19937_64 chance(test_seed());
+  std::mutex mutex;  // The mutex guards `chance` and the three below.
+  std::set<std::size_t> delivered;
+  std::map<std::string, std::size_t> last;
+  std::size_t faults = 0;
+  const auto log = std::make_shared<ListLog>();
+  for (int count = 0; count < 400; ++count) log->add(std::to_string(chance() % 9));
+  log->breaks = [&, reads = 0]() mutable { return ++reads % 25 == 0; };
+
+  for (std::size_t stop_at = 50; log->confirmed < log->rows.size(); stop_at += 50) {
+    const Store store = init_store(url);  // In memory, the events of the run before are gone.
+    log->on_confirm = [&](std::size_t position) {
+      const std::size_t stored = is_durable ? store.connect()->query({}, {.limit = 1000, .after_id = {}}).size() : 0;
+      const std::lock_guard lock(mutex);
+      const auto before = static_cast<std::size_t>(std::distance(delivered.begin(), delivered.lower_bound(position)));
+      faults += std::max(stored, before) < position ? 1U : 0U;
+    };
+    RelayService relay = log_relay(log, store, [&](const Event& event) {
+      const std::lock_guard lock(mutex);
+      if (chance() % 10 == 0) throw std::runtime_error("not now");
+      const std::size_t number = std::stoul(event.event_no);
+      if (delivered.insert(number).second) faults += std::exchange(last[event.aggregate_id], number) > number ? 1U : 0U;
+    });
+    relay.start();
+    REQUIRE(eventually([&] {
+      const std::lock_guard lock(mutex);
+      return delivered.size() >= (is_durable ? log->rows.size() : std::min(stop_at, log->rows.size()));
+    }));
+  }
+  CHECK(faults == 0);
+  CHECK(delivered.size() == log->rows.size());
+}
+
+TEST_CASE("a drain delivers a log that is larger than its buffer, and leaves nothing in memory") {
+  const auto log = std::make_shared<ListLog>();
+  for (int count = 0; count < 300; ++count) log->add("1");
+  const Store store = init_store("memory:");
+  std::size_t most_held = 0;
+  const auto measure = [&](const Event&) {
+    most_held = std::max(most_held, store.connect()->query({}, {.limit = 1000, .after_id = {}}).size());
+  };
+  CHECK(log_relay(log, store, measure).drain().summary.total.delivered == 300);
+  CHECK(most_held < 40);
+  CHECK(log->confirmed == 300);
+  CHECK(store.connect()->query({}, {}).empty());
+}
+
+TEST_CASE("a text that is too long for its column is delivered whole, and no header poses as one") {
+  const auto log = std::make_shared<ListLog>();
+  const std::string whole(200, 'k');
+  const std::string posing = R"({"waybill:long:event_type":")" + whole + R"("})";
+  log->add(whole, R"({"tenant":"eu"})");
+  log->add("1", posing);
+  std::vector<Event> events;
+  (void)log_relay(log, init_store("memory:"), [&](const Event& event) { events.push_back(event); }).drain();
+  REQUIRE(events.size() == 2);
+  CHECK(events[0].aggregate_id == whole);
+  CHECK(events[0].event_headers == R"({"tenant":"eu"})");
+  CHECK(events[1].event_type == "PAID");
+  CHECK(events[1].event_headers == posing);
+}
+
+}  // namespace waybill::test
