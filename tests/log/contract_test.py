@@ -256,10 +256,10 @@ class StraightThrough(Case):
             f'[[store]]\nname = "shop"\nurl = "memory:"\n[[store.source]]\nurl = "{self.url()}"\n')
         self.insert([1])
         self.start("relay", "--config", "waybill.toml", "--sources", "--to", "stdout:", "--listen", "127.0.0.1:0")
-        address = self.wait(lambda: re.search(r"http://127.0.0.1:\d+", self.log()))[0]
+        port = self.wait(lambda: re.search(r"on port (\d+)", self.log()))[1]
 
         def has_all():
-            with urllib.request.urlopen(address + "/metrics") as page:
+            with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics") as page:
                 text = page.read().decode()
             return all(re.search(rf"^waybill_{name}\b.* 1$", text, re.MULTILINE)
                        for name in ("source_up", "events_delivered_total"))

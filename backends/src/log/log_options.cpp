@@ -22,7 +22,7 @@ constexpr std::array<OptionSpec, 5> kLogOptions{{
     {"existing", OptionType::choice, "deliver", "first start: deliver the unfinished rows that are there, or skip them",
      "deliver|skip"},
     {"in_flight", OptionType::integer, "1000", "rows stored in one transaction", "1..10000"},
-    {"buffer", OptionType::bytes, "16MiB", "with the store memory:, how much undelivered events may take",
+    {"buffer", OptionType::bytes, "8MiB", "with the store memory:, how much undelivered events may take",
      "64KiB..1GiB"},
 }};
 

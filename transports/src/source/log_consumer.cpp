@@ -13,7 +13,7 @@ constexpr Duration kSaveAfterRows = std::chrono::seconds{1};
 constexpr Duration kSaveWithoutRows = std::chrono::seconds{10};
 /// A reader that reads nothing would keep PostgreSQL from shutting down, and might hold a snapshot open.
 constexpr Duration kLongestUnread = std::chrono::seconds{10};
-constexpr std::size_t kMostBatchBytes = std::size_t{2} << 20U;
+constexpr std::size_t kMostBatchBytes = std::size_t{1} << 20U;
 
 }  // namespace
 

@@ -104,7 +104,7 @@ void BinlogParser::take(std::string_view event) {
 }
 
 void BinlogParser::begin(const EventHeader& header, ByteReader body) {
-  Transaction& next = open_.emplace();
+  Transaction& next = open_.emplace(Transaction{});
   next.time = Timestamp{std::chrono::seconds{header.seconds}};
   if (header.type == EventType::tagged_gtid) {
     next.gtid = Gtid::of_tagged(body);

@@ -107,16 +107,15 @@ std::vector<Finding> BinlogServer::requirements() {
 }
 
 std::vector<Finding> BinlogServer::advice() {
-  using Level = Finding::Level;
   std::vector<Finding> findings;
   if (variable("binlog_row_metadata") != "FULL")
     findings.push_back(
-        {Level::warning, "log-metadata",
+        {Finding::Level::warning, "log-metadata",
          "the log does not name columns, so a source that is several ALTERs behind may have to be told them",
          setting_advice("binlog_row_metadata = 'FULL'")});
   if (!has_gtids())
     findings.push_back(
-        {Level::warning, "log-gtids",
+        {Finding::Level::warning, "log-gtids",
          "gtid_mode is " + variable("gtid_mode") + ", so the position holds for this server only",
          "put gtid_mode=ON and enforce_gtid_consistency=ON into the configuration, and restart the server"});
   std::uint64_t bytes = 0;
@@ -125,7 +124,7 @@ std::vector<Finding> BinlogServer::advice() {
   const std::chrono::seconds kept{
       detail::parse_number<std::int64_t>(variable("binlog_expire_logs_seconds")).value_or(0)};
   const bool is_short = kept.count() != 0 && kept < std::chrono::days{1};
-  findings.push_back({is_short ? Level::warning : Level::ok, "log-retention",
+  findings.push_back({is_short ? Finding::Level::warning : Finding::Level::ok, "log-retention",
                       "the server has " + std::to_string(bytes / 1'000'000) + " MB of log, and keeps it " +
                           (kept.count() == 0 ? "until it is purged" : "for " + format_duration(kept) + ", read or not"),
                       is_short ? setting_advice("binlog_expire_logs_seconds = 604800") : ""});

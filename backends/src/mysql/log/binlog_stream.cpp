@@ -13,7 +13,7 @@
 namespace waybill::mysql {
 namespace {
 
-constexpr std::size_t kMostFetched = std::size_t{1} << 20U;
+constexpr std::size_t kMostFetched = std::size_t{256} << 10U;
 constexpr unsigned kLostConnection = 2013;
 
 /// A server drops the older of two readers with one id, and does not wait for more events with the id 0.
@@ -142,7 +142,7 @@ void BinlogStream::fetch_all() noexcept {
 std::optional<std::string_view> BinlogStream::next(Duration wait) {
   if (unread_.empty()) {
     taken_.clear();
-    if (taken_.capacity() > 4 * kMostFetched) taken_.shrink_to_fit();
+    if (taken_.capacity() > 8 * kMostFetched) taken_.shrink_to_fit();
     std::unique_lock lock(mutex_);
     if (wait > Duration{0}) changed_.wait_for(lock, wait, [this] { return !fetched_.empty() || error_; });
     if (fetched_.empty() && error_) std::rethrow_exception(error_);

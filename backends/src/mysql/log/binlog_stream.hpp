@@ -11,7 +11,7 @@
 namespace waybill::mysql {
 
 /// Both client libraries block until an event comes, and neither tells whether one waits in its buffers. So a thread
-/// fetches them, up to a megabyte ahead. The methods are for one thread, and throw StorageError.
+/// fetches them, a little ahead. The methods are for one thread, and throw StorageError.
 class BinlogStream {
  public:
   BinlogStream(const MysqlOptions& options, const BinlogPlace& start);

@@ -14,7 +14,7 @@ namespace waybill::mysql {
 /// Is first written and then read. What exceeds kMostInMemory goes to a temporary file. Throws StorageError.
 class HeldEvents {
  public:
-  static constexpr std::size_t kMostInMemory = std::size_t{1} << 20U;
+  static constexpr std::size_t kMostInMemory = std::size_t{512} << 10U;
 
   [[nodiscard]] std::uint64_t size() const noexcept { return in_file_ + newest_.size(); }
 

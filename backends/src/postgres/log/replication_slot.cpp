@@ -130,10 +130,9 @@ std::vector<Finding> ReplicationSlot::requirements(const logs::LogTable& table) 
 }
 
 std::vector<Finding> ReplicationSlot::advice() {
-  using Level = Finding::Level;
   std::vector<Finding> findings;
   if (statements_.integer(kAnyStandbyCounts) != 0)
-    findings.push_back({Level::warning, "log-synchronous",
+    findings.push_back({Finding::Level::warning, "log-synchronous",
                         "synchronous_standby_names has *, so the source may acknowledge commits in a standby's place",
                         "list the standbys by their names in synchronous_standby_names"});
   for (const Query row(statements_.get(kHeldLog)); row->next();) {
@@ -142,16 +141,18 @@ std::vector<Finding> ReplicationSlot::advice() {
     const std::string seen = "slot " + slot + " holds " + std::string(row->text(4)) + " of log, and " +
                              (is_active ? "is being read" : "nobody reads it");
     if (slot != name_ && !is_active && row->integer(2) == 0)
-      findings.push_back(
-          {Level::warning, "log-other-slot", seen, "if nobody will: SELECT pg_drop_replication_slot('" + slot + "')"});
+      findings.push_back({Finding::Level::warning, "log-other-slot", seen,
+                          "if nobody will: SELECT pg_drop_replication_slot('" + slot + "')"});
     if (slot != name_) continue;
     if (row->integer(2) != 0)
-      findings.push_back({Level::error, "log-slot", "the server has given up slot " + slot + ", and removed its log",
+      findings.push_back({Finding::Level::error, "log-slot",
+                          "the server has given up slot " + slot + ", and removed its log",
                           "start the source: it reports the loss, and begins again"});
     else if (row->integer(3) < kMuchLog)
-      findings.push_back({Level::ok, "log-slot", seen, {}});
+      findings.push_back({Finding::Level::ok, "log-slot", seen, {}});
     else
-      findings.push_back({Level::warning, "log-slot", seen + "; max_slot_wal_keep_size is " + std::string(row->text(5)),
+      findings.push_back({Finding::Level::warning, "log-slot",
+                          seen + "; max_slot_wal_keep_size is " + std::string(row->text(5)),
                           "let the source catch up, or drop the slot with `waybill consume URL --remove`"});
   }
   return findings;
