@@ -10,6 +10,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <unordered_map>
 #include <utility>
 
 #include "common/times/ages.hpp"
@@ -24,41 +25,52 @@ namespace waybill {
 
 using IdsByTime = std::set<std::pair<Timestamp, std::int64_t>>;
 
+/// Lets a hash table of texts be searched without copying one.
+struct TextHash {
+  using is_transparent = void;  // NOLINT(readability-identifier-naming): the standard library names it
+  std::size_t operator()(std::string_view text) const noexcept { return std::hash<std::string_view>{}(text); }
+};
+template <class Value>
+using ByText = std::unordered_map<std::string, Value, TextHash, std::equal_to<>>;
+
 /// The main table with its indexes. Rows change through its methods only, so the indexes always fit.
 /// Nothing marks a row deleted here: no command of the port does.
 class MemoryTable {
  public:
   using Ids = std::set<std::int64_t>;
-  using AggregateKey = std::pair<std::string, std::string>;
 
   void insert(Event event) {
     const std::int64_t id = event.id;
-    index(rows_.emplace(id, std::move(event)).first->second, true);
+    Event& row = rows_.emplace_hint(rows_.end(), id, std::move(event))->second;
+    places_[id].event = &row;
+    index(row);
   }
 
   void erase(std::int64_t id) {
-    index(rows_.at(id), false);
+    index_state(at(id), false);
+    index_aggregate(at(id), false);
+    places_.erase(id);
     rows_.erase(id);
   }
 
   /// One command of the lifecycle. False, and nothing changed, when it is not allowed.
   [[nodiscard]] bool run(std::int64_t id, const CommandInput& input) {
-    const auto row = rows_.find(id);
-    if (row == rows_.end()) return false;
-    Event& event = row->second;
-    index(event, false);
+    const auto place = places_.find(id);
+    if (place == places_.end()) return false;
+    Event& event = *place->second.event;
+    index_state(event, false);
     const bool applied = apply(event, input);
     if (applied) event.update_time = input.now;
-    index(event, true);
+    index(event);
     return applied;
   }
 
   /// Applies reschedule() to an event that is not in progress.
   void make_due(std::int64_t id, Timestamp now) {
     Event& event = rows_.at(id);
-    index(event, false);
+    index_state(event, false);
     if (reschedule(event, now)) event.update_time = now;
-    index(event, true);
+    index(event);
   }
 
   /// A new end for the lease, if the token still holds it.
@@ -67,27 +79,27 @@ class MemoryTable {
     if (row == rows_.end() || row->second.publish_status != Status::in_progress || token_of(row->second) != token)
       return false;
     Event& event = row->second;
-    index(event, false);
+    index_state(event, false);
     event.lock_until = now + lease;
     event.update_time = now;
-    index(event, true);
+    index(event);
     return true;
   }
 
   void restart(std::int64_t id, const Wait& wait) {
     Event& event = rows_.at(id);
-    index(event, false);
+    index_state(event, false);
     (wait.status == Status::in_progress ? event.lock_until : event.next_retry_time) = wait.end;
     event.update_time = wait.changed.value_or(event.update_time);
     event.last_publish_time = wait.claimed;
-    index(event, true);
+    index(event);
   }
 
   void set_claim_time(std::int64_t id, Timestamp time) { rows_.at(id).last_publish_time = time; }
   void set_update_time(std::int64_t id, Timestamp time) { rows_.at(id).update_time = time; }
 
   [[nodiscard]] const std::map<std::int64_t, Event>& rows() const { return rows_; }
-  [[nodiscard]] const Event& at(std::int64_t id) const { return rows_.at(id); }
+  [[nodiscard]] const Event& at(std::int64_t id) const { return *places_.at(id).event; }
 
   [[nodiscard]] const Ids& fresh() const { return fresh_; }
   /// Of those, the ones that are first of their aggregate; and the ones right behind a dead event.
@@ -98,7 +110,8 @@ class MemoryTable {
   [[nodiscard]] const IdsByTime& leases() const { return leases_; }
   [[nodiscard]] const Ids& dead() const { return dead_; }
   [[nodiscard]] const Ids& waiting() const { return waiting_; }
-  [[nodiscard]] const Ids& unsettled_of(const AggregateKey& key) const { return unsettled_.at(key); }
+  /// Returns the unsettled events of the aggregate of one that is unsettled itself.
+  [[nodiscard]] const Ids& unsettled_beside(std::int64_t id) const { return *places_.at(id).aggregate; }
   [[nodiscard]] std::size_t unsettled() const { return waiting_.size() + leases_.size(); }
   /// Returns the earliest time of a retry or a delayed event that is later than `time`.
   [[nodiscard]] std::optional<Timestamp> first_due_after(Timestamp time) const {
@@ -109,21 +122,28 @@ class MemoryTable {
     return first;
   }
 
-  [[nodiscard]] static AggregateKey aggregate_of(const Event& event) {
-    return {event.aggregate_type, event.aggregate_id};
-  }
-
  private:
+  struct Place {
+    Event* event{nullptr};
+    Ids* aggregate{nullptr};  ///< The entry of unsettled_ that has the event, if one has.
+  };
+
   template <class Set>
   static void put(Set& set, const typename Set::value_type& key, bool present) {
     if (present)
-      set.insert(key);
+      set.insert(set.end(), key);
     else
       set.erase(key);
   }
 
+  /// Call it when the row is new or has been changed.
+  void index(const Event& event) {
+    index_state(event, true);
+    index_aggregate(event, !is_final(event.publish_status));
+  }
+
   /// Adds the row to the indexes its state belongs in, or takes it out.
-  void index(const Event& event, bool present) {
+  void index_state(const Event& event, bool present) {
     switch (event.publish_status) {
       case Status::pending:
         if (event.next_retry_time)
@@ -144,33 +164,41 @@ class MemoryTable {
         break;
       case Status::succeeded:
       case Status::cancelled:
-        return;
+        break;
     }
-    const AggregateKey key = aggregate_of(event);
-    Ids& ids = unsettled_[key];
-    put(ids, event.id, present);
+  }
+
+  void index_aggregate(const Event& event, bool is_unsettled) {
+    Ids*& aggregate = places_.at(event.id).aggregate;
+    if (aggregate == nullptr && !is_unsettled) return;
+    const auto key = [&] { return event.aggregate_type + '\0' + event.aggregate_id; };  // Neither may hold a NUL.
+    if (aggregate == nullptr) aggregate = &unsettled_[key()];
+    Ids& ids = *aggregate;
+    put(ids, event.id, is_unsettled);
     note_place(ids, event.id);
     if (const auto next = ids.upper_bound(event.id); next != ids.end()) note_place(ids, *next);
-    if (ids.empty()) unsettled_.erase(key);
+    if (!is_unsettled) aggregate = nullptr;
+    if (ids.empty()) unsettled_.erase(key());
   }
 
   void note_place(const Ids& aggregate, std::int64_t id) {
     const auto place = fresh_.contains(id) ? aggregate.find(id) : aggregate.end();
     const bool is_fresh = place != aggregate.end();
     put(fresh_heads_, id, is_fresh && place == aggregate.begin());
-    put(fresh_behind_dead_, id, is_fresh && place != aggregate.begin() && is_dead(rows_.at(*std::prev(place))));
+    put(fresh_behind_dead_, id, is_fresh && place != aggregate.begin() && is_dead(at(*std::prev(place))));
   }
 
   std::map<std::int64_t, Event> rows_;
+  std::unordered_map<std::int64_t, Place> places_;
   Ids fresh_;  ///< pending, no time set
   Ids dead_;
   Ids fresh_heads_;
   Ids fresh_behind_dead_;
-  IdsByTime scheduled_;                    ///< pending, by the time set
-  IdsByTime retries_;                      ///< failed and not dead, by next retry time
-  IdsByTime leases_;                       ///< in progress, by the lease's end
-  Ids waiting_;                            ///< pending and failed
-  std::map<AggregateKey, Ids> unsettled_;  ///< pending, in progress and failed; no empty sets
+  IdsByTime scheduled_;    ///< pending, by the time set
+  IdsByTime retries_;      ///< failed and not dead, by next retry time
+  IdsByTime leases_;       ///< in progress, by the lease's end
+  Ids waiting_;            ///< pending and failed
+  ByText<Ids> unsettled_;  ///< pending, in progress and failed; no empty sets
 };
 
 /// Thread-safe by `mutex`: whoever reads or changes a member but `options` holds it.
@@ -249,7 +277,7 @@ class MemoryDatabase {
 
   MemoryTable table;
   std::map<std::int64_t, Event> archive;
-  std::map<std::string, std::int64_t, std::less<>> ids;  ///< by event number, of both tables
+  ByText<std::int64_t> ids;  ///< by event number, of both tables
   std::int64_t last_id{0};
   std::uint64_t purged{0};
   Position last_gone{};  ///< the last delivered event, in the order of publication, that was archived or purged

@@ -106,7 +106,8 @@ std::vector<AppendResult> MemoryRepository::add(std::span<const NewEvent> events
   wrong_times_.learn(at);
   std::vector<AppendResult> results;
   std::vector<Event> rows;
-  std::map<std::string_view, std::size_t> in_batch;  // number -> place in rows
+  rows.reserve(events.size());
+  std::unordered_map<std::string_view, std::size_t> in_batch;  // number -> place in rows
   std::set<std::int64_t> new_ids;
   for (const NewEvent& event : events) {
     const auto earlier = in_batch.find(event.event_no);
@@ -171,6 +172,7 @@ ClaimResult MemoryRepository::claim(const ClaimRequest& request) {
   input.now = at;
   input.owner = request.owner;
   input.lease = request.lease;
+  result.events.reserve(selection.taken().size());
   for (const std::int64_t id : selection.taken())
     if (table.run(id, input)) result.events.push_back(table.at(id));
   if (!result.events.empty()) db_->announce();

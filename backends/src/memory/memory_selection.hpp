@@ -58,7 +58,7 @@ class Selection {
   void take_in_order() {
     MemoryTable::Ids followers;
     const auto follow = [&](std::int64_t id) {
-      const MemoryTable::Ids& ids = table_.unsettled_of(MemoryTable::aggregate_of(table_.at(id)));
+      const MemoryTable::Ids& ids = table_.unsettled_beside(id);
       if (const auto next = ids.upper_bound(id); next != ids.end() && table_.fresh().contains(*next))
         followers.insert(*next);
     };
@@ -81,7 +81,7 @@ class Selection {
     const Event& event = table_.at(id);
     if (!request_.partitions.has(event.aggregate_id)) return false;
     if (!accepts(request_.routes, event.publish_channel, event.topic) || !endpoints_.allows(event)) return false;
-    if (request_.ordering == Ordering::aggregate && head_of(MemoryTable::aggregate_of(event)) != id) return false;
+    if (request_.ordering == Ordering::aggregate && head_of(table_.unsettled_beside(id)) != id) return false;
     endpoints_.take();
     budget_.take(event);
     return taken_.insert(id).second;
@@ -89,9 +89,8 @@ class Selection {
 
   /// The first unsettled event of the aggregate that is neither in this claim nor a dead one to be passed. Within a
   /// claim it only moves on, so its place is kept.
-  std::int64_t head_of(const MemoryTable::AggregateKey& key) {
-    const MemoryTable::Ids& ids = table_.unsettled_of(key);
-    MemoryTable::Ids::const_iterator& head = heads_.try_emplace(key, ids.begin()).first->second;
+  std::int64_t head_of(const MemoryTable::Ids& ids) {
+    MemoryTable::Ids::const_iterator& head = heads_.try_emplace(&ids, ids.begin()).first->second;
     while (head != ids.end() && (taken_.count(*head) != 0 || is_passed(*head))) ++head;
     return head == ids.end() ? 0 : *head;
   }
@@ -107,7 +106,7 @@ class Selection {
   ClaimBudget budget_;
   bool lending_{false};
   MemoryTable::Ids taken_;
-  std::map<MemoryTable::AggregateKey, MemoryTable::Ids::const_iterator> heads_;
+  std::unordered_map<const MemoryTable::Ids*, MemoryTable::Ids::const_iterator> heads_;
 };
 
 }  // namespace waybill
