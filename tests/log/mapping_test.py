@@ -256,10 +256,13 @@ class Values(Case):
                 cast = f"CAST(c{at}{' + 0' * name.startswith('bit')} AS {'text' if IS_POSTGRES else 'char'})"
                 if name in binary:
                     cast = f"c{at}" if IS_POSTGRES else f"UNHEX(HEX(c{at}))"
+                if name in ("float", "double"):  # MySQL's CAST has room for fewer characters than its SELECT.
+                    cast = f"c{at}"
                 for row, shown in self.sql(f"SELECT id, {cast} FROM t{number}"):
                     event = events[f"t{number}:{row}"]
                     if len(group) > 1:
                         got = (event["event_headers"] or {}).get(f"c{at}")
+                        got = float(got) if got and name in ("float", "double") else got
                     elif got := event["event_payload"]:
                         got = base64.b64decode(got["data_base64"])
                         got, shown = (got, bytes(shown)) if name in binary else (got.decode(), shown)
