@@ -62,7 +62,8 @@ def clang_tidy(files: list[str]) -> Iterator[list[str]]:
     units = defaultdict(list)
     for path in map(os.path.abspath, files):
         _, nearest = max((len(os.path.commonprefix([path, source])), source) for source in known)
-        is_own_program = path not in known and "int main(" in Path(path).read_text()
+        text = Path(path).read_text()
+        is_own_program = (path not in known and "int main(" in text) or "\nvoid check(std::string_view input)" in text
         units[known[nearest], path if is_own_program else ""].append(path)
     only = "|".join(re.escape(name) + "$" for name in files)
     # A neighbour may belong to a target that uses fewer of the libraries.
