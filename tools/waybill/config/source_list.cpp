@@ -14,12 +14,9 @@ ChosenSource choose_source(const ConfiguredSource& given, const BrokerSourceOpti
   ChosenSource chosen{source_name(url), options};
   chosen.options.url = given.url;
   if (names_log(given.url)) {
-#ifdef WAYBILL_WITH_LOG
-    chosen.log = open_log(given.url, given.table);
+    if constexpr (kWithLog) chosen.log = open_log(given.url, given.table);
+    if (!chosen.log) throw ConfigError("this build can't follow a database's log; build with -DWAYBILL_WITH_LOG=ON");
     chosen.name = chosen.log->settings().name;
-#else
-    throw ConfigError("this build can't follow a database's log; build with -DWAYBILL_WITH_LOG=ON");
-#endif
   } else if (given.table) {
     throw ConfigError("only the source of a database's log has a [source.table]");
   }
@@ -34,16 +31,14 @@ bool names_log(std::string_view url) {
 }
 
 Source ChosenSource::source() const {
-#ifdef WAYBILL_WITH_LOG
-  if (log) return log_source(log, options);
-#endif
+  if constexpr (kWithLog)
+    if (log) return log_source(log, options);
   return broker_source(options);
 }
 
 RereadResult ChosenSource::reread(const SourceContext& context, const std::function<bool()>& goes_on) const {
-#ifdef WAYBILL_WITH_LOG
-  if (log) return reread_rows(log, options, context, goes_on);
-#endif
+  if constexpr (kWithLog)
+    if (log) return reread_rows(log, options, context, goes_on);
   return reread_messages(options, context, goes_on);
 }
 

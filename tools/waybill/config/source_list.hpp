@@ -8,6 +8,12 @@
 
 namespace waybill::cli {
 
+#ifdef WAYBILL_WITH_LOG
+inline constexpr bool kWithLog = true;
+#else
+inline constexpr bool kWithLog = false;
+#endif
+
 /// A broker or a database's log.
 struct ChosenSource {
   std::string name{};

@@ -103,13 +103,13 @@ int consume(ConsumeArguments& arguments, Session& session) {
   for (const Session& store : store_sessions(session))
     for (const ChosenSource& source : sources_of(arguments, store)) {
       warn_of_url(store.log(), source.options.url);
-      if (source.log && !arguments.remove && store.store_url().scheme == "memory")
+      if (kWithLog && source.log && !arguments.remove && store.store_url().scheme == "memory")
         throw ConfigError("nobody would deliver from memory:; run `waybill relay --from URL --store memory: --to …`");
     }
   if (arguments.reread && arguments.relay.check) throw ConfigError("--check and --reread can't be used together");
   if (arguments.remove && (arguments.reread || arguments.relay.check))
     throw ConfigError("--remove can't be used with --check or --reread");
-  if (arguments.remove) return remove_from_servers(arguments, session);
+  if (kWithLog && arguments.remove) return remove_from_servers(arguments, session);
   if (arguments.reread) return reread(arguments, session);
   arguments.relay.service.maintenance.every = Duration{0};
   arguments.relay.sources = [&arguments](const Session& store) {
@@ -136,8 +136,9 @@ Action define_consume(CLI::App& app, Session& session) {
   app.add_flag(
       "--reread", options->reread,
       "instead of connecting, read this source's messages that were kept as dead again, with the URL's options");
-  refuse_shared_settings(*app.add_flag("--remove", options->remove,
-                                       "instead of reading a database's log, drop its slot and forget its position"));
+  if constexpr (kWithLog)
+    refuse_shared_settings(*app.add_flag("--remove", options->remove,
+                                         "instead of reading a database's log, drop its slot and forget its position"));
   refuse_shared_settings(*app.add_option("--listen", options->relay.listen, kListenHelp)->type_name("ADDRESS"));
   refuse_shared_settings(*app.add_flag("--check", options->relay.check, "only open the store and read the URLs"));
   session.add_otlp_option(app);

@@ -203,7 +203,7 @@ std::vector<Finding> log_findings(Session session, const std::vector<std::string
 }
 
 int run_doctor(const Session& session, const DoctorArguments& arguments) {
-  std::vector<Finding> findings = log_findings(session, arguments.from);
+  std::vector<Finding> findings = kWithLog ? log_findings(session, arguments.from) : std::vector<Finding>{};
   int status = kDone;
   for (const Finding& finding : findings) status = std::max(status, static_cast<int>(finding.level));
   const std::string& url = session.common.store;
@@ -227,9 +227,10 @@ int run_doctor(const Session& session, const DoctorArguments& arguments) {
 Action define_doctor(CLI::App& app, Session& session) {
   const auto arguments = std::make_shared<DoctorArguments>();
   app.add_flag("--strict", arguments->strict, "destinations, relays and sources count for the exit status too");
-  refuse_shared_settings(
-      *add_list(app, "--from", arguments->from, "a database whose log is to be followed; by default those of --config")
-           ->type_name("URL"));
+  if constexpr (kWithLog)
+    refuse_shared_settings(*add_list(app, "--from", arguments->from,
+                                     "a database whose log is to be followed; by default those of --config")
+                                ->type_name("URL"));
   app.footer(kDoctorExamples);
   return [arguments, &session] { return run_doctor(session, *arguments); };
 }

@@ -3,6 +3,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "config/source_list.hpp"
 #include "output/text.hpp"
 #include "session.hpp"
 #include "verb.hpp"
@@ -77,10 +78,11 @@ TransportRegistry sources_of_consume() {
                          "messages from " + std::string{broker->name},
                          brokers::options_of(*broker, brokers::Role::consumer)});
   }
-#ifdef WAYBILL_WITH_LOG
-  const FactoryRegistry<IChangeLog> logs = builtin_logs();
-  for (const auto& [scheme, entry] : logs.entries()) sources.add(scheme, {{}, entry.usage, entry.help, entry.options});
-#endif
+  if constexpr (kWithLog) {
+    const FactoryRegistry<IChangeLog> logs = builtin_logs();
+    for (const auto& [scheme, entry] : logs.entries())
+      sources.add(scheme, {{}, entry.usage, entry.help, entry.options});
+  }
   return sources;
 }
 
