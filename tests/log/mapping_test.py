@@ -59,6 +59,29 @@ class Mapping(Case):
 
         self.compare("", write, 2, "create_time")
 
+    def test_switch_from_polling_and_back_misses_nothing(self):
+        store = self.url(table=None)
+        self.waybill("init", "--store", store)
+
+        def write(number):
+            self.sql("INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, event_source, "
+                     "publish_channel, event_payload) VALUES (%s, 'O', '7', 'P', 's', 'MQ', %s)",
+                     f"E{number}", json.dumps({"n": number}))
+
+        def polled():
+            return [event["event_no"] for event in self.drain(store, "--quiet")]
+
+        write(1)
+        self.assertEqual(polled(), ["E1"])
+        write(2)
+        self.assertEqual(self.drained(table=None), [2])
+        write(3)
+        self.sql("UPDATE biz_outbox_event SET publish_status = 2")
+        write(4)
+        self.assertEqual(self.drained(table=None), [3, 4])
+        self.waybill("consume", store, "--store", FILE, "--remove")
+        self.assertEqual(polled(), ["E4"])
+
     def test_delayed_event_waits_in_the_store(self):
         self.waybill("init", "--store", self.url(table=None))
         self.drain(table=None)
