@@ -136,10 +136,14 @@ class Slot(Case):
         settings = "--synchronous-standby-names=*", "--synchronous-commit=local"
         self.use(Server.of(self.stack, "postgres", *settings).start())
         self.assertIn("log-synchronous", self.doctor(1))
-        self.start_relay(FILE)
+        # The periodic status also clears flush_lsn. With this timeout it comes too late to hide a fault.
+        self.start_relay(FILE, timeout="1h")
         self.insert([1])
         self.wait_for([1])
         self.wait(lambda: self.sql("SELECT 1 FROM pg_replication_slots HAVING count(*) = 1"))
+        end = self.sql("SELECT pg_current_wal_insert_lsn()")[0][0]
+        self.insert([2])
+        self.wait(lambda: self.sql("SELECT 1 FROM pg_replication_slots WHERE confirmed_flush_lsn > %s", end))
         self.wait(lambda: self.sql("SELECT 1 FROM pg_stat_replication WHERE write_lsn > '0/0' AND flush_lsn IS NULL"))
 
     def test_server_shuts_down_while_an_event_holds_the_position_and_a_standby_has_no_slot(self):
