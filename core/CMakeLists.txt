@@ -8,7 +8,8 @@ waybill_sources_in(waybill_core src appender database_url delivery_policy endpoi
 waybill_sources_in(waybill_core src/codec binary_body cloudevents codec envelope json json_grammar json_object json_path
   quick_json)
 waybill_sources_in(waybill_core src/relay batch_scheduler blame breaker death_runs dispatcher endpoint_breakers gate
-  lease outage_note outage_watch partition_lease rate_limit relay relay_runner relay_runner_leases stop_on_signals)
+  lease outage_note outage_watch partition_lease rate_limit relay relay_runner relay_runner_leases runner_entry
+  stop_on_signals)
 waybill_sources_in(waybill_core src/admin activity cause counts cures explain_event failure_groups health holdups losses
   manual_change search)
 waybill_sources_in(waybill_core src/control json_note relay_list route_commands route_history route_state source_notes)
@@ -33,4 +34,4 @@ if(CMAKE_SIZEOF_VOID_P EQUAL 4)
 endif()
 waybill_cold_sources(waybill_core control/ service/ activity counts cures explain_event health holdups inspection losses
   manual_change delivery_policy janitor memory_budget options outage_ owner partition_lease product_layouts redaction retry_policy stop_on_signals table_model text_file
-  shared_library wording writer_findings /subscriptions.cpp subscription_runner database_url)
+  runner_entry shared_library wording writer_findings /subscriptions.cpp subscription_runner database_url)

@@ -3,6 +3,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <thread>
+
 #include "service/service_fixture.hpp"
 #include "support/temp_dir.hpp"
 #include "waybill/detail/relay_list.hpp"
@@ -44,6 +46,42 @@ class Succession : public ServiceFixture {
   }
 };
 
+/// A RelayRunner of a program's own on the fixture's store and destination. It runs for as long as the object lives.
+class BareRunner {
+ public:
+  BareRunner(ServiceFixture& test, const std::string& owner, bool writes_once)
+      : runner_([this, &test,
+                 writes_once] { return writes_once ? once_.wrap(test.watched.connect()) : test.watched.connect(); },
+                [&test](std::size_t) {
+                  std::vector<Route> routes;
+                  routes.push_back({{}, "test:", test.connectors.open_route("test:", {})});
+                  return routes;
+                },
+                runner_options(owner), telemetry_, test.options.log),
+        thread_([this] { (void)runner_.run(); }) {}
+  ~BareRunner() {
+    runner_.stop();
+    thread_.join();
+  }
+  BareRunner(const BareRunner&) = delete;
+  BareRunner& operator=(const BareRunner&) = delete;
+
+  [[nodiscard]] bool has_begun() const { return runner_.problem().empty(); }
+
+ private:
+  static RunnerOptions runner_options(const std::string& owner) {
+    RunnerOptions options{.poll = 10ms, .shutdown_deadline = kForever};
+    options.relay.claim.owner = owner;
+    options.relay.claim.limit = 2;
+    return options;
+  }
+
+  NoTelemetry telemetry_;
+  WriteOnce once_{{}};
+  RelayRunner runner_;
+  std::thread thread_;
+};
+
 std::string replaced(std::string text, const std::string& part, const std::string& by) {
   return text.replace(text.find(part), part.size(), by);
 }
@@ -83,6 +121,72 @@ TEST_CASE_METHOD(Succession, "a relay that starts beside a write-once relay repe
   CHECK(delivered.count() == 20);
   CHECK(log.count("claims events as usual while second runs") == 1);
   CHECK(log.count("may deliver events twice") == 0);
+}
+
+TEST_CASE_METHOD(Succession, "a bare runner and a write-once relay repeat none of each other's events") {
+  const TempDir folder;
+  if (GENERATE(false, true)) traits.file = folder.path();
+  Hold hold;
+  answer = [&](const Event& event) {
+    if (event.event_no == "e4") hold.wait();
+    return Outcome::delivered();
+  };
+  std::optional<RelayService> service;
+  std::optional<BareRunner> runner;
+  const auto start = [&](bool is_bare, const std::string& owner, bool writes_once) {
+    options.owner = owner;
+    options.write_once = writes_once;
+    if (is_bare) runner.emplace(*this, owner, writes_once);
+    if (!is_bare) service.emplace(options, connectors).start();
+  };
+  const bool is_first_bare = GENERATE(false, true);
+  start(is_first_bare, "first", true);
+  (void)plain->append(make_events("e", 10));
+  REQUIRE(hold.is_reached());
+  REQUIRE(status_of("e4") == Status::pending);
+
+  start(!is_first_bare, "second", GENERATE(false, true));
+  CHECK(eventually([&] { return log.count("waits until the write-once relay first") + delivered.count("e4") > 0; }));
+  const ListedRelay listed = holder();
+  clock->advance(1s);
+  hold.release();
+  CHECK(eventually([&] { return !holds(listed); }));
+  (void)plain->append(make_events("later", 10));
+  CHECK(has_delivered(20));
+  runner.reset();
+  stop_and_wait(*service);
+  CHECK(delivered.count() == 20);
+  CHECK(listed_relays(*plain).empty());
+}
+
+TEST_CASE_METHOD(Succession, "a bare runner on a file writes no entry, and a write-once relay still yields to it") {
+  const TempDir folder;
+  traits.file = folder.path();
+  const BareRunner runner(*this, "bare", false);
+  REQUIRE(eventually([&] { return runner.has_begun(); }));
+  CHECK(calls.count("write") == 0);
+  RelayService once(options, connectors);
+  once.open();
+  Hold hold;
+  answer = [&](const Event& event) {
+    if (event.event_no == "e1") hold.wait();
+    return Outcome::delivered();
+  };
+  (void)plain->append(make_events("e", 10));
+  REQUIRE(hold.is_reached());
+  once.start();
+  CHECK(has_delivered(8));
+  hold.release();
+  CHECK(has_delivered(10));
+  CHECK(log.count("claims events as usual while a relay that is not listed runs") == 1);
+}
+
+TEST_CASE_METHOD(Succession, "a bare runner that may write no notes says so once, and delivers") {
+  calls.fail("write", ErrorCode::denied);
+  const BareRunner runner(*this, "bare", false);
+  (void)plain->append(make_events("e", 4));
+  CHECK(has_delivered(4));
+  CHECK(log.count("showing this relay to others") == 1);
 }
 
 TEST_CASE_METHOD(Succession, "a write-once relay claims as usual beside one that is not listed, to spare the disk") {

@@ -207,6 +207,7 @@ class IEventQueries {
 class IStoreCare;
 class ISubscriptionTables;
 class IWriteOnceTable;
+class WriteOnce;
 
 /// What an operator does. Every call is one bounded transaction; repeat until it returns 0 (rollup: while there is
 /// more).
@@ -233,6 +234,8 @@ class IEventUpkeep {
   [[nodiscard]] virtual ISubscriptionTables* subscription_tables() { return nullptr; }
   /// For WriteOnce (write_once.hpp); it lives as long as the store. nullptr: the store's events must be claimed.
   [[nodiscard]] virtual IWriteOnceTable* write_once_table() { return nullptr; }
+  /// The WriteOnce that has wrapped this connection, if one has. It lives as long as the connection.
+  [[nodiscard]] virtual const WriteOnce* write_once() const { return nullptr; }
 };
 
 class IEventRepository : public IDeliveryStore, public IEventQueries, public IEventUpkeep {};

@@ -69,6 +69,7 @@ class ForwardingRepository : public IEventRepository {
   IStoreCare* care() override { return inner_->care(); }
   ISubscriptionTables* subscription_tables() override { return inner_->subscription_tables(); }
   IWriteOnceTable* write_once_table() override { return inner_->write_once_table(); }
+  [[nodiscard]] const WriteOnce* write_once() const override { return inner_->write_once(); }
 
  protected:
   std::unique_ptr<IEventRepository> inner_;

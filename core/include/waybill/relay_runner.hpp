@@ -12,10 +12,13 @@
 #include <string>
 #include <vector>
 
+#include "waybill/detail/periodic_task.hpp"
 #include "waybill/relay.hpp"
 
 namespace waybill {
 
+class RelayRegistration;
+class RunnerEntry;
 class Sharing;
 
 struct RunnerOptions {
@@ -46,6 +49,8 @@ struct RunnerOptions {
   std::string partition_owner{};  ///< The runner's name in the lease on partitions; by default a unique one.
   /// A drain is not over while this returns true. It may be empty, and must be thread-safe.
   std::function<bool()> expects_events{};
+  /// RelayService sets this to its entry in the list of relays. Without it the runner lists itself while it runs.
+  const RelayRegistration* registration{nullptr};
 };
 
 /// The sums over all workers' steps.
@@ -94,6 +99,7 @@ class RelayRunner {
  private:
   using Moment = std::chrono::steady_clock::time_point;
   class Worker;
+  void join_other_relays();
   void work(Worker& worker);
   [[nodiscard]] bool step(Worker& worker);
   [[nodiscard]] bool others_may_bring_work(Worker& worker, std::uint64_t seen);
@@ -120,7 +126,6 @@ class RelayRunner {
   [[nodiscard]] std::uint64_t progress();
   /// Sleeps, but not beyond stop().
   void pause(Duration length);
-  void log(LogLevel level, const std::string& line) const;
   [[nodiscard]] bool stopping() const noexcept { return stopping_.load(); }
 
   OpenRepository open_repository_;
@@ -129,6 +134,7 @@ class RelayRunner {
   ITelemetry& telemetry_;
   LogSink log_;
   std::atomic<bool> stopping_{false};
+  StopFlag stop_;  ///< ends the wait for other relays
   mutable std::mutex mutex_;
   std::condition_variable changed_;  ///< stopping_, give_up_, leasing_, a worker's end
   RunSummary summary_;
@@ -146,6 +152,7 @@ class RelayRunner {
   std::unique_ptr<Sharing> sharing_;      ///< of partitions; empty: it has all
   std::vector<std::unique_ptr<Worker>> workers_;
   std::unique_ptr<IEventRepository> keeper_;  ///< extends the leases of all workers
+  std::unique_ptr<RunnerEntry> entry_;        ///< in the list of relays, without options_.registration
   std::thread lingering_;                     ///< does so after a run that was stuck
 };
 

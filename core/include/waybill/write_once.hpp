@@ -31,7 +31,8 @@ struct WriteOnceOptions {
   /// Returns the time since any moment. Without it, a step of the clock forward ends the other relays' leases.
   std::function<Duration()> stopwatch{};
   /// Returns whether a relay runs that takes the same events and is not of the group. While one does, events are
-  /// claimed as usual. It is asked after each renewal of the lease, and may throw StorageError.
+  /// claimed as usual. It is asked after each renewal of the lease, and may throw StorageError. Without it, a
+  /// RelayRunner goes by the store's list of relays.
   std::function<bool(IEventRepository&)> has_rival{};
 };
 
@@ -49,6 +50,7 @@ class WriteOnce {
   void resign(IEventRepository& store) const;
 
   class Shared;
+  [[nodiscard]] Shared& shared() const noexcept { return *shared_; }
 
  private:
   std::shared_ptr<Shared> shared_;

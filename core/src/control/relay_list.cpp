@@ -172,8 +172,9 @@ bool routes_overlap(const ListedRelay& one, const ListedRelay& other) {
 
 bool are_rivals(const ListedRelay& one, const ListedRelay& other) {
   const auto is_same = [](const ListedRoute& a, const ListedRoute& b) { return a.pattern == b.pattern; };
+  const bool is_either_older = one.partition_owner.empty() || other.partition_owner.empty();
   const bool share_partitions =
-      one.write_once && other.write_once &&
+      one.write_once && other.write_once && (is_either_older || one.partition_group == other.partition_group) &&
       std::equal(one.routes.begin(), one.routes.end(), other.routes.begin(), other.routes.end(), is_same);
   return (one.write_once || other.write_once) && !share_partitions && routes_overlap(one, other);
 }
@@ -256,6 +257,15 @@ std::vector<ListedRelay> RelayRegistration::rivals(IEventRepository& store) cons
                 [&](const ListedRelay& one) { return !one.running || one.id == self_.id || !are_rivals(self_, one); });
   if (has_unlisted) relays.push_back({.owner = "a relay that is not listed"});
   return relays;
+}
+
+bool RelayRegistration::yields_to_rival(IEventRepository& store, const LogSink& log) {
+  const std::vector<ListedRelay> found = rivals(store);
+  const std::string rival = found.empty() ? "" : found.front().owner;
+  if (std::exchange(rival_, rival) != rival && !rival.empty())
+    log(LogLevel::warning, "claims events as usual while " + rival +
+                               " runs, which takes them too and lacks --write-once or has other route patterns");
+  return !found.empty();
 }
 
 RelayRegistration::~RelayRegistration() {

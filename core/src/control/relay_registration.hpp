@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "waybill/detail/relay_list.hpp"
+#include "waybill/telemetry.hpp"
 
 namespace waybill {
 
@@ -34,6 +35,8 @@ class RelayRegistration {
   [[nodiscard]] bool must_be_listed() const noexcept { return may_have_rivals_ && (relay_.write_once || must_renew()); }
   /// Returns the running relays that are its rivals. Unlike the other methods, it is thread-safe.
   [[nodiscard]] std::vector<ListedRelay> rivals(IEventRepository& store) const;
+  /// Serves as WriteOnceOptions::has_rival, and logs each new rival. One thread may call it beside the other methods.
+  [[nodiscard]] bool yields_to_rival(IEventRepository& store, const LogSink& log);
   void leave(IEventRepository& store) const;
   /// Returns 0 until the first sign().
   [[nodiscard]] std::uint64_t id() const noexcept { return relay_.running ? relay_.id : 0; }
@@ -49,6 +52,7 @@ class RelayRegistration {
   ListedRelay relay_;
   ListedRelay self_;  ///< The relay as it began, which other threads may read.
   std::string file_;
+  std::string rival_;  ///< The relay that it last yielded to.
   Duration made_{steady_time()};
   int directory_{-1};  ///< The descriptor that holds the lock.
   bool may_have_rivals_;

@@ -7,7 +7,10 @@
 
 #include "relay/lost_answers.hpp"
 #include "relay/relay_worker.hpp"
+#include "relay/runner_entry.hpp"
 #include "relay/sharing.hpp"
+#include "service/predecessors.hpp"
+#include "waybill/owner.hpp"
 #include "waybill/writer_findings.hpp"
 
 namespace waybill {
@@ -41,7 +44,8 @@ RelayRunner::RelayRunner(OpenRepository open_repository, OpenRoutes open_routes,
       open_routes_(std::move(open_routes)),
       options_(std::move(options)),
       telemetry_(telemetry),
-      log_(std::move(log)) {
+      log_(log ? std::move(log) : [](LogLevel, std::string_view) {}) {
+  if (options_.partition_owner.empty()) options_.partition_owner = unique_owner();
   const std::vector<unsigned>& workers = options_.workers;
   if (workers.empty() || std::find(workers.begin(), workers.end(), 0U) != workers.end())
     throw ConfigError("a relay needs at least one worker for each route");
@@ -86,8 +90,18 @@ void RelayRunner::open() {
   if (shares_looks()) clock_offset_ = clock_offset(*keeper_);
 }
 
+// Only on a table that can be written once do relays have to know of each other.
+void RelayRunner::join_other_relays() {
+  if (keeper_->write_once_table() == nullptr) return;
+  if (options_.registration == nullptr)
+    entry_ = std::make_unique<RunnerEntry>(*keeper_, options_, workers_.front()->relay.routes(), log_);
+  const RelayRegistration& relay = entry_ ? entry_->registration() : *options_.registration;
+  if (finds_write_once_relays(*keeper_, relay)) follow_write_once_relays(*keeper_, relay, stop_, log_);
+}
+
 RunSummary RelayRunner::run() {
   if (workers_.empty()) open();
+  join_other_relays();
   {
     const std::lock_guard lock(mutex_);
     running_ = workers_.size();
@@ -98,6 +112,7 @@ RunSummary RelayRunner::run() {
   const bool have_ended = await_workers(give_up_);
   if (sharing_) sharing_->resign(*keeper_);
   if (!have_ended) end_stuck();
+  if (!lingers()) entry_.reset();
   for (const auto& worker : workers_) {
     if (!worker->ended) continue;
     worker->thread.join();
@@ -122,7 +137,7 @@ void RelayRunner::work(Worker& worker) {
       if (!step(worker)) break;
       worker.backoff.reset();
     } catch (const std::exception& error) {
-      log(LogLevel::error, std::string("relay: ") + error.what());
+      log_(LogLevel::error, std::string("relay: ") + error.what());
       telemetry_.count("store_errors_total", {}, 1);
       note_step(worker, error.what());
       const auto* storage = dynamic_cast<const StorageError*>(&error);
@@ -313,9 +328,9 @@ void RelayRunner::finish(Worker& worker) {
     } catch (const std::exception& error) {
       const auto* storage = dynamic_cast<const StorageError*>(&error);
       const bool again = storage != nullptr && waiting_helps(storage->code()) && steady_clock::now() < give_up;
-      log(LogLevel::error,
-          std::string("settle at the end: ") + error.what() +
-              (again ? "" : "; the leases will run out, and what was delivered will be delivered again"));
+      log_(LogLevel::error,
+           std::string("settle at the end: ") + error.what() +
+               (again ? "" : "; the leases will run out, and what was delivered will be delivered again"));
       if (!again) return;
     }
     std::this_thread::sleep_for(Backoff::kFirst);
@@ -371,10 +386,6 @@ std::uint64_t RelayRunner::progress() {
 void RelayRunner::pause(Duration length) {
   std::unique_lock lock(mutex_);
   changed_.wait_for(lock, length, [&] { return stopping(); });
-}
-
-void RelayRunner::log(LogLevel level, const std::string& line) const {
-  if (log_) log_(level, line);
 }
 
 }  // namespace waybill

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "relay/relay_worker.hpp"
+#include "relay/runner_entry.hpp"
 #include "relay/sharing.hpp"
 #include "waybill/detail/lease.hpp"
 
@@ -14,6 +15,7 @@ void RelayRunner::stop() noexcept { stop_within(options_.shutdown_deadline); }
 void RelayRunner::stop_now() noexcept { stop_within(kLastMoment); }
 
 void RelayRunner::stop_within(Duration deadline) noexcept {
+  stop_.stop();
   const std::lock_guard lock(mutex_);
   give_up_ = std::min<Moment>(give_up_, steady_clock::now() + deadline);
   stopping_.store(true);
@@ -31,6 +33,9 @@ bool RelayRunner::await_workers(const Moment& deadline) {
   Moment next_beat = kNever;
   std::unique_lock lock(mutex_);
   Moment next_share = sharing_ && !summary_.stuck ? Moment{} : kNever;
+  Moment next_renewal = kNever;
+  if (entry_ && entry_->registration().must_renew())
+    next_renewal = steady_clock::now() + RelayRegistration::kRenewEvery;
   if (summary_.stuck) next_beat = Moment{};
   while (running_ > 0) {
     const auto now = steady_clock::now();
@@ -47,8 +52,13 @@ bool RelayRunner::await_workers(const Moment& deadline) {
       sharing_->keep(*keeper_);
       next_share = steady_clock::now() + sharing_->interval();
       lock.lock();
+    } else if (now >= next_renewal) {
+      lock.unlock();
+      entry_->sign();
+      next_renewal = now + RelayRegistration::kRenewEvery;
+      lock.lock();
     } else {
-      changed_.wait_until(lock, std::min<Moment>({deadline, next_beat, next_share, now + kLongestSleep}));
+      changed_.wait_until(lock, std::min<Moment>({deadline, next_beat, next_share, next_renewal, now + kLongestSleep}));
     }
   }
   return true;
@@ -72,11 +82,11 @@ void RelayRunner::end_stuck() {
   const bool have_ended = changed_.wait_for(lock, kTimeToSettle, [&] { return running_ == 0; });
   lock.unlock();
   if (have_ended) {
-    log(LogLevel::error, "a delivery did not end within the shutdown deadline; it was ended, and will be repeated");
+    log_(LogLevel::error, "a delivery did not end within the shutdown deadline; it was ended, and will be repeated");
   } else if (options_.on_stuck) {
     release_in_flight();
   } else {
-    log(LogLevel::error, "a delivery did not end within the shutdown deadline; its events stay leased until it does");
+    log_(LogLevel::error, "a delivery did not end within the shutdown deadline; its events stay leased until it does");
     lingering_ = std::thread([this] { (void)await_workers(Moment::max()); });
   }
 }
@@ -85,12 +95,12 @@ void RelayRunner::release_in_flight() {
   std::vector<Settlement> releases;
   for (const Token& token : in_flight()) releases.push_back({token, Command::release, std::nullopt, {}, false});
   for (Settlement& release : releases) release.skip_locked = true;
-  log(LogLevel::error, "a delivery did not end within the shutdown deadline; " + std::to_string(releases.size()) +
-                           " events were released");
+  log_(LogLevel::error, "a delivery did not end within the shutdown deadline; " + std::to_string(releases.size()) +
+                            " events were released");
   try {
     (void)keeper_->settle(releases);
   } catch (const StorageError& error) {
-    log(LogLevel::error, std::string("release: ") + error.what() + "; the leases will run out");
+    log_(LogLevel::error, std::string("release: ") + error.what() + "; the leases will run out");
   }
 }
 
@@ -104,7 +114,7 @@ bool RelayRunner::heartbeat() {
     telemetry_.count("leases_extended_total", {}, static_cast<std::size_t>(extended));
     return std::find(statuses.begin(), statuses.end(), SettleStatus::locked) == statuses.end();
   } catch (const std::exception& error) {
-    log(LogLevel::warning, std::string("heartbeat: ") + error.what());
+    log_(LogLevel::warning, std::string("heartbeat: ") + error.what());
     return true;
   }
 }

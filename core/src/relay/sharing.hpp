@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "relay/running.hpp"
-#include "waybill/owner.hpp"
 #include "waybill/partition_lease.hpp"
 #include "waybill/relay_runner.hpp"
 
@@ -22,8 +21,7 @@ class Sharing {
           LogSink log)
       : length_(options.relay.claim.lease * 2 / 3),
         gates_(std::move(gates)),
-        lease_(options.partition_group, options.partition_owner.empty() ? unique_owner() : options.partition_owner,
-               length_, gates_.size(), steady_time),
+        lease_(options.partition_group, options.partition_owner, length_, gates_.size(), steady_time),
         on_change_(std::move(on_change)),
         log_(std::move(log)) {}
 
@@ -47,9 +45,8 @@ class Sharing {
     const std::vector<int> after = counts();
     if (after == before) return whole;
     const auto [fewest, most] = std::minmax_element(after.begin(), after.end());
-    if (log_)
-      log_(LogLevel::info, "holds " + (*fewest == *most ? "" : std::to_string(*fewest) + " to ") +
-                               std::to_string(*most) + " of " + std::to_string(Partitions::kCount) + " partitions");
+    log_(LogLevel::info, "holds " + (*fewest == *most ? "" : std::to_string(*fewest) + " to ") + std::to_string(*most) +
+                             " of " + std::to_string(Partitions::kCount) + " partitions");
     on_change_();
     return false;
   }
@@ -60,8 +57,7 @@ class Sharing {
       renew(store);
       problem_.clear();
     } catch (const StorageError& error) {
-      if (std::exchange(problem_, error.what()) != error.what() && log_)
-        log_(LogLevel::error, "partitions: " + problem_);
+      if (std::exchange(problem_, error.what()) != error.what()) log_(LogLevel::error, "partitions: " + problem_);
     }
   }
 

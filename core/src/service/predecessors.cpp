@@ -1,6 +1,7 @@
 #include "service/predecessors.hpp"
 
 #include "waybill/partition_lease.hpp"
+#include "waybill/write_once.hpp"
 
 namespace waybill {
 namespace {
@@ -16,7 +17,7 @@ PartitionLease lease_of(const ListedRelay& relay) {
 void free_partitions_of_dead_relays(IEventRepository& store, const LogSink& log) try {
   for (const ListedRelay& relay : listed_relays(store)) {
     PartitionLease lease = lease_of(relay);
-    if (!relay.is_dead || relay.partition_group.empty() || !lease.look(store).owner) continue;
+    if (!relay.is_dead || relay.partition_owner.empty() || !lease.look(store).owner) continue;
     lease.resign(store);
     log(LogLevel::info, "the relay " + relay.owner + " has died, so its partitions are free");
   }
@@ -24,14 +25,26 @@ void free_partitions_of_dead_relays(IEventRepository& store, const LogSink& log)
   // The relay's first claim tells what is wrong with the store, and one of the user's own need not keep notes.
 }
 
-void await_rivals(IEventRepository& store, const RelayRegistration& relay, const StopFlag& stop, const LogSink& log) {
+bool finds_write_once_relays(IEventRepository& store, const RelayRegistration& relay) try {
+  return !relay.rivals(store).empty() || (!relay.writes_once() && count_unwritten(store).events != 0);
+} catch (const std::exception&) {
+  return false;  // A relay that can't read notes goes by the rows.
+}
+
+void follow_write_once_relays(IEventRepository& store, const RelayRegistration& relay, const StopFlag& stop,
+                              const LogSink& log) try {
   for (const ListedRelay& rival : relay.rivals(store)) {
-    if (!rival.write_once || rival.partition_group.empty()) continue;
+    if (!rival.write_once || rival.partition_owner.empty()) continue;
     PartitionLease lease = lease_of(rival);
     if (!lease.look(store).owner) continue;
     log(LogLevel::info, "waits until the write-once relay " + rival.owner + " has written what it has delivered");
     while (stop.sleep(kRivalLook) && lease.look(store).owner) free_partitions_of_dead_relays(store, log);
   }
+  if (count_unwritten(store).events == 0) return;
+  log(LogLevel::info, "first writes the rows of the events that a write-once relay has delivered");
+  write_recorded(store, [&] { return !stop.is_stopped(); });
+} catch (const StorageError& error) {
+  log(LogLevel::warning, std::string(error.what()) + "; events in delivery records may be delivered again");
 }
 
 }  // namespace waybill

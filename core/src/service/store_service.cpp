@@ -64,7 +64,6 @@ StoreService::StoreService(const StorePlan& plan, bool drain)
   // These two come last, so that a service that can't begin writes nothing.
   if (runner_) free_partitions_of_dead_relays(*store_, plan.log);
   writer_.open(*store_);
-  follows_write_once_ = may_write_once_ && finds_write_once_relays();
   writing_.start([this](bool woken) { return writer_.look(*store_, woken); });
 }
 
@@ -72,23 +71,15 @@ std::optional<WriteOnce> StoreService::open_write_once() {
   if (!listed_.write_once) return std::nullopt;
   WriteOnceOptions options = plan_.write_once_options();
   options.owner = listed_.partition_owner;
-  options.has_rival = [this](IEventRepository& store) { return has_rival(store); };
+  options.has_rival = [this](IEventRepository& store) { return registration_.yields_to_rival(store, plan_.log); };
   return WriteOnce(std::move(options));
-}
-
-bool StoreService::has_rival(IEventRepository& store) {
-  const std::vector<ListedRelay> rivals = registration_.rivals(store);
-  const std::string rival = rivals.empty() ? "" : rivals.front().owner;
-  if (std::exchange(rival_, rival) != rival && !rival.empty())
-    plan_.log(LogLevel::warning, "claims events as usual while " + rival +
-                                     " runs, which takes them too and lacks --write-once or has other route patterns");
-  return !rivals.empty();
 }
 
 std::unique_ptr<RelayRunner> StoreService::open_runner() {
   if (routes_.empty()) return nullptr;
   RunnerOptions options = options_;
   options.drain = drain_;
+  options.registration = &registration_;
   options.expects_events = [this] { return sources_.is_any_running(); };
   if (!write_once_) options.partition_group = listed_.partition_group;
   options.partition_owner = listed_.partition_owner;
@@ -123,27 +114,6 @@ void StoreService::warn_of_clock() {
                   "; the rates and breakers that it shares with other stores need clocks that agree");
 }
 
-bool StoreService::finds_write_once_relays() {
-  try {
-    return !registration_.rivals(*store_).empty() || (!write_once_ && count_unwritten(*store_).events != 0);
-  } catch (const std::exception&) {
-    return false;  // A relay that can't read notes goes by the rows.
-  }
-}
-
-// Usual claims go by the rows, and would repeat the events that a write-once relay has in hand or has only recorded.
-void StoreService::follow_write_once_relays() {
-  try {
-    const std::unique_ptr<IEventRepository> store = plan_.served.store.connect();
-    await_rivals(*store, registration_, stop_, plan_.log);
-    if (count_unwritten(*store).events == 0) return;
-    plan_.log(LogLevel::info, "first writes the rows of the events that a write-once relay has delivered");
-    write_recorded(*store, [this] { return !stop_.is_stopped(); });
-  } catch (const StorageError& error) {
-    plan_.log(LogLevel::warning, std::string(error.what()) + "; events in delivery records may be delivered again");
-  }
-}
-
 // After a burst, writing all rows would outlast a service manager's patience. The records keep until the next start.
 void StoreService::end_write_once() {
   constexpr Duration kLongest = std::chrono::seconds{3};
@@ -166,7 +136,6 @@ StoreReport StoreService::run() {
   });
   if (!runner_) sources_.wait();
   if (runner_) {
-    if (follows_write_once_) follow_write_once_relays();
     subscriptions_->begin();
     report.summary = runner_->run();
     report.dead_deliveries = subscriptions_->end(report.summary, drain_);
@@ -195,7 +164,6 @@ std::optional<std::uint64_t> StoreService::close() {
 }
 
 void StoreService::stop(bool now) {
-  stop_.stop();
   maintenance_->stop();  // Maintenance comes first, or a drain that is stopped might still begin its pass.
   sources_.stop();
   subscriptions_->stop(now);

@@ -37,11 +37,7 @@ class StoreService {
  private:
   [[nodiscard]] std::unique_ptr<RelayRunner> open_runner();
   [[nodiscard]] std::optional<WriteOnce> open_write_once();
-  [[nodiscard]] bool has_rival(IEventRepository& store);
   void warn_of_clock();
-  /// Returns whether rivals run, or have left delivery records.
-  [[nodiscard]] bool finds_write_once_relays();
-  void follow_write_once_relays();
   void end_write_once();
 
   const StorePlan& plan_;
@@ -51,7 +47,6 @@ class StoreService {
   const bool may_write_once_;  ///< The relay has routes, on a table that it or another relay could write once.
   const RunnerOptions options_;
   const ListedRelay listed_;
-  std::string rival_;  ///< The relay that it last yielded to. The lock of `write_once_` guards it.
   const std::optional<WriteOnce> write_once_;
   const std::vector<RouteState> routes_;
   RouteSampler sampler_;
@@ -66,8 +61,6 @@ class StoreService {
   std::unique_ptr<RelayRunner> runner_;  ///< The runner is empty when the store has only sources.
   std::optional<BackgroundMaintenance> maintenance_;
   std::exception_ptr error_;
-  bool follows_write_once_{false};
-  StopFlag stop_;
 };
 
 }  // namespace waybill

@@ -10,8 +10,8 @@ namespace waybill::write_once {
 
 class Connection final : public ForwardingRepository {
  public:
-  Connection(std::unique_ptr<IEventRepository> store, std::shared_ptr<WriteOnce::Shared> shared)
-      : ForwardingRepository(std::move(store)), shared_(std::move(shared)) {}
+  Connection(std::unique_ptr<IEventRepository> store, WriteOnce mode)
+      : ForwardingRepository(std::move(store)), mode_(std::move(mode)) {}
 
   ClaimResult claim(const ClaimRequest& request) override;
   ExchangeResult exchange(std::span<const Settlement> settlements, const ClaimRequest& request) override;
@@ -19,6 +19,7 @@ class Connection final : public ForwardingRepository {
   std::vector<SettleStatus> extend(std::span<const Token> tokens, Duration lease) override;
   bool write_deferred() override;
   PublishedPage published(const PublishedRequest& request) override;
+  [[nodiscard]] const WriteOnce* write_once() const override { return &mode_; }
 
  private:
   /// The settlements of one call, by what has to be done for them. The numbers are their places in the call.
@@ -53,7 +54,8 @@ class Connection final : public ForwardingRepository {
   /// At 32 bytes each, they keep a relay's memory within tens of megabytes.
   static constexpr std::size_t kMostUnwritten = 500'000;
 
-  std::shared_ptr<WriteOnce::Shared> shared_;
+  const WriteOnce mode_;
+  WriteOnce::Shared* const shared_{&mode_.shared()};
   IWriteOnceTable& table_{*inner_->write_once_table()};
   Underway& underway_{shared_->underway};
   const std::size_t most_unwritten_{

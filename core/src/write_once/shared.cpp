@@ -2,16 +2,14 @@
 
 #include <algorithm>
 
-#include "waybill/owner.hpp"
-
 namespace waybill {
 
 using write_once::is_recent;
 
 WriteOnce::Shared::Shared(WriteOnceOptions given)
     : options(std::move(given)),
-      lease(options.group, options.owner.empty() ? unique_owner() : options.owner, options.lease,
-            std::max<std::size_t>(options.gates.size(), 1), options.stopwatch),
+      lease(options.group, options.owner, options.lease, std::max<std::size_t>(options.gates.size(), 1),
+            options.stopwatch),
       probes_(lease.routes()) {}
 
 std::size_t WriteOnce::Shared::route_of(const ClaimRequest& request) const {
@@ -105,7 +103,7 @@ void WriteOnce::Shared::renew(IEventRepository& store, Timestamp now) {
 }
 
 void WriteOnce::Shared::look_for_rival(IEventRepository& store, Timestamp now) {
-  if (options.has_rival) has_rival_ = options.has_rival(store);
+  has_rival_ = finds_rival && finds_rival(store);
   rival_sought_at_ = now;
 }
 

@@ -53,6 +53,7 @@ class WriteOnce::Shared {
 
   const WriteOnceOptions options;
   std::mutex mutex;
+  std::function<bool(IEventRepository&)> finds_rival{options.has_rival};
   PartitionLease lease;
   write_once::Underway underway;
   write_once::NewEventQueue queue;

@@ -1,17 +1,19 @@
 #include "waybill/write_once.hpp"
 
+#include "waybill/owner.hpp"
 #include "write_once/connection.hpp"
 
 namespace waybill {
 
 WriteOnce::WriteOnce(WriteOnceOptions options) {
   if (options.lease <= Duration{0}) throw ConfigError("the lease must be longer than 0");
+  if (options.owner.empty()) options.owner = unique_owner();
   shared_ = std::make_shared<Shared>(std::move(options));
 }
 
 std::unique_ptr<IEventRepository> WriteOnce::wrap(std::unique_ptr<IEventRepository> store) const {
   if (store->write_once_table() == nullptr) return store;
-  return std::make_unique<write_once::Connection>(std::move(store), shared_);
+  return std::make_unique<write_once::Connection>(std::move(store), *this);
 }
 
 void WriteOnce::resign(IEventRepository& store) const {

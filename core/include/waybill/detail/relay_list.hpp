@@ -24,7 +24,7 @@ struct ListedSource {
   std::optional<Timestamp> behind_since{};  ///< The time is not set while the source keeps up.
 };
 
-/// One RelayService. One without routes only takes events in.
+/// One RelayService or RelayRunner. One without routes only takes events in.
 struct ListedRelay {
   std::string owner{};
   Duration lease{0};

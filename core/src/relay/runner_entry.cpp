@@ -1,0 +1,61 @@
+#include "relay/runner_entry.hpp"
+
+#include "service/predecessors.hpp"
+#include "write_once/shared.hpp"
+
+namespace waybill {
+namespace {
+
+ListedRelay listed_runner(const IEventRepository& store, const RunnerOptions& options,
+                          const std::vector<Route>& routes) {
+  ListedRelay relay{.owner = options.relay.claim.owner,
+                    .lease = options.relay.claim.lease,
+                    .serves_subscriptions = false,
+                    .partition_group = options.partition_group,
+                    .partition_owner = options.partition_owner};
+  for (const Route& route : routes) {
+    const std::size_t at = std::min(relay.routes.size(), options.workers.size() - 1);
+    relay.routes.push_back({route.name, route.pattern.to_string(), options.workers[at]});
+  }
+  if (const WriteOnce* once = store.write_once()) {
+    relay.write_once = true;
+    relay.partition_group = once->shared().options.group;
+    relay.partition_owner = once->shared().options.owner;
+  }
+  return relay;
+}
+
+}  // namespace
+
+RunnerEntry::RunnerEntry(IEventRepository& store, const RunnerOptions& options, const std::vector<Route>& routes,
+                         LogSink log)
+    : store_(store),
+      log_(std::move(log)),
+      registration_(listed_runner(store, options, routes), store.store_traits().file, true) {
+  free_partitions_of_dead_relays(store_, log_);
+  if (registration_.must_be_listed()) sign();
+  set_rival_search([this](IEventRepository& own) { return registration_.yields_to_rival(own, log_); });
+}
+
+RunnerEntry::~RunnerEntry() {
+  set_rival_search({});
+  try {
+    registration_.leave(store_);
+  } catch (const std::exception&) {
+    // The entry will count as lost.
+  }
+}
+
+void RunnerEntry::sign() try { (void)registration_.sign(store_, {}); } catch (const std::exception& error) {
+  if (std::exchange(last_warning_, error.what()) != error.what())
+    log_(LogLevel::warning, "showing this relay to others: " + last_warning_);
+}
+
+void RunnerEntry::set_rival_search(std::function<bool(IEventRepository&)> search) {
+  const WriteOnce* once = store_.write_once();
+  if (once == nullptr || once->shared().options.has_rival) return;
+  const std::lock_guard lock(once->shared().mutex);
+  once->shared().finds_rival = std::move(search);
+}
+
+}  // namespace waybill
