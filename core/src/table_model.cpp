@@ -101,8 +101,7 @@ bool is_setting(std::string_view field) {
 
 void require_known(const std::string& where, const std::string& name) {
   if (is_header(name)) {
-    const auto is_allowed = [](char c) { return is_alnum(c) || c == '-' || c == '_' || c == '.'; };
-    if (name != detail::kHeaderField && std::all_of(name.begin(), name.end(), is_allowed)) return;
+    if (name != detail::kHeaderField && std::all_of(name.begin(), name.end(), is_name_character)) return;
     throw ConfigError(where + ": '" + name + "': a header's name may have letters, digits, '-', '_' and '.'");
   }
   const auto& names = detail::model_fields();

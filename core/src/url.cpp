@@ -125,10 +125,9 @@ class Parser {
   }
 
   void read_hosts(std::string_view list) {
-    for (std::string_view rest = list;; rest.remove_prefix(1)) {
-      read_host(take_until(rest, ","));
+    for (const std::string_view host : detail::split_at(',', list)) {
+      read_host(host);
       if (url_.host.empty()) fail("an empty host in the list; write HOST:PORT,HOST:PORT");
-      if (rest.empty()) break;
     }
     url_.host = list;
     url_.port.reset();
@@ -148,10 +147,7 @@ class Parser {
       // To libpq, such a host is the folder of a socket. It stays as it is written.
       const bool is_socket =
           url_.scheme.starts_with("postgres") && percent_decode(url_.host).value_or("").starts_with('/');
-      const auto allowed = [&](char c) {
-        if (c == '%') return is_socket;
-        return is_alnum(c) || c == '.' || c == '-' || c == '_' || c == '*';
-      };
+      const auto allowed = [&](char c) { return is_name_character(c) || c == '*' || (c == '%' && is_socket); };
       if (!std::all_of(url_.host.begin(), url_.host.end(), allowed))
         fail("bad character in the host; write the password's @ : / ? as %40 %3A %2F %3F, and IPv6 in [ ]");
     }
@@ -248,11 +244,9 @@ std::optional<std::string> percent_decode(std::string_view text) {
       plain += text[at];
       continue;
     }
-    if (text.size() - at < 3) return std::nullopt;
-    const int high = hex_value(text[at + 1]);
-    const int low = hex_value(text[at + 2]);
-    if (high < 0 || low < 0) return std::nullopt;
-    plain += static_cast<char>(high * 16 + low);
+    const auto byte = detail::parse_number<unsigned>(text.substr(at + 1, 2), 16);
+    if (text.size() - at < 3 || !byte) return std::nullopt;
+    plain += static_cast<char>(*byte);
     at += 2;
   }
   return plain;

@@ -6,6 +6,7 @@
 
 #include "ascii.hpp"
 #include "codec/envelope.hpp"
+#include "waybill/detail/text.hpp"
 #include "waybill/limits.hpp"
 
 namespace waybill {
@@ -26,9 +27,9 @@ constexpr auto kBase64Values = [] {
 
 /// Every payload passes here, so the first key must rule out an ordinary one. MySQL may store either member first.
 bool begins_like_binary_payload(std::string_view payload) {
-  payload = without_blanks(payload);
+  payload = detail::trim(payload);
   if (!payload.starts_with('{')) return false;
-  payload = without_blanks(payload.substr(1));
+  payload = detail::trim(payload.substr(1));
   return payload.starts_with('"') &&
          (payload.substr(1).starts_with(kTypeMember) || payload.substr(1).starts_with(kBytesMember));
 }

@@ -11,6 +11,7 @@
 #include "utf8.hpp"
 #include "waybill/codec.hpp"
 #include "waybill/detail/hash.hpp"
+#include "waybill/detail/text.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/origin.hpp"
 
@@ -363,7 +364,7 @@ NewEvent parse_cloudevent(std::span<const Attribute> attributes, std::string_vie
   for (const auto& [name, value] : attributes) {
     check_name(name);
     if (!utf8_length(value).has_value()) refuse(name, "is not valid UTF-8");
-    const std::optional<std::int32_t> version = name == "eventversion" ? parse_int(value) : std::nullopt;
+    const auto version = name == "eventversion" ? detail::parse_number<std::int32_t>(value) : std::nullopt;
     version ? line.number(name, *version) : line.text(name, value);
   }
   const std::string text = std::move(line).finish();

@@ -11,6 +11,7 @@
 #include "waybill/limits.hpp"
 #include "waybill/origin.hpp"
 #include "waybill/quoting.hpp"
+#include "waybill/url.hpp"
 
 namespace waybill {
 namespace {
@@ -65,7 +66,7 @@ bool give_type(JsonMember& header) {
     return false;
   }
   header.text = on_one_line(header.raw);
-  if (header.kind == JsonKind::boolean || parse_int(header.raw)) return true;
+  if (header.kind == JsonKind::boolean || detail::parse_number<std::int32_t>(header.raw)) return true;
   header.kind = JsonKind::string;
   return false;
 }
@@ -82,8 +83,7 @@ std::string uri_reference(std::string_view text) {
   uri.reserve(text.size());
   for (std::size_t at = 0; at < text.size(); ++at) {
     const char c = text[at];
-    const bool escape =
-        c == '%' && text.size() - at > 2 && hex_value(text[at + 1]) >= 0 && hex_value(text[at + 2]) >= 0;
+    const bool escape = c == '%' && percent_decode(text.substr(at, 3));
     const bool plain = is_alnum(c) || (kAllowed.find(c) != std::string_view::npos && (c != ':' || at >= no_colon));
     if (escape || plain || (c == '#' && at == fragment) || ((c == '[' || c == ']') && has_ip_literal))
       uri += c;
@@ -92,8 +92,6 @@ std::string uri_reference(std::string_view text) {
   }
   return uri;
 }
-
-std::optional<std::int32_t> parse_int(std::string_view text) { return detail::parse_number<std::int32_t>(text); }
 
 bool is_own_subject(const std::string& subject, const EventContent& event) {
   if (subject.empty()) return event.aggregate_type == event.event_source;

@@ -1,7 +1,6 @@
 #pragma once
 // Reading and writing CloudEvents share these rules for where an event keeps the attributes that have no column.
 
-#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -26,7 +25,6 @@ inline constexpr std::string_view kKept = "waybill:";
 [[nodiscard]] bool looks_like_binary_payload(std::string_view json);
 /// Throws InvalidEvent unless is_content_type() holds.
 void require_content_type(std::string_view type);
-[[nodiscard]] std::optional<std::int32_t> parse_int(std::string_view text);
 /// Returns true if the subject does not follow from the aggregate. An empty one counts if the aggregate is the source.
 [[nodiscard]] bool is_own_subject(const std::string& subject, const EventContent& event);
 /// Returns whether the attribute is stored in a column.

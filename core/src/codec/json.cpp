@@ -2,6 +2,7 @@
 
 #include "codec/json_object.hpp"
 #include "codec/quick_json.hpp"
+#include "waybill/detail/text.hpp"
 #include "waybill/limits.hpp"
 
 namespace waybill {
@@ -12,7 +13,7 @@ bool is_valid_json(std::string_view text) {
   return parses_quickly(text) || (!json_fault(text, kMaxJsonDepth) && nlohmann::json::accept(text));
 }
 
-bool is_json_object(std::string_view text) { return without_blanks(text).starts_with('{') && is_valid_json(text); }
+bool is_json_object(std::string_view text) { return detail::trim(text).starts_with('{') && is_valid_json(text); }
 
 bool json_equal(std::string_view a, std::string_view b) {
   // Checked first, so that no foreign text can nest deeper than the comparison may recurse.
@@ -21,7 +22,7 @@ bool json_equal(std::string_view a, std::string_view b) {
 }
 
 std::vector<std::string_view> split_array(std::string_view text, std::size_t most) {
-  if (!without_blanks(text).starts_with('[')) throw InvalidEvent("", "not a JSON array");
+  if (!detail::trim(text).starts_with('[')) throw InvalidEvent("", "not a JSON array");
   std::vector<std::string_view> elements;
   std::size_t end = text.find('[');
   while (text[end] != ']') {
@@ -29,12 +30,12 @@ std::vector<std::string_view> split_array(std::string_view text, std::size_t mos
     end = end_of_element(text, begin, ']');
     if (end == text.size()) throw InvalidEvent("", "the JSON array has no end");
     const std::string_view element = text.substr(begin, end - begin);
-    const bool is_empty = text[end] == ']' && without_blanks(element).empty();
+    const bool is_empty = text[end] == ']' && detail::trim(element).empty();
     if (is_empty && elements.empty()) break;
     if (elements.size() == most) throw InvalidEvent("", "more than " + std::to_string(most) + " elements");
     elements.push_back(element);
   }
-  if (!without_blanks(text.substr(end + 1)).empty()) throw InvalidEvent("", "there is more text after the JSON array");
+  if (!detail::trim(text.substr(end + 1)).empty()) throw InvalidEvent("", "there is more text after the JSON array");
   return elements;
 }
 

@@ -34,9 +34,9 @@ std::vector<JsonMember> split_object(std::string_view text, std::size_t most = S
   members.reserve(12);
   for (std::size_t at = text.find('"'); at < text.size() && members.size() < most; at = text.find('"', at)) {
     const std::size_t colon = end_of_element(text, at, ':');
-    const std::string_view key = without_blanks(text.substr(at, colon - at));
+    const std::string_view key = detail::trim(text.substr(at, colon - at));
     at = end_of_element(text, colon + 1, '}');
-    const std::string_view raw = without_blanks(text.substr(colon + 1, at - colon - 1));
+    const std::string_view raw = detail::trim(text.substr(colon + 1, at - colon - 1));
     const JsonKind kind = kind_of(raw);
     members.push_back({json_unquote(key), key.substr(1, key.size() - 2), kind, raw,
                        kind == JsonKind::string ? json_unquote(raw) : std::string{}});
@@ -69,8 +69,8 @@ std::vector<JsonMember> sorted_members(std::string_view object) {
 
 /// Of values without a fault, and of bounded depth.
 bool same_value(std::string_view a, std::string_view b) {
-  a = without_blanks(a);
-  b = without_blanks(b);
+  a = detail::trim(a);
+  b = detail::trim(b);
   if (a == b) return true;
   const char opener = a.front() == b.front() ? a.front() : ' ';
   if (opener == '"') return json_unquote(a) == json_unquote(b);
@@ -103,15 +103,9 @@ bool needs_no_escape(std::string_view text) {
 
 }  // namespace
 
-std::string_view without_blanks(std::string_view text) {
-  while (!text.empty() && is_json_blank(text.front())) text.remove_prefix(1);
-  while (!text.empty() && is_json_blank(text.back())) text.remove_suffix(1);
-  return text;
-}
-
 std::vector<JsonMember> read_members(std::string_view text, std::size_t most) {
   const auto fault = json_fault(text, kMaxJsonDepth + 1);
-  const std::string_view value = without_blanks(text);
+  const std::string_view value = detail::trim(text);
   if (fault && !value.starts_with('[')) throw InvalidEvent("", *fault);
   if (!value.starts_with('{')) throw InvalidEvent("", "not a JSON object");
   std::vector<JsonMember> members = split_object(value, most);
@@ -121,7 +115,7 @@ std::vector<JsonMember> read_members(std::string_view text, std::size_t most) {
 }
 
 std::optional<std::vector<JsonMember>> stored_members(std::string_view text) {
-  if (!without_blanks(text).starts_with('{') || json_fault(text)) return std::nullopt;
+  if (!detail::trim(text).starts_with('{') || json_fault(text)) return std::nullopt;
   std::vector<JsonMember> members = split_object(text);
   drop_repeated(members);
   return members;
@@ -129,7 +123,7 @@ std::optional<std::vector<JsonMember>> stored_members(std::string_view text) {
 
 JsonFields json_fields(std::string_view text, std::size_t most) {
   JsonFields fields;
-  if (!without_blanks(text).starts_with('{') || json_fault(text)) return fields;
+  if (!detail::trim(text).starts_with('{') || json_fault(text)) return fields;
   for (JsonMember& member : split_object(text, most)) fields.emplace_back(std::move(member.key), member.raw);
   return fields;
 }

@@ -49,9 +49,6 @@ struct JsonMember {
 /// text's end. Whoever reads the element finds out what is wrong inside it.
 [[nodiscard]] std::size_t end_of_element(std::string_view text, std::size_t at, char close);
 
-/// At both ends.
-[[nodiscard]] std::string_view without_blanks(std::string_view text);
-
 /// The text with line feeds, carriage returns and tabs as spaces. In valid JSON they stand between values only.
 [[nodiscard]] std::string on_one_line(std::string_view json);
 

@@ -1,15 +1,15 @@
 #include <algorithm>
-#include <limits>
+#include <cstdint>
 
 #include "ascii.hpp"
-#include "codec/json_object.hpp"
 #include "waybill/detail/table_mapping.hpp"
+#include "waybill/detail/text.hpp"
+#include "waybill/json.hpp"
 #include "waybill/limits.hpp"
 
 namespace waybill::detail {
 namespace {
 
-constexpr std::size_t kAll = std::numeric_limits<std::size_t>::max();
 constexpr std::size_t kMostIndexDigits = 6;
 
 /// Removes the first step from `text`.
@@ -32,13 +32,13 @@ std::optional<JsonStep> take_step(std::string_view& text) {
 std::optional<std::string_view> step_into(std::string_view json, const JsonStep& step) {
   if (step.is_index) {
     if (!json.starts_with('[')) return std::nullopt;
-    const std::vector<std::string_view> elements = split_array(json, kAll);
+    const std::vector<std::string_view> elements = split_array(json, SIZE_MAX);
     const std::size_t place = std::stoul(step.name);
-    return place < elements.size() ? std::optional(without_blanks(elements[place])) : std::nullopt;
+    return place < elements.size() ? std::optional(trim(elements[place])) : std::nullopt;
   }
   std::optional<std::string_view> found;
-  for (const auto& [name, value] : json_fields(json, kAll))
-    if (name == step.name) found = without_blanks(value);
+  for (const auto& [name, value] : json_fields(json, SIZE_MAX))
+    if (name == step.name) found = value;
   return found;
 }
 
@@ -60,7 +60,7 @@ std::optional<JsonPath> parse_json_path(std::string_view text) {
 
 std::optional<std::string_view> json_at(std::string_view json, const JsonPath& path) {
   if (json_fault(json)) return std::nullopt;
-  std::optional<std::string_view> value = without_blanks(json);
+  std::optional<std::string_view> value = trim(json);
   for (const JsonStep& step : path)
     if (value) value = step_into(*value, step);
   return value;

@@ -1,9 +1,9 @@
 #include "waybill/detail/route_state.hpp"
 
 #include <algorithm>
-#include <cctype>
 #include <nlohmann/json.hpp>
 
+#include "ascii.hpp"
 #include "control/json_note.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/detail/route_commands.hpp"
@@ -53,10 +53,7 @@ nlohmann::json route_entry(const RouteState& route, std::uint64_t relay, const n
 
 /// A label has no colon, which tells it from a URL.
 void require_valid_label(const std::string& label) {
-  const auto fits = [](unsigned char c) {
-    return (c < 0x80 && std::isalnum(c) != 0) || c == '.' || c == '_' || c == '-';
-  };
-  if (label.size() > 64 || label.starts_with('-') || !std::all_of(label.begin(), label.end(), fits))
+  if (label.size() > 64 || label.starts_with('-') || !std::all_of(label.begin(), label.end(), is_name_character))
     throw ConfigError("a route's name is 1 to 64 letters, digits and -._, and no - first");
 }
 

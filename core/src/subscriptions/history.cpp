@@ -6,6 +6,7 @@
 
 #include "../utf8.hpp"
 #include "fan_out_record.hpp"
+#include "waybill/quoting.hpp"
 #include "waybill/subscriptions.hpp"
 
 // A line is `LEASE TIME TOOK RESULT EVENTS|ANSWER`, with numbers in decimal and times in microseconds. Each event is
@@ -36,11 +37,7 @@ std::string start_of_answer(std::string_view answer) {
   std::string start(answer.substr(0, kAnswerBytes + 4));
   std::replace_if(
       start.begin(), start.end(), [](char c) { return static_cast<unsigned char>(c) < 0x20; }, ' ');
-  start = utf8::clip(start, kAnswerBytes);
-  std::size_t end = std::min(start.size(), kAnswerBytes);
-  while (end < start.size() && utf8::character_at(start, end) == 0) --end;
-  start.resize(end);
-  return start;
+  return std::string(whole_characters(utf8::clip(start, kAnswerBytes).substr(0, kAnswerBytes)));
 }
 
 std::optional<AttemptResult> attempt_result(Outcome::Kind kind) {

@@ -5,7 +5,6 @@
 
 #include "../ascii.hpp"
 #include "../utf8.hpp"
-#include "codec/json_object.hpp"
 #include "secret.hpp"
 #include "waybill/delivery_policy.hpp"
 #include "waybill/detail/text.hpp"
@@ -26,11 +25,9 @@ bool is_wanted(const std::vector<std::string>& globs, std::string_view text) noe
 }
 
 bool is_scalar_like(std::string_view glob, std::string_view json) {
-  json = without_blanks(json);
+  json = detail::trim(json);
   return json.starts_with('"') ? glob_match(glob, json_unquote(json)) : glob_match(glob, json);
 }
-
-bool is_name_character(char c) { return is_alnum(c) || c == '.' || c == '_' || c == '-'; }
 
 void require_field(bool condition, std::string_view field, const std::string& what) {
   if (!condition) throw ConfigError(std::string(field) + ": " + what);
@@ -69,7 +66,7 @@ bool MemberMatch::matches(const EventContent& event) const {
     const JsonFields fields = json_fields(value, SIZE_MAX);
     const auto found = std::find_if(fields.rbegin(), fields.rend(), [&](const auto& one) { return one.first == key; });
     if (found == fields.rend()) return false;
-    value = without_blanks(found->second);
+    value = found->second;
   }
   if (!value.starts_with('[')) return is_scalar_like(glob, value);
   const std::vector<std::string_view> elements = split_array(value, SIZE_MAX);
