@@ -29,12 +29,6 @@ Timestamp end_of_turn(const std::string& turn) {
   return parse_time(turn.substr(0, turn.find(' '))).value_or(Timestamp{});
 }
 
-Duration time_taken_by(IEventRepository& store, const std::function<void()>& work) {
-  const Timestamp begun = store.now();
-  work();
-  return store.now() - begun;
-}
-
 }  // namespace
 
 Janitor::Janitor(IEventRepository& store, JanitorOptions options, Rest rest)
@@ -99,8 +93,9 @@ bool Janitor::go_on_after(Duration took) {
 
 void Janitor::in_steps(std::size_t& total, const std::function<std::size_t(std::size_t)>& step) {
   for (std::size_t most = kLeastOfAStep;;) {
-    std::size_t done = 0;
-    const Duration took = time_taken_by(store_, [&] { done = step(most); });
+    const Timestamp begun = store_.now();
+    const std::size_t done = step(most);
+    const Duration took = store_.now() - begun;
     total += done;
     if (done == 0 || !go_on_after(took)) return;
     most = std::clamp(took < kWantedStep ? most + most / 4 : most - most / 4, kLeastOfAStep, kMostOfAStep);
@@ -126,8 +121,9 @@ void Janitor::count_days(std::size_t& total) {
   constexpr int kMostSteps = 100;  // days may change as fast as they are counted
   try {
     for (int step = 0; has_days_ && step < kMostSteps; ++step) {
-      RollupResult result;
-      const Duration took = time_taken_by(store_, [&] { result = store_.rollup(kDaysAtOnce); });
+      const Timestamp begun = store_.now();
+      const RollupResult result = store_.rollup(kDaysAtOnce);
+      const Duration took = store_.now() - begun;
       total += result.days;
       const bool worked = result.days != 0 || result.more;
       if (!worked || !go_on_after(took) || !result.more) return;

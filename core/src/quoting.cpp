@@ -29,8 +29,7 @@ char32_t code_point_of(std::string_view character) {
 }
 
 /// `write(code, out)` appends what stands for an unprintable character; a stray byte has the code U+FFFD.
-template <class Write>
-std::string replace_unprintable(std::string_view text, Write write) {
+std::string replace_unprintable(std::string_view text, void (*write)(char32_t, std::string&)) {
   std::string out;
   out.reserve(text.size());
   for (std::size_t at = 0; at < text.size();) {

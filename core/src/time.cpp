@@ -5,6 +5,7 @@
 #include <charconv>
 #include <ctime>
 #include <limits>
+#include <span>
 
 #include "ascii.hpp"
 
@@ -89,9 +90,7 @@ constexpr std::array<Unit, 6> kDurationUnits{
 constexpr std::array<Unit, 4> kByteUnits{{{"", 1}, {"KiB", 1U << 10}, {"MiB", 1U << 20}, {"GiB", 1U << 30}}};
 
 /// Reads a whole number with one of the units behind it.
-template <std::size_t N>
-std::optional<std::uint64_t> read_quantity(std::string_view text, const std::array<Unit, N>& units,
-                                           std::uint64_t limit) {
+std::optional<std::uint64_t> read_quantity(std::string_view text, std::span<const Unit> units, std::uint64_t limit) {
   std::uint64_t value = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
   const std::string_view name = text.substr(static_cast<std::size_t>(end - text.data()));

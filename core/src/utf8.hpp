@@ -35,23 +35,18 @@ namespace waybill::utf8 {
 }
 
 /// Valid UTF-8 of at most `max_characters`: wrong bytes, and those for which `drop` is true, become U+FFFD.
-template <class Drop>
-[[nodiscard]] std::string clip(std::string_view text, std::size_t max_characters, Drop drop) {
+[[nodiscard]] inline std::string clip(std::string_view text, std::size_t max_characters, bool (*drop)(char) = nullptr) {
   std::string kept;
   std::size_t characters = 0;
   for (std::size_t at = 0; at < text.size() && characters < max_characters; ++characters) {
     const std::size_t length = character_at(text, at);
-    if (length == 0 || (length == 1 && drop(text[at])))
+    if (length == 0 || (length == 1 && drop != nullptr && drop(text[at])))
       kept += "\xEF\xBF\xBD";
     else
       kept += text.substr(at, length);
     at += length == 0 ? 1 : length;
   }
   return kept;
-}
-
-[[nodiscard]] inline std::string clip(std::string_view text, std::size_t max_characters) {
-  return clip(text, max_characters, [](char) { return false; });
 }
 
 /// A foreign text for a message: one line, no control characters, at most `max_characters` and "..." when cut.

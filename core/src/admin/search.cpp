@@ -69,21 +69,24 @@ void time_bound(const Input& in) {
   if (!bound) throw ConfigError("'" + in.text + "' is not a time; write it like 2026-11-30T17:38:00Z or 2h");
 }
 
+void add_pattern_test(const Input& in, bool anywhere, bool (*fits)(Patterns&, const Glance&)) {
+  in.search.tests.emplace_back(
+      [like = Patterns(in.text, anywhere), fits](const Glance& event) mutable { return fits(like, event); });
+}
+
 template <auto kField, bool kAnywhere = false>
 void field_like(const Input& in) {
-  in.search.tests.emplace_back(
-      [like = Patterns(in.text, kAnywhere)](const Glance& event) mutable { return like(event.*kField); });
+  add_pattern_test(in, kAnywhere, [](Patterns& like, const Glance& event) { return like(event.*kField); });
 }
 
 template <auto kLeft, char kBetween, auto kRight>
 void pair_like(const Input& in) {
-  in.search.tests.emplace_back([like = Patterns(in.text, false)](const Glance& event) mutable {
-    return like(event.*kLeft, kBetween, event.*kRight);
-  });
+  add_pattern_test(in, false,
+                   [](Patterns& like, const Glance& event) { return like(event.*kLeft, kBetween, event.*kRight); });
 }
 
 void search_anywhere(const Input& in) {
-  in.search.tests.emplace_back([like = Patterns(in.text, true)](const Glance& event) mutable {
+  add_pattern_test(in, true, [](Patterns& like, const Glance& event) {
     return like(event.event_no) || like(event.event_type) || like(event.aggregate_type, '/', event.aggregate_id) ||
            like(event.publish_channel, ':', event.topic) || like(event.trace_id) || like(event.fail_reason);
   });
