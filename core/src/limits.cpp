@@ -30,36 +30,31 @@ constexpr std::array<FieldLimit, 10> kFieldLimits{{
 // MySQL's DATETIME.
 constexpr Timestamp kEndOfStorableTime = std::chrono::sys_days{std::chrono::year{10000} / 1 / 1};
 
-std::optional<std::string> text_error(const FieldLimit& limit, std::string_view value) {
-  const std::string name{limit.column};
-  if (value.empty()) {
-    if (limit.required) return name + " is required and must not be empty";
-    return std::nullopt;
-  }
+FieldError error_in(std::string_view field, std::string_view what) {
+  return {std::string{field}, std::string{field}.append(" ").append(what)};
+}
+
+FieldError content_error(std::string_view field, std::string_view value, const std::string& what) {
+  return error_in(field, what + " (" + std::to_string(value.size()) + " bytes)");
+}
+
+FieldError length_error(std::string_view field, std::size_t length, const char* unit, std::size_t limit) {
+  return error_in(field, "is " + std::to_string(length) + " " + unit + " long, the limit is " + std::to_string(limit));
+}
+
+std::optional<FieldError> text_error(const FieldLimit& limit, std::string_view value) {
+  if (value.empty() && limit.required) return error_in(limit.column, "is required and must not be empty");
   const std::optional<std::size_t> length = utf8_length(value);
-  if (!length.has_value()) return name + " is not valid UTF-8 (" + std::to_string(value.size()) + " bytes)";
-  if (*length > limit.max_characters)
-    return name + " is " + std::to_string(*length) + " characters long, the limit is " +
-           std::to_string(limit.max_characters);
+  if (!length.has_value()) return content_error(limit.column, value, "is not valid UTF-8");
+  if (*length > limit.max_characters) return length_error(limit.column, *length, "characters", limit.max_characters);
   // C interfaces of the stores and destinations would cut the text there.
-  if (value.find('\0') != std::string_view::npos)
-    return name + " holds a NUL character (" + std::to_string(value.size()) + " bytes)";
+  if (value.find('\0') != std::string_view::npos) return content_error(limit.column, value, "holds a NUL character");
   return std::nullopt;
 }
 
-std::optional<std::string> size_error(std::string_view name, std::string_view value, std::size_t limit) {
-  if (value.size() <= limit) return std::nullopt;
-  return std::string{name} + " is " + std::to_string(value.size()) + " bytes long, the limit is " +
-         std::to_string(limit);
-}
-
-std::optional<std::string> time_error(std::string_view name, const std::optional<Timestamp>& time) {
+std::optional<FieldError> time_error(std::string_view field, const std::optional<Timestamp>& time) {
   if (!time.has_value() || (*time >= kFirstStorableTime && *time < kEndOfStorableTime)) return std::nullopt;
-  return std::string{name} + " is outside the years 1000 to 9999";
-}
-
-FieldError json_error(const std::string& name, std::string_view value, const std::string& what) {
-  return {name, name + " is " + what + " (" + std::to_string(value.size()) + " bytes)"};
+  return error_in(field, "is outside the years 1000 to 9999");
 }
 
 /// Most text is ASCII, which is counted eight characters at a time.
@@ -73,24 +68,17 @@ bool has_eight_ascii(std::string_view text, std::size_t at) noexcept {
 /// Everything that needs no parsing.
 std::optional<FieldError> cheap_violation(const NewEvent& event, const Limits& limits) {
   for (const FieldLimit& limit : kFieldLimits)
-    if (auto message = text_error(limit, limit.get(event)))
-      return FieldError{std::string{limit.column}, std::move(*message)};
-  if (event.id && *event.id < 1)
-    return FieldError{"id", "id is " + std::to_string(*event.id) + ", the smallest value is 1"};
+    if (auto error = text_error(limit, limit.get(event))) return error;
+  if (event.id && *event.id < 1) return error_in("id", "is " + std::to_string(*event.id) + ", the smallest value is 1");
   if (event.max_retry_count < 0)
-    return FieldError{"max_retry_count",
-                      "max_retry_count is " + std::to_string(event.max_retry_count) + ", the smallest value is 0"};
-  if (auto message = time_error("next_retry_time", event.next_retry_time))
-    return FieldError{"next_retry_time", std::move(*message)};
-  if (auto message = time_error("create_time", event.create_time))
-    return FieldError{"create_time", std::move(*message)};
-  if (event.event_payload.empty())
-    return FieldError{"event_payload", "event_payload is required and must not be empty"};
-  if (auto message = size_error("event_payload", event.event_payload, limits.max_payload_bytes))
-    return FieldError{"event_payload", std::move(*message)};
-  if (event.event_headers.has_value())
-    if (auto message = size_error("event_headers", *event.event_headers, limits.max_headers_bytes))
-      return FieldError{"event_headers", std::move(*message)};
+    return error_in("max_retry_count", "is " + std::to_string(event.max_retry_count) + ", the smallest value is 0");
+  if (auto error = time_error("next_retry_time", event.next_retry_time)) return error;
+  if (auto error = time_error("create_time", event.create_time)) return error;
+  if (event.event_payload.empty()) return error_in("event_payload", "is required and must not be empty");
+  if (event.event_payload.size() > limits.max_payload_bytes)
+    return length_error("event_payload", event.event_payload.size(), "bytes", limits.max_payload_bytes);
+  if (event.event_headers && event.event_headers->size() > limits.max_headers_bytes)
+    return length_error("event_headers", event.event_headers->size(), "bytes", limits.max_headers_bytes);
   return std::nullopt;
 }
 
@@ -101,7 +89,7 @@ std::span<const FieldLimit> field_limits() noexcept { return kFieldLimits; }
 std::optional<FieldError> find_violation(const NewEvent& event, const Limits& limits) {
   if (auto error = cheap_violation(event, limits)) return error;
   if (const auto fault = json_fault(event.event_payload, kMaxJsonDepth))
-    return json_error("event_payload", event.event_payload, *fault);
+    return content_error("event_payload", event.event_payload, "is " + *fault);
   try {
     static_cast<void>(binary_body(event.event_payload));
   } catch (const InvalidEvent& error) {
@@ -111,7 +99,7 @@ std::optional<FieldError> find_violation(const NewEvent& event, const Limits& li
   const std::string& headers = *event.event_headers;
   const auto fault = json_fault(headers, kMaxJsonDepth);
   if (fault || headers[headers.find_first_not_of(" \t\n\r")] != '{')
-    return json_error("event_headers", headers, "not a valid JSON object" + (fault ? ": " + *fault : ""));
+    return content_error("event_headers", headers, "is not a valid JSON object" + (fault ? ": " + *fault : ""));
   return std::nullopt;
 }
 

@@ -143,7 +143,7 @@ class Attributes {
   }
   [[nodiscard]] std::string required(std::string_view name) const {
     std::optional<std::string> value = text(name);
-    if (!value.has_value() || value->empty()) refuse(std::string{name}, "is required and must not be empty");
+    if (!value.has_value() || value->empty()) refuse(name, "is required and must not be empty");
     return std::move(*value);
   }
 

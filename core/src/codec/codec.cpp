@@ -138,7 +138,7 @@ NewEvent parse_event(std::string_view line) {
     given.set(column);
   }
   for (std::size_t column = 0; column < kColumns.size(); ++column)
-    if (kColumns[column].required && !given[column]) refuse(std::string{kColumns[column].name}, "is required");
+    if (kColumns[column].required && !given[column]) refuse(kColumns[column].name, "is required");
   return event;
 }
 

@@ -25,8 +25,8 @@ struct JsonMember {
 };
 
 /// Throws InvalidEvent with the member's name as its field.
-[[noreturn]] inline void refuse(const std::string& member, const std::string& what) {
-  throw InvalidEvent(member, member + ": " + what);
+[[noreturn]] inline void refuse(std::string_view member, std::string_view what) {
+  throw InvalidEvent(std::string{member}, std::string{member}.append(": ").append(what));
 }
 
 /// The first `most` members of the object that `text` is; keys are unique, each value has kMaxJsonDepth levels at most.
