@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <map>
 
-#include "subscriptions/inspection.hpp"
+#include "subscriptions/history.hpp"
 #include "waybill/admin.hpp"
 #include "waybill/detail/route_history.hpp"
 #include "waybill/detail/with_subscriptions.hpp"
@@ -15,8 +15,7 @@ namespace {
 constexpr std::size_t kFailuresCounted = 1000;
 constexpr std::size_t kActivityListed = 20;
 
-/// The id is that of the attempt's first event.
-using AttemptsWithIds = std::vector<std::pair<RecentAttempt, std::int64_t>>;
+using AttemptsWithIds = std::vector<subscribed::AttemptWithId>;
 
 AttemptsWithIds attempts_at_route(IEventRepository& store, const std::string& pattern) {
   using Result = DeliveryAttempt::Result;
@@ -36,12 +35,7 @@ AttemptsWithIds attempts_at_route(IEventRepository& store, const std::string& pa
 AttemptsWithIds attempts_at_subscription([[maybe_unused]] IEventRepository& store,
                                          [[maybe_unused]] const std::string& name) {
   AttemptsWithIds attempts;
-  if constexpr (kWithSubscriptions)
-    subscribed::visit_history(
-        store, name, [&] { attempts.clear(); },
-        [&](const DeliveryAttempt& attempt, std::int64_t first, std::size_t events) {
-          attempts.emplace_back(RecentAttempt{attempt, {}, events}, first);
-        });
+  if constexpr (kWithSubscriptions) attempts = subscribed::attempts_in_history(store, name);
   std::stable_sort(attempts.begin(), attempts.end(),
                    [](const auto& a, const auto& b) { return a.first.time > b.first.time; });
   return attempts;

@@ -85,6 +85,10 @@ struct HistoryLine {
                        text.substr(bar + 1)};
   }
 
+  [[nodiscard]] DeliveryAttempt attempt_at(std::string_view subscription) const {
+    return {std::string(subscription), time, took, result, std::string(answer)};
+  }
+
   /// Calls `visit(id, fingerprint)` for each event until it returns false.
   template <class Visit>
   void for_each_event(Visit visit) const {
@@ -130,6 +134,18 @@ void for_each_history_line(Transaction& txn, Id subscription, Visit visit) {
     for (const Tables::HistoryPage& page : txn.tables.history_pages(subscription, pages_of_ring(ring)))
       for_each_history_line(page.text, visit);
   }
+}
+
+/// Adds the newest attempts to deliver the event, oldest first.
+void add_attempts(Transaction& txn, const Definition& definition, const Event& event,
+                  std::vector<DeliveryAttempt>& attempts) {
+  const std::array<char, 2> fingerprint = history_fingerprint(event, txn.tables.has_fixed_create_time());
+  std::map<std::int64_t, DeliveryAttempt> by_lease;
+  for_each_history_line(txn, definition.id, [&](const HistoryLine& line, std::string_view /*text*/) {
+    if (line.names(event.id, fingerprint)) by_lease[line.lease] = line.attempt_at(definition.subscription.name);
+    if (by_lease.size() > kMostAttemptsShown) by_lease.erase(by_lease.begin());
+  });
+  for (auto& [lease, attempt] : by_lease) attempts.push_back(std::move(attempt));
 }
 
 /// Takes the lines out that are older than `before`, and lowers `oldest` to the times of the others.
@@ -235,28 +251,13 @@ void BatchHistory::record(Transaction& txn, Id subscription) const {
   txn.tables.put_history_pages(subscription, pages);
 }
 
-std::vector<DeliveryAttempt> read_history(Transaction& txn, const Definition& definition, const Event& event) {
-  const std::array<char, 2> fingerprint = history_fingerprint(event, txn.tables.has_fixed_create_time());
-  std::map<std::int64_t, DeliveryAttempt> by_lease;
-  const auto look_at = [&](const HistoryLine& line, std::string_view /*text*/) {
-    if (!line.names(event.id, fingerprint)) return;
-    by_lease[line.lease] = {definition.subscription.name, line.time, line.took, line.result, std::string(line.answer)};
-    if (by_lease.size() > kMostAttemptsShown) by_lease.erase(by_lease.begin());
-  };
-  for_each_history_line(txn, definition.id, look_at);
-  std::vector<DeliveryAttempt> attempts;
-  attempts.reserve(by_lease.size());
-  for (auto& [lease, attempt] : by_lease) attempts.push_back(std::move(attempt));
-  return attempts;
-}
-
-void visit_history(Transaction& txn, const Definition& definition, const HistoryVisitor& visit) {
-  for_each_history_line(txn, definition.id, [&](const HistoryLine& line, std::string_view /*text*/) {
-    Ids ids;
-    line.for_each_event([&](Id id, std::string_view /*letters*/) { return ids.push_back(id), true; });
-    if (ids.empty()) return;
-    visit({definition.subscription.name, line.time, line.took, line.result, std::string(line.answer)}, ids.front(),
-          ids.size());
+std::vector<AttemptWithId> attempts_in_history(IEventRepository& store, std::string_view name) {
+  return collect<AttemptWithId>(store, [&](Transaction& txn, std::vector<AttemptWithId>& attempts) {
+    for_each_history_line(txn, txn.catalog.get(name).id, [&](const HistoryLine& line, std::string_view /*text*/) {
+      Ids ids;
+      line.for_each_event([&](Id id, std::string_view /*letters*/) { return ids.push_back(id), true; });
+      if (!ids.empty()) attempts.emplace_back(RecentAttempt{line.attempt_at(name), {}, ids.size()}, ids.front());
+    });
   });
 }
 
@@ -285,17 +286,12 @@ std::string_view to_string(DeliveryAttempt::Result result) noexcept {
 
 std::vector<DeliveryAttempt> Subscriptions::history_of(const Event& event) {
   using namespace subscribed;
-  Catalog catalog;
-  std::vector<DeliveryAttempt> attempts;
-  if (event.archived) return attempts;
-  read_txn(store_, catalog, [&](Transaction& txn) {
-    attempts.clear();
+  if (event.archived) return {};
+  return collect<DeliveryAttempt>(store_, [&](Transaction& txn, std::vector<DeliveryAttempt>& attempts) {
     Marks marks = marks_among(txn.tables, std::span(&event.id, 1));
-    for (const Definition& one : catalog.all())
-      if (Takers(marks[event.id]).find(one.id))
-        for (DeliveryAttempt& attempt : read_history(txn, one, event)) attempts.push_back(std::move(attempt));
+    for (const Definition& one : txn.catalog.all())
+      if (Takers(marks[event.id]).find(one.id)) add_attempts(txn, one, event, attempts);
   });
-  return attempts;
 }
 
 void Subscriptions::forget_history(Timestamp before) {

@@ -7,6 +7,7 @@
 // rows.
 
 #include "transaction.hpp"
+#include "waybill/health.hpp"
 #include "waybill/transport.hpp"
 
 namespace waybill::subscribed {
@@ -40,13 +41,10 @@ class BatchHistory {
   Timestamp time_{};
 };
 
-/// Returns the newest attempts to deliver the event, oldest first.
-[[nodiscard]] std::vector<DeliveryAttempt> read_history(Transaction& txn, const Definition& definition,
-                                                        const Event& event);
-/// Gets the attempt that a line tells of, the id of its first event, and the number of its events.
-using HistoryVisitor = std::function<void(const DeliveryAttempt&, Id first, std::size_t events)>;
-/// Visits all lines of a subscription's history, in no order.
-void visit_history(Transaction& txn, const Definition& definition, const HistoryVisitor& visit);
+/// The id is that of the attempt's first event.
+using AttemptWithId = std::pair<RecentAttempt, Id>;
+/// Returns an attempt for each line of the history, in no order. Throws StorageError `invalid` for an unknown name.
+[[nodiscard]] std::vector<AttemptWithId> attempts_in_history(IEventRepository& store, std::string_view name);
 /// Erases all pages of a subscription that is being removed.
 void erase_history(Tables& tables, Id subscription);
 

@@ -48,14 +48,11 @@ std::optional<Event> find_blocker(Transaction& txn, const Definition& definition
 }  // namespace
 
 std::vector<Condition> read_conditions(IEventRepository& store, const Event* event) {
-  Catalog catalog;
-  std::vector<Condition> all;
-  read_txn(store, catalog, [&](Transaction& txn) {
-    all.clear();
-    for (const Definition& one : catalog.all()) {
+  auto all = collect<Condition>(store, [&](Transaction& txn, std::vector<Condition>& found) {
+    for (const Definition& one : txn.catalog.all()) {
       const Progress* progress = txn.progress(one.id);
       if (progress == nullptr) continue;
-      Condition& condition = all.emplace_back(Condition{uncounted_stats(one, *progress, txn.now), progress->lease()});
+      Condition& condition = found.emplace_back(Condition{uncounted_stats(one, *progress, txn.now), progress->lease()});
       if (one.subscription.order.value_or(txn.head.ordered ? Ordering::aggregate : Ordering::none) == Ordering::none)
         continue;
       std::vector<Held> held = event != nullptr ? txn.tables.held_among(one.id, std::span(&event->id, 1))
@@ -73,22 +70,9 @@ std::vector<Condition> read_conditions(IEventRepository& store, const Event* eve
 }
 
 std::vector<std::string> names_with_held_deliveries(IEventRepository& store) {
-  Catalog catalog;
-  std::vector<std::string> names;
-  read_txn(store, catalog, [&](Transaction& txn) {
-    names.clear();
-    for (const Definition& one : catalog.all())
+  return collect<std::string>(store, [](Transaction& txn, std::vector<std::string>& names) {
+    for (const Definition& one : txn.catalog.all())
       if (!txn.tables.held(one.id, {1}).empty()) names.push_back(one.subscription.name);
-  });
-  return names;
-}
-
-void visit_history(IEventRepository& store, std::string_view name, const std::function<void()>& start,
-                   const HistoryVisitor& visit) {
-  Catalog catalog;
-  read_txn(store, catalog, [&](Transaction& txn) {
-    start();
-    visit_history(txn, catalog.get(name), visit);
   });
 }
 
@@ -98,12 +82,9 @@ namespace waybill {
 
 std::vector<SubscriptionStats> Subscriptions::stats() {
   using namespace subscribed;
-  Catalog catalog;
-  std::vector<SubscriptionStats> all;
-  read_txn(store_, catalog, [&](Transaction& txn) {
-    all.clear();
+  auto all = collect<SubscriptionStats>(store_, [](Transaction& txn, std::vector<SubscriptionStats>& found) {
     const std::map<Id, Tables::Counts> coming = count_coming(txn);
-    for (const Definition& one : catalog.all()) {
+    for (const Definition& one : txn.catalog.all()) {
       Tables::Counts counts = txn.tables.count(one.id);
       if (const auto more = coming.find(one.id); more != coming.end()) {
         counts.waiting += more->second.waiting;
@@ -115,7 +96,7 @@ std::vector<SubscriptionStats> Subscriptions::stats() {
         counts.oldest = txn.head.age_start(*counts.oldest, txn.now);
       const Progress* progress = txn.progress(one.id);
       if (progress == nullptr) continue;
-      SubscriptionStats& stats = all.emplace_back(uncounted_stats(one, *progress, txn.now));
+      SubscriptionStats& stats = found.emplace_back(uncounted_stats(one, *progress, txn.now));
       stats.waiting = counts.waiting;
       stats.retrying = counts.retrying;
       stats.dead = counts.dead;

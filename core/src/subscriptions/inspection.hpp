@@ -1,7 +1,7 @@
 #pragma once
 // Tells the views what holds up a subscription. Each function reads a bounded number of rows for a subscription.
 
-#include "history.hpp"
+#include "records.hpp"
 
 namespace waybill::subscribed {
 
@@ -19,8 +19,5 @@ struct Condition {
 [[nodiscard]] std::vector<Condition> read_conditions(IEventRepository& store, const Event* event = nullptr);
 /// Returns the subscriptions that have deliveries which have failed or have to wait.
 [[nodiscard]] std::vector<std::string> names_with_held_deliveries(IEventRepository& store);
-/// Calls `start` before each try at reading the history. Throws StorageError `invalid` for an unknown name.
-void visit_history(IEventRepository& store, std::string_view name, const std::function<void()>& start,
-                   const HistoryVisitor& visit);
 
 }  // namespace waybill::subscribed

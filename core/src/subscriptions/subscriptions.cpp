@@ -180,13 +180,10 @@ bool Subscriptions::resume(std::string_view name, std::string_view by) {
 
 std::vector<Delivery> Subscriptions::deliveries_of(const Event& event) {
   using namespace subscribed;
-  Catalog catalog;
-  std::vector<Delivery> deliveries;
-  if (event.archived) return deliveries;
-  read_txn(store_, catalog, [&](Transaction& txn) {
-    deliveries.clear();
+  if (event.archived) return {};
+  return collect<Delivery>(store_, [&](Transaction& txn, std::vector<Delivery>& deliveries) {
     Marks marks = marks_among(txn.tables, std::span(&event.id, 1));
-    for (const Definition& one : catalog.all()) {
+    for (const Definition& one : txn.catalog.all()) {
       auto known = deliveries_among(txn, one, std::span(&event, 1), marks);
       if (known.empty()) continue;
       Delivery& delivery = deliveries.emplace_back(known[event.id]);
@@ -194,7 +191,6 @@ std::vector<Delivery> Subscriptions::deliveries_of(const Event& event) {
       delivery.paused = one.subscription.paused.has_value();
     }
   });
-  return deliveries;
 }
 
 std::vector<Event> Subscriptions::query(std::string_view name, const EventFilter& filter, const Page& page) {

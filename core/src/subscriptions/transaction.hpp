@@ -73,5 +73,16 @@ bool write_txn(IEventRepository& store, Catalog& catalog, const Work& work, bool
 inline bool read_catalog(IEventRepository& store, Catalog& catalog) {
   return read_txn(store, catalog, [](Transaction&) {});
 }
+/// Returns the items that `add(txn, items)` finds in a read transaction. Each try at that starts with an empty list.
+template <class Item, class Add>
+[[nodiscard]] std::vector<Item> collect(IEventRepository& store, Add add) {
+  Catalog catalog;
+  std::vector<Item> items;
+  read_txn(store, catalog, [&](Transaction& txn) {
+    items.clear();
+    add(txn, items);
+  });
+  return items;
+}
 
 }  // namespace waybill::subscribed
