@@ -247,7 +247,8 @@ void Situation::add_holdups(std::span<const DestinationHealth> destinations, std
       tally(*std::move(holdup), destinations[static_cast<std::size_t>(route - routes_.data())], found);
   }
   for (Problem& problem : found) {
-    problem.is_sampled = is_partial(sample()) || (problem.kind == Kind::blocked && asked > kMostAggregatesAsked);
+    problem.is_sampled =
+        sample().size() >= kBacklogSampled || (problem.kind == Kind::blocked && asked > kMostAggregatesAsked);
     speak_of_all(problem, problem.destination.value_or(DestinationHealth{}));
     problems.push_back(std::move(problem));
   }

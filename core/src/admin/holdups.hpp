@@ -18,9 +18,6 @@ namespace waybill::admin {
 /// So many events of each kind are read from the front of the backlog.
 inline constexpr std::size_t kBacklogSampled = 1000;
 
-/// Returns whether a result of IEventQueries::sample_backlog() may lack some of the backlog.
-[[nodiscard]] inline bool is_partial(const std::vector<Event>& sample) { return sample.size() >= kBacklogSampled; }
-
 /// What a store says of its relays and of the front of its backlog at one moment. Thread-confined.
 class Situation {
  public:

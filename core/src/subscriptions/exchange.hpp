@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "history.hpp"
-#include "pacing.hpp"
 #include "queue.hpp"
 #include "relay/dispatcher.hpp"
 
@@ -20,7 +19,7 @@ struct Batch {
   Claim claim{};
   Outcomes done{};
   BatchHistory history{};
-  Timer heartbeat{};  ///< The timer is confined to the relay's thread.
+  Duration heartbeat_at{Duration::min()};  ///< Only the relay's thread uses this time of its stopwatch.
 };
 using Batches = std::vector<std::shared_ptr<Batch>>;
 

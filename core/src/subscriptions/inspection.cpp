@@ -10,8 +10,6 @@ namespace {
 
 constexpr std::size_t kHeldSampled = 1000;
 
-bool is_behind_another(const Held& row) { return !row.dead && row.due == Held::kNever; }
-
 SubscriptionStats uncounted_stats(const Definition& definition, const Progress& progress, Timestamp now) {
   return {.subscription = definition.subscription,
           .created = definition.created,

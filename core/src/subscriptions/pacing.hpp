@@ -1,5 +1,5 @@
 #pragma once
-// These classes time a relay's periodic work. All times are the stopwatch's.
+// This class times a relay's scans. All times are the stopwatch's.
 
 #include <utility>
 
@@ -7,17 +7,6 @@
 #include "waybill/detail/pacer.hpp"
 
 namespace waybill::subscribed {
-
-class Timer {
- public:
-  [[nodiscard]] bool is_due(Duration time) const noexcept { return time >= at_; }
-  [[nodiscard]] Duration left(Duration time) const noexcept { return is_due(time) ? Duration{0} : at_ - time; }
-  void set(Duration at) noexcept { at_ = at; }
-  void expire() noexcept { at_ = Duration::min(); }
-
- private:
-  Duration at_{Duration::min()};
-};
 
 /// Repeats a scan in a fixed share of the relay's time. Where the store can tell that nobody has committed since a scan
 /// began, no further one follows, so an idle relay comes to rest.

@@ -12,8 +12,6 @@ constexpr std::string_view kUnordered = "none";
 constexpr std::string_view kBlocking = "block";
 constexpr std::string_view kSkipping = "skip";
 
-bool is_behind(const Held& row) { return !row.dead && row.due == Held::kNever; }
-
 /// Adds the event to the claim, with the state of this delivery in place of its own.
 void take(Claim& claim, Id subscription, const Event& stored, Held row, bool held,
           std::optional<std::int32_t> attempts) {
@@ -70,11 +68,6 @@ void forget_replaced(Tables& tables, std::vector<const Event*>& events) {
   }
 }
 
-DeadHead Queue::dead_head() {
-  const Progress* progress = txn_.progress(id_);
-  return progress != nullptr && progress->terms == kSkipping ? DeadHead::skip : DeadHead::block;
-}
-
 // When the ordering settings change, blocked deliveries are freed, because the old settings decided what blocks them.
 void Queue::adopt_terms(const ClaimRequest& request) {
   const std::string_view terms = request.ordering == Ordering::none    ? kUnordered
@@ -100,7 +93,7 @@ std::vector<Held> Queue::due_runs(const ClaimRequest& request, const std::vector
     const std::size_t longest =
         std::max<std::size_t>(1, (most - taken.size()) / (aggregates.size() + 1 - waits_from.size()));
     for (Held& row : is_first ? tables_.held_of(id_, one.aggregate, request.dead_head, longest) : std::vector<Held>{}) {
-      if (row.due > txn_.now && !is_behind(row)) {  // The delivery waits for its time, or is dead.
+      if (row.due > txn_.now && !is_behind_another(row)) {  // The delivery waits for its time, or is dead.
         blocker->second = row.event;
         break;
       }
@@ -249,10 +242,8 @@ std::unordered_set<Id> Queue::still_claimed(const Claim& claim) {
 
 std::vector<std::size_t> Queue::settle(const Claim& claim, std::span<const Settlement> settlements) {
   const std::unordered_set<Id> claimed = still_claimed(claim);
-  struct Group {
-    Ids queued;
-    std::vector<Held> held;
-  } done;
+  Ids done_queued;
+  std::vector<Held> done_held;
   Ids leaving;
   std::vector<Held> waiting;
   std::set<Id> moved;  // aggregates
@@ -265,7 +256,7 @@ std::vector<std::size_t> Queue::settle(const Claim& claim, std::span<const Settl
     });
     const bool is_held = claim.held[static_cast<std::size_t>(found - claim.rows.begin())];
     if (one.command == Command::succeed) {
-      is_held ? done.held.push_back(*found) : done.queued.push_back(found->event);
+      is_held ? done_held.push_back(*found) : done_queued.push_back(found->event);
       continue;
     }
     Held row = *found;
@@ -288,9 +279,9 @@ std::vector<std::size_t> Queue::settle(const Claim& claim, std::span<const Settl
     waiting.push_back(std::move(row));
   }
   hold(waiting, leaving);
-  remove(done.queued, done.held);
+  remove(done_queued, done_held);
   promote(moved);
-  if (const std::size_t delivered = done.queued.size() + done.held.size(); delivered != 0) {
+  if (const std::size_t delivered = done_queued.size() + done_held.size(); delivered != 0) {
     Progress& progress = txn_.change_progress(id_);
     progress.delivered += delivered;
     progress.last_delivery = txn_.now;
@@ -370,10 +361,11 @@ void Queue::hold(const std::vector<Held>& rows, const Ids& from_queue) {
 void Queue::promote(const std::set<Id>& aggregates) {
   const Progress* progress = txn_.progress(id_);
   if (progress == nullptr || progress->terms == kUnordered) return;
+  const DeadHead dead_head = progress->terms == kSkipping ? DeadHead::skip : DeadHead::block;
   std::vector<Held> heads;
   for (const Id aggregate : aggregates)
-    for (Held& row : tables_.held_of(id_, aggregate, dead_head(), 1))
-      if (is_behind(row)) heads.push_back(std::move(row));
+    for (Held& row : tables_.held_of(id_, aggregate, dead_head, 1))
+      if (is_behind_another(row)) heads.push_back(std::move(row));
   for (Held& row : heads) {
     row.due = txn_.now;
     if (row.attempts == 0) row.changed = txn_.now;  // Its wait has no length, should the clock be set back.

@@ -82,7 +82,6 @@ class Queue {
                                                EventCache& cache);
   [[nodiscard]] std::unordered_set<Id> still_claimed(const Claim& claim);
   Ids take_out(const Ids& queued, const std::vector<Held>& held);
-  [[nodiscard]] DeadHead dead_head();
   void adopt_terms(const ClaimRequest& request);
   [[nodiscard]] std::vector<Held> due_runs(const ClaimRequest& request, const std::vector<Held>& due, std::size_t most);
   [[nodiscard]] std::unordered_map<Id, Id> blockers(const ClaimRequest& request, const std::vector<Held>& rows);

@@ -186,7 +186,7 @@ std::string Head::text() const {
 }
 
 void Head::see(Timestamp now) {
-  if (waybill::is_behind(now, latest)) {
+  if (is_behind(now, latest)) {
     wrong_until = std::max(corrected ? now : wrong_until.value_or(now), now) + Duration{1};
     corrected.reset();
     return;

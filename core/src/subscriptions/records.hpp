@@ -136,6 +136,7 @@ template <class Row>
 }
 /// Returns whether the delivery was attempted. If so, it goes on when its event is withdrawn.
 [[nodiscard]] inline bool has_begun(const Held& row) noexcept { return row.attempts > 0 || !row.reason.empty(); }
+[[nodiscard]] inline bool is_behind_another(const Held& row) noexcept { return !row.dead && row.due == Held::kNever; }
 /// Returns the time for which the producer has scheduled the event, if that is yet to come.
 [[nodiscard]] std::optional<Timestamp> scheduled_for(const Event& event, Timestamp now) noexcept;
 

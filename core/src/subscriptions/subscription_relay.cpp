@@ -118,7 +118,7 @@ class SubscriptionRelay::Impl {
   subscribed::Paced<subscribed::DeliveryScan> delivery_scan_{subscribed::kDeliveryPacing, stopwatch_};
   subscribed::Paced<subscribed::TableScan> table_scan_{subscribed::kTablePacing, stopwatch_};
   Pacer refreshes_{subscribed::kRefreshPacing, stopwatch_};
-  subscribed::Timer periodic_timer_;
+  Duration periodic_at_{Duration::min()};  ///< The periodic tasks are due at this time of the stopwatch.
   StepDetector steps_;
 };
 
@@ -136,7 +136,7 @@ void SubscriptionRelay::Impl::open() {
 void SubscriptionRelay::Impl::follow_clock() {
   const ClockReading clock = steps_.read(store_.now(), time());
   if (clock.has_stepped_back()) {
-    periodic_timer_.expire();
+    periodic_at_ = Duration::min();
     for (auto& [id, worker] : workers_) worker.work_at = Timestamp{};
   } else if (has_any_ && clock.has_stepped_forward()) {
     write_txn(store_, catalog_, [&](Transaction& txn) { subscribed::follow_step_forward(txn, clock.unstepped); });
@@ -147,7 +147,7 @@ void SubscriptionRelay::Impl::follow_clock() {
 // All leases are extended when the first is due, so that hundreds of slow batches share one transaction.
 void SubscriptionRelay::Impl::extend_leases() {
   const Duration begun = time();
-  const auto is_due = [&](const auto& batch) { return batch->heartbeat.is_due(begun); };
+  const auto is_due = [&](const auto& batch) { return begun >= batch->heartbeat_at; };
   if (std::none_of(under_way_.begin(), under_way_.end(), is_due)) return;
   const Duration length = context_.options.relay.claim.lease;
   write_txn(store_, catalog_, [&](Transaction& txn) {
@@ -155,7 +155,7 @@ void SubscriptionRelay::Impl::extend_leases() {
       if (is_ours(txn.progress(batch->subscription), *batch))
         txn.change_progress(batch->subscription).set_lease(Lease::starting(txn.now, length));
   });
-  for (const auto& batch : under_way_) batch->heartbeat.set(begun + Lease::heartbeat_interval(length));
+  for (const auto& batch : under_way_) batch->heartbeat_at = begun + Lease::heartbeat_interval(length);
 }
 
 void SubscriptionRelay::Impl::follow(Transaction& txn) {
@@ -283,7 +283,7 @@ void SubscriptionRelay::Impl::settle(Transaction& txn, const Batch& batch, Excha
   batch.history.record(txn, batch.subscription);
   subscribed::Progress& progress = txn.change_progress(batch.subscription);
   progress.end_lease();
-  if (is_ahead(batch.claim.time, txn.now)) periodic_timer_.expire();
+  if (is_ahead(batch.claim.time, txn.now)) periodic_at_ = Duration::min();
   const DestinationState state = batch.dispatcher->routes().front().gate->state();
   progress.down_since = state.down_since && progress.down_since ? progress.down_since : state.down_since;
   if (state.last_error_time <= progress.error_time) return;
@@ -338,7 +338,7 @@ void SubscriptionRelay::Impl::claim(Transaction& txn, Id id, Worker& worker, sub
   progress.owner = own.owner;
   progress.batch = subscribed::events_of(batch->claim.rows);
   progress.set_lease(Lease::starting(txn.now, own.lease));
-  batch->heartbeat.set(time() + Lease::heartbeat_interval(own.lease));
+  batch->heartbeat_at = time() + Lease::heartbeat_interval(own.lease);
   batch->done.observer =
       [&history = batch->history, lease = batch->version, with_time = txn.tables.has_fixed_create_time()](
           std::span<const Event> events, std::span<const Outcome> outcomes, Timestamp ended, Duration took) {
@@ -411,8 +411,8 @@ void SubscriptionRelay::Impl::scan() {
 }
 
 void SubscriptionRelay::Impl::run_periodic_tasks() {
-  if (!periodic_timer_.is_due(time())) return;
-  periodic_timer_.set(time() + subscribed::kPeriodicInterval);
+  if (time() < periodic_at_) return;
+  periodic_at_ = time() + subscribed::kPeriodicInterval;
   for (auto& [id, worker] : workers_) worker.close_if_unused();
   subscribed::upgrade(store_, catalog_);
   if (const std::size_t expired = Subscriptions(store_).expire(); expired != 0 && context_.log)
@@ -430,10 +430,11 @@ void SubscriptionRelay::Impl::run_periodic_tasks() {
 void SubscriptionRelay::Impl::set_next_due(StepResult& result, std::size_t room) {
   const Timestamp now = store_.now();
   const Duration at = time();
-  Timestamp next = now + periodic_timer_.left(at);
+  const auto by_store_clock = [&](Duration due) { return now + (std::max(due, at) - at); };
+  Timestamp next = by_store_clock(periodic_at_);
   if (is_stale_) next = std::min(next, now + refreshes_.left());
-  if (const auto look = outages_.next_look()) next = std::min(next, now + (std::max(*look, at) - at));
-  for (const auto& batch : under_way_) next = std::min(next, now + batch->heartbeat.left(at));
+  if (const auto look = outages_.next_look()) next = std::min(next, by_store_clock(*look));
+  for (const auto& batch : under_way_) next = std::min(next, by_store_clock(batch->heartbeat_at));
   result.more = more_events_;
   for_each_scan([&](const auto& scan) {
     const std::optional<Duration> left = scan.left(commits_);
