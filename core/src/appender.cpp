@@ -1,6 +1,5 @@
 #include "waybill/appender.hpp"
 
-#include <algorithm>
 #include <condition_variable>
 #include <deque>
 #include <mutex>

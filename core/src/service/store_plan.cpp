@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "service/subscription_service.hpp"
-#include "waybill/detail/periodic_task.hpp"
 #include "waybill/detail/route_state.hpp"
 #include "waybill/detail/wording.hpp"
 #include "waybill/owner.hpp"

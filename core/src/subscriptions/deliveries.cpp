@@ -4,7 +4,6 @@
 #include <iterator>
 
 #include "../queries.hpp"
-#include "queue.hpp"
 #include "scans.hpp"
 
 namespace waybill::subscribed {

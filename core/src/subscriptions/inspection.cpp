@@ -1,7 +1,5 @@
 #include "inspection.hpp"
 
-#include <algorithm>
-
 #include "deliveries.hpp"
 #include "waybill/subscriptions.hpp"
 

@@ -6,7 +6,6 @@
 #include "deliveries.hpp"
 #include "exchange.hpp"
 #include "fan_out.hpp"
-#include "history.hpp"
 #include "pacing.hpp"
 #include "queue.hpp"
 #include "relay/running.hpp"
