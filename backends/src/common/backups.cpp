@@ -92,13 +92,13 @@ std::uint64_t count_stored_events(Statements& statements, const std::optional<Ta
 std::string note_restore(Statements& statements, Timestamp now, const std::string& taken, const std::string& more) {
   std::string words = "restored from " + (taken.empty() ? "a copy" : "the backup of " + taken) + more;
   const std::string note = format_time(now) + ": " + words;
-  statements.named("set_note").add(notes::kRestored, note).run();
+  statements.set_note(notes::kRestored, note);
   return words;
 }
 
 std::optional<std::string> recent_note(Statements& statements, std::string_view name, Timestamp now) {
   try {
-    std::string note = first_text(statements.named("note").add(name)).value_or("");
+    std::string note = statements.note(name).value_or("");
     const std::optional<Timestamp> time = parse_time(note.substr(0, note.find(": ")));
     if (time && *time > now - std::chrono::days{30}) return note;
   } catch (const StorageError&) {

@@ -33,7 +33,7 @@ void set_counter_to_now(Statements& statements, std::string_view name) {
 }
 
 std::optional<std::string> read_note(OpenStore& store, std::string_view name) {
-  return store.read("note", [&] { return first_text(store.rows().named("note").add(note_name(store.table(), name))); });
+  return store.read("note", [&] { return store.rows().note(note_name(store.table(), name)); });
 }
 
 void write_note(OpenStore& store, std::string_view name, std::string_view value, NoteChange change) {
@@ -45,11 +45,11 @@ void write_note(OpenStore& store, std::string_view name, std::string_view value,
 bool exchange_note(OpenStore& store, std::string_view name, std::string_view expected, std::string_view value) {
   return store.write("set note", [&] {
     const std::string kept = note_name(store.table(), name);
-    const auto is_expected = [&] { return first_text(store.rows().named("note").add(kept)).value_or("") == expected; };
+    const auto is_expected = [&] { return store.rows().note(kept).value_or("") == expected; };
     if (!is_expected()) return false;
-    store.rows().named("add_note").add(kept, "").run();  // On a server this locks the note, even a new one.
+    store.rows().add_note(kept, "");  // On a server this locks the note, even a new one.
     if (!is_expected()) return false;
-    store.rows().named("set_note").add(kept, value).run();
+    store.rows().set_note(kept, value);
     return true;
   });
 }

@@ -17,12 +17,14 @@ void mark_replayed(OpenStore& store) {
   }
 }
 
+Position last_gone(Statements& statements) {
+  return parse_position(statements.note(notes::kGone).value_or("")).value_or(Position{});
+}
+
 std::optional<Timestamp> last_position_time(Statements& statements) {
-  if (!statements.texts().is_outbox() || !first_text(statements.named("note").add(notes::kReplayed)))
-    return std::nullopt;
-  const std::string gone = first_text(statements.named("note").add(notes::kGone)).value_or("");
-  return std::max(first_time(statements.named("last_published")).value_or(Timestamp{}),
-                  parse_position(gone).value_or(Position{}).time);
+  if (!statements.texts().is_outbox() || !statements.note(notes::kReplayed)) return std::nullopt;
+  const Timestamp gone = last_gone(statements).time;
+  return std::max(first_time(statements.named("last_published")).value_or(Timestamp{}), gone);
 }
 
 void RisingPositions::lift(std::vector<Event>& claimed) {

@@ -7,6 +7,8 @@ namespace waybill::backends {
 
 /// Makes later claims keep the positions rising. A store that is never replayed keeps the clock's own times.
 void mark_replayed(OpenStore& store);
+/// Returns the position of the last event that was archived or purged.
+[[nodiscard]] Position last_gone(Statements& statements);
 /// Returns the time of the last position, even of an archived or purged event, or nullopt if never replayed.
 [[nodiscard]] std::optional<Timestamp> last_position_time(Statements& statements);
 

@@ -4,6 +4,7 @@
 
 #include "common/counters.hpp"
 #include "common/event_row.hpp"
+#include "common/positions.hpp"
 #include "common/requests.hpp"
 #include "waybill/byte_budget.hpp"
 #include "waybill/detail/notes.hpp"
@@ -184,9 +185,7 @@ PublishedPage read_published(Statements& statements, const PublishedRequest& req
     part = count < part ? 0 : std::min(left, budget.room_for(last_bytes));
   }
   page.more = left == 0 || budget.spent();
-  // This note has the position of the last event that was archived or purged.
-  const std::string gone = first_text(statements.named("note").add(notes::kGone)).value_or("");
-  page.complete = parse_position(gone).value_or(Position{}) <= request.after;
+  page.complete = last_gone(statements) <= request.after;
   return page;
 }
 

@@ -89,6 +89,12 @@ class Statements {
 
   /// Returns the first column of the first row, or 0 if there is none.
   [[nodiscard]] std::int64_t integer(std::string_view text) { return first_integer(get(text)).value_or(0); }
+  /// These take the name under which a note is stored, and run in the caller's transaction. See also counters.hpp.
+  [[nodiscard]] std::optional<std::string> note(std::string_view name) { return first_text(named("note").add(name)); }
+  void set_note(std::string_view name, std::string_view value) { named("set_note").add(name, value).run(); }
+  /// Keeps the value of a note that exists. On a server it locks the note, even a new one.
+  void add_note(std::string_view name, std::string_view value) { named("add_note").add(name, value).run(); }
+
   /// Runs the statement for all ids, a part at a time. `first` are its parameters before the {list}.
   template <class... Values>
   void run_for(std::string_view text, std::span<const std::int64_t> ids, const Values&... first) {

@@ -24,7 +24,7 @@ void if_subscribed(Statements& statements, const std::string& event_table, Tell 
 
 bool has_subscriptions(Statements& statements, const std::string& event_table) {
   const std::string name = note_name(statements, event_table, kSubscriptionsNote);
-  return !first_text(statements.named("note").add(name)).value_or("").empty();
+  return !statements.note(name).value_or("").empty();
 }
 
 // The number is stored, so this must never change.

@@ -71,9 +71,7 @@ std::string unowed_in(Statements& statements, const std::string& table, std::str
 }  // namespace
 
 // On a server, the note's row is the lock. In a cluster, the write makes one of two transactions start again.
-void lock_subscriptions(Table& table) {
-  table.rows().named("add_note").add(note_name(table, kSubscriptionsNote), "").run();
-}
+void lock_subscriptions(Table& table) { table.rows().add_note(note_name(table, kSubscriptionsNote), ""); }
 
 Statement& add_walk(Statement& statement, const SubscriptionRows::Walk& walk, bool with_sign) {
   const std::uint64_t lowest = with_sign ? std::uint64_t{1} << 63U : 0;
@@ -142,11 +140,11 @@ void SqlSubscriptionTables::write(const Task& task) {
 }
 
 std::string SqlSubscriptionTables::head() {
-  return first_text(named("note").add(note_name(open_.table(), kSubscriptionsNote))).value_or("");
+  return open_.rows().note(note_name(open_.table(), kSubscriptionsNote)).value_or("");
 }
 
 void SqlSubscriptionTables::set_head(const std::string& head) {
-  named("set_note").add(note_name(open_.table(), kSubscriptionsNote), head).run();
+  open_.rows().set_note(note_name(open_.table(), kSubscriptionsNote), head);
 }
 
 SubscriptionRows::Ids SqlSubscriptionTables::event_ids(const Walk& walk) {

@@ -72,7 +72,7 @@ void require_utc_defaults(Statements& statements) {
 std::optional<std::string> noted_zone(Statements& statements) {
   constexpr unsigned kNoDatabaseChosen = 1046;
   try {
-    return first_text(statements.named("note").add(notes::kTimeZone)).value_or("");
+    return statements.note(notes::kTimeZone).value_or("");
   } catch (const ServerError& error) {
     if (error.number() == kNoSuchTable || error.number() == kNoDatabaseChosen) return "";
     if (error.code() != ErrorCode::denied) throw;

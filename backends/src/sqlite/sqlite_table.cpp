@@ -62,7 +62,7 @@ Bounds bounds_of(const SqliteOptions& options, const DropOrder* order = nullptr)
 std::optional<Salvages> salvages_of(Statements& file) {
   const std::int64_t time = counter(file, backends::kLastSalvageCounter);
   if (time == 0) return std::nullopt;
-  const std::string note = first_text(file.named("note").add(notes::kSalvaged)).value_or("");
+  const std::string note = file.note(notes::kSalvaged).value_or("");
   const std::size_t end_of_time = note.find(": ");
   return Salvages{static_cast<std::uint64_t>(counter(file, backends::kSalvageLostCounter)), Timestamp{Duration{time}},
                   end_of_time == std::string::npos ? note : note.substr(end_of_time + 2)};

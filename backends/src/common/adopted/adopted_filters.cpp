@@ -34,6 +34,10 @@ KnownFilters filters_in(std::string_view note) {
   return filters;
 }
 
+KnownFilters known_filters(Statements& statements, const TableModel& model) {
+  return filters_in(statements.note(filters_note(statements.driver(), model)).value_or(""));
+}
+
 template <class Fits>
 const KnownFilter* first_filter(const KnownFilters& filters, const TableModel& model, Fits fits) {
   const auto found = std::find_if(filters.begin(), filters.end(), [&](const KnownFilter& one) {
@@ -59,8 +63,7 @@ bool have_a_row_in_common(Statements& statements, const TableFacts& facts, const
 }  // namespace
 
 FilterState state_of_filter(Statements& statements, const TableModel& model) {
-  const KnownFilters filters =
-      filters_in(first_text(statements.named("note").add(filters_note(statements.driver(), model))).value_or(""));
+  const KnownFilters filters = known_filters(statements, model);
   const KnownFilter* own =
       first_filter(filters, model, [&](const KnownFilter& one) { return one.filter == model.filter; });
   const KnownFilter* used = own != nullptr ? own : first_filter(filters, model, [](const KnownFilter& one) {
@@ -85,9 +88,7 @@ FilterState state_of_filter(Statements& statements, const TableModel& model) {
 
 std::vector<std::string> delivery_tables_of_filters(Statements& statements, const TableModel& model) {
   std::vector<std::string> tables;
-  for (const KnownFilter& one :
-       filters_in(first_text(statements.named("note").add(filters_note(statements.driver(), model))).value_or("")))
-    tables.push_back(one.delivery_table);
+  for (const KnownFilter& one : known_filters(statements, model)) tables.push_back(one.delivery_table);
   return tables;
 }
 
@@ -95,7 +96,7 @@ FilterState decide_filter(Statements& statements, const TableModel& model, const
   const bool has_notes = has_table(statements, "waybill_note");
   FilterState state = has_notes ? state_of_filter(statements, model) : FilterState{model.delivery_table, model.table};
   state.note_name = filters_note(statements.driver(), model);
-  const std::string note = has_notes ? first_text(statements.named("note").add(state.note_name)).value_or("") : "";
+  const std::string note = has_notes ? statements.note(state.note_name).value_or("") : "";
   const KnownFilters filters = filters_in(note);
   if (model.filter.empty() ||
       first_filter(filters, model, [&](const KnownFilter& one) { return one.filter == model.filter; }))
@@ -103,9 +104,7 @@ FilterState decide_filter(Statements& statements, const TableModel& model, const
   const auto is_edited = [&](const KnownFilter& one) {
     return have_a_row_in_common(statements, facts, model.filter, one.filter);
   };
-  const auto is_served = [&] {
-    return first_text(statements.named("note").add(served_note(statements.driver(), model.delivery_table)));
-  };
+  const auto is_served = [&] { return statements.note(served_note(statements.driver(), model.delivery_table)); };
   if (const KnownFilter* edited = first_filter(filters, model, is_edited)) {
     state.delivery_table = edited->delivery_table;
     state.scope = edited->scope;

@@ -42,8 +42,7 @@ std::string KeyReuse::Note::text() const {
 }
 
 void KeyReuse::start(Statements& statements, const AdoptedTable& table) {
-  if (table.is_numbered_by_key())
-    statements.named("add_note").add(keys_note(table.model()), Note::of(table).text()).run();
+  if (table.is_numbered_by_key()) statements.add_note(keys_note(table.model()), Note::of(table).text());
 }
 
 void KeyReuse::after_restore(Statements& statements, Timestamp now) {
@@ -56,13 +55,13 @@ void KeyReuse::after_restore(Statements& statements, Timestamp now) {
     const std::int64_t highest = first_integer(*look).value_or(0);
     note->used = kHighestKey;
     if (highest < kHighestKey) add_range(statements, *note, highest + 1, now);
-    statements.named("set_note").add(name, note->text()).run();
+    statements.set_note(name, note->text());
   }
 }
 
 void KeyReuse::add_range(Statements& statements, const Note& note, std::int64_t first, Timestamp now) {
   constexpr std::size_t kWidth = 3 * kFieldWidth;
-  const std::string before = first_text(statements.named("note").add(note.ranges_note)).value_or("");
+  const std::string before = statements.note(note.ranges_note).value_or("");
   std::int64_t generation = std::chrono::floor<std::chrono::milliseconds>(now.time_since_epoch()).count();
   std::string kept;
   for (std::size_t at = 0; at + kWidth <= before.size(); at += kWidth) {
@@ -71,14 +70,14 @@ void KeyReuse::add_range(Statements& statements, const Note& note, std::int64_t 
     if (!is_covered && kept.size() < (kMostRanges - 1) * kWidth) kept += before.substr(at, kWidth);
   }
   const std::string ranges = field_of(first) + field_of(note.used) + field_of(generation) + kept;
-  statements.named("set_note").add(note.ranges_note, ranges).run();
+  statements.set_note(note.ranges_note, ranges);
 }
 
 KeyReuse::KeyReuse(Statements& statements, const AdoptedTable& table, Named named)
     : statements_(statements),
       named_(std::move(named)),
       name_(keys_note(table.model())),
-      note_(Note::parse(first_text(statements.named("note").add(name_)).value_or("")).value_or(Note::of(table))) {}
+      note_(Note::parse(statements.note(name_).value_or("")).value_or(Note::of(table))) {}
 
 bool KeyReuse::notice(Timestamp now) {
   if (note_.newest == kLowest) return false;
@@ -118,7 +117,7 @@ void KeyReuse::remember() {
 
 void KeyReuse::save() {
   try {
-    statements_.named("set_note").add(name_, note_.text()).run();
+    statements_.set_note(name_, note_.text());
   } catch (const StorageError& error) {
     // A database user who may not write notes can still deliver. No row is remembered then, so no reuse is noticed.
     if (error.code() != ErrorCode::denied) throw;

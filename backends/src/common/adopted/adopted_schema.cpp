@@ -21,7 +21,7 @@ struct Described {
 };
 
 std::optional<std::string> served_table(Statements& statements, const TableModel& model) {
-  return first_text(statements.named("note").add(served_note(statements.driver(), model.delivery_table)));
+  return statements.note(served_note(statements.driver(), model.delivery_table));
 }
 
 [[noreturn]] void refuse_taken(const TableModel& model, const std::string& owner) {
@@ -43,8 +43,7 @@ void follow_rename(Statements& statements, Described& found, bool is_init) {
   if (is_message_table(model) || (is_init && !has_table(statements, "waybill_note"))) return;
   const std::optional<std::string> first = served_table(statements, model);
   if (!first) return;
-  const std::string owner =
-      first_text(statements.named("note").add(renamed_note(statements.driver(), model))).value_or(*first);
+  const std::string owner = statements.note(renamed_note(statements.driver(), model)).value_or(*first);
   if (owner != model.table) {
     if (!is_init || !read_facts(statements, owner).columns.empty() ||
         (RowCopies::are_needed(model) && !RowCopies(statements, model, found.facts).has_any_trigger()))
@@ -196,11 +195,9 @@ void create_delivery_tables(Statements& statements, const std::optional<TableMod
       if (plan.copies) plan.copies->create(!served, log);
       if (plan.table) fit_delivery_key(statements, *plan.table, log);
       if (plan.table) KeyReuse::start(statements, *plan.table);
-      if (plan.rename) statements.named("set_note").add(plan.rename->first, plan.rename->second).run();
-      if (!plan.filter.note.empty()) statements.named("set_note").add(plan.filter.note_name, plan.filter.note).run();
-      statements.named("set_note")
-          .add(served_note(statements.driver(), plan.model.delivery_table), plan.model.table)
-          .run();
+      if (plan.rename) statements.set_note(plan.rename->first, plan.rename->second);
+      if (!plan.filter.note.empty()) statements.set_note(plan.filter.note_name, plan.filter.note);
+      statements.set_note(served_note(statements.driver(), plan.model.delivery_table), plan.model.table);
       if (log && !plan.filter.remarks.empty())
         log(LogLevel::warning, "the filter " + plan.model.filter + " " + plan.filter.remarks);
       if (log && !plan.assumption.empty()) log(LogLevel::info, plan.assumption);

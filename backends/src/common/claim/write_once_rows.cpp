@@ -130,7 +130,7 @@ bool is_allowed(Statements& statements, const ClaimRequest& request) {
   const auto read = [&] { return first_text(statements.named("lock_note").add(restriction->note)); };
   std::optional<std::string> note = read();
   if (!note && statements.driver().list_places) {
-    statements.named("add_note").add(restriction->note, "").run();  // A server can only lock a row that exists.
+    statements.add_note(restriction->note, "");  // A server can only lock a row that exists.
     note = read();
   }
   return restriction->allows(note.value_or(""));

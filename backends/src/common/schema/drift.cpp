@@ -174,13 +174,12 @@ bool has_our_times(const ShapeRules& rules, const TableShape& jobs) {
 bool is_made_by_init(Statements& statements, const ShapeRules& rules, const TableShape& jobs) {
   if (has_our_times(rules, jobs)) return true;
   const ColumnShape* id = jobs.column("id");
-  return id != nullptr && id->auto_increment &&
-         if_visible([&] { return first_text(statements.named("note").add(notes::kMaker)).has_value(); });
+  return id != nullptr && id->auto_increment && if_visible([&] { return statements.note(notes::kMaker).has_value(); });
 }
 
 void note_maker(Statements& statements, const ShapeRules& rules) {
   if (has_our_times(rules, if_visible([&] { return rules.read(statements, kJobsName); })))
-    statements.named("add_note").add(notes::kMaker, "waybill").run();
+    statements.add_note(notes::kMaker, "waybill");
 }
 
 std::vector<TableDrift> drift_of(Statements& statements, const ShapeRules& rules, const std::string& table) {

@@ -4,6 +4,7 @@
 #include <limits>
 #include <thread>
 
+#include "common/positions.hpp"
 #include "common/rollup.hpp"
 #include "common/subscription_tables.hpp"
 #include "waybill/detail/notes.hpp"
@@ -20,9 +21,8 @@ std::optional<Timestamp> latest_change_up_to(Table& table, std::int64_t id) {
 }
 
 std::optional<Timestamp> latest_change_of(Table& table) {
-  const std::string gone = first_text(table.rows().named("note").add(notes::kGone)).value_or("");
-  return std::max({latest_change_up_to(table, std::numeric_limits<std::int64_t>::max()), table.latest_change(),
-                   std::optional(parse_position(gone).value_or(Position{}).time)});
+  const std::optional gone = last_gone(table.rows()).time;
+  return std::max({latest_change_up_to(table, std::numeric_limits<std::int64_t>::max()), table.latest_change(), gone});
 }
 
 void redate_in(OpenStore& store, const char* table, const WrongTimes& wrong, Timestamp time) {

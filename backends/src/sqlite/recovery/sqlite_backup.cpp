@@ -44,7 +44,7 @@ BackupFacts copy_store(SqliteOptions from, const std::string& to, const std::str
       "SELECT count(*) FROM sqlite_schema; PRAGMA journal_mode = DELETE; PRAGMA ignore_check_constraints = 1", doing);
   if (const auto found = first_text(statements.get("PRAGMA quick_check(1)")); found != "ok")
     throw StorageError(ErrorCode::corrupt, "'" + from.path + "' is damaged: " + found.value_or(""));
-  statements.named("add_note").add(notes::kBackup, taken).run();
+  statements.add_note(notes::kBackup, taken);
   return {backup_time(statements).value_or(""), count_stored_events(statements, from.table), {}};
 }
 
@@ -88,9 +88,7 @@ std::string keep_replaced(const std::string& path) {
 
 }  // namespace
 
-std::optional<std::string> backup_time(Statements& statements) {
-  return first_text(statements.named("note").add(notes::kBackup));
-}
+std::optional<std::string> backup_time(Statements& statements) { return statements.note(notes::kBackup); }
 
 void take_backup_into_use(Store& store) {
   if (!backup_time(store.rows())) return;

@@ -167,7 +167,7 @@ LostRows::Summary fill_draft(sqlite3* handle, const RawFile& damaged, const Sqli
 void record(sqlite3* draft, const LostRows::Summary& summary, Timestamp now) {
   Statements statements(driver_of(draft));
   const std::string note = format_time(now) + ": " + summary.words;
-  statements.named("set_note").add(notes::kSalvaged, note).run();
+  statements.set_note(notes::kSalvaged, note);
   backends::add_to_counter(statements, backends::kSalvageLostCounter, summary.events);
   statements.named("set_counter").add(backends::kLastSalvageCounter, now).run();
 }
