@@ -25,7 +25,7 @@ std::vector<Settlement> append_claimed(OpenStore& store, std::span<const NewEven
       filter.statuses = {Status::pending};
       const std::vector<std::int64_t> ids = store.table().to_change(filter, Command::cancel, 1, ask);
       if (ids.empty()) continue;
-      Statement& claim = store.rows().get_list(store.rows().text("claim_rows"), 1);
+      Statement& claim = store.rows().named_list("claim_rows", 1);
       claim.add(owner, now + ClaimRequest{}.lease, now);
       if (!store.rows().driver().dialect->traits().numbered_parameters) claim.add(now);
       claim.add_list(ids).run();

@@ -35,7 +35,7 @@ std::vector<StatChange> changes_of(Statements& statements, DaySearch& search, Da
 
 void book_purged(Statements& statements, const char* table, std::int64_t cursor, std::span<const std::int64_t> ids,
                  std::optional<Status> as = std::nullopt) {
-  Statement& groups = statements.get_list(statements.text("purge_counts"), ids.size(), table).add_list(ids);
+  Statement& groups = statements.named_list("purge_counts", ids.size(), table).add_list(ids);
   const auto read = [](const Statement& row) { return std::pair{count_at(row), row.integer(4)}; };
   for (const auto& [group, highest_id] : rows_of(groups, read)) {
     const auto& [day, type, status, events] = group;
@@ -111,7 +111,7 @@ std::vector<DailyCount> daily_counts_of(Statement& statement) { return rows_of(s
 
 void queue_days_of(Statements& statements, std::span<const std::int64_t> ids) {
   in_parts(ids, [&](std::span<const std::int64_t> part) {
-    Statement& groups = statements.get_list(statements.text("purge_counts"), part.size(), kMainTable).add_list(part);
+    Statement& groups = statements.named_list("purge_counts", part.size(), kMainTable).add_list(part);
     for (const Day day : days_of(groups)) statements.named("queue_day").add(day_number(day)).run();
   });
 }

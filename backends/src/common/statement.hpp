@@ -126,8 +126,9 @@ template <class Read>
   return all;
 }
 
-/// Returns the first column of every row.
+/// These return the first column of every row.
 [[nodiscard]] std::vector<std::int64_t> integers(Statement& statement);
+[[nodiscard]] std::vector<std::string> texts_of(Statement& statement);
 /// These return the first column of the first row, or nullopt if it is NULL or there is no row.
 [[nodiscard]] std::optional<std::int64_t> first_integer(Statement& statement);
 [[nodiscard]] std::optional<std::string> first_text(Statement& statement);

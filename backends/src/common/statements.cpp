@@ -18,6 +18,10 @@ std::vector<std::int64_t> integers(Statement& statement) {
   return rows_of(statement, [](const Statement& row) { return row.integer(0); });
 }
 
+std::vector<std::string> texts_of(Statement& statement) {
+  return rows_of(statement, [](const Statement& row) { return std::string(row.text(0)); });
+}
+
 std::optional<std::int64_t> first_integer(Statement& statement) {
   const Query row(statement);
   return row->next() && !row->is_null(0) ? std::optional(row->integer(0)) : std::nullopt;

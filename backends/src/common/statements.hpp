@@ -78,6 +78,9 @@ class Statements {
   }
   /// Returns a statement for Statement::add_list() of `count` items, one at least. `table` must be a constant.
   [[nodiscard]] Statement& get_list(std::string_view text, std::size_t count, const char* table = nullptr);
+  [[nodiscard]] Statement& named_list(std::string_view name, std::size_t count, const char* table = nullptr) {
+    return get_list(text(name), count, table);
+  }
   /// Returns the same with `BETWEEN ? AND ?` in place of `IN ({list})`, which costs a server far less for each id.
   [[nodiscard]] Statement& get_range(std::string_view text);
   /// Returns a statement with {rows} replaced by `count` copies of `row`.
@@ -95,10 +98,13 @@ class Statements {
   /// Keeps the value of a note that exists. On a server it locks the note, even a new one.
   void add_note(std::string_view name, std::string_view value) { named("add_note").add(name, value).run(); }
 
-  /// Runs the statement for all ids, a part at a time. `first` are its parameters before the {list}.
+  /// Runs the statement for all ids, a part at a time, and returns the number of rows that it changed. `first` are its
+  /// parameters before the {list}.
   template <class... Values>
-  void run_for(std::string_view text, std::span<const std::int64_t> ids, const Values&... first) {
-    in_parts(ids, [&](auto part) { get_list(text, part.size()).add(first...).add_list(part).run(); });
+  std::size_t run_for(std::string_view text, std::span<const std::int64_t> ids, const Values&... first) {
+    std::size_t changed = 0;
+    in_parts(ids, [&](auto part) { changed += get_list(text, part.size()).add(first...).add_list(part).run(); });
+    return changed;
   }
   /// Runs a DELETE by keys. Its text takes a {list} and the count, or one key if `list_places` is false.
   template <class Keys>

@@ -45,7 +45,7 @@ void note_claimed(Table& table, std::span<const Event> events) {
     std::vector<std::int64_t> unoffered;
     in_parts(events, [&](std::span<const Event> part) {
       std::unordered_map<std::int64_t, std::string> marks;
-      Statement& look = statements.get_list(statements.text("marks_among"), part.size());
+      Statement& look = statements.named_list("marks_among", part.size());
       for (const Query row(look.add(name).add_list(part, std::mem_fn(&Event::id))); row->next();)
         marks.emplace(row->integer(0), row->text(1).substr(0, kMarkPrefixBytes));
       for (const Event& event : part)

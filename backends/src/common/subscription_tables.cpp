@@ -43,7 +43,7 @@ auto read_among(Statements& statements, std::string_view name, const Key& key, S
                 Read read) {
   std::vector<std::invoke_result_t<Read, const Statement&>> found;
   in_parts(ids, [&](auto part) {
-    Statement& look = statements.get_list(statements.text(name), part.size());
+    Statement& look = statements.named_list(name, part.size());
     for (const Query row(look.add(key).add_list(part)); row->next();) found.push_back(read(*row));
   });
   return found;

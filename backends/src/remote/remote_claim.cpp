@@ -68,7 +68,7 @@ bool ClaimScanner::take_new() {
 void ClaimScanner::take_listed(std::span<const std::int64_t> ids) {
   backends::in_parts(ids, [&](std::span<const std::int64_t> part) {
     std::vector<Event> locked =
-        read_locked(statements_.get_list(statements_.text("lock_rows"), part.size()).add_list(part).add(part.size()));
+        read_locked(statements_.named_list("lock_rows", part.size()).add_list(part).add(part.size()));
     std::erase_if(locked, [](const Event& event) { return !is_new_event(event); });
     take(std::move(locked));
   });
@@ -109,7 +109,7 @@ std::vector<Event> ClaimScanner::read_locked(Statement& scan) {
 void ClaimScanner::take(std::vector<Event> events) {
   if (events.empty()) return;
   note_written(events);
-  Statement& rows = statements_.get_list(statements_.text("claim_rows"), events.size());
+  Statement& rows = statements_.named_list("claim_rows", events.size());
   rows.add(request_->owner, now_ + request_->lease, now_, now_);
   rows.add_list(events, [](const Event& event) { return event.id; });
   if (rows.run() != events.size())
@@ -244,8 +244,7 @@ std::size_t ClaimScanner::lock_and_take(const std::vector<const Candidate*>& cho
   if (table_.shows_claims())
     std::erase_if(ids, [others = table_.try_lock_rows(ids)](std::int64_t id) { return others.contains(id); });
   if (ids.empty()) return 0;
-  std::vector<Event> locked =
-      read_locked(statements_.get_list(statements_.text("lock_rows"), ids.size()).add_list(ids).add(most));
+  std::vector<Event> locked = read_locked(statements_.named_list("lock_rows", ids.size()).add_list(ids).add(most));
   if (request_->ordering == Ordering::aggregate) order_.drop_followers(chosen, locked);
   const std::size_t count = locked.size();
   take(std::move(locked));

@@ -70,7 +70,7 @@ class Waits final : public backends::StoredWaits {
 
   std::vector<ExpiredLease> recoverable(const std::vector<std::int64_t>& ids) {
     std::vector<ExpiredLease> leases = store_.guarded("expired", [&] {
-      return rows_of(store_.rows().get_list(store_.rows().text("expired_rows"), ids.size()).add_list(ids), read_lease);
+      return rows_of(store_.rows().named_list("expired_rows", ids.size()).add_list(ids), read_lease);
     });
     if (leases.empty() || store_.settings().mode == OpenMode::read_only) return leases;
     // Outside of a transaction the locks that this takes end with their statement.

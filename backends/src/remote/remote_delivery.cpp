@@ -40,7 +40,7 @@ std::vector<std::span<const Token>> by_holder(std::span<const Token> tokens) {
 std::vector<Token> held(Store& store, std::span<const Token> tokens) {
   std::vector<Token> holding;
   for (const std::span<const Token> part : by_holder(tokens)) {
-    Statement& look = store.rows().get_list(store.rows().text("held_rows"), part.size());
+    Statement& look = store.rows().named_list("held_rows", part.size());
     look.add_list(part, [](const Token& token) { return token.id; });
     const Query rows(look.add(part.front().version, part.front().owner));
     while (rows->next())
@@ -115,13 +115,13 @@ bool record_run(Statements& statements, backends::SettleRun run) {
   rows.add_list(run, backends::settled_id).add(what.token.version, what.token.owner);
   if (rows.run() != run.size()) return false;
   if (what.cancel_if_dead && is_failure(what.command))
-    statements.get_list(statements.text("cancel_dead"), run.size()).add_list(run, backends::settled_id).run();
+    statements.named_list("cancel_dead", run.size()).add_list(run, backends::settled_id).run();
   return true;
 }
 
 /// Returns true if the row is as the settlement would have left it. Only the version's holder can have done that.
 bool is_settled(Statements& statements, const Settlement& settlement) {
-  const Query row(statements.get_list(statements.text("outcome_rows"), 1).add_list(std::array{settlement.token.id}));
+  const Query row(statements.named_list("outcome_rows", 1).add_list(std::array{settlement.token.id}));
   if (!row->next() || row->integer(1) != settlement.token.version) return false;
   const auto status = static_cast<Status>(row->integer(2));
   const bool cancelled = settlement.cancel_if_dead && status == Status::cancelled;
@@ -149,7 +149,7 @@ void record_attempts(Store& store, std::span<const Settlement> settlements, std:
     const Failure& failure = entry.first;
     const std::string reason = clip_reason(failure.reason);
     backends::in_parts(std::span{entry.second}, [&](std::span<const std::int64_t> part) {
-      Statement& rows = store.rows().get_list(store.rows().text("add_attempts"), part.size());
+      Statement& rows = store.rows().named_list("add_attempts", part.size());
       rows.add(store.table().traits().name, to_string(failure.command), failure.route);
       rows.add(failure.took.count(), reason).add_list(part).run();
       store.memory().newest_attempt = rows.inserted_id();
@@ -378,7 +378,7 @@ std::vector<SettleStatus> extend_leases(Store& store, std::span<const Token> tok
     std::erase_if(free, [&](const Token& token) { return locked.contains(token.id); });
     const std::vector<Token> ours = held(store, free);
     if (!ours.empty()) {
-      Statement& rows = store.rows().get_list(store.rows().text("extend"), ours.size());
+      Statement& rows = store.rows().named_list("extend", ours.size());
       rows.add(lease.count());
       rows.add_list(ours, [](const Token& token) { return token.id; }).run();
     }

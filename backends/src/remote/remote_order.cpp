@@ -24,7 +24,7 @@ void OrderCheck::read_fronts(const Candidates& candidates) {
     if (fronts_.try_emplace(one.aggregate).second) by_type[one.aggregate.first].push_back(one.aggregate.second);
   }
   for (const auto& [type, ids] : by_type) {
-    Statement& look = statements_.get_list(statements_.text("unsettled"), ids.size());
+    Statement& look = statements_.named_list("unsettled", ids.size());
     for (const Query row(look.add(type).add_list(ids).add_id(last)); row->next();)
       fronts_[{std::string(type), std::string(row->text(0))}].events.push_back({row->integer(1), row->integer(2) != 0});
   }
@@ -39,8 +39,7 @@ std::unordered_set<std::int64_t> OrderCheck::standing_blockers(const Candidates&
     if (const auto known = blockers_.find(one.aggregate); known != blockers_.end()) ids.insert(known->second);
   std::unordered_set<std::int64_t> standing;
   if (ids.empty()) return standing;
-  for (const Query row(statements_.get_list(statements_.text("unsettled_rows"), ids.size()).add_list(ids));
-       row->next();)
+  for (const Query row(statements_.named_list("unsettled_rows", ids.size()).add_list(ids)); row->next();)
     if (blocks({row->integer(0), row->integer(1) != 0})) standing.insert(row->integer(0));
   return standing;
 }

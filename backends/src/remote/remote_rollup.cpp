@@ -21,9 +21,7 @@ Timestamp last_moment_of(Day day) { return day + std::chrono::days{1} - Duration
 backends::DayTotals present_totals(Statements& statements) {
   backends::DayTotals totals;
   for (const char* table : {backends::kMainTable, backends::kArchiveTable}) {
-    const auto about = [&](std::string_view name) -> Statement& {
-      return statements.get(statements.text(name), table, {{"table", table}});
-    };
+    const auto about = [&](std::string_view name) -> auto& { return statements.get_on(statements.text(name), table); };
     for (Day day = day_of(kFirstTime); day <= kLastDay; day += std::chrono::days{1}) {
       const std::optional<Timestamp> first = first_time(about("first_created").add(Timestamp{day}));
       if (!first) break;
@@ -47,8 +45,7 @@ class Days final : public backends::DaySearch {
       std::int64_t seen = kPart;
       for (std::int64_t after = cursor; seen == kPart;) {
         seen = 0;
-        const Query rows(
-            statements_.get(statements_.text("new_days"), table, {{"table", table}}).add_id(after).add(kPart));
+        const Query rows(statements_.get_on(statements_.text("new_days"), table).add_id(after).add(kPart));
         while (rows->next()) {
           days.insert(day_at(*rows));
           after = std::max(after, rows->integer(1), id_before);

@@ -13,7 +13,7 @@ std::string sessions_by(Connection& connection, std::string_view name, const Val
   try {
     const std::unique_ptr<Statement> look = connection.statements().prepare(text);
     (look->add(values), ...);
-    return backends::list_of(rows_of(*look, [](const Statement& row) { return std::string(row.text(0)); }));
+    return backends::list_of(texts_of(*look));
   } catch (const ServerError& error) {
     if (error.traits().leaves_outcome_open) throw;  // The connection is lost.
     return {};

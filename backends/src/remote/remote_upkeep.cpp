@@ -19,7 +19,7 @@ std::vector<std::int64_t> removable(backends::Table& events, Timestamp before, s
 /// Row by row only where the archive has one's id or number already.
 void copy_to_archive(Statements& statements, std::span<const std::int64_t> ids) {
   try {
-    statements.get_list(statements.text("archive_copy"), ids.size()).add_list(ids).run();
+    statements.named_list("archive_copy", ids.size()).add_list(ids).run();
   } catch (const ServerError& error) {
     if (!error.traits().duplicate) throw;
     // The server undid this statement only; the transaction goes on.
@@ -31,14 +31,12 @@ void copy_to_archive(Statements& statements, std::span<const std::int64_t> ids) 
 std::size_t purge_booked(backends::Table& events, Timestamp before, std::size_t limit) {
   Statements& statements = events.upkeep();
   const std::int64_t cursor = lock_rollup_cursor(statements);
-  const auto purge = [&](backends::EventTable table, const std::vector<std::int64_t>& ids) {
-    purge_rows(statements, table, cursor, ids);
-    return ids.size();
-  };
-  const std::size_t count =
-      purge(backends::EventTable::archive, integers(statements.named("old_archived").add(before, limit)));
-  if (count == limit) return count;
-  return count + purge(backends::EventTable::main, removable(events, before, limit - count));
+  const std::vector<std::int64_t> archived = integers(statements.named("old_archived").add(before, limit));
+  purge_rows(statements, backends::EventTable::archive, cursor, archived);
+  if (archived.size() == limit) return limit;
+  const std::vector<std::int64_t> finished = removable(events, before, limit - archived.size());
+  purge_rows(statements, backends::EventTable::main, cursor, finished);
+  return archived.size() + finished.size();
 }
 
 }  // namespace
@@ -50,17 +48,15 @@ std::size_t change_events(Store& store, const EventFilter& filter, backends::Cha
   const auto ask = [&](const EventFilter& which, const Page& page) { return list_events(store, which, page); };
   return store.write(name_of(change), [&] {
     const std::vector<std::int64_t> ids = store.table().to_change(filter, command_like(change), limit, ask);
+    Statements& rows = store.rows();
     std::size_t count = 0;
-    backends::in_parts(ids, [&](std::span<const std::int64_t> part) {
-      const auto rows = [&](std::string_view name) -> Statement& {
-        return store.rows().get_list(store.rows().text(name), part.size());
-      };
-      if (change == Change::requeue) count += rows("requeue_rows").add_list(part).run();
-      if (change == Change::cancel) count += rows("cancel_rows").add(kept).add_list(part).run();
-      if (change != Change::reschedule) return;
-      // The statuses rise, so no event is counted again once it is pending.
-      for (const Status status : filter.statuses) count += rows("reschedule_rows").add(status).add_list(part).run();
-    });
+    if (change == Change::requeue) count = rows.run_for(rows.text("requeue_rows"), ids);
+    if (change == Change::cancel) count = rows.run_for(rows.text("cancel_rows"), ids, kept);
+    if (change == Change::reschedule)
+      backends::in_parts(ids, [&](std::span<const std::int64_t> part) {
+        // The statuses rise, so no event is counted again once it is pending.
+        for (const Status status : filter.statuses) count += rows.run_for(rows.text("reschedule_rows"), part, status);
+      });
     store.table().show(ids);
     if (change != Change::requeue) backends::note_changed(store.table(), ids);
     if (std::any_of(filter.statuses.begin(), filter.statuses.end(), is_final)) queue_days_of(store.rows(), ids);

@@ -110,10 +110,9 @@ BatchWriter::Stored BatchWriter::look_up(Statements& statements, const Rows& row
   Stored stored;
   for (std::size_t begin = 0; begin < rows.size(); begin += kMostRows) {
     const auto part = std::span(rows).subspan(begin, std::min(kMostRows, rows.size() - begin));
-    Statement& look = statements.get_list(statements.text(find), part.size());
+    Statement& look = statements.named_list(find, part.size());
     look.add_list(part, [&](std::size_t index) { return std::string_view(events_[index].event_no); });
-    const Query found(look);
-    while (found->next()) {
+    for (const Query found(look); found->next();) {
       Event event = backends::read_event(*found);
       stored.insert_or_assign(event.event_no, std::move(event));
     }

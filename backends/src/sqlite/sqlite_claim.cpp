@@ -92,9 +92,7 @@ void ClaimScanner::take(std::vector<Event> events) {
   if (writes_) {
     // One statement for all: opening its cursors costs SQLite more than a row.
     Statement& rows = statements_.get(texts::claim_rows);
-    rows.add(request_->owner, now_ + request_->lease, now_).add_list(events, [](const Event& event) {
-      return event.id;
-    });
+    rows.add(request_->owner, now_ + request_->lease, now_).add_list(events, std::mem_fn(&Event::id));
     if (rows.run() != events.size())
       throw StorageError(ErrorCode::corrupt, "claim: an index and its table disagree; run `waybill doctor`");
   }

@@ -28,7 +28,7 @@ std::vector<std::int64_t> AdoptedStore::show_or_give_up(std::span<const std::int
   std::vector<std::int64_t> refused;
   bool singly = shows_singly_;
   try {
-    if (!singly && run_on("adopted_show", ids) == ids.size()) return refused;
+    if (!singly && rows_.run_for(text("adopted_show"), ids) == ids.size()) return refused;
   } catch (const StorageError& error) {
     if (!is_refusal(error)) throw;
     shows_singly_ = !is_in_transaction();
@@ -65,7 +65,7 @@ std::optional<std::string> AdoptedStore::refusal_of(std::int64_t id) {
   const std::pair attempt{id, first_integer(named("adopted_state").add_id(id)).value_or(0)};
   if (const auto known = refusals_.find(attempt); known != refusals_.end()) return known->second;
   try {
-    (void)run_on("adopted_show", one);
+    rows_.run_for(text("adopted_show"), one);
     return std::nullopt;
   } catch (const StorageError& error) {
     if (!is_refusal(error)) throw;

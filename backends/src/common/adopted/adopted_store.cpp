@@ -150,12 +150,6 @@ std::size_t AdoptedStore::redate(const WrongTimes& wrong, Timestamp time, std::s
   return named("adopted_redate").add(time, wrong.from, until, most).run();
 }
 
-std::size_t AdoptedStore::run_on(std::string_view name, std::span<const std::int64_t> ids) {
-  std::size_t changed = 0;
-  in_parts(ids, [&](auto part) { changed += rows_.get_list(text(name), part.size()).add_list(part).run(); });
-  return changed;
-}
-
 // Only waybill writes the status of a copy.
 std::optional<std::string> AdoptedStore::unknown_status() {
   return copies_ ? std::nullopt : first_text(named("adopted_unknown_status"));
@@ -163,8 +157,7 @@ std::optional<std::string> AdoptedStore::unknown_status() {
 
 std::vector<Finding> AdoptedStore::table_findings() {
   if (table_.facts().partial_indexes.empty()) return table_.findings({});
-  return table_.findings(
-      list_of(rows_of(named("adopted_search_plan"), [](const Statement& row) { return std::string(row.text(0)); })));
+  return table_.findings(list_of(texts_of(named("adopted_search_plan"))));
 }
 
 std::vector<std::string> AdoptedStore::mapping_warnings() {
@@ -224,9 +217,7 @@ std::vector<Finding> AdoptedStore::writer_findings() {
 }
 
 Finding AdoptedStore::row_finding(std::int64_t among) {
-  std::string told;
-  for (const std::string& one : rows_of(named("adopted_bad_rows").add(among), read_bad_rows))
-    told.append(told.empty() ? "" : "; ").append(one);
+  const std::string told = list_of(rows_of(named("adopted_bad_rows").add(among), read_bad_rows), "; ");
   if (told.empty()) return {Finding::Level::ok, "rows", "each unfinished row can be an event", {}};
   return {Finding::Level::warning, "rows", table_.name() + " has rows that can't be delivered: " + told,
           "mend them, then `waybill retry` those that are dead"};
@@ -259,8 +250,7 @@ std::optional<Event> AdoptedStore::find(std::string_view event_no) {
                                 contains(event_no.substr(std::min(event_no.size(), table_.model().table.size())), "@");
   for (const auto& [which, parameter] : table_.places_of(event_no)) {
     std::optional<Event> found;
-    for (Event& event : rows_of(view(which).named("adopted_find").add(parameter),
-                                [](const Statement& row) { return read_event(row); })) {
+    for (Event& event : rows_of(view(which).named("adopted_find").add(parameter), read_event)) {
       if (event.event_no == event_no) return std::move(event);
       if (!names_generation && (!found || found->id < event.id)) found = std::move(event);
     }
@@ -314,7 +304,7 @@ std::vector<std::int64_t> AdoptedStore::to_change(EventFilter filter, Command co
     if (more) page.after_id = events.back().id;
     if (numbered) std::erase_if(events, [&](const Event& event) { return event.id != numbered->id; });
     if (command == Command::requeue) {
-      run_on("adopted_refresh", ids_of(events));
+      rows_.run_for(text("adopted_refresh"), ids_of(events));
       for (const Event& unfit : give_up_flawed())
         std::erase_if(events, [&](const Event& event) { return event.id == unfit.id; });
     }
@@ -335,9 +325,8 @@ ClaimResult AdoptedStore::finished(ClaimResult claimed, bool more) {
   // Another row may have the key by now.
   may_have_missed_ = may_have_missed_ || !withdrawn.empty();
   const std::vector<std::int64_t> refused = table_.shows_claims() ? show_or_give_up(held) : std::vector<std::int64_t>{};
-  const std::size_t left_out = std::erase_if(claimed.events, [&](const Event& event) {
-    return event.event_payload.empty() || std::count(refused.begin(), refused.end(), event.id) != 0;
-  });
+  const std::size_t left_out = std::erase_if(
+      claimed.events, [&](const Event& event) { return event.event_payload.empty() || is_among(refused, event.id); });
   claimed.more = claimed.more || more || left_out != 0;
   return claimed;
 }

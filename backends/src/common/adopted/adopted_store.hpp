@@ -115,8 +115,6 @@ class AdoptedStore : public Table {
   /// The status of some row that the model says nothing of.
   [[nodiscard]] std::optional<std::string> unknown_status();
   void forget(std::span<const std::int64_t> ids) { rows_.remove(rows_.text("delete_rows"), ids); }
-  /// How many rows it has changed.
-  std::size_t run_on(std::string_view name, std::span<const std::int64_t> ids);
   /// What is wrong with the first so many unfinished rows.
   [[nodiscard]] Finding row_finding(std::int64_t among);
   [[nodiscard]] ClaimResult finished(ClaimResult claimed, bool more);

@@ -22,9 +22,8 @@ constexpr const char* kCure =
     "correct the row, or the constraint or trigger that refuses it; a relay then goes on with it by itself";
 
 std::optional<Event> row_of(OpenStore& store, std::int64_t id) {
-  return store.read("find", [&] {
-    return first_event(store.rows().get_list(store.rows().text("read_unclaimed"), 1).add_list(std::array{id}));
-  });
+  return store.read("find",
+                    [&] { return first_event(store.rows().named_list("read_unclaimed", 1).add_list(std::array{id})); });
 }
 
 /// The note has this in front of the database's reason.

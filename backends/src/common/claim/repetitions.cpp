@@ -16,7 +16,7 @@ std::set<std::string> archived_among(Table& table, std::span<const Event> events
   try {
     if (upkeep.integer(upkeep.text("archive_in_use")) == 0) return numbers;
     in_parts(events, [&](std::span<const Event> part) {
-      Statement& look = upkeep.get_list(upkeep.text("archived_numbers"), part.size());
+      Statement& look = upkeep.named_list("archived_numbers", part.size());
       look.add_list(part, [](const Event& event) { return std::string_view(event.event_no); });
       for (const Query row(look); row->next();) numbers.emplace(row->text(0));
     });

@@ -36,8 +36,8 @@ void for_ids(Statements& statements, std::string_view name, std::span<const std:
       if (has_ranges && next >= kShortestRange) break;
     }
     const auto part = ids.first(is_range ? count : std::min(count, kMostPlaces));
-    Statement& statement = is_range ? statements.get_range(statements.text(name))
-                                    : statements.get_list(statements.text(name), part.size());
+    Statement& statement =
+        is_range ? statements.get_range(statements.text(name)) : statements.named_list(name, part.size());
     add_first(statement);
     run(is_range ? statement.add_id(part.front()).add_id(part.back()) : statement.add_list(part));
     ids = ids.subspan(part.size());
@@ -206,10 +206,7 @@ std::optional<Timestamp> SqlWriteOnceTable::last_position() {
 
 std::vector<std::string> SqlWriteOnceTable::note_names(std::string_view prefix) {
   const std::string end = std::string(prefix) + '\x7f';
-  return open_store_.read("note", [&] {
-    return rows_of(open_store_.rows().named("note_names").add(prefix, end),
-                   [](const Statement& row) { return std::string(row.text(0)); });
-  });
+  return open_store_.read("note", [&] { return texts_of(open_store_.rows().named("note_names").add(prefix, end)); });
 }
 
 void SqlWriteOnceTable::erase_notes(std::span<const std::string> names) {

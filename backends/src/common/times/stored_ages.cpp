@@ -34,7 +34,7 @@ void redate_in(OpenStore& store, const char* table, const WrongTimes& wrong, Tim
     if (ids.empty()) return;
     store.write("start ages", [&] {
       Statements& statements = store.table().upkeep();
-      statements.get_list(statements.text("redate_rows"), ids.size(), table).add(time).add_list(ids).run();
+      statements.named_list("redate_rows", ids.size(), table).add(time).add_list(ids).run();
     });
     behind = ids.back();
   }
