@@ -14,19 +14,6 @@
 #include "waybill/detail/notes.hpp"
 
 namespace waybill::backends {
-namespace {
-
-/// Returns an empty name if the database has no such table.
-std::string table_of_events(Statements& statements, const TableModel& model) {
-  try {
-    return tables_of(statements, model).back();
-  } catch (const StorageError& error) {
-    if (error.code() != ErrorCode::schema) throw;
-    return {};
-  }
-}
-
-}  // namespace
 
 void throw_file_error(const std::string& doing, const std::string& path) {
   const int number = errno;
@@ -80,7 +67,9 @@ std::uint64_t count_stored_events(Statements& statements, const std::optional<Ta
   const Driver& driver = statements.driver();
   std::int64_t count = 0;
   std::set<std::string_view> tables(kTablesOfEvents.begin(), kTablesOfEvents.end());
-  const std::string own = chosen ? table_of_events(statements, *chosen) : "";
+  // The name is empty if the database has no such table.
+  const std::string own =
+      tolerating({ErrorCode::schema}, [&] { return chosen ? tables_of(statements, *chosen).back() : ""; });
   if (!own.empty()) tables.insert(own);
   for (const std::string_view table : tables)
     if (has_table(statements, table))

@@ -1,6 +1,7 @@
 #pragma once
 // What the stores' `doctor` share.
 
+#include <algorithm>
 #include <string>
 #include <vector>
 
@@ -21,6 +22,11 @@ template <class Check>
             error.code() == ErrorCode::schema ? "run `waybill init`: it makes what is missing"
                                               : "fix that, then run `waybill doctor` again"};
   }
+}
+
+[[nodiscard]] inline bool has_error(const std::vector<Finding>& findings) {
+  return std::any_of(findings.begin(), findings.end(),
+                     [](const Finding& one) { return one.level == Finding::Level::error; });
 }
 
 [[nodiscard]] inline Finding schema_finding(Statements& statements) {

@@ -9,12 +9,10 @@
 namespace waybill::backends {
 
 void mark_replayed(OpenStore& store) {
-  try {
+  // The replay works without the note.
+  tolerating({ErrorCode::full, ErrorCode::denied}, [&] {
     if (!read_note(store, notes::kReplayed)) write_note(store, notes::kReplayed, "yes");
-  } catch (const StorageError& error) {
-    // The replay works without it.
-    if (error.code() != ErrorCode::full && error.code() != ErrorCode::denied) throw;
-  }
+  });
 }
 
 Position last_gone(Statements& statements) {

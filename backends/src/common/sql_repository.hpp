@@ -7,6 +7,7 @@
 #include "common/claim/write_once_rows.hpp"
 #include "common/consuming.hpp"
 #include "common/counters.hpp"
+#include "common/findings.hpp"
 #include "common/positions.hpp"
 #include "common/queries.hpp"
 #include "common/requests.hpp"
@@ -140,8 +141,7 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
       for (Finding& finding : writer_findings()) findings.push_back(std::move(finding));
     } catch (const StorageError& error) {
       // If the store can't even answer this, an error among the other findings explains more.
-      const auto is_error = [](const Finding& one) { return one.level == Finding::Level::error; };
-      if (std::none_of(findings.begin(), findings.end(), is_error))
+      if (!has_error(findings))
         findings.push_back(
             {Finding::Level::error, "writers", error.what(), "fix that, then run `waybill doctor` again"});
     }

@@ -9,6 +9,7 @@
 
 #include "common/sql_template.hpp"
 #include "common/statement.hpp"
+#include "waybill/error.hpp"
 
 namespace waybill::backends {
 
@@ -40,6 +41,17 @@ template <class Queries>
 [[nodiscard]] std::string_view text_among(const Queries& queries, std::string_view name) {
   const auto found = std::partition_point(queries.begin(), queries.end(), [&](auto& one) { return one.name < name; });
   return found != queries.end() && found->name == name ? found->text : std::string_view{};
+}
+
+/// Returns the result of `work`, or an empty one if that throws a StorageError with one of these codes.
+template <class Work>
+auto tolerating(std::initializer_list<ErrorCode> codes, Work work) -> decltype(work()) {
+  try {
+    return work();
+  } catch (const StorageError& error) {
+    if (std::find(codes.begin(), codes.end(), error.code()) == codes.end()) throw;
+    return decltype(work())();
+  }
 }
 
 /// The most placeholders in one list. Longer lists are split.

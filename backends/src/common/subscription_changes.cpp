@@ -13,11 +13,9 @@ namespace {
 /// and purge them; the subscriptions then notice it later, in their search through the whole table.
 template <class Tell>
 void if_subscribed(Statements& statements, const std::string& event_table, Tell tell) {
-  try {
+  tolerating({ErrorCode::denied}, [&] {
     if (has_subscriptions(statements, event_table)) tell();
-  } catch (const StorageError& error) {
-    if (error.code() != ErrorCode::denied) throw;
-  }
+  });
 }
 
 }  // namespace

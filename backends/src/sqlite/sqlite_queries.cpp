@@ -232,13 +232,10 @@ std::vector<ListSource> list_sources(Store& store, const EventFilter& filter, co
 /// A file that may not be written does without, and so does a full disk.
 void try_published_index(Store& store) {
   constexpr std::string_view kIndex = "idx_outbox_published";
-  if (store.options().mode != OpenMode::read_only && !has_index(store.rows(), kIndex)) {
-    try {
+  if (store.options().mode != OpenMode::read_only && !has_index(store.rows(), kIndex))
+    backends::tolerating({ErrorCode::full}, [&] {
       store.transact(Purpose::append, [&] { ensure_index(store.rows(), kIndex, texts::published_index); });
-    } catch (const StorageError& error) {
-      if (error.code() != ErrorCode::full) throw;
-    }
-  }
+    });
   store.session().published_index = has_index(store.rows(), kIndex);
 }
 

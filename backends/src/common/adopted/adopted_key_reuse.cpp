@@ -116,12 +116,8 @@ void KeyReuse::remember() {
 }
 
 void KeyReuse::save() {
-  try {
-    statements_.set_note(name_, note_.text());
-  } catch (const StorageError& error) {
-    // A database user who may not write notes can still deliver. No row is remembered then, so no reuse is noticed.
-    if (error.code() != ErrorCode::denied) throw;
-  }
+  // A database user who may not write notes can still deliver. No row is remembered then, so no reuse is noticed.
+  tolerating({ErrorCode::denied}, [&] { statements_.set_note(name_, note_.text()); });
 }
 
 void renumber_lost_keys(Statements& statements, Timestamp now) { KeyReuse::after_restore(statements, now); }

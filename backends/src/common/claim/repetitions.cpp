@@ -13,16 +13,14 @@ std::set<std::string> archived_among(Table& table, std::span<const Event> events
   std::set<std::string> numbers;
   if (events.empty() || !table.traits().archive) return numbers;
   Statements& upkeep = table.upkeep();
-  try {
-    if (upkeep.integer(upkeep.text("archive_in_use")) == 0) return numbers;
+  tolerating({ErrorCode::denied, ErrorCode::schema}, [&] {
+    if (upkeep.integer(upkeep.text("archive_in_use")) == 0) return;
     in_parts(events, [&](std::span<const Event> part) {
       Statement& look = upkeep.named_list("archived_numbers", part.size());
       look.add_list(part, [](const Event& event) { return std::string_view(event.event_no); });
       for (const Query row(look); row->next();) numbers.emplace(row->text(0));
     });
-  } catch (const StorageError& error) {
-    if (error.code() != ErrorCode::denied && error.code() != ErrorCode::schema) throw;
-  }
+  });
   return numbers;
 }
 

@@ -38,13 +38,8 @@ SomeRows some_rows(Statements& statements, std::string_view text, const std::str
 
 /// Returns an empty result where the user lacks the privileges for `look`, or the table is missing.
 template <class Look>
-auto if_visible(Look look) -> decltype(look()) {
-  try {
-    return look();
-  } catch (const StorageError& error) {
-    if (error.code() != ErrorCode::denied && error.code() != ErrorCode::schema) throw;
-    return {};
-  }
+auto if_visible(Look look) {
+  return tolerating({ErrorCode::denied, ErrorCode::schema}, look);
 }
 
 void add_problem(ColumnDrift& drift, std::string problem, bool vital) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 
+#include "common/findings.hpp"
 #include "common/schema/drift.hpp"
 #include "common/text_lists.hpp"
 #include "waybill/detail/wording.hpp"
@@ -168,15 +169,12 @@ std::vector<Finding> own_writer_findings(Statements& statements, const ShapeRule
   const std::string& table = statements.texts().table;
   if (table != kOutboxName && table != kJobsName) return {};
   std::vector<Finding> findings;
-  try {
+  // Writers do not cause a damaged file or a missing table, and other findings report those.
+  tolerating({ErrorCode::corrupt, ErrorCode::schema}, [&] {
     findings = drift_findings(statements, rules, table);
     // After an error, the columns that this check reads may be gone.
-    const auto is_error = [](const Finding& finding) { return finding.level == Finding::Level::error; };
-    if (std::none_of(findings.begin(), findings.end(), is_error)) add_float_ids(statements, findings);
-  } catch (const StorageError& error) {
-    // Writers do not cause a damaged file or a missing table, and other findings report those.
-    if (error.code() != ErrorCode::corrupt && error.code() != ErrorCode::schema) throw;
-  }
+    if (!has_error(findings)) add_float_ids(statements, findings);
+  });
   return findings;
 }
 

@@ -212,7 +212,8 @@ std::vector<Finding> ZoneWatch::findings() {
 void ZoneWatch::patrol() {
   if (!real_time_ || times_.counts_only() || std::chrono::steady_clock::now() < next_patrol_) return;
   next_patrol_ = std::chrono::steady_clock::now() + kPatrolEvery;
-  try {
+  // A relay may have only the privileges to deliver.
+  tolerating({ErrorCode::denied}, [&] {
     times_.follow_zone();
     if (!log_) return;
     const Sample sample = look();
@@ -223,10 +224,7 @@ void ZoneWatch::patrol() {
     if (!shift || !is_first_report(*shift)) return;
     const Finding finding = finding_of(*shift, sample);
     log_(LogLevel::warning, finding.detail + "; " + finding.advice);
-  } catch (const StorageError& error) {
-    // A relay may have only the privileges to deliver.
-    if (error.code() != ErrorCode::denied) throw;
-  }
+  });
 }
 
 std::optional<Timestamp> ZoneWatch::true_time(std::optional<Timestamp> created) {

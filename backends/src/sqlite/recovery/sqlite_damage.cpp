@@ -23,11 +23,10 @@ std::string damage_by_pragma(Statements& statements, Check check) {
 std::string find_damage(Connection& connection, Check check) {
   if (is_cut_within_a_page(connection)) return "the file ends within a page";
   if (check == Check::quick && length_of(connection.real_path()) > kLargestCheck) return {};
-  try {
-    if (std::string damage = damage_by_pragma(connection.statements(), check); !damage.empty()) return damage;
-  } catch (const StorageError& error) {
-    if (error.code() != ErrorCode::schema) throw;  // An index may need a collation that only the application has.
-  }
+  // An index may need a collation that only the application has.
+  std::string damage =
+      backends::tolerating({ErrorCode::schema}, [&] { return damage_by_pragma(connection.statements(), check); });
+  if (!damage.empty()) return damage;
   for (const std::string_view table : backends::kTablesOfEvents)
     if (!zeroed_events(connection.statements(), table).empty()) return "an event ends in a page of zeros";
   return {};
@@ -43,12 +42,10 @@ bool is_cut_within_a_page(Connection& connection) {
 
 std::vector<std::int64_t> zeroed_events(Statements& statements, std::string_view table) {
   const std::string_view headers = table.starts_with(backends::kOutboxName) ? "event_headers" : "NULL";
-  try {
+  // The table may be missing, or be the user's own with other columns.
+  return backends::tolerating({ErrorCode::schema}, [&] {
     return integers(*statements.prepare(sql::sqlite::zeroed_events, {{"table", table}, {"headers", headers}}));
-  } catch (const StorageError& error) {
-    if (error.code() != ErrorCode::schema) throw;
-    return {};  // The table is missing, or is the user's own with other columns.
-  }
+  });
 }
 
 }  // namespace waybill::sqlite
