@@ -20,14 +20,14 @@ constexpr std::array<OptionSpec, 13> kMysqlOptions{{
     {"tls_ca", OptionType::text, "", "PEM file of the authority that signed the server's certificate"},
     {"connect_timeout", OptionType::duration, "5s", "how long to try to connect", "1s..10m"},
     {"timeout", OptionType::duration, "30s", "how long to wait for the answer to a statement", "1s..1h"},
-    remote::kTableOption,
-    remote::kMaxPayloadOption,
+    backends::kTableOption,
+    backends::kMaxPayloadOption,
     {"indexes", OptionType::choice, "full",
      "init: full: also indexes for questions on big tables; lean: what delivery needs", "full|lean"},
     remote::kAttemptsOption,
     {"payload", OptionType::choice, "json",
      "init: json (MySQL orders keys anew, rounds long numbers), or text: the payload's bytes are kept", "json|text"},
-    remote::kExistingOption,
+    backends::kExistingOption,
     {"time_zone", OptionType::text, "",
      "zone in which other programs write times, as Asia/Shanghai or +08:00; the database remembers it"},
 }};
@@ -71,7 +71,8 @@ MysqlOptions mysql_options(const Url& url, const OpenContext& context) {
   options.tls_ca = given.text("tls_ca");
   options.connect_timeout = given.duration("connect_timeout");
   options.text_payload = given.text("payload") == "text";
-  remote::read_shared_options(given, context, options);
+  options.timeout = given.duration("timeout");
+  backends::read_shared_options(given, context, options);
   return options;
 }
 

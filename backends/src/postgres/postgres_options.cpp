@@ -16,11 +16,11 @@ constexpr std::array<OptionSpec, 9> kOwnOptions{{
     {"schema", OptionType::text, "", "schema of the tables; default: as the role's search_path says"},
     {"password_file", OptionType::text, "", "file whose first line is the password; else PGPASSWORD or .pgpass"},
     {"timeout", OptionType::duration, "30s", "how long to wait for the answer to a statement", "1s..1h"},
-    remote::kTableOption,
-    remote::kMaxPayloadOption,
+    backends::kTableOption,
+    backends::kMaxPayloadOption,
     {"indexes", OptionType::choice, "lean", "init: lean: what delivery needs; full: also for searches", "full|lean"},
     remote::kAttemptsOption,
-    remote::kExistingOption,
+    backends::kExistingOption,
     {"time_zone", OptionType::text, "",
      "zone of the `timestamp` columns of your own table, as Asia/Shanghai or +08:00"},
 }};
@@ -79,7 +79,8 @@ PostgresOptions postgres_options(const Url& url, const OpenContext& context) {
   add_parameter(options.connection, "dbname", url.path.substr(url.path.starts_with('/') ? 1 : 0));
   for (const std::string_view name : kLibpqOptions) add_parameter(options.connection, name, given.text(name));
   options.schema = given.text("schema");
-  remote::read_shared_options(given, context, options);
+  options.timeout = given.duration("timeout");
+  backends::read_shared_options(given, context, options);
   return options;
 }
 

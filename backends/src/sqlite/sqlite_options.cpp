@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <array>
 
+#include "common/shared_options.hpp"
 #include "common/text_lists.hpp"
-#include "common/times/time_zone.hpp"
 #include "sqlite/space/sqlite_drop_order.hpp"
 #include "waybill/backends/sqlite.hpp"
 #include "waybill/detail/text.hpp"
@@ -19,7 +19,7 @@ constexpr std::array<OptionSpec, 16> kSqliteOptions{{
      "full: a commit survives a power cut; normal: a power cut may take the last ones", "full|normal"},
     {"busy_timeout", OptionType::duration, "5s", "how long a write waits for another process's lock; 0: not at all",
      "0ms..10m"},
-    {"max_payload", OptionType::bytes, "1MiB", "largest event_payload", "1..1GiB"},
+    backends::kMaxPayloadOption,
     {"max_events", OptionType::integer, "0", "bound on unfinished events; 0: none", "0.."},
     {"max_bytes", OptionType::bytes, "0", "bound on file and WAL together; 0: none, else from 1MiB", "0.."},
     {"on_full", OptionType::choice, "reject", "at a bound: refuse new events, or drop the oldest and count them",
@@ -35,15 +35,12 @@ constexpr std::array<OptionSpec, 16> kSqliteOptions{{
      "none|salvage|quarantine|verify"},
     {"indexes", OptionType::choice, "lean",
      "init: lean is what delivery needs; full adds indexes for searching big tables", "lean|full"},
-    {"table", OptionType::text, "",
-     "deliver from your own table: biz_message_event, domain_event_outbox, outbox, debezium, modulith, cap, "
-     "masstransit, or that of [table] in --config"},
+    backends::kTableOption,
     {"attempts", OptionType::integer, "10000",
      "failed deliveries remembered, for `show`; 0: none, the default with max_bytes or profile=device", "0..1000000"},
     {"checkpoint_pages", OptionType::integer, "1000", "WAL pages (of 4 KiB) after which a checkpoint runs",
      "100..1000000"},
-    {"existing", OptionType::choice, "deliver",
-     "first init of your own table without a status: deliver the rows that are there, or skip them", "deliver|skip"},
+    backends::kExistingOption,
     {"time_zone", OptionType::text, "",
      "zone of the times that your own table has as texts without one, as Asia/Shanghai or +08:00; else UTC"},
 }};
@@ -62,10 +59,8 @@ SqliteOptions sqlite_options(const Url& url, const OpenContext& context) {
   if (url.path.empty()) throw ConfigError("'" + url.redacted() + "': the path is missing; write sqlite:orders.db");
   SqliteOptions options;
   options.path = url.path;
-  options.mode = context.mode;
   options.durability = given.text("synchronous") == "full" ? Durability::full : Durability::normal;
   options.busy_timeout = given.duration("busy_timeout");
-  options.limits.max_payload_bytes = static_cast<std::size_t>(given.bytes("max_payload"));
   options.max_events = static_cast<std::uint64_t>(given.integer("max_events"));
   options.max_bytes = given.bytes("max_bytes");
   if (options.max_bytes != 0 && options.max_bytes < kSmallestBound)
@@ -79,23 +74,10 @@ SqliteOptions sqlite_options(const Url& url, const OpenContext& context) {
   options.verify = given.text("recover") == "verify";
   options.quarantine = options.verify || given.text("recover") == "quarantine";
   if (given.text("profile") == "device") options.profile = SqliteProfile::device;
-  options.table = chosen_table(given.text("table"), context.table);
-  if (options.table && given.text("existing") == "skip") options.table->skip_existing = true;
-  options.full_indexes = given.text("indexes") == "full";
-  if ((options.max_bytes == 0 && options.profile != SqliteProfile::device) || given.given("attempts"))
-    options.attempts = static_cast<std::uint32_t>(given.integer("attempts"));
-  else
-    options.attempts = 0;
   options.checkpoint_pages = static_cast<std::uint32_t>(given.integer("checkpoint_pages"));
-  // A WAL that may grow to a quarter of the bound leaves room for the file.
-  if (options.max_bytes != 0)
-    options.checkpoint_pages =
-        std::min(options.checkpoint_pages,
-                 static_cast<std::uint32_t>(std::min<std::uint64_t>(options.max_bytes / 16384, 1U << 20)));
-  options.time_zone = given.text("time_zone");
-  (void)backends::TimeZone::named(options.time_zone);
-  options.clock = context.clock;
-  options.log = context.log;
+  backends::read_shared_options(given, context, options);
+  if ((options.max_bytes != 0 || options.profile == SqliteProfile::device) && !given.given("attempts"))
+    options.attempts = 0;
   return options;
 }
 

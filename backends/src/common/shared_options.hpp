@@ -1,0 +1,34 @@
+#pragma once
+// The URL options that all SQL stores have.
+
+#include "common/times/time_zone.hpp"
+#include "waybill/registry.hpp"
+
+namespace waybill::backends {
+
+inline constexpr OptionSpec kTableOption{
+    "table", OptionType::text, "",
+    "deliver from your own table: biz_message_event, domain_event_outbox, outbox, debezium, modulith, cap, "
+    "masstransit, or that of [table] in --config"};
+inline constexpr OptionSpec kMaxPayloadOption{"max_payload", OptionType::bytes, "1MiB", "largest event_payload",
+                                              "1..1GiB"};
+inline constexpr OptionSpec kExistingOption{
+    "existing", OptionType::choice, "deliver",
+    "first init of your own table without a status: deliver the rows that are there, or skip them", "deliver|skip"};
+
+/// Reads the options above, and `indexes`, `attempts` and `time_zone`. Throws ConfigError.
+template <class StoreOptions>
+void read_shared_options(const Options& given, const OpenContext& context, StoreOptions& options) {
+  options.limits.max_payload_bytes = static_cast<std::size_t>(given.bytes("max_payload"));
+  options.table = chosen_table(given.text("table"), context.table);
+  if (options.table && given.text("existing") == "skip") options.table->skip_existing = true;
+  options.full_indexes = given.text("indexes") == "full";
+  options.attempts = static_cast<std::uint32_t>(given.integer("attempts"));
+  options.time_zone = given.text("time_zone");
+  (void)TimeZone::named(options.time_zone);
+  options.mode = context.mode;
+  options.clock = context.clock;
+  options.log = context.log;
+}
+
+}  // namespace waybill::backends
