@@ -39,10 +39,9 @@ Store::Store(Settings settings)
     : settings_(std::move(settings)),
       ask_role_again_(std::chrono::steady_clock::now() + kAskRoleEvery),
       wake_file_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
-  if (wake_file_ < 0) throw StorageError(ErrorCode::unavailable, "open: this process has no file descriptor left");
+  if (!wake_file_.is_open())
+    throw StorageError(ErrorCode::unavailable, "open: this process has no file descriptor left");
 }
-
-Store::~Store() { ::close(wake_file_); }
 
 void Store::start() {
   try {
@@ -201,10 +200,10 @@ bool Store::sleep_until(std::chrono::steady_clock::time_point until) {
   timespec span{};
   span.tv_sec = static_cast<decltype(span.tv_sec)>(left / std::chrono::seconds{1});
   span.tv_nsec = static_cast<decltype(span.tv_nsec)>((left % std::chrono::seconds{1}).count());
-  std::array<pollfd, 2> files{{{wake_file_, POLLIN, 0}, {listening.socket, POLLIN, 0}}};
+  std::array<pollfd, 2> files{{{wake_file_.get(), POLLIN, 0}, {listening.socket, POLLIN, 0}}};
   (void)::ppoll(files.data(), files.size(), &span, nullptr);  // After a signal, the caller merely looks early.
   eventfd_t count = 0;
-  return ::eventfd_read(wake_file_, &count) == 0;
+  return ::eventfd_read(wake_file_.get(), &count) == 0;
 }
 
 bool Store::wait_for_work(Duration timeout) {
@@ -229,6 +228,6 @@ void Store::wait_for_commit(Duration timeout) {
   (void)sleep_until(std::chrono::steady_clock::now() + std::min<Duration>(timeout, settings_.look_every));
 }
 
-void Store::wake() noexcept { (void)::eventfd_write(wake_file_, 1); }
+void Store::wake() noexcept { (void)::eventfd_write(wake_file_.get(), 1); }
 
 }  // namespace waybill::remote

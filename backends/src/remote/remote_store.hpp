@@ -1,6 +1,7 @@
 #pragma once
 // An open database on a server, with its retries and its handling of a lost COMMIT.
 
+#include "common/file_descriptor.hpp"
 #include "common/open_store.hpp"
 #include "remote/remote_claim.hpp"
 #include "remote/remote_connection.hpp"
@@ -54,10 +55,6 @@ class Store : public backends::OpenStore {
     std::optional<WorkSigns> signs{};  ///< From the last claim or wait. If empty, the next wait ends at once.
     bool slow_replay_told{false};
   };
-
-  ~Store() override;
-  Store(const Store&) = delete;
-  Store& operator=(const Store&) = delete;
 
   [[nodiscard]] const Settings& settings() const noexcept { return settings_; }
   [[nodiscard]] StoreTraits traits() const {
@@ -163,7 +160,7 @@ class Store : public backends::OpenStore {
   std::optional<Timestamp> known_time_;
   std::chrono::steady_clock::time_point known_time_at_{};
   std::chrono::steady_clock::time_point ask_time_again_{};
-  int wake_file_;  ///< An eventfd, so that one call waits for wake() and for the server.
+  backends::FileDescriptor wake_file_;  ///< An eventfd, so that one call waits for wake() and for the server.
 };
 
 }  // namespace waybill::remote

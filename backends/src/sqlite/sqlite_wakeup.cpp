@@ -39,39 +39,31 @@ bool may_be_committing(const Connection& connection) {
 
 WakeUp::WakeUp() : notify_(inotify_init1(IN_NONBLOCK | IN_CLOEXEC)), event_(eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)) {}
 
-WakeUp::~WakeUp() {
-  if (notify_ >= 0) ::close(notify_);
-  if (event_ >= 0) ::close(event_);
-}
-
-void WakeUp::wake() noexcept {
-  const std::uint64_t one = 1;
-  [[maybe_unused]] const auto written = ::write(event_, &one, sizeof one);
-}
+void WakeUp::wake() noexcept { (void)::eventfd_write(event_.get(), 1); }
 
 bool WakeUp::take_wake() {
-  std::uint64_t count = 0;
-  return ::read(event_, &count, sizeof count) == static_cast<ssize_t>(sizeof count);
+  eventfd_t count = 0;
+  return ::eventfd_read(event_.get(), &count) == 0;
 }
 
 void WakeUp::follow(std::string wal_path) {
   wal_path_ = std::move(wal_path);
-  if (watch_ >= 0) inotify_rm_watch(notify_, watch_);
+  if (watch_ >= 0) inotify_rm_watch(notify_.get(), watch_);
   watch_ = -1;
 }
 
 void WakeUp::arm() {
-  if (notify_ < 0) return;
-  watch_ = inotify_add_watch(notify_, wal_path_.c_str(), IN_MODIFY | IN_DELETE_SELF | IN_MOVE_SELF);
+  if (!notify_.is_open()) return;
+  watch_ = inotify_add_watch(notify_.get(), wal_path_.c_str(), IN_MODIFY | IN_DELETE_SELF | IN_MOVE_SELF);
 }
 
 bool WakeUp::drain() {
-  if (notify_ < 0) return false;
+  if (!notify_.is_open()) return false;
   alignas(inotify_event) std::array<char, 4096> buffer{};
   bool any = false;
   bool replaced = watch_ < 0;
-  for (ssize_t size = ::read(notify_, buffer.data(), buffer.size()); size > 0;
-       size = ::read(notify_, buffer.data(), buffer.size())) {
+  for (ssize_t size = ::read(notify_.get(), buffer.data(), buffer.size()); size > 0;
+       size = ::read(notify_.get(), buffer.data(), buffer.size())) {
     any = true;
     for (ssize_t at = 0; at < size;) {
       const auto* event = reinterpret_cast<const inotify_event*>(buffer.data() + at);
@@ -88,7 +80,7 @@ void WakeUp::block(Deadline deadline, bool quiet) {
   const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(left);
   const auto rest = std::chrono::duration_cast<std::chrono::nanoseconds>(left - seconds);
   const timespec wait{static_cast<std::time_t>(seconds.count()), static_cast<long>(rest.count())};
-  std::array<pollfd, 2> fds{{{event_, POLLIN, 0}, {notify_, POLLIN, 0}}};
+  std::array<pollfd, 2> fds{{{event_.get(), POLLIN, 0}, {notify_.get(), POLLIN, 0}}};
   ::ppoll(fds.data(), quiet ? 2 : 1, &wait, nullptr);
 }
 

@@ -1,6 +1,7 @@
 #pragma once
 // Noticing other connections' commits without asking all the time.
 
+#include "common/file_descriptor.hpp"
 #include "sqlite/sqlite_connection.hpp"
 
 namespace waybill::sqlite {
@@ -12,9 +13,6 @@ namespace waybill::sqlite {
 class WakeUp {
  public:
   WakeUp();
-  ~WakeUp();
-  WakeUp(const WakeUp&) = delete;
-  WakeUp& operator=(const WakeUp&) = delete;
 
   /// True when data_version differs from `seen` or wake() was called; false after `timeout`.
   bool wait(Connection& connection, std::int64_t seen, Duration timeout);
@@ -33,9 +31,9 @@ class WakeUp {
   void block(Deadline deadline, bool quiet);
 
   std::string wal_path_;
-  int notify_{-1};
+  backends::FileDescriptor notify_;
   int watch_{-1};
-  int event_{-1};
+  backends::FileDescriptor event_;
 };
 
 }  // namespace waybill::sqlite

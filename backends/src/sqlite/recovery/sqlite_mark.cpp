@@ -28,10 +28,8 @@ Record read_mark(int file) {
 }  // namespace
 
 std::int64_t marked_id(const std::string& store_path) {
-  const int file = open_mark(store_path, false);
-  const Record record = read_mark(file);
-  if (file >= 0) ::close(file);
-  return record.last_id;
+  const backends::FileDescriptor file(open_mark(store_path, false));
+  return read_mark(file.get()).last_id;
 }
 
 int open_beside(const std::string& store_path, const char* suffix) {
@@ -48,28 +46,24 @@ int open_beside(const std::string& store_path, const char* suffix) {
 
 HighMark::HighMark(const std::string& store_path, std::int64_t birth, bool writes)
     : file_(open_mark(store_path, writes)), birth_(birth) {
-  if (const Record record = read_mark(file_); record.birth == birth_) value_ = record.last_id;
-}
-
-HighMark::~HighMark() {
-  if (file_ >= 0) ::close(file_);
+  if (const Record record = read_mark(file_.get()); record.birth == birth_) value_ = record.last_id;
 }
 
 void HighMark::set(std::int64_t last_id) noexcept {
   value_ = last_id;
-  if (file_ < 0) return;
+  if (!file_.is_open()) return;
   Record record{birth_, last_id, 0};
   record.check = check_of(record);
-  [[maybe_unused]] const auto written = ::pwrite(file_, &record, sizeof record, 0);
+  [[maybe_unused]] const auto written = ::pwrite(file_.get(), &record, sizeof record, 0);
 }
 
 Pace HighMark::pace() const noexcept {
   Pace pace;
-  return ::pread(file_, &pace, sizeof pace, sizeof(Record)) == static_cast<ssize_t>(sizeof pace) ? pace : Pace{};
+  return ::pread(file_.get(), &pace, sizeof pace, sizeof(Record)) == static_cast<ssize_t>(sizeof pace) ? pace : Pace{};
 }
 
 void HighMark::set_pace(const Pace& pace) noexcept {
-  [[maybe_unused]] const auto written = ::pwrite(file_, &pace, sizeof pace, sizeof(Record));
+  [[maybe_unused]] const auto written = ::pwrite(file_.get(), &pace, sizeof pace, sizeof(Record));
 }
 
 }  // namespace waybill::sqlite

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <string>
 
+#include "common/file_descriptor.hpp"
 #include "sqlite/sqlite_pace.hpp"
 
 namespace waybill::sqlite {
@@ -23,9 +24,6 @@ class HighMark {
  public:
   /// `birth` tells the store from another one that was at this path before. Without `writes` the file is only read.
   HighMark(const std::string& store_path, std::int64_t birth, bool writes);
-  ~HighMark();
-  HighMark(const HighMark&) = delete;
-  HighMark& operator=(const HighMark&) = delete;
 
   /// 0: nothing is known.
   [[nodiscard]] std::int64_t value() const noexcept { return value_; }
@@ -40,7 +38,7 @@ class HighMark {
   void set_pace(const Pace& pace) noexcept;
 
  private:
-  int file_;
+  backends::FileDescriptor file_;
   std::int64_t birth_;
   std::int64_t value_{0};
 };

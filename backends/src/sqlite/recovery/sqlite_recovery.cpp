@@ -8,6 +8,7 @@
 #include <cstring>
 #include <filesystem>
 
+#include "common/file_descriptor.hpp"
 #include "sqlite/recovery/sqlite_damage.hpp"
 #include "sqlite/recovery/sqlite_mark.hpp"
 #include "sqlite/salvage/sqlite_salvage.hpp"
@@ -18,22 +19,13 @@ namespace {
 
 namespace fs = std::filesystem;
 
-/// The folder's lock: two processes must not both replace the file, or the second would replace the sound one.
-class FolderLock {
- public:
-  explicit FolderLock(const fs::path& folder) : fd_(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)) {
-    if (fd_ >= 0 && ::flock(fd_, LOCK_EX) == 0) return;
-    const std::string why = std::strerror(errno);
-    if (fd_ >= 0) ::close(fd_);
-    throw StorageError(ErrorCode::unavailable, "lock '" + folder.string() + "': " + why);
-  }
-  ~FolderLock() { ::close(fd_); }
-  FolderLock(const FolderLock&) = delete;
-  FolderLock& operator=(const FolderLock&) = delete;
-
- private:
-  int fd_;
-};
+/// The folder's lock: two processes must not both replace the file, or the second would replace the sound one. The lock
+/// lasts until `opened` is closed.
+void lock_folder(const backends::FileDescriptor& opened, const fs::path& folder) {
+  if (opened.is_open() && ::flock(opened.get(), LOCK_EX) == 0) return;
+  const std::string why = std::strerror(errno);
+  throw StorageError(ErrorCode::unavailable, "lock '" + folder.string() + "': " + why);
+}
 
 enum class State { sound, empty, damaged };
 
@@ -88,7 +80,8 @@ Recovery recover_if_damaged(const SqliteOptions& options, Doubt doubt, const std
   const std::string path = real_path_of(options.path);
   const fs::path folder = fs::absolute(path).parent_path();
   if (!fs::is_directory(folder)) return {};
-  const FolderLock lock(folder);
+  const backends::FileDescriptor opened(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  lock_folder(opened, folder);
   const int next = next_number(path);
   Recovery recovery;
   if (options.salvage) {

@@ -8,6 +8,7 @@
 
 #include "common/backups.hpp"
 #include "common/counters.hpp"
+#include "common/file_descriptor.hpp"
 #include "sqlite/recovery/sqlite_damage.hpp"
 #include "sqlite/recovery/sqlite_mark.hpp"
 #include "sqlite/salvage/sqlite_rebuild.hpp"
@@ -28,21 +29,18 @@ class FileBeside {
  public:
   FileBeside(const std::string& store, std::string path)
       : path_(std::move(path)), file_(open_beside(store, path_.c_str() + store.size())) {
-    if (file_ < 0) backends::throw_file_error("create", path_);
+    if (!file_.is_open()) backends::throw_file_error("create", path_);
   }
-  ~FileBeside() { ::close(file_); }
-  FileBeside(const FileBeside&) = delete;
-  FileBeside& operator=(const FileBeside&) = delete;
 
-  void write(std::string_view bytes) { backends::write_all(file_, bytes, path_); }
+  void write(std::string_view bytes) { backends::write_all(file_.get(), bytes, path_); }
   void sync() {
-    if (::fsync(file_) != 0) backends::throw_file_error("sync", path_);
+    if (::fsync(file_.get()) != 0) backends::throw_file_error("sync", path_);
     backends::sync_folder_of(path_);
   }
 
  private:
   std::string path_;
-  int file_;
+  backends::FileDescriptor file_;
 };
 
 /// Returns where the blocks begin that the disk can't read. The copy has zeros there.
