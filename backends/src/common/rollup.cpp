@@ -67,10 +67,12 @@ std::set<Day> undercounted_days(DayTotals present, const DayTotals& counted) {
   return days;
 }
 
-RollupPlan plan_rollup(Statements& statements, DaySearch& search, std::int64_t cursor, std::size_t limit) {
+RollupPlan plan_rollup(Statements& statements, DaySearch& search, std::int64_t cursor, std::set<Day> undercounted,
+                       std::size_t limit) {
   RollupPlan plan;
   plan.queued = days_of(statements.named("queued_days"));
   plan.left = plan.queued;
+  plan.left.merge(undercounted);
   plan.cursor = search.add_new_days(cursor, plan.left);
   plan.left.merge(days_of(statements.named("changed_days")));
   while (!plan.left.empty() && plan.counted.size() < limit) {

@@ -65,8 +65,7 @@ class AuditSchedule {
 class DaySearch {
  public:
   virtual ~DaySearch() = default;
-  /// Adds the days of events with an id above `cursor`, archived or not, and what else may be new; returns the next
-  /// cursor.
+  /// Adds the days of events with an id above `cursor`, archived or not; returns the next cursor.
   virtual std::int64_t add_new_days(std::int64_t cursor, std::set<Day>& days) = 0;
   /// The statement `count_day` with its parameters.
   virtual Statement& counting(Day day) = 0;
@@ -80,8 +79,9 @@ struct RollupPlan {
   std::set<Day> queued;  ///< these are in the queue so far
 };
 
-/// Reads only.
-[[nodiscard]] RollupPlan plan_rollup(Statements& statements, DaySearch& search, std::int64_t cursor, std::size_t limit);
+/// Reads only. The `undercounted` days, which an audit has found, are counted again as well.
+[[nodiscard]] RollupPlan plan_rollup(Statements& statements, DaySearch& search, std::int64_t cursor,
+                                     std::set<Day> undercounted, std::size_t limit);
 /// There is nothing to write.
 [[nodiscard]] bool changes_nothing(const RollupPlan& plan, std::int64_t cursor);
 /// The cursor is the caller's to keep.

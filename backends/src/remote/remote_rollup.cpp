@@ -34,8 +34,7 @@ backends::DayTotals present_totals(Statements& statements) {
 
 class Days final : public backends::DaySearch {
  public:
-  Days(Statements& statements, const std::set<Day>& undercounted)
-      : statements_(statements), undercounted_(undercounted) {}
+  explicit Days(Statements& statements) : statements_(statements) {}
 
   // The archive comes second: an event that moves meanwhile is seen at least once.
   std::int64_t add_new_days(std::int64_t cursor, std::set<Day>& days) override {
@@ -54,7 +53,6 @@ class Days final : public backends::DaySearch {
         highest = std::max(highest, after, id_before);
       }
     }
-    days.insert(undercounted_.begin(), undercounted_.end());
     return highest;
   }
 
@@ -66,7 +64,6 @@ class Days final : public backends::DaySearch {
 
  private:
   Statements& statements_;
-  const std::set<Day>& undercounted_;
 };
 
 /// The counter has a sign, and the step across 2^63 may be more than one addition can hold.
@@ -78,8 +75,8 @@ void move_cursor(Statements& statements, std::int64_t from, std::int64_t to) {
 
 RollupResult run_rollup(Statements& statements, const std::set<Day>& undercounted, std::size_t limit) {
   const std::int64_t cursor = lock_rollup_cursor(statements);
-  Days days(statements, undercounted);
-  const backends::RollupPlan plan = backends::plan_rollup(statements, days, cursor, limit);
+  Days days(statements);
+  const backends::RollupPlan plan = backends::plan_rollup(statements, days, cursor, undercounted, limit);
   const RollupResult result = backends::write_rollup(statements, plan);
   if (plan.cursor != cursor) move_cursor(statements, cursor, plan.cursor);
   return result;

@@ -93,8 +93,7 @@ bool is_quickly_indexed(Statements& statements) {
 
 class Days final : public backends::DaySearch {
  public:
-  Days(Statements& statements, const std::optional<DayRanges>& widened, std::set<Day> undercounted)
-      : statements_(statements), widened_(widened), undercounted_(std::move(undercounted)) {}
+  Days(Statements& statements, const std::optional<DayRanges>& widened) : statements_(statements), widened_(widened) {}
 
   std::int64_t add_new_days(std::int64_t cursor, std::set<Day>& days) override {
     std::int64_t highest = cursor;
@@ -104,7 +103,6 @@ class Days final : public backends::DaySearch {
         highest = std::max(highest, query->integer(1));
       }
     }
-    days.insert(undercounted_.begin(), undercounted_.end());
     return highest;
   }
 
@@ -123,7 +121,6 @@ class Days final : public backends::DaySearch {
  private:
   Statements& statements_;
   const std::optional<DayRanges>& widened_;
-  std::set<Day> undercounted_;
 };
 
 /// What a rollup has seen, and what tells that nobody has changed the counts meanwhile.
@@ -140,8 +137,9 @@ RollupLook look_for_rollup(Statements& statements, std::size_t limit, bool audit
   look.turn = counter(statements, "rollup_turn");
   look.cursor = counter(statements, "rollup_cursor");
   if (!has_index(statements, kDayIndex)) look.widened = widened_ranges(statements);
-  Days days(statements, look.widened, audits ? audit(statements, look.cursor, look.widened) : std::set<Day>{});
-  look.plan = backends::plan_rollup(statements, days, look.cursor, limit);
+  std::set<Day> undercounted = audits ? audit(statements, look.cursor, look.widened) : std::set<Day>{};
+  Days days(statements, look.widened);
+  look.plan = backends::plan_rollup(statements, days, look.cursor, std::move(undercounted), limit);
   return look;
 }
 
