@@ -50,6 +50,12 @@ void refuse_taken_id(const NewEvent& event) {
                                              ", or a unique key refuses the row");
 }
 
+void refuse_without_transaction(const char* doing, const char* begin) {
+  throw StorageError(ErrorCode::invalid, std::string(doing) +
+                                             ": no transaction is open on this connection; begin one (" + begin +
+                                             "), write your data and this in it, and commit both");
+}
+
 AppendResult repetition_of(const Event& stored, const NewEvent& event) {
   std::string difference = content_difference(stored, event);
   const AppendStatus status = difference.empty() ? AppendStatus::duplicate : AppendStatus::conflict;

@@ -27,6 +27,8 @@ void require_inbox_key(std::string_view consumer, std::string_view event_no);
 [[nodiscard]] std::span<const NewEvent> prepared(std::span<const NewEvent> events, const Limits& limits,
                                                  const IdGenerator& next_id, std::vector<NewEvent>& copies);
 [[noreturn]] void refuse_taken_id(const NewEvent& event);
+/// Throws StorageError `invalid` for a caller's connection outside of a transaction, which `begin` would start.
+[[noreturn]] void refuse_without_transaction(const char* doing, const char* begin);
 /// What becomes of an appended event whose number is that of `stored`.
 [[nodiscard]] AppendResult repetition_of(const Event& stored, const NewEvent& event);
 /// No condition is set.

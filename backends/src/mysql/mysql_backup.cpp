@@ -3,6 +3,7 @@
 #include <cstdlib>
 
 #include "common/backups.hpp"
+#include "common/text_lists.hpp"
 #include "mysql/mysql_connection.hpp"
 #include "remote/remote_dump.hpp"
 
@@ -22,13 +23,11 @@ constexpr std::string_view kDumpSession =
 
 /// Leaves out generated columns.
 std::string dumped_columns(Statements& statements, const std::string& table) {
-  std::string list;
   Statement& columns = statements.get(
       "SELECT column_name FROM information_schema.columns WHERE table_schema = DATABASE() AND table_name = ? "
       "AND COALESCE(generation_expression, '') = '' ORDER BY ordinal_position");
-  for (const Query rows(columns.add(table)); rows->next();)
-    list += (list.empty() ? "" : ",") + quoted_name(rows->text(0));
-  return list;
+  return backends::list_of(rows_of(columns.add(table), [](const Statement& row) { return quoted_name(row.text(0)); }),
+                           ",");
 }
 
 std::string dumped_value(MYSQL* mysql, const MYSQL_FIELD& field, const char* value, unsigned long length) {
@@ -142,11 +141,7 @@ BackupFacts restore(const MysqlOptions& store, const BackupFile& file) {
   note_restore(statements, connection.now(), taken);
   if (has_forgotten_ids) backends::renumber_lost_keys(statements, connection.now());
   BackupFacts facts{taken, count_stored_events(statements, store.table), {}};
-  try {
-    transaction.commit();
-  } catch (const mysql::LostCommit& lost) {
-    throw StorageError(lost.error);
-  }
+  transaction.commit_or_fail();
   return facts;
 }
 

@@ -13,7 +13,6 @@
 
 namespace waybill::mysql {
 
-using remote::LostCommit;
 using remote::Transaction;
 
 class Connection final : public remote::Connection {

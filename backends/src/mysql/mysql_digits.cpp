@@ -4,6 +4,7 @@
 #include <charconv>
 #include <limits>
 
+#include "waybill/detail/text.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {
@@ -21,12 +22,6 @@ bool has_long_digits(std::string_view json) {
   return false;
 }
 
-template <class Number>
-bool is_whole_of(std::string_view text, Number&& number) {
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  return error == std::errc{} && end == text.data() + text.size();
-}
-
 std::string significant_digits(std::string_view number) {
   std::string digits(number.substr(0, number.find_first_of("eE")));
   std::erase(digits, '.');
@@ -35,10 +30,12 @@ std::string significant_digits(std::string_view number) {
 }
 
 bool is_rounded(std::string_view number) {
-  if (number.size() <= kSafeDigits || is_whole_of(number, std::int64_t{}) || is_whole_of(number, std::uint64_t{}))
+  if (number.size() <= kSafeDigits || detail::parse_number<std::int64_t>(number) ||
+      detail::parse_number<std::uint64_t>(number))
     return false;
   double value = 0;
-  if (!is_whole_of(number, value)) return true;
+  const auto [end, error] = std::from_chars(number.data(), number.data() + number.size(), value);
+  if (error != std::errc{} || end != number.data() + number.size()) return true;
   char kept[32]{};
   (void)std::to_chars(kept, kept + sizeof kept - 1, value, std::chars_format::scientific);
   return significant_digits(kept) != significant_digits(number);

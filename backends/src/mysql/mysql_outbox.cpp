@@ -29,10 +29,7 @@ constexpr unsigned kAutocommit = 2;
 void require_transaction(MYSQL* connection, const char* what) {
   const unsigned status = connection->server_status;
   if ((status & kInTransaction) != 0 || (status & kAutocommit) == 0) return;
-  throw StorageError(ErrorCode::invalid,
-                     std::string(what) +
-                         ": no transaction is open on this connection; begin one (START TRANSACTION), write your data "
-                         "and this in it, and commit both");
+  backends::refuse_without_transaction(what, "START TRANSACTION");
 }
 
 /// The server is asked: its init_connect may have changed what the client library believes.

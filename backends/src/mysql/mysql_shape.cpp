@@ -3,6 +3,7 @@
 #include <array>
 #include <charconv>
 
+#include "common/text_lists.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {
@@ -145,8 +146,7 @@ backends::ShapeRules shape_rules(const MysqlOptions& options) {
 void mend_table(Statements& statements, const backends::TableDrift& drift) {
   const std::string& table = drift.real.name;
   const auto run = [&](const std::string& sql) { statements.driver().execute(sql, "repair " + table); };
-  std::string changes;
-  const auto add = [&](const std::string& change) { changes += (changes.empty() ? " " : ", ") + change; };
+  std::vector<std::string> changes;
   for (const backends::ColumnDrift& column : drift.columns) {
     const ColumnShape& mended = column.mended;
     if (column.nulls.count != 0) {
@@ -156,13 +156,14 @@ void mend_table(Statements& statements, const backends::TableDrift& drift) {
       run("UPDATE " + table + " SET `" + mended.name + "` = " + mended.default_value + " WHERE `" + mended.name +
           "` IS NULL");
     }
-    add((column.real ? "MODIFY " : "ADD ") + server_definition(mended));
-    if (mended.name == "id" && drift.real.primary_key.empty()) add("ADD PRIMARY KEY (id)");
+    changes.push_back((column.real ? "MODIFY " : "ADD ") + server_definition(mended));
+    if (mended.name == "id" && drift.real.primary_key.empty()) changes.push_back("ADD PRIMARY KEY (id)");
   }
-  for (const backends::KeyDrift& key : drift.keys) add("DROP KEY " + key.wanted.name + ", ADD " + key.wanted.text);
+  for (const backends::KeyDrift& key : drift.keys)
+    changes.push_back("DROP KEY " + key.wanted.name + ", ADD " + key.wanted.text);
   if (drift.archived_id != 0)
-    add("AUTO_INCREMENT = " + std::to_string(static_cast<std::uint64_t>(drift.archived_id) + 1));
-  run("ALTER TABLE " + table + changes);
+    changes.push_back("AUTO_INCREMENT = " + std::to_string(static_cast<std::uint64_t>(drift.archived_id) + 1));
+  run("ALTER TABLE " + table + " " + backends::list_of(changes));
 }
 
 }  // namespace waybill::mysql

@@ -1,5 +1,6 @@
 #include "mysql/mysql_store.hpp"
 
+#include "common/sql_repository.hpp"
 #include "mysql/mysql_schema.hpp"
 
 namespace waybill::mysql {
@@ -11,3 +12,7 @@ std::string_view Store::missing_replay_index() {
 }
 
 }  // namespace waybill::mysql
+
+std::unique_ptr<waybill::IEventRepository> waybill::open_mysql(const MysqlOptions& options) {
+  return std::make_unique<backends::SqlRepository<mysql::Store>>(options);
+}

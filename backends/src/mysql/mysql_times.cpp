@@ -72,11 +72,7 @@ bool move_tables(Connection& connection, const std::string& noted, const backend
   // Otherwise subscriptions would take each event whose create_time now reads differently for a new one.
   if (has_marks) statements.get(sql::mysql::unsign_marks).add("").run();
   statements.set_note(notes::kTimeZone, to.name());
-  try {
-    transaction.commit();
-  } catch (const LostCommit& lost) {
-    throw StorageError(lost.error);
-  }
+  transaction.commit_or_fail();
   return true;
 }
 

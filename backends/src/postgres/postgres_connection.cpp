@@ -126,8 +126,6 @@ Connection::Listening Connection::listening() noexcept {
   return {PQsocket(handle()), pipeline_.was_notified() ? Duration{0} : next_try_};
 }
 
-std::vector<AppendResult> Connection::append(backends::Batch& batch) { return insert_batch(statements_, batch); }
-
 std::vector<AppendResult> insert_batch(Statements& statements, backends::Batch& batch) {
   return Writer(batch, kStatementBytes).run(statements);
 }

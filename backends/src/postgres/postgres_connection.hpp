@@ -6,6 +6,9 @@
 
 namespace waybill::postgres {
 
+/// Appends one batch within a transaction, as remote::BatchWriter describes.
+[[nodiscard]] std::vector<AppendResult> insert_batch(Statements& statements, backends::Batch& batch);
+
 class Connection final : public remote::Connection {
  public:
   /// Throws StorageError.
@@ -27,7 +30,7 @@ class Connection final : public remote::Connection {
   void write_nothing() override { pipeline_.execute("UPDATE waybill_note SET value = value WHERE false"); }
   void listen() override;
   Listening listening() noexcept override;
-  std::vector<AppendResult> append(backends::Batch& batch) override;
+  std::vector<AppendResult> append(backends::Batch& batch) override { return insert_batch(statements_, batch); }
   std::vector<Finding> outbox_findings() override;
   std::vector<Finding> writer_findings(Statements& table) override;
 
@@ -50,8 +53,5 @@ class Connection final : public remote::Connection {
 
 /// Returns a connection of libpq, which may have failed. The caller closes it.
 [[nodiscard]] PGconn* connect_to(const PostgresOptions& options);
-
-/// Appends one batch within a transaction, as remote::BatchWriter describes.
-[[nodiscard]] std::vector<AppendResult> insert_batch(Statements& statements, backends::Batch& batch);
 
 }  // namespace waybill::postgres

@@ -32,11 +32,8 @@ class Borrowed {
   /// Above READ COMMITTED, a duplicate that the snapshot does not show is an error, so a savepoint is set. It is left
   /// out otherwise, because many subtransactions slow down a whole server.
   template <class Work>
-  auto in_transaction(const std::string& doing, Work work) {
-    if (PQtransactionStatus(connection_) == PQTRANS_IDLE)
-      throw StorageError(ErrorCode::invalid, doing +
-                                                 ": no transaction is open on this connection; begin one (BEGIN), " +
-                                                 "write your data and this in it, and commit both");
+  auto in_transaction(const char* doing, Work work) {
+    if (PQtransactionStatus(connection_) == PQTRANS_IDLE) backends::refuse_without_transaction(doing, "BEGIN");
     if (statements_.integer(sql::postgres::reads_committed) != 0) return work();
     pipeline_.execute("SAVEPOINT waybill_append");
     try {

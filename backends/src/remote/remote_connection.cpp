@@ -39,4 +39,12 @@ void Transaction::commit() {
   }
 }
 
+void Transaction::commit_or_fail() {
+  try {
+    commit();
+  } catch (const LostCommit& lost) {
+    throw StorageError(lost.error);
+  }
+}
+
 }  // namespace waybill::remote

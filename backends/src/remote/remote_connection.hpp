@@ -121,7 +121,6 @@ class Connection {
   /// Implements Table::writer_findings() for biz_outbox_event and biz_message_event. Other tables have none.
   [[nodiscard]] virtual std::vector<Finding> writer_findings(Statements& table) = 0;
 
- protected:
  private:
   std::shared_ptr<const IClock> clock_;
   Timestamp server_time_{};
@@ -137,6 +136,8 @@ class Transaction {
   Transaction& operator=(const Transaction&) = delete;
   /// Throws LostCommit when the connection broke at it: the outcome is unknown.
   void commit();
+  /// Throws StorageError `outcome_unknown` in that case, for a caller that does not look the outcome up.
+  void commit_or_fail();
 
  private:
   Connection& connection_;

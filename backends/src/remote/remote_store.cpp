@@ -186,12 +186,6 @@ void Store::start_over() {
   memory_.signs.reset();
 }
 
-WorkSigns Store::signs() {
-  WorkSigns seen = watch().signs();
-  seen.table = table().sign();
-  return seen;
-}
-
 bool Store::sleep_until(std::chrono::steady_clock::time_point until) {
   using std::chrono::nanoseconds;
   const Connection::Listening listening = connection().listening();
@@ -212,7 +206,9 @@ bool Store::wait_for_work(Duration timeout) {
     require_primary();
     const WorkSigns seen = read("wait", [&] {
       if (timeout > Duration{0} && memory_.signs) connection().listen();
-      return signs();
+      WorkSigns signs = watch().signs();
+      signs.table = table().sign();
+      return signs;
     });
     const bool changed = !memory_.signs || seen.is_news_after(*memory_.signs);
     memory_.signs = seen;

@@ -69,7 +69,6 @@ class Store : public backends::OpenStore {
   backends::Table& table() override { return *session_->table; }
   void start_over() override;
   [[nodiscard]] WorkWatch& watch() { return session_->watch; }
-  [[nodiscard]] WorkSigns signs();
   [[nodiscard]] Timestamp now();
   bool wait_for_work(Duration timeout);
   /// Implements ISubscriptionTables::wait() by sleeping, unless the server announces a commit.

@@ -17,11 +17,7 @@ std::shared_ptr<const IClock> clock_or_system(std::shared_ptr<const IClock> cloc
 }
 
 void require_transaction(sqlite3* db, const char* what) {
-  if (sqlite3_get_autocommit(db) == 0) return;
-  throw StorageError(ErrorCode::invalid,
-                     std::string(what) +
-                         ": no transaction is open on this connection; begin one (BEGIN IMMEDIATE), write "
-                         "your data and this in it, and commit both");
+  if (sqlite3_get_autocommit(db) != 0) backends::refuse_without_transaction(what, "BEGIN IMMEDIATE");
 }
 
 void delete_busy_handler(void* handler) { delete static_cast<sqlite::BusyHandler*>(handler); }

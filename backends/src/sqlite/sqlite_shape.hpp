@@ -21,7 +21,5 @@ void add_inbox_default(Statements& statements);
 [[nodiscard]] backends::ShapeRules shape_rules();
 /// Implements InitRun::Steps::mend in a transaction. Rows, extra columns, constraints, indexes and triggers stay.
 void mend_table(Statements& statements, const backends::TableDrift& drift);
-/// Implements Table::writer_findings() for biz_outbox_event and biz_message_event. Other tables have none.
-[[nodiscard]] std::vector<Finding> writer_findings_of(Statements& statements);
 
 }  // namespace waybill::sqlite

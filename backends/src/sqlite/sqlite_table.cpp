@@ -85,7 +85,7 @@ class Own final : public backends::OwnTable {
   }
   void rolled_back() noexcept override { held_.reset(); }
   std::vector<Finding> findings() override { return outbox_findings(rows()); }
-  std::vector<Finding> writer_findings() override { return writer_findings_of(rows()); }
+  std::vector<Finding> writer_findings() override { return own_writer_findings(rows(), shape_rules()); }
   void add_own_counters(Stats& stats) override {
     if (stats.dropped != 0) stats.dropped_by_class = dropped_by_class(rows());
     stats.salvages = salvages_of(rows());
@@ -126,7 +126,7 @@ class Adopted final : public backends::AdoptedStore {
 
   std::vector<Finding> writer_findings() override {
     std::vector<Finding> findings = AdoptedStore::writer_findings();
-    for (Finding& finding : writer_findings_of(upkeep())) findings.push_back(std::move(finding));
+    for (Finding& finding : own_writer_findings(upkeep(), shape_rules())) findings.push_back(std::move(finding));
     return findings;
   }
 

@@ -158,10 +158,6 @@ std::vector<Finding> outbox_findings(Statements& statements) {
   return findings;
 }
 
-std::vector<Finding> writer_findings_of(Statements& statements) {
-  return own_writer_findings(statements, shape_rules());
-}
-
 std::vector<Finding> findings_of(Store& store) {
   Statements& rows = store.rows();
   const std::string path = store.connection().real_path();

@@ -14,8 +14,6 @@ namespace {
 
 namespace texts = sql::sqlite;
 
-constexpr std::string_view kOutbox = "biz_outbox_event";
-
 std::string missing_ids(std::int64_t first, std::int64_t last) {
   return "events are missing, those with the ids " + std::to_string(first) + " to " + std::to_string(last);
 }
@@ -56,7 +54,7 @@ std::string kernel_boot_id() {
 }
 
 std::int64_t last_event_id(Statements& statements) {
-  return first_integer(statements.get(texts::last_event_id).add(kOutbox)).value_or(0);
+  return first_integer(statements.get(texts::last_event_id).add(backends::kOutboxName)).value_or(0);
 }
 
 // A store that can't be written now (a full disk, a lock) still opens: the next one to open it says it again.
