@@ -85,10 +85,15 @@ std::string note_restore(Statements& statements, Timestamp now, const std::strin
   return words;
 }
 
+std::pair<std::string_view, std::string_view> time_and_text(std::string_view note) {
+  const std::size_t end = note.find(": ");
+  return {note.substr(0, end), end == std::string_view::npos ? note : note.substr(end + 2)};
+}
+
 std::optional<std::string> recent_note(Statements& statements, std::string_view name, Timestamp now) {
   try {
     std::string note = statements.note(name).value_or("");
-    const std::optional<Timestamp> time = parse_time(note.substr(0, note.find(": ")));
+    const std::optional<Timestamp> time = parse_time(time_and_text(note).first);
     if (time && *time > now - std::chrono::days{30}) return note;
   } catch (const StorageError&) {
     // Other findings say why the notes can't be read.

@@ -47,7 +47,9 @@ void renumber_lost_keys(Statements& statements, Timestamp now);
 [[nodiscard]] std::uint64_t count_stored_events(Statements& statements, const std::optional<TableModel>& chosen);
 /// Records the restore for `doctor`, and returns a description of it. Call it in a transaction.
 std::string note_restore(Statements& statements, Timestamp now, const std::string& taken, const std::string& more = {});
-/// Returns a note of the form `TIME: TEXT` if its time is within the last 30 days.
+/// Splits a note of the form `TIME: TEXT`. One without that separator is returned as both parts.
+[[nodiscard]] std::pair<std::string_view, std::string_view> time_and_text(std::string_view note);
+/// Returns such a note if its time is within the last 30 days.
 [[nodiscard]] std::optional<std::string> recent_note(Statements& statements, std::string_view name, Timestamp now);
 /// Adds a finding if the store was restored within the last 30 days.
 void add_restore_finding(Statements& statements, Timestamp now, std::vector<Finding>& findings);

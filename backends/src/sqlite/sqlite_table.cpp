@@ -3,6 +3,7 @@
 #include <new>
 
 #include "common/adopted/adopted_store.hpp"
+#include "common/backups.hpp"
 #include "common/counters.hpp"
 #include "common/own_table.hpp"
 #include "sqlite/sqlite_errors.hpp"
@@ -63,9 +64,8 @@ std::optional<Salvages> salvages_of(Statements& file) {
   const std::int64_t time = counter(file, backends::kLastSalvageCounter);
   if (time == 0) return std::nullopt;
   const std::string note = file.note(notes::kSalvaged).value_or("");
-  const std::size_t end_of_time = note.find(": ");
   return Salvages{static_cast<std::uint64_t>(counter(file, backends::kSalvageLostCounter)), Timestamp{Duration{time}},
-                  end_of_time == std::string::npos ? note : note.substr(end_of_time + 2)};
+                  std::string(backends::time_and_text(note).second)};
 }
 
 class Own final : public backends::OwnTable {
