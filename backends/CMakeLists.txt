@@ -50,8 +50,8 @@ if(WAYBILL_WITH_MYSQL)
   find_package(PkgConfig REQUIRED)
   pkg_search_module(WAYBILL_MYSQL REQUIRED IMPORTED_TARGET mysqlclient libmariadb)
   waybill_sources_in(waybill_backends src/mysql mysql_backup mysql_cluster mysql_connection mysql_diagnose mysql_dialect
-    mysql_digits mysql_errors mysql_list mysql_options mysql_outbox mysql_schema mysql_setup
-    mysql_shape mysql_statement mysql_store mysql_times mysql_tls mysql_writer mysql_zone)
+    mysql_digits mysql_errors mysql_list mysql_options mysql_outbox mysql_schema mysql_setup mysql_shape mysql_statement
+    mysql_store mysql_times mysql_tls mysql_writer mysql_zone)
   target_compile_definitions(waybill_backends PRIVATE WAYBILL_WITH_MYSQL=1)
   # PUBLIC: mysql_outbox.hpp takes the caller's MYSQL*.
   target_link_libraries(waybill_backends PUBLIC PkgConfig::WAYBILL_MYSQL PRIVATE $<BUILD_INTERFACE:waybill::sql>)

@@ -3,11 +3,8 @@
 #include <algorithm>
 #include <charconv>
 #include <limits>
-#include <utility>
-#include <vector>
 
 #include "waybill/binary_body.hpp"
-#include "waybill/detail/table_mapping.hpp"
 #include "waybill/json.hpp"
 #include "waybill/limits.hpp"
 

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "common/subscription_changes.hpp"
-#include "waybill/lifecycle.hpp"
 
 namespace waybill::backends {
 namespace {

@@ -1,7 +1,6 @@
 #pragma once
 // One connection of ours: how it is opened, what its session is set to, and when it counts as broken.
 
-#include <chrono>
 #include <memory>
 #include <string>
 

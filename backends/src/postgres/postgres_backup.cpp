@@ -1,6 +1,5 @@
 // A PostgreSQL backup is a script of COPY statements with their rows, which psql can load as well.
 
-#include "common/dialect.hpp"
 #include "common/text_lists.hpp"
 #include "postgres/postgres_access.hpp"
 #include "postgres/postgres_store.hpp"

@@ -5,7 +5,6 @@
 
 #include "common/sql_template.hpp"
 #include "common/text_lists.hpp"
-#include "common/times/time_zone.hpp"
 #include "remote/remote_options.hpp"
 #include "waybill/backends/postgres.hpp"
 

@@ -2,7 +2,6 @@
 // Reads pages of events by a filter.
 
 #include "remote/remote_conditions.hpp"
-#include "waybill/event_repository.hpp"
 
 namespace waybill::remote {
 

@@ -1,14 +1,11 @@
 #include "remote/remote_writer.hpp"
 
 #include <algorithm>
-#include <map>
 #include <string_view>
-#include <unordered_map>
 #include <utility>
 
 #include "common/event_row.hpp"
 #include "common/requests.hpp"
-#include "waybill/limits.hpp"
 
 namespace waybill::remote {
 namespace {

@@ -1,6 +1,5 @@
 // `sqlite:PATH?options`.
 
-#include <algorithm>
 #include <array>
 
 #include "common/shared_options.hpp"

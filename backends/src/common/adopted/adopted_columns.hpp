@@ -8,7 +8,6 @@
 #include <string>
 #include <string_view>
 #include <utility>
-#include <vector>
 
 #include "common/text_lists.hpp"
 #include "waybill/detail/hash.hpp"

@@ -3,7 +3,6 @@
 #include "common/adopted/adopted_columns.hpp"
 #include "common/dialect.hpp"
 #include "common/schema/schema.hpp"
-#include "waybill/detail/notes.hpp"
 #include "waybill/fitted.hpp"
 
 namespace waybill::backends {

@@ -1,7 +1,6 @@
 // Writes the state of events back to the rows of an adopted table, and handles a table that refuses the UPDATE.
 
 #include "common/adopted/adopted_store.hpp"
-#include "waybill/limits.hpp"
 
 namespace waybill::backends {
 

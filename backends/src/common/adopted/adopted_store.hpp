@@ -2,8 +2,6 @@
 // An adopted table at work in a store: new rows are brought into the delivery table, and the rows say what became of
 // their events.
 
-#include <chrono>
-
 #include "common/adopted/adopted_copies.hpp"
 #include "common/adopted/adopted_table.hpp"
 #include "common/table.hpp"

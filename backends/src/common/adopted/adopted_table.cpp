@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <array>
 
-#include "common/adopted/adopted_columns.hpp"
 #include "common/requests.hpp"
 #include "waybill/error.hpp"
 #include "waybill/options.hpp"

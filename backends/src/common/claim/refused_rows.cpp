@@ -8,7 +8,6 @@
 #include "common/event_row.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/lifecycle.hpp"
-#include "waybill/limits.hpp"
 
 namespace waybill::backends {
 namespace {

@@ -1,7 +1,6 @@
 #include "common/times/time_zone.hpp"
 
 #include <algorithm>
-#include <cstdio>
 #include <cstdlib>
 #include <optional>
 

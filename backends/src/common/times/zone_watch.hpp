@@ -2,8 +2,6 @@
 // Detects writers whose times are in a different zone from the one in which they are read (docs/time-zones.md).
 
 #include <chrono>
-#include <functional>
-#include <string>
 
 #include "common/open_store.hpp"
 #include "common/times/store_times.hpp"
