@@ -6,6 +6,7 @@
 #include <map>
 
 #include "common/backups.hpp"
+#include "common/schema/drift.hpp"
 #include "sqlite/recovery/sqlite_damage.hpp"
 #include "sqlite/sqlite_schema.hpp"
 #include "waybill_sql_sqlite.hpp"

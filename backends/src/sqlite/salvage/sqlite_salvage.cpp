@@ -9,6 +9,7 @@
 #include "common/backups.hpp"
 #include "common/counters.hpp"
 #include "common/file_descriptor.hpp"
+#include "common/schema/drift.hpp"
 #include "sqlite/recovery/sqlite_damage.hpp"
 #include "sqlite/recovery/sqlite_mark.hpp"
 #include "sqlite/salvage/sqlite_rebuild.hpp"
