@@ -54,4 +54,12 @@ using Names = std::map<std::string, std::string, std::less<>>;
   return digits;
 }
 
+/// Returns a UUID's 16 bytes in their usual form, with dashes.
+[[nodiscard]] inline std::string uuid_text(std::string_view bytes) {
+  std::string text = hex_digits_of(bytes);
+  for (const std::size_t at : {20U, 16U, 12U, 8U})
+    if (at < text.size()) text.insert(at, 1, '-');
+  return text;
+}
+
 }  // namespace waybill::backends

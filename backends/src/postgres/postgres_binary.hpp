@@ -9,18 +9,13 @@
 
 namespace waybill::postgres {
 
+using backends::uuid_text;
+
 /// Numbers and times come in network byte order, in as many bytes as their type has.
 [[nodiscard]] inline std::int64_t signed_number(std::string_view bytes) {
   std::uint64_t number = !bytes.empty() && (static_cast<unsigned char>(bytes.front()) & 0x80U) != 0 ? ~0ULL : 0;
   for (const char c : bytes) number = number << 8U | static_cast<unsigned char>(c);
   return static_cast<std::int64_t>(number);
-}
-
-[[nodiscard]] inline std::string uuid_text(std::string_view bytes) {
-  std::string text = backends::hex_digits_of(bytes);
-  for (const std::size_t at : {20U, 16U, 12U, 8U})
-    if (at < text.size()) text.insert(at, 1, '-');
-  return text;
 }
 
 /// A numeric is a row of 16-bit numbers: how many digits of base 10,000 it has, the power of the first, its sign, its

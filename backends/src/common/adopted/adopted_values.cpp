@@ -41,9 +41,7 @@ std::optional<std::string> text_of_bytes(std::string_view bytes) {
   if (bytes.size() != kUuidBytes) return utf8 ? std::optional(std::string(bytes)) : std::nullopt;
   const auto is_control = [](unsigned char byte) { return byte < 0x20; };
   if (utf8 && std::none_of(bytes.begin(), bytes.end(), is_control)) return std::string(bytes);
-  std::string uuid = hex_digits_of(bytes);
-  for (const std::size_t at : {20U, 16U, 12U, 8U}) uuid.insert(at, 1, '-');
-  return uuid;
+  return uuid_text(bytes);
 }
 
 std::vector<std::pair<View, std::string>> AdoptedTable::places_of(std::string_view event_no) const {

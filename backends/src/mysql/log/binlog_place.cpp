@@ -12,12 +12,6 @@ namespace {
 
 constexpr std::size_t kUuidLength = 36;
 
-std::string source_text(std::string_view uuid) {
-  std::string text = backends::hex_digits_of(uuid);
-  for (const std::size_t at : {20U, 16U, 12U, 8U}) text.insert(at, 1, '-');
-  return text;
-}
-
 /// Reads a number of MySQL's serialization library, whose first byte ends in a one for each further byte.
 std::uint64_t serialized_number(logs::ByteReader& bytes) {
   const std::uint8_t first = bytes.byte();
@@ -32,7 +26,7 @@ std::uint64_t decimal_or_zero(std::string_view text) { return detail::parse_numb
 
 Gtid Gtid::of_mysql(logs::ByteReader& body) {
   body.byte();
-  return {source_text(body.bytes(16)), body.little_endian(8)};
+  return {backends::uuid_text(body.bytes(16)), body.little_endian(8)};
 }
 
 // After a version, a size and the last field that can't be ignored, each field follows its number: flags, the UUID byte
@@ -41,7 +35,7 @@ Gtid Gtid::of_tagged(logs::ByteReader& body) {
   for (int skipped = 0; skipped < 6; ++skipped) serialized_number(body);
   std::string uuid;
   while (uuid.size() < 16) uuid += static_cast<char>(serialized_number(body));
-  Gtid gtid{source_text(uuid)};
+  Gtid gtid{backends::uuid_text(uuid)};
   serialized_number(body);
   gtid.number = serialized_number(body) >> 1U;
   serialized_number(body);

@@ -218,15 +218,11 @@ std::string_view ValueFormat::padded_text(std::string_view raw) {
   if (!declared_.starts_with("binary") && declared_ != "uuid" && !is_address) return raw;
   text_ = raw;
   text_.resize(std::max(raw.size(), declared_.starts_with("binary") ? width_ : 16));
-  if (declared_ == "uuid") {
-    text_ = backends::hex_digits_of(text_);
-    for (const std::size_t at : {20U, 16U, 12U, 8U}) text_.insert(at, 1, '-');
-  } else if (is_address) {
-    std::array<char, INET6_ADDRSTRLEN> address{};
-    (void)::inet_ntop(declared_ == "inet4" ? AF_INET : AF_INET6, text_.data(), address.data(), address.size());
-    text_ = address.data();
-  }
-  return text_;
+  if (declared_ == "uuid") return text_ = backends::uuid_text(text_);
+  if (!is_address) return text_;
+  std::array<char, INET6_ADDRSTRLEN> address{};
+  (void)::inet_ntop(declared_ == "inet4" ? AF_INET : AF_INET6, text_.data(), address.data(), address.size());
+  return text_ = address.data();
 }
 
 std::string_view ValueFormat::text(std::string_view raw) {
