@@ -1,7 +1,6 @@
 #include "log/log_table.hpp"
 
-#include <set>
-
+#include "common/adopted/adopted_fields.hpp"
 #include "common/adopted/adopted_store.hpp"
 #include "common/raw_value.hpp"
 #include "log/log_times.hpp"
@@ -246,11 +245,7 @@ void LogTable::bind(std::vector<Column> columns) {
     origins_[field] = {place_of(name),
                        path == model_.paths.end() ? std::nullopt : detail::parse_json_path(path->second)};
   }
-  std::set<std::string> headers;
-  for (const auto* given : {&model_.columns, &model_.paths, &model_.constants})
-    for (const auto& [field, unused] : *given)
-      if (field.starts_with(detail::kHeaderField)) headers.insert(field);
-  headers_.assign(headers.begin(), headers.end());
+  headers_ = backends::header_fields(model_);
   key_places_.clear();
   for (const std::string& name : key_) key_places_.push_back(place_of(name));
 
@@ -266,15 +261,13 @@ void LogTable::bind(std::vector<Column> columns) {
 
 std::string LogTable::bind_existing() {
   const backends::Dialect& dialect = *statements_.driver().dialect;
-  std::vector<Column> columns;
   std::vector<std::string> values;
   for (const Column& column : facts_.columns) {
-    columns.push_back(column);
     std::string value = uses(column.name) ? dialect.in_row(column) : "NULL";
     if (column.type.starts_with("bit(")) value += " + 0";  // The log has such a column as a number too.
     values.push_back(server_.holds_bytes(column) ? value : dialect.text_of(value));
   }
-  bind(std::move(columns));
+  bind(facts_.columns);
   std::vector<std::string> order;
   if (!model_.order.empty()) order.push_back("t." + dialect.quoted(model_.order));
   for (const std::string& name : key_) order.push_back("t." + dialect.quoted(name));

@@ -4,6 +4,7 @@
 
 #include <map>
 #include <memory>
+#include <set>
 #include <span>
 #include <unordered_map>
 
@@ -77,7 +78,7 @@ class LogTable {
   std::vector<bool> needed_;
   std::vector<bool> is_binary_;
   std::map<std::string, Origin, std::less<>> origins_;
-  std::vector<std::string> headers_;  ///< The fields that are one header each.
+  std::set<std::string> headers_;  ///< The fields that are one header each.
   std::vector<std::size_t> key_places_;
   std::vector<std::size_t> condition_places_;
   std::string check_;                               ///< The SQL applies condition_ to the values of those places.

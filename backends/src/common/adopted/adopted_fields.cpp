@@ -1,6 +1,6 @@
 // SQL for the fields of an event that are not simply a column: parts of JSON, the payload and the headers.
 
-#include <set>
+#include "common/adopted/adopted_fields.hpp"
 
 #include "common/adopted/adopted_columns.hpp"
 #include "common/adopted/adopted_table.hpp"
@@ -64,11 +64,7 @@ std::string AdoptedTable::header_items() const {
         computed_item(*dialect_, fixed_item(RawItem::header_name, name), RawItem::header_value, text);
     items = items.empty() ? item : dialect_->joined(items, item);
   };
-  std::set<std::string> fields;
-  for (const auto* given : {&model_.columns, &model_.paths, &model_.constants})
-    for (const auto& [field, unused] : *given)
-      if (field.starts_with(detail::kHeaderField)) fields.insert(field);
-  for (const std::string& field : fields) add(field.substr(detail::kHeaderField.size()), content(field));
+  for (const std::string& field : header_fields(model_)) add(field.substr(detail::kHeaderField.size()), content(field));
   if (setting(detail::kKeyTypeField) == "column" && has("aggregate_id")) {
     const Column& key = mapped("aggregate_id");
     const std::string is_integer =

@@ -31,9 +31,8 @@ std::string cast_parameter(const logs::Column& column) {
   return "CAST(CAST(? AS text) AS " + column.definition + ")" + column.collation;
 }
 
-bool is_bytea(const logs::Column& column) { return column.type == "bytea"; }
-
-constexpr logs::LogTable::Server kTableOnServer{"timestamptz", cast_parameter, is_bytea};
+constexpr logs::LogTable::Server kTableOnServer{
+    "timestamptz", cast_parameter, [](const logs::Column& column) { return dialect().may_hold_bytes(column); }};
 
 bool take_reader_lock(Statements& statements, const std::string& slot) {
   return first_integer(statements.get(kReaderLock).add(slot)) == 1;
