@@ -25,6 +25,17 @@ struct LogOptions {
 [[nodiscard]] LogOptions read_log_options(const std::string& kind, const Url& url, const OpenContext& context,
                                           std::span<const OptionSpec> specs, std::span<const OptionSpec> store);
 
+/// Returns the registry's entry for a `Log`, which is made of its LogOptions and the OpenContext.
+template <class Log>
+[[nodiscard]] FactoryRegistry<IChangeLog>::Entry log_entry(const std::string& scheme,
+                                                           std::span<const OptionSpec> store) {
+  static const auto& specs = *new auto(log_option_specs(Log::kOwnOptions, store));
+  const auto open = [store](const Url& url, const OpenContext& context) {
+    return std::make_unique<Log>(read_log_options(Log::kKind, url, context, specs, store), context);
+  };
+  return {open, scheme + "://USER@HOST[:PORT]/DATABASE", Log::kSummary, specs};
+}
+
 /// Each is defined if its store is built.
 [[nodiscard]] FactoryRegistry<IChangeLog>::Entry mysql_log(const std::string& scheme);
 [[nodiscard]] FactoryRegistry<IChangeLog>::Entry postgres_log(const std::string& scheme);

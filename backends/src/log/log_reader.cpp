@@ -148,16 +148,6 @@ void require_no_error(const std::vector<Finding>& findings) {
     if (one.level == Finding::Level::error) throw StorageError(ErrorCode::schema, one.detail + "; " + one.advice);
 }
 
-std::vector<Finding> findings_of(const std::function<void(std::vector<Finding>&)>& examine) {
-  std::vector<Finding> findings;
-  try {
-    examine(findings);
-  } catch (const StorageError& error) {
-    findings.push_back(requirement(false, "log", error.what(), "fix that, then run `waybill doctor` again"));
-  }
-  return findings;
-}
-
 Finding requirement(bool is_met, std::string name, std::string seen, std::string advice) {
   return {is_met ? Finding::Level::ok : Finding::Level::error, std::move(name), std::move(seen),
           is_met ? "" : std::move(advice)};

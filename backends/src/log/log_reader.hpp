@@ -68,9 +68,40 @@ class LogReader : public ILogReader {
 
 /// Throws StorageError for the first finding that is an error.
 void require_no_error(const std::vector<Finding>& findings);
-/// Returns what `examine` adds, and a finding for the error that ends it.
-[[nodiscard]] std::vector<Finding> findings_of(const std::function<void(std::vector<Finding>&)>& examine);
 /// Returns a finding that is an error, with the advice, unless `is_met`.
 [[nodiscard]] Finding requirement(bool is_met, std::string name, std::string seen, std::string advice);
+
+/// The log of a server, to which connections are made with a `Login`.
+template <class Reader, class Login>
+class ServerLog : public IChangeLog {
+ public:
+  ServerLog(LogOptions options, Login login) : options_(std::move(options)), login_(std::move(login)) {}
+
+  [[nodiscard]] const Settings& settings() const noexcept final { return options_.settings; }
+
+  [[nodiscard]] std::unique_ptr<ILogReader> connect(PositionKeeper keeper) const final {
+    return std::make_unique<Reader>(login_, options_, keeper);
+  }
+
+  [[nodiscard]] std::vector<Finding> diagnose() const final {
+    std::vector<Finding> findings;
+    try {
+      examine(findings);
+    } catch (const StorageError& error) {
+      findings.push_back(requirement(false, "log", error.what(), "fix that, then run `waybill doctor` again"));
+    }
+    return findings;
+  }
+
+ protected:
+  /// The findings that it has added before an error are kept.
+  virtual void examine(std::vector<Finding>& findings) const = 0;
+  [[noreturn]] static void refuse_removal() {
+    throw StorageError(ErrorCode::busy, "a relay follows this log; stop it first");
+  }
+
+  const LogOptions options_;
+  const Login login_;
+};
 
 }  // namespace waybill::logs

@@ -12,11 +12,6 @@ namespace mysql {
 namespace {
 
 constexpr unsigned kFatalLogError = 1236;
-constexpr std::array<OptionSpec, 2> kBinlogOptions{{
-    {"position_file", OptionType::text, "",
-     "with the store memory:, a file for the position, instead of the table waybill_log_position"},
-    {"columns", OptionType::text, "", "the names of all columns of old rows, where the source asks for them"},
-}};
 /// What the servers say of a place that they no longer have. They have one error number for all that ends a dump.
 constexpr std::array<std::string_view, 5> kWordsOfGoneLog{"purged", "Could not find first log", "position > file size",
                                                           "more GTIDs than", "Could not find GTID state"};
@@ -224,56 +219,44 @@ class MysqlReader final : public logs::LogReader, BinlogParser::Handler {
   std::vector<logs::Value> values_;
 };
 
-std::span<const OptionSpec> binlog_option_specs() {
-  static const auto& specs = *new auto(logs::log_option_specs(kBinlogOptions, mysql_option_specs()));
-  return specs;
-}
-
-class MysqlLog final : public IChangeLog {
+class MysqlLog final : public logs::ServerLog<MysqlReader, MysqlOptions> {
  public:
-  MysqlLog(const Url& url, const OpenContext& context)
-      : options_(logs::read_log_options("mysql", url, context, binlog_option_specs(), mysql_option_specs())),
-        login_(remote::in_mode(mysql_options(options_.store_url, context), OpenMode::read_only)) {}
+  static constexpr const char* kKind = "mysql";
+  static constexpr const char* kSummary = "inserts into an outbox table, from the binary log";
+  static constexpr std::array<OptionSpec, 2> kOwnOptions{{
+      {"position_file", OptionType::text, "",
+       "with the store memory:, a file for the position, instead of the table waybill_log_position"},
+      {"columns", OptionType::text, "", "the names of all columns of old rows, where the source asks for them"},
+  }};
 
-  [[nodiscard]] const Settings& settings() const noexcept override { return options_.settings; }
-
-  [[nodiscard]] std::unique_ptr<ILogReader> connect(PositionKeeper keeper) const override {
-    return std::make_unique<MysqlReader>(login_, options_, keeper);
-  }
-
-  [[nodiscard]] std::vector<Finding> diagnose() const override {
-    return logs::findings_of([&](std::vector<Finding>& findings) {
-      Connection connection(login_);
-      BinlogServer server(connection, options_);
-      findings = server.requirements();
-      const logs::LogTable table(connection.statements(), options_.model, kBinlogTable);
-      if (std::any_of(findings.begin(), findings.end(),
-                      [](const Finding& one) { return one.level != Finding::Level::ok; }))
-        return;
-      for (Finding& one : server.advice()) findings.push_back(std::move(one));
-    });
-  }
+  MysqlLog(const logs::LogOptions& options, const OpenContext& context)
+      : ServerLog(options, remote::in_mode(mysql_options(options.store_url, context), OpenMode::read_only)) {}
 
   [[nodiscard]] std::vector<std::string> remove() const override {
     Connection connection(login_);
     BinlogServer server(connection, options_);
-    if (!server.take_lock()) throw StorageError(ErrorCode::busy, "a relay follows this log; stop it first");
+    if (!server.take_lock()) refuse_removal();
     std::string place = server.forget_position();
     return place.empty() ? std::vector<std::string>{} : std::vector{std::move(place)};
   }
 
  private:
-  const logs::LogOptions options_;
-  const MysqlOptions login_;
+  void examine(std::vector<Finding>& findings) const override {
+    Connection connection(login_);
+    BinlogServer server(connection, options_);
+    findings = server.requirements();
+    const logs::LogTable table(connection.statements(), options_.model, kBinlogTable);
+    const auto is_met = [](const Finding& one) { return one.level == Finding::Level::ok; };
+    if (!std::all_of(findings.begin(), findings.end(), is_met)) return;
+    for (Finding& one : server.advice()) findings.push_back(std::move(one));
+  }
 };
 
 }  // namespace
 }  // namespace mysql
 
 FactoryRegistry<IChangeLog>::Entry logs::mysql_log(const std::string& scheme) {
-  return {[](const Url& url, const OpenContext& context) { return std::make_unique<mysql::MysqlLog>(url, context); },
-          scheme + "://USER@HOST[:PORT]/DATABASE", "inserts into an outbox table, from the binary log",
-          mysql::binlog_option_specs()};
+  return log_entry<mysql::MysqlLog>(scheme, mysql_option_specs());
 }
 
 }  // namespace waybill

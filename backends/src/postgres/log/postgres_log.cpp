@@ -18,9 +18,6 @@ constexpr std::array<std::pair<std::uint64_t, std::string_view>, 7> kBuiltInType
                                                                                    {23, "integer"},
                                                                                    {1042, "bpchar"},
                                                                                    {1184, "timestamptz"}}};
-constexpr std::array<OptionSpec, 1> kSlotOptions{
-    {{"publication", OptionType::text, "",
-      "the publication, which is created if it is missing; default: as the slot"}}};
 
 constexpr std::string_view kReaderLock = "SELECT pg_try_advisory_lock(1463899469, hashtext(?))";
 constexpr std::string_view kRelationName = R"(
@@ -245,53 +242,38 @@ class PostgresReader final : public logs::LogReader {
   bool has_marker_{false};
 };
 
-std::span<const OptionSpec> slot_option_specs() {
-  static const auto& specs = *new auto(logs::log_option_specs(kSlotOptions, postgres_option_specs()));
-  return specs;
-}
-
-class PostgresLog final : public IChangeLog {
+class PostgresLog final : public logs::ServerLog<PostgresReader, PostgresOptions> {
  public:
-  PostgresLog(const Url& url, const OpenContext& context)
-      : options_(logs::read_log_options("postgres", url, context, slot_option_specs(), postgres_option_specs())),
-        server_(postgres_options(options_.store_url, context)) {}
+  static constexpr const char* kKind = "postgres";
+  static constexpr const char* kSummary = "inserts into an outbox table, by logical replication";
+  static constexpr std::array<OptionSpec, 1> kOwnOptions{
+      {{"publication", OptionType::text, "",
+        "the publication, which is created if it is missing; default: as the slot"}}};
 
-  [[nodiscard]] const Settings& settings() const noexcept override { return options_.settings; }
-
-  [[nodiscard]] std::unique_ptr<ILogReader> connect(PositionKeeper keeper) const override {
-    return std::make_unique<PostgresReader>(server_, options_, keeper);
-  }
-
-  [[nodiscard]] std::vector<Finding> diagnose() const override {
-    return logs::findings_of([&](std::vector<Finding>& findings) {
-      Connection connection(server_);
-      ReplicationSlot slot(connection.statements(), options_);
-      findings = slot.advice();
-      const auto needed = slot.requirements(logs::LogTable(connection.statements(), options_.model, kTableOnServer));
-      findings.insert(findings.begin(), needed.begin(), needed.end());
-    });
-  }
+  PostgresLog(const logs::LogOptions& options, const OpenContext& context)
+      : ServerLog(options, postgres_options(options.store_url, context)) {}
 
   [[nodiscard]] std::vector<std::string> remove() const override {
-    Connection connection(server_);
-    if (!take_reader_lock(connection.statements(), options_.slot))
-      throw StorageError(ErrorCode::busy, "a relay follows this log; stop it first");
+    Connection connection(login_);
+    if (!take_reader_lock(connection.statements(), options_.slot)) refuse_removal();
     return ReplicationSlot(connection.statements(), options_).remove();
   }
 
  private:
-  const logs::LogOptions options_;
-  const PostgresOptions server_;
+  void examine(std::vector<Finding>& findings) const override {
+    Connection connection(login_);
+    ReplicationSlot slot(connection.statements(), options_);
+    findings = slot.advice();
+    const auto needed = slot.requirements(logs::LogTable(connection.statements(), options_.model, kTableOnServer));
+    findings.insert(findings.begin(), needed.begin(), needed.end());
+  }
 };
 
 }  // namespace
 }  // namespace postgres
 
 FactoryRegistry<IChangeLog>::Entry logs::postgres_log(const std::string& scheme) {
-  return {
-      [](const Url& url, const OpenContext& context) { return std::make_unique<postgres::PostgresLog>(url, context); },
-      scheme + "://USER@HOST[:PORT]/DATABASE", "inserts into an outbox table, by logical replication",
-      postgres::slot_option_specs()};
+  return log_entry<postgres::PostgresLog>(scheme, postgres_option_specs());
 }
 
 }  // namespace waybill
