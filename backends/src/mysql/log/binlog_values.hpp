@@ -61,7 +61,6 @@ class ValueFormat {
   /// `declared` is the type as information_schema has it. It may be empty.
   ValueFormat(ColumnImage image, std::string declared, JsonBlanks blanks);
 
-  [[nodiscard]] const ColumnImage& image() const noexcept { return image_; }
   /// The result is `raw` or lies in this object, until the next call.
   [[nodiscard]] std::string_view text(std::string_view raw);
 
@@ -77,12 +76,6 @@ class ValueFormat {
   std::vector<std::string> labels_;
   std::string text_;
 };
-
-/// These serve JSON too. A packed time has its year and month, day, hour, minute and second in 17, 5, 5, 6 and 6 bits.
-[[nodiscard]] std::string decimal_text(std::string_view raw, unsigned precision, unsigned scale);
-[[nodiscard]] std::string double_text(double number);
-[[nodiscard]] std::string datetime_text(std::uint64_t packed, std::uint64_t microseconds, unsigned scale);
-[[nodiscard]] std::string time_text(bool is_negative, std::uint64_t packed, std::uint64_t microseconds, unsigned scale);
 
 /// Appends a value of MySQL's binary JSON as text.
 void append_json(std::string& text, std::string_view document, JsonBlanks blanks);
