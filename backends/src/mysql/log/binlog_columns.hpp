@@ -2,7 +2,7 @@
 // By default a binary log names neither its columns nor all of their types, and the table may have been altered since.
 
 #include "log/log_position.hpp"
-#include "mysql/log/binlog_rows.hpp"
+#include "mysql/log/binlog_events.hpp"
 
 namespace waybill::mysql {
 

@@ -7,7 +7,7 @@
 
 #include <list>
 
-#include "mysql/log/binlog_compression.hpp"
+#include "mysql/log/binlog_events.hpp"
 #include "mysql/log/binlog_place.hpp"
 #include "mysql/log/binlog_statement.hpp"
 #include "mysql/log/held_events.hpp"

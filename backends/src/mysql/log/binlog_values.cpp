@@ -10,7 +10,7 @@
 
 #include "common/raw_value.hpp"
 #include "common/text_lists.hpp"
-#include "mysql/log/binlog_compression.hpp"
+#include "mysql/log/binlog_events.hpp"
 #include "waybill/binary_body.hpp"
 #include "waybill/detail/text.hpp"
 #include "waybill/time.hpp"

@@ -7,7 +7,7 @@
 #include <optional>
 #include <utility>
 
-#include "mysql/log/binlog_rows.hpp"
+#include "mysql/log/binlog_events.hpp"
 
 namespace waybill::mysql {
 

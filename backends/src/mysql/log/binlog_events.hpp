@@ -1,10 +1,14 @@
 #pragma once
-// The events of a binary log that describe a table and hold its new rows. All throws StorageError `corrupt`.
+// The layouts of a binary log's events. MariaDB compresses events and columns with zlib, and MySQL whole transactions
+// with zstd. All throws StorageError `corrupt`, or ConfigError if such a library is missing.
 
+#include <memory>
 #include <optional>
 #include <span>
 
 #include "mysql/log/binlog_values.hpp"
+
+struct ZSTD_DCtx_s;
 
 namespace waybill::mysql {
 
@@ -18,7 +22,6 @@ enum class EventType : std::uint8_t {
   table_map = 19,
   write_rows_v1 = 23,
   incident = 26,
-  heartbeat = 27,
   write_rows = 30,
   gtid = 33,
   anonymous_gtid = 34,
@@ -78,6 +81,30 @@ class RowImages {
   std::size_t present_count_{0};
   std::string uncompressed_;
   ByteReader rest_;
+};
+
+/// Takes the part of an event that log_bin_compress has compressed.
+[[nodiscard]] std::string uncompressed_event(std::string_view part);
+/// Takes a value of a COMPRESSED column.
+[[nodiscard]] std::string uncompressed_column(std::string_view value);
+
+/// Returns the events of a Transaction_payload one by one, so that the transaction need not fit into memory.
+class TransactionPayload {
+ public:
+  /// The event's body must outlive this object.
+  explicit TransactionPayload(std::string_view body);
+
+  /// The event is valid until the next call. Returns nullopt at the end.
+  [[nodiscard]] std::optional<std::string_view> next();
+
+ private:
+  /// Adds to the event until it has that size, and returns false if the payload ends before.
+  bool fill(std::size_t size);
+
+  std::string_view rest_;
+  /// The pointer is empty if the payload is not compressed.
+  std::unique_ptr<ZSTD_DCtx_s, std::size_t (*)(ZSTD_DCtx_s*)> stream_{nullptr, nullptr};
+  std::string event_;
 };
 
 }  // namespace waybill::mysql
