@@ -87,8 +87,8 @@ endif()
 if(WAYBILL_WITH_LOG)
   waybill_sources_in(waybill_backends src/log log_options log_reader log_table)
   if(WAYBILL_WITH_MYSQL)
-    waybill_sources_in(waybill_backends src/mysql/log binlog_columns binlog_events binlog_parser
-      binlog_place binlog_server binlog_statement binlog_stream binlog_values mysql_log)
+    waybill_sources_in(waybill_backends src/mysql/log binlog_columns binlog_events binlog_parser binlog_place
+      binlog_server binlog_stream binlog_values mysql_log)
     target_include_directories(waybill_backends SYSTEM PRIVATE ${WAYBILL_ZLIB_INCLUDE_DIR} ${WAYBILL_ZSTD_INCLUDE_DIR})
   endif()
   if(WAYBILL_WITH_POSTGRES)

@@ -9,11 +9,29 @@
 
 #include "mysql/log/binlog_events.hpp"
 #include "mysql/log/binlog_place.hpp"
-#include "mysql/log/binlog_statement.hpp"
 #include "mysql/log/held_events.hpp"
 #include "waybill/time.hpp"
 
 namespace waybill::mysql {
+
+struct FollowedTable {
+  std::string database{};
+  std::string table{};
+  bool ignores_case{false};  ///< The server's lower_case_table_names is set.
+
+  [[nodiscard]] bool is(std::string_view in_database, std::string_view name) const;
+};
+
+enum class StatementEffect {
+  none,
+  alters,   ///< The columns may have changed.
+  empties,  ///< The table is truncated or made anew, so keys may come again.
+  inserts,  ///< Rows are inserted that the log does not show.
+};
+
+/// Tells what a statement means for the table. The log has DDL as text, and so it has the inserts of a session that has
+/// left the row format. `database` is the default one of the statement's session.
+[[nodiscard]] StatementEffect effect_on(const FollowedTable& table, std::string_view database, std::string_view sql);
 
 /// The server no longer has the log at the place that was asked for.
 class LogGone : public StorageError {
