@@ -1,7 +1,6 @@
 // Makes a source of a database's log, and events of its rows.
 
 #include <algorithm>
-#include <array>
 
 #include "source/log_consumer.hpp"
 #include "waybill/detail/hash.hpp"
@@ -13,41 +12,28 @@
 namespace waybill {
 namespace {
 
-template <class Value, std::size_t kCount>
-using RowFields = std::array<std::pair<std::string_view, Value NewEvent::*>, kCount>;
-
-constexpr RowFields<std::string, 6> kRowTexts{{{"event_no", &NewEvent::event_no},
-                                               {"aggregate_type", &NewEvent::aggregate_type},
-                                               {"aggregate_id", &NewEvent::aggregate_id},
-                                               {"event_type", &NewEvent::event_type},
-                                               {"event_source", &NewEvent::event_source},
-                                               {"publish_channel", &NewEvent::publish_channel}}};
-constexpr RowFields<std::optional<std::string>, 5> kRowOptionals{{{"topic", &NewEvent::topic},
-                                                                  {"routing_key", &NewEvent::routing_key},
-                                                                  {"event_headers", &NewEvent::event_headers},
-                                                                  {"trace_id", &NewEvent::trace_id},
-                                                                  {"remark", &NewEvent::remark}}};
-constexpr RowFields<std::int32_t, 2> kRowNumbers{
-    {{"event_version", &NewEvent::event_version}, {"max_retry_count", &NewEvent::max_retry_count}}};
-constexpr RowFields<std::optional<Timestamp>, 2> kRowTimes{
-    {{"create_time", &NewEvent::create_time}, {"next_retry_time", &NewEvent::next_retry_time}}};
-
 input::MessageContent read_row(const brokers::Message& message, std::string_view /*spare_number*/,
                                const Limits& limits) {
   NewEvent event;
   std::string refusal;
-  for (const auto& [name, text] : message.headers) {
-    const auto set = [&, &name = name](const auto& fields, const auto& value_of) {
-      const auto found = std::find_if(fields.begin(), fields.end(), [&](const auto& one) { return one.first == name; });
-      if (found != fields.end()) event.*found->second = value_of();
-      return found != fields.end();
-    };
-    const auto as_it_is = [&text = text] { return text; };
-    const auto as_number = [&text = text] { return detail::parse_number<std::int32_t>(text).value_or(0); };
-    const auto as_time = [&text = text] { return parse_time(text); };
-    const bool is_field = set(kRowTexts, as_it_is) || set(kRowOptionals, as_it_is) || set(kRowNumbers, as_number) ||
-                          set(kRowTimes, as_time);
-    if (!is_field && name == LogRow::kFlaw) refusal = text;
+  for (const auto& [key, text] : message.headers) {
+    const std::string_view name = key;
+    if (name == "event_no") event.event_no = text;
+    if (name == "aggregate_type") event.aggregate_type = text;
+    if (name == "aggregate_id") event.aggregate_id = text;
+    if (name == "event_type") event.event_type = text;
+    if (name == "event_source") event.event_source = text;
+    if (name == "publish_channel") event.publish_channel = text;
+    if (name == "topic") event.topic = text;
+    if (name == "routing_key") event.routing_key = text;
+    if (name == "event_headers") event.event_headers = text;
+    if (name == "trace_id") event.trace_id = text;
+    if (name == "remark") event.remark = text;
+    if (name == "event_version") event.event_version = detail::parse_number<std::int32_t>(text).value_or(0);
+    if (name == "max_retry_count") event.max_retry_count = detail::parse_number<std::int32_t>(text).value_or(0);
+    if (name == "create_time") event.create_time = parse_time(text);
+    if (name == "next_retry_time") event.next_retry_time = parse_time(text);
+    if (name == LogRow::kFlaw) refusal = text;
   }
   event.event_payload = message.body;
   detail::shorten_long_texts(event);
