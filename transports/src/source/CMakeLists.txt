@@ -14,7 +14,6 @@ endif()
 
 waybill_library(sources SOURCES
   broker_source.cpp
-  log_consumer.cpp
   log_source.cpp
   message_reader.cpp
   message_sink.cpp
