@@ -5,6 +5,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "relay/observer.hpp"
@@ -22,6 +23,8 @@ constexpr const char* kCommonGroup = "Common options";  ///< of flags that every
 constexpr unsigned kMostWorkers = 256;                  ///< of a relay, over all routes of a store
 constexpr unsigned kMostWorkersOfAllStores = 1024;
 constexpr std::size_t kMostStores = 256;
+
+[[nodiscard]] inline bool is_memory_store(std::string_view url) { return url.starts_with("memory:"); }
 
 /// One [[source]].
 struct ConfiguredSource {

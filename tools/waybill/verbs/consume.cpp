@@ -103,7 +103,7 @@ int consume(ConsumeArguments& arguments, Session& session) {
   for (const Session& store : store_sessions(session))
     for (const ChosenSource& source : sources_of(arguments, store)) {
       warn_of_url(store.log(), source.options.url);
-      if (kWithLog && source.log && !arguments.remove && store.store_url().scheme == "memory")
+      if (kWithLog && source.log && !arguments.remove && is_memory_store(store.common.store))
         throw ConfigError("nobody would deliver from memory:; run `waybill relay --from URL --store memory: --to …`");
     }
   if (arguments.reread && arguments.relay.check) throw ConfigError("--check and --reread can't be used together");

@@ -209,7 +209,7 @@ int run_doctor(const Session& session, const DoctorArguments& arguments) {
   const std::string& url = session.common.store;
   try {
     // A log that goes straight through has no store to examine.
-    if (findings.empty() || !(url.empty() || url.starts_with("memory:"))) {
+    if (findings.empty() || !(url.empty() || is_memory_store(url))) {
       const Examination examination(*session.open(OpenMode::read_only), session, arguments.strict);
       findings.insert(findings.begin(), examination.findings.begin(), examination.findings.end());
       status = std::max(status, static_cast<int>(examination.worst));
