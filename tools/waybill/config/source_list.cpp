@@ -55,7 +55,7 @@ std::vector<ChosenSource> chosen_sources(const Session& store, std::span<const s
       // The name is the key of a source's stored place and of its metrics.
       if (std::any_of(all.begin(), all.end(), [&](const ChosenSource& other) { return other.name == chosen.name; }))
         throw ConfigError(std::string{"it is listed twice; remove one, or give it another "} +
-                          (chosen.log ? "slot" : "group, queue or client_id"));
+                          (kWithLog && chosen.log ? "slot" : "group, queue or client_id"));
       all.push_back(std::move(chosen));
     } catch (const ConfigError& error) {
       if (urls.size() == 1) throw;

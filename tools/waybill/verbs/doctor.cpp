@@ -203,21 +203,26 @@ std::vector<Finding> log_findings(Session session, const std::vector<std::string
 }
 
 int run_doctor(const Session& session, const DoctorArguments& arguments) {
-  std::vector<Finding> findings = kWithLog ? log_findings(session, arguments.from) : std::vector<Finding>{};
+  const std::vector<Finding> of_logs = kWithLog ? log_findings(session, arguments.from) : std::vector<Finding>{};
+  std::vector<Finding> findings;
   int status = kDone;
-  for (const Finding& finding : findings) status = std::max(status, static_cast<int>(finding.level));
   const std::string& url = session.common.store;
   try {
     // A log that goes straight through has no store to examine.
-    if (findings.empty() || !(url.empty() || is_memory_store(url))) {
-      const Examination examination(*session.open(OpenMode::read_only), session, arguments.strict);
-      findings.insert(findings.begin(), examination.findings.begin(), examination.findings.end());
-      status = std::max(status, static_cast<int>(examination.worst));
+    if (!kWithLog || of_logs.empty() || !(url.empty() || is_memory_store(url))) {
+      Examination examination(*session.open(OpenMode::read_only), session, arguments.strict);
+      findings = std::move(examination.findings);
+      status = static_cast<int>(examination.worst);
     }
   } catch (const StorageError& error) {
-    findings.insert(findings.begin(), failure("open", error, session));
+    findings.push_back(failure("open", error, session));
     status = kUnknown;
   }
+  if constexpr (kWithLog)
+    for (const Finding& finding : of_logs) {
+      status = std::max(status, static_cast<int>(finding.level));
+      findings.push_back(finding);
+    }
   print_findings(findings, session);
   return status;
 }

@@ -28,8 +28,8 @@ struct SourceKind {
   std::function<std::unique_ptr<brokers::IConsumer>(MessageSink&, const SourceContext&, std::string reader,
                                                     std::string checkpoint)>
       open{};
-  /// Serves IEventSource::finish(). It may be empty, and may throw.
-  std::function<void(brokers::IConsumer&)> finish{};
+  /// Saves the consumer's position for IEventSource::finish(). The function may be null, and may throw.
+  void (*finish)(brokers::IConsumer&){nullptr};
 };
 
 /// Throws ConfigError. It loads no client library, so it has neither `in_flight` nor `longest_call`.
