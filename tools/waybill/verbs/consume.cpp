@@ -53,7 +53,8 @@ std::vector<ChosenSource> sources_of(const ConsumeArguments& arguments, const Se
   std::vector<ChosenSource> sources = chosen_sources(store, arguments.urls(), arguments.source, [&](const auto& one) {
     if (!arguments.reread) (void)one.source();
   });
-  if (sources.empty()) throw ConfigError("there is no source: give a broker's URL, or [[source]] sections in --config");
+  if (sources.empty())
+    throw ConfigError("there is no source: give the URL of a broker or a database, or [[source]] sections in --config");
   return sources;
 }
 
