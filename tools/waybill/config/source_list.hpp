@@ -14,26 +14,27 @@ inline constexpr bool kWithLog = true;
 inline constexpr bool kWithLog = false;
 #endif
 
-/// A broker or a database's log.
+/// A source whose URL has been read: a broker or a database's log.
 struct ChosenSource {
   std::string name{};
   BrokerSourceOptions options{};
-  std::shared_ptr<const IChangeLog> log{};  ///< The log is empty for a broker.
+  std::shared_ptr<const IChangeLog> log{};  ///< The pointer is null for a broker.
 
   /// Throws ConfigError.
   [[nodiscard]] Source source() const;
   [[nodiscard]] RereadResult reread(const SourceContext& context, const std::function<bool()>& goes_on) const;
 };
 
-/// Returns the sources of the URLs, or without any those of the file. Each gets a copy of `options`. `check` may be
-/// empty. A ConfigError, also of `check`, names the source if that is one of the file.
+/// Returns a source for each of the `urls`, or if there is none for each [[source]] of the store, with a copy of
+/// `options`. `check`, unless it is empty, is called for each. A ConfigError, also one of `check`, gets the source's
+/// URL in front, unless `urls` has just that one.
 [[nodiscard]] std::vector<ChosenSource> chosen_sources(const Session& store, std::span<const std::string> urls,
                                                        const BrokerSourceOptions& options = {},
                                                        const std::function<void(const ChosenSource&)>& check = {});
-/// Does the same, and makes a Source of each.
+/// Returns ChosenSource::source() for each of chosen_sources().
 [[nodiscard]] std::vector<Source> sources_to_run(const Session& store, std::span<const std::string> urls,
                                                  const BrokerSourceOptions& options = {});
-/// Returns whether the URL is that of a database.
+/// Returns whether the URL is that of a database with a log, even if this build can't follow it.
 [[nodiscard]] bool names_log(std::string_view url);
 
 }  // namespace waybill::cli

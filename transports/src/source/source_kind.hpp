@@ -15,16 +15,16 @@ class MessageSink;
 struct SourceKind {
   std::string name{};       ///< The name is the key of the source's stored place and of its metrics.
   std::string shown{};      ///< The URL without secrets.
-  const char* peer{};       ///< A literal such as "its broker".
+  const char* peer{};       ///< What the source waits for, as its status says it: "its broker".
   std::size_t in_flight{};  ///< The most messages of a batch.
-  Duration longest_call{};
-  /// The consumer acknowledges nothing that only a store in memory holds, so such a store will do.
+  Duration longest_call{};  ///< The longest that a sound call of the consumer takes.
+  /// The consumer's position stays before the events that are not delivered yet, so a store in memory loses none.
   bool awaits_delivery{false};
   bool knows_end{false};  ///< The consumer is ready() only when it has returned all that was there at its start.
   std::string advice{};   ///< The text follows the warning of a message that gives no event.
-  /// Works as MessageReader::read().
+  /// Turns a message into its events or a refusal. MessageReader::read() explains the arguments.
   std::function<MessageContent(const brokers::Message&, std::string_view spare_number, const Limits&)> read{};
-  /// Makes the consumer, which outlives its connections. The last two are those of brokers::Settings.
+  /// Makes the consumer, which outlives its connections. brokers::Settings explains `reader` and `checkpoint`.
   std::function<std::unique_ptr<brokers::IConsumer>(MessageSink&, const SourceContext&, std::string reader,
                                                     std::string checkpoint)>
       open{};
@@ -32,11 +32,12 @@ struct SourceKind {
   void (*finish)(brokers::IConsumer&){nullptr};
 };
 
-/// Throws ConfigError. It loads no client library, so it has neither `in_flight` nor `longest_call`.
+/// Leaves `in_flight` and `longest_call` unset: reading them would load the broker's client library, which reread()
+/// does not need. Throws ConfigError.
 [[nodiscard]] SourceKind kind_of_broker(const Url& url);
 /// Throws ConfigError for wrong options.
 [[nodiscard]] Source source_of(SourceKind kind, BrokerSourceOptions options);
-/// Implements reread_messages().
+/// Implements reread_messages() and reread_rows().
 RereadResult reread(const SourceKind& kind, const BrokerSourceOptions& options, const SourceContext& context,
                     const std::function<bool()>& goes_on);
 

@@ -10,9 +10,10 @@
 
 namespace waybill::detail {
 
-/// Shortens the number, the aggregate and the type where they are too long.
+/// Shortens event_no, aggregate_type, aggregate_id, event_type and event_source where they have over 64 characters, and
+/// adds each whole text as a header `waybill:long:FIELD`.
 void shorten_long_texts(EventContent& event);
-/// Returns the events as they were before that, or nullopt if none of them was shortened.
+/// Returns the events with their whole texts and without those headers, or nullopt if none has such a header.
 [[nodiscard]] std::optional<std::vector<Event>> with_long_texts(std::span<const Event> events);
 
 }  // namespace waybill::detail
