@@ -143,6 +143,15 @@ class Mapping(Case):
         self.sql.each("INSERT INTO shop VALUES (1, '{}')", "TRUNCATE TABLE shop", "INSERT INTO shop VALUES (1, '{}')")
         self.assertRegex(" ".join(event["event_no"] for event in self.follow()), r"^shop:1 shop:1@\d+$")
 
+    def test_table_may_have_a_keyword_for_its_name_and_be_truncated_in_a_comment_that_mysql_runs(self):
+        name = '"delayed"' if IS_POSTGRES else "`delayed`"
+        self.sql(f"CREATE TABLE {name} (id integer PRIMARY KEY, body text)")
+        self.configure('name = "delayed"\ncolumns = {event_payload = "body"}')
+        self.follow()
+        insert = f"INSERT INTO {name} VALUES (1, '{{}}')"
+        self.sql.each(insert, f"TRUNCATE {name}" if IS_POSTGRES else f"/*!50100 TRUNCATE TABLE */ {name}", insert)
+        self.assertRegex(" ".join(event["event_no"] for event in self.follow()), r"^delayed:1 delayed:1@\d+$")
+
     def test_columns_that_are_added_retyped_and_dropped_while_the_source_is_away(self):
         retype = "ALTER COLUMN {} TYPE {}" if IS_POSTGRES else "MODIFY {} {}"
         self.drain()

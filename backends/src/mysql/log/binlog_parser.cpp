@@ -20,17 +20,34 @@ bool is_insert(EventType type) {
 
 std::uint64_t savepoint_hash(std::string_view name) { return detail::fnv1a(detail::folded(detail::trim(name, "`\""))); }
 
-/// Cuts off the next name, keyword or sign, behind blanks and comments. A quoted name comes without its quotes.
-std::string_view cut_token(std::string_view& sql) {
+bool is_quote(char c) { return c == '`' || c == '"' || c == '\''; }
+
+/// Skips blanks too. The server runs what stands in `/*!50100 ... */`, so of such a comment only the marks are skipped.
+void skip_comments(std::string_view& sql) {
   const auto skip_past = [&](std::string_view end) {
     const std::size_t at = sql.find(end);
     sql.remove_prefix(at == std::string_view::npos ? sql.size() : at + end.size());
   };
-  for (sql = detail::trim(sql); sql.starts_with("/*") || sql.starts_with("-- ") || sql.starts_with('#');
-       sql = detail::trim(sql))
-    skip_past(sql.starts_with("/*") ? "*/" : "\n");
+  for (sql = detail::trim(sql);; sql = detail::trim(sql)) {
+    if (sql.starts_with("/*!") || sql.starts_with("/*M!")) {
+      skip_past("!");
+      sql.remove_prefix(std::min(sql.find_first_not_of("0123456789"), sql.size()));
+    } else if (sql.starts_with("/*") || sql.starts_with("*/")) {
+      skip_past("*/");
+    } else if (sql.starts_with("-- ") || sql.starts_with('#')) {
+      skip_past("\n");
+    } else {
+      return;
+    }
+  }
+}
+
+/// Cuts off the next name, keyword or sign, behind blanks and comments. A quoted name comes without its quotes.
+std::string_view cut_token(std::string_view& sql) {
+  skip_comments(sql);
   if (sql.empty()) return sql;
-  if (const char quote = sql.front(); quote == '`' || quote == '"' || quote == '\'') {
+  if (is_quote(sql.front())) {
+    const char quote = sql.front();
     sql.remove_prefix(1);
     return detail::cut_word(sql, quote);
   }
@@ -59,10 +76,13 @@ StatementEffect effect_on(const FollowedTable& table, std::string_view database,
   if (is_one_of(verb, " load "))
     while (!sql.empty() && !is_one_of(cut_token(sql), " into ")) continue;
   bool is_target = true;
-  while (!sql.empty()) {
+  for (skip_comments(sql); !sql.empty(); skip_comments(sql)) {
     std::string_view in_database = database;
+    const bool is_quoted = is_quote(sql.front());
     std::string_view name = cut_token(sql);
-    if (is_one_of(name, " low_priority delayed high_priority ignore into table or replace if not exists ")) continue;
+    if (!is_quoted &&
+        is_one_of(name, " low_priority delayed high_priority ignore into table or replace if not exists "))
+      continue;
     if (std::string_view rest = sql; cut_token(rest) == ".") {
       in_database = name;
       name = cut_token(rest);
