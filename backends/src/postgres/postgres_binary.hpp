@@ -6,10 +6,14 @@
 #include <string_view>
 
 #include "common/text_lists.hpp"
+#include "waybill/time.hpp"
 
 namespace waybill::postgres {
 
 using backends::uuid_text;
+
+/// The server counts microseconds from this time.
+inline constexpr Timestamp kServerEpoch = std::chrono::sys_days{std::chrono::year{2000} / 1 / 1};
 
 /// Numbers and times come in network byte order, in as many bytes as their type has.
 [[nodiscard]] inline std::int64_t signed_number(std::string_view bytes) {

@@ -27,7 +27,6 @@ constexpr Oid kNumeric = 1700;
 constexpr Oid kUuid = 2950;
 constexpr Oid kJsonb = 3802;
 
-constexpr Timestamp kServerEpoch = std::chrono::sys_days{std::chrono::year{2000} / 1 / 1};
 constexpr Timestamp kLastTime = std::chrono::sys_days{std::chrono::year{10000} / 1 / 1} - Duration{1};
 
 constexpr std::array<backends::Substitution, 16> kNames{{

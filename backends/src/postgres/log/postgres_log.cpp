@@ -2,6 +2,7 @@
 
 #include "postgres/log/pgoutput.hpp"
 #include "postgres/log/replication_slot.hpp"
+#include "postgres/postgres_binary.hpp"
 
 namespace waybill {
 namespace postgres {
@@ -9,7 +10,6 @@ namespace {
 
 using logs::ByteReader;
 
-constexpr Timestamp kStreamEpoch = std::chrono::sys_days{std::chrono::year{2000} / 1 / 1};
 constexpr std::uint64_t kFirstUsersOid = 16384;
 constexpr std::array<std::pair<std::uint64_t, std::string_view>, 7> kBuiltInTypes{{{16, "bool"},
                                                                                    {17, "bytea"},
@@ -168,7 +168,7 @@ class PostgresReader final : public logs::LogReader {
     const std::uint8_t kind = message.byte();
     if (kind == 'B') {
       const Lsn commit = message.big_endian(8);
-      committed_at_ = kStreamEpoch + Duration{static_cast<std::int64_t>(message.big_endian(8))};
+      committed_at_ = kServerEpoch + Duration{static_cast<std::int64_t>(message.big_endian(8))};
       begin_rows(lsn_text(commit), committed_at_);
       is_in_transaction_ = true;
     } else if (kind == 'C') {
