@@ -38,6 +38,7 @@ constexpr std::string_view kCommit = "COMMIT";
 constexpr std::string_view kRollback = "ROLLBACK";
 constexpr std::string_view kDataVersion = "PRAGMA data_version";
 constexpr int kCachePages = -16384;       // KiB: enough for the hot leaves of every index, small enough for a device
+constexpr int kSharedCachePages = -4096;  // KiB: for each of several writers
 constexpr int kReaderCachePages = -1024;  // KiB: a server has many connections that only read
 constexpr int kDeviceCachePages = -1024;  // KiB: a batch of 1,000 small events is written once
 constexpr int kDeviceReaderCachePages = -256;
@@ -229,7 +230,7 @@ int WriterQueue::descriptors() {
 }
 
 WriteTransaction::WriteTransaction(Connection& connection) : connection_(connection) {
-  connection_.enlarge_cache();
+  connection_.size_cache();
   connection_.statements().get(kBegin).run();
 }
 
@@ -265,9 +266,15 @@ void Connection::run(const std::string& pragma) {
   statements_.driver().execute(pragma, "open '" + options_.path + "'");
 }
 
-void Connection::enlarge_cache() {
-  const int size = options_.profile == SqliteProfile::device ? kDeviceCachePages : kCachePages;
-  if (!std::exchange(large_cache_, true)) run("PRAGMA cache_size = " + std::to_string(size));
+// SQLite empties a connection's cache whenever another one has committed. So writers that take turns have no use for
+// more than a transaction needs, and each would still fill its own large cache now and then.
+void Connection::size_cache() {
+  constexpr int kWritesUntilAlone = 16;
+  const void* before = counted_.front().queue().last_writer.exchange(this);
+  writes_until_alone_ = before != nullptr && before != this ? kWritesUntilAlone : std::max(writes_until_alone_ - 1, 0);
+  const int usual = writes_until_alone_ > 0 ? kSharedCachePages : kCachePages;
+  const int size = options_.profile == SqliteProfile::device ? kDeviceCachePages : usual;
+  if (std::exchange(cache_pages_, size) != size) run("PRAGMA cache_size = " + std::to_string(size));
 }
 
 bool Connection::is_immutable() const {

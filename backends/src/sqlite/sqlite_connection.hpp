@@ -79,6 +79,7 @@ class WriterQueue {
     ~Handle();
     Handle(const Handle&) = delete;
     Handle& operator=(const Handle&) = delete;
+    [[nodiscard]] WriterQueue& queue() const noexcept { return *queue_; }
 
    private:
     std::shared_ptr<WriterQueue> queue_;
@@ -86,7 +87,8 @@ class WriterQueue {
   /// The most there have been at a time: SQLite keeps the descriptor of a closed connection while others are open.
   [[nodiscard]] int descriptors();
 
-  std::atomic<bool> is_verified{false};  ///< The whole file was read, and found sound.
+  std::atomic<bool> is_verified{false};           ///< The whole file was read, and found sound.
+  std::atomic<const void*> last_writer{nullptr};  ///< The connection that last began a write transaction.
 
   // For the one whose turn it is:
   Pace pace;
@@ -176,8 +178,8 @@ class Connection {
   [[nodiscard]] std::string real_path() const { return sqlite3_db_filename(handle(), "main"); }
   /// Opened without a WAL, because none can be made in the folder.
   [[nodiscard]] bool is_immutable() const;
-  /// Before a write: the page cache is small until the first one.
-  void enlarge_cache();
+  /// Before a write: the page cache is small until the first one, and large while no other connection writes.
+  void size_cache();
   /// Whether commits from now on are synced.
   void set_durability(Durability durability);
   /// For the commits from now on; outside of a transaction.
@@ -213,7 +215,8 @@ class Connection {
   BusyHandler gate_busy_{Duration{0}};
   std::deque<WriterQueue::Handle> counted_;
   std::uint64_t own_commits_{0};
-  bool large_cache_{false};
+  int cache_pages_{0};  ///< as size_cache() last set it
+  int writes_until_alone_{0};
   Sync sync_{Sync::now};
   std::int64_t page_size_{4096};  ///< of a connection that writes; fixed in WAL mode
   int wal_pages_{0};
