@@ -67,6 +67,72 @@ TEST_CASE_METHOD(EachErrorCode, "a drain of subscriptions outlasts the errors th
   CHECK(sink.size() == (passes ? 1 : 0));
 }
 
+/// Fails each call of now() while `fails` says so.
+class FailingWhile final : public ForwardingRepository {
+ public:
+  FailingWhile(std::unique_ptr<IEventRepository> inner, ErrorCode code, std::function<bool()> fails)
+      : ForwardingRepository(std::move(inner)), code_(code), fails_(std::move(fails)) {}
+
+  Timestamp now() override {
+    if (fails_()) throw StorageError(code_, "trouble");
+    return inner_->now();
+  }
+
+ private:
+  ErrorCode code_;
+  std::function<bool()> fails_;
+};
+
+/// Stops a runner of subscriptions during a delivery, which ends while the store fails so many times.
+class StopInTrouble : public EachErrorCode {
+ protected:
+  StopInTrouble() {
+    REQUIRE(Subscriptions(*make_memory_repository(database)).add({.name = "a", .to = "test:"}));
+    append(1);
+    settings.subscriptions.open = [this](const Subscription&, Timestamp) {
+      return std::make_unique<SinkTransport>(sink);
+    };
+    sink.close();
+  }
+  std::unique_ptr<IEventRepository> store_that_fails(int times) {
+    return std::make_unique<FailingWhile>(make_memory_repository(database), code,
+                                          [this, times] { return armed && ++failures <= times; });
+  }
+
+  SubscriptionRunnerOptions settings;
+  std::atomic<int> failures{0};
+};
+
+TEST_CASE_METHOD(StopInTrouble, "a stop of subscriptions waits for the store only where that can help") {
+  INFO(to_string(code));
+  settings.shutdown_deadline = 1h;
+  SubscriptionRunner runner(store_that_fails(3), settings, telemetry);
+  std::thread running([&] { (void)runner.run(); });
+  CHECK(eventually([&] { return sink.somebody_waits(); }));
+  runner.stop();
+  armed = true;
+  sink.open();
+  running.join();
+  CHECK(runner.total().delivered == (passes ? 1 : 0));
+}
+
+TEST_CASE_METHOD(StopInTrouble, "a stuck runner of subscriptions can be destroyed while its store stays away") {
+  INFO(to_string(code));
+  settings.shutdown_deadline = 10ms;
+  {
+    SubscriptionRunner runner(store_that_fails(1000000), settings, telemetry);
+    RunSummary summary;
+    std::thread running([&] { summary = runner.run(); });
+    CHECK(eventually([&] { return sink.somebody_waits(); }));
+    runner.stop();
+    running.join();
+    CHECK(summary.stuck);
+    armed = true;
+    sink.open();
+  }
+  CHECK(Subscriptions(*make_memory_repository(database)).stats().at(0).waiting == 1);
+}
+
 /// Has no room for a note.
 class WithoutRoom final : public ForwardingRepository {
  public:

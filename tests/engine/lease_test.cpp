@@ -84,6 +84,16 @@ TEST_CASE_METHOD(TwoHolders,
   CHECK(count(second, 0) == 64);
 }
 
+TEST_CASE_METHOD(TwoHolders, "a renewal writes nothing until a quarter of the lease has passed") {
+  const std::optional<std::string> before = store->note(first.note_name());
+  wait(4s);
+  (void)first.renew(*store);
+  CHECK(store->note(first.note_name()) == before);
+  wait(2s);
+  (void)first.renew(*store);
+  CHECK(store->note(first.note_name()) != before);
+}
+
 TEST_CASE_METHOD(Engine, "a lease for one route needs no route named, as in earlier releases") {
   PartitionLease first("g", "a", 20s);
   PartitionLease second("g", "b", 20s);
@@ -210,6 +220,21 @@ TEST_CASE_METHOD(WithRoutes, "a relay that can't deliver leaves its route to the
         Partitions::hash_of(event.aggregate_id) % 64 == Partitions::hash_of(probed[0].aggregate_id) % 64)
       ++same_partition;
   CHECK(deliver_all(*other, of_route(0)).size() == 60 - same_partition);
+}
+
+TEST_CASE_METHOD(WithRoutes, "a relay leaves a paused route at the next claim, and takes it back as soon") {
+  const auto holds_orders = [&] {
+    const std::vector<PartitionLease::Holder> holders = PartitionLease::holders(*store, "", 0);
+    return std::any_of(holders.begin(), holders.end(), [](const auto& one) { return one.partitions.bits != 0; });
+  };
+  REQUIRE(take(of_route(1)).empty());
+  REQUIRE(holds_orders());
+  gates["a"][0]->set_paused(true);
+  REQUIRE(take(of_route(1)).empty());
+  CHECK_FALSE(holds_orders());
+  gates["a"][0]->set_paused(false);
+  REQUIRE(take(of_route(1)).empty());
+  CHECK(holds_orders());
 }
 
 TEST_CASE_METHOD(WithRoutes, "a worker takes no event of a partition that its relay holds for another route only") {

@@ -2,6 +2,8 @@
 
 #include "waybill/subscription_runner.hpp"
 
+#include <pthread.h>
+
 #include <thread>
 
 #include "engine/runner_fixture.hpp"
@@ -56,6 +58,41 @@ TEST_CASE_METHOD(RunningSubscriptions,
   CHECK(summary.breaker_open);
   const SubscriptionStats refused = Subscriptions(*store).stats().at(4);
   CHECK(std::tuple(refused.waiting, refused.last_error) == std::tuple(1500U, "not allowed"));
+}
+
+/// Makes the start of any thread fail, by asking for a stack that no process can have.
+class NoMoreThreads {
+ public:
+  NoMoreThreads() {
+    REQUIRE(::pthread_getattr_default_np(&usual_) == 0);
+    pthread_attr_t huge;
+    ::pthread_attr_init(&huge);
+    REQUIRE(::pthread_attr_setstacksize(&huge, (SIZE_MAX / 4 + 1) * 3) == 0);
+    REQUIRE(::pthread_setattr_default_np(&huge) == 0);
+    ::pthread_attr_destroy(&huge);
+  }
+  ~NoMoreThreads() {
+    ::pthread_setattr_default_np(&usual_);
+    ::pthread_attr_destroy(&usual_);
+  }
+  NoMoreThreads(const NoMoreThreads&) = delete;
+  NoMoreThreads& operator=(const NoMoreThreads&) = delete;
+
+ private:
+  pthread_attr_t usual_{};
+};
+
+TEST_CASE_METHOD(RunningSubscriptions, "a runner that gets no thread says so, and delivers when it has one") {
+  subscribe("a");
+  append(1);
+  std::optional<NoMoreThreads> shortage(std::in_place);
+  SubscriptionRunner runner(make_memory_repository(database), settings, telemetry,
+                            [&](LogLevel level, std::string_view) {
+                              if (level == LogLevel::error) shortage.reset();
+                            });
+  runner.drain();
+  CHECK(runner.run().total.delivered == 1);
+  CHECK_FALSE(shortage);
 }
 
 TEST_CASE("a condition on a member is matched by its text, in objects at any depth") {
