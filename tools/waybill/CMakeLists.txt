@@ -21,6 +21,7 @@ add_executable(waybill_command
   main.cpp
   output/daily.cpp
   output/health_report.cpp
+  output/json_text.cpp
   output/route_json.cpp
   output/text.cpp
   process_memory.cpp

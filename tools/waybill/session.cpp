@@ -9,6 +9,7 @@
 #include "config/arguments.hpp"
 #include "config/store_list.hpp"
 #include "otlp/tracing.hpp"
+#include "output/json_text.hpp"
 #include "output/text.hpp"
 #include "waybill/origin.hpp"
 #include "waybill/redaction.hpp"
@@ -29,9 +30,8 @@ spdlog::level::level_enum spdlog_level(LogLevel level) {
 }
 
 std::string json_line(std::string_view level, std::string_view message) {
-  const nlohmann::ordered_json object{
-      {"time", format_time(SystemClock{}.now())}, {"level", level}, {"message", without_secrets(message)}};
-  return printable_json(object.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace)) + "\n";
+  const Timestamp now = SystemClock{}.now();
+  return printable_json(object_text({{"time", now}, {"level", level}, {"message", without_secrets(message)}})) + "\n";
 }
 
 std::string text_line(std::string_view level, std::string_view message) {
@@ -165,7 +165,7 @@ void Session::tell(const std::string& line) const {
 }
 
 void Session::pass_check(const std::string& line) const {
-  common.json ? print_line(nlohmann::ordered_json{{"ok", true}, {"message", safe_text(line)}}.dump()) : tell(line);
+  common.json ? print_line(object_text({{"ok", true}, {"message", safe_text(line)}})) : tell(line);
 }
 
 void Session::complain(std::string_view verb, const std::string& message) const {

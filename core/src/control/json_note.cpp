@@ -15,6 +15,8 @@ nlohmann::json parse_note(std::string_view text) {
 
 }  // namespace
 
+nlohmann::json json_object(detail::Members<nlohmann::json> members) { return detail::object_of(members); }
+
 nlohmann::json read_json_note(IEventQueries& store, std::string_view name) {
   return parse_note(store.note(name).value_or(""));
 }
@@ -40,21 +42,21 @@ nlohmann::json& object_at(nlohmann::json& object, const std::string& key) {
   return member;
 }
 
-std::string text_at(const nlohmann::json& object, const std::string& key) {
+std::string text_at(const nlohmann::json& object, std::string_view key) {
   const nlohmann::json& member = member_at(object, key);
   return member.is_string() ? member.get<std::string>() : std::string{};
 }
 
-std::uint64_t count_at(const nlohmann::json& object, const std::string& key) {
+std::uint64_t count_at(const nlohmann::json& object, std::string_view key) {
   const nlohmann::json& member = member_at(object, key);
   return member.is_number_unsigned() ? member.get<std::uint64_t>() : 0;
 }
 
-std::optional<Timestamp> time_at(const nlohmann::json& object, const std::string& key) {
+std::optional<Timestamp> time_at(const nlohmann::json& object, std::string_view key) {
   return parse_time(text_at(object, key));
 }
 
-Duration duration_at(const nlohmann::json& object, const std::string& key) {
+Duration duration_at(const nlohmann::json& object, std::string_view key) {
   return parse_duration(text_at(object, key)).value_or(Duration{0});
 }
 

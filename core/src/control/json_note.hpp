@@ -9,10 +9,15 @@
 #include <string>
 #include <string_view>
 
+#include "waybill/detail/json_members.hpp"
 #include "waybill/event_repository.hpp"
 
 namespace waybill {
 
+using detail::push_object;
+using detail::set_members;
+
+[[nodiscard]] nlohmann::json json_object(detail::Members<nlohmann::json> members);
 /// Returns null when the note does not exist.
 [[nodiscard]] nlohmann::json read_json_note(IEventQueries& store, std::string_view name);
 /// Works as edit_note(), and writes nothing if `edit` leaves null.
@@ -22,9 +27,9 @@ void edit_json_note(IEventQueries& store, std::string_view name, const std::func
 [[nodiscard]] const nlohmann::json& member_at(const nlohmann::json& object, std::string_view key);
 /// Returns a member to write to, after making both it and `object` objects.
 nlohmann::json& object_at(nlohmann::json& object, const std::string& key);
-[[nodiscard]] std::string text_at(const nlohmann::json& object, const std::string& key);
-[[nodiscard]] std::uint64_t count_at(const nlohmann::json& object, const std::string& key);
-[[nodiscard]] std::optional<Timestamp> time_at(const nlohmann::json& object, const std::string& key);
-[[nodiscard]] Duration duration_at(const nlohmann::json& object, const std::string& key);
+[[nodiscard]] std::string text_at(const nlohmann::json& object, std::string_view key);
+[[nodiscard]] std::uint64_t count_at(const nlohmann::json& object, std::string_view key);
+[[nodiscard]] std::optional<Timestamp> time_at(const nlohmann::json& object, std::string_view key);
+[[nodiscard]] Duration duration_at(const nlohmann::json& object, std::string_view key);
 
 }  // namespace waybill

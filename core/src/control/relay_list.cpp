@@ -100,26 +100,25 @@ ListedRelay relay_in(const nlohmann::json& entry, const std::string& file, Times
 }
 
 nlohmann::json relay_entry(const ListedRelay& relay) {
-  nlohmann::json entry{{"id", relay.id},
-                       {"owner", relay.owner},
-                       {"host", relay.host},
-                       {"pid", relay.pid},
-                       {"version", relay.version},
-                       {"started", format_time(relay.started)},
-                       {"lease", format_duration(relay.lease)},
-                       {"partition_group", relay.partition_group},
-                       {"partition_owner", relay.partition_owner},
-                       {"routes", nlohmann::json::array()}};
+  nlohmann::json entry = json_object({{"id", relay.id},
+                                      {"owner", relay.owner},
+                                      {"host", relay.host},
+                                      {"pid", relay.pid},
+                                      {"version", relay.version},
+                                      {"started", relay.started},
+                                      {"lease", format_duration(relay.lease)},
+                                      {"partition_group", relay.partition_group},
+                                      {"partition_owner", relay.partition_owner},
+                                      {"routes_only", true, !relay.serves_subscriptions},
+                                      {"write_once", true, relay.write_once},
+                                      {"routes", nlohmann::json::array()}});
   for (const ListedRoute& route : relay.routes)
-    entry["routes"].push_back({{"route", route.name}, {"pattern", route.pattern}, {"workers", route.workers}});
-  if (!relay.serves_subscriptions) entry["routes_only"] = true;
-  if (relay.write_once) entry["write_once"] = true;
-  for (const ListedSource& source : relay.sources) {
-    nlohmann::json one{{"source", source.name}, {"trouble", source.trouble}};
-    if (source.lag) one["lag"] = *source.lag;
-    if (source.behind_since) one["behind_since"] = format_time(*source.behind_since);
-    entry["sources"].push_back(std::move(one));
-  }
+    push_object(entry["routes"], {{"route", route.name}, {"pattern", route.pattern}, {"workers", route.workers}});
+  for (const ListedSource& source : relay.sources)
+    push_object(entry["sources"], {{"source", source.name},
+                                   {"trouble", source.trouble},
+                                   {"lag", source.lag, source.lag.has_value()},
+                                   {"behind_since", source.behind_since, source.behind_since.has_value()}});
   return entry;
 }
 
@@ -279,10 +278,7 @@ bool RelayRegistration::sign(IEventRepository& store, std::vector<ListedSource> 
   // A drain signs late, and the leases that it has taken until then must not look like those of a predecessor.
   if (joins) relay_.started = now - (steady_time() - made_);
   nlohmann::json own = relay_entry(relay_);
-  if (must_renew()) {
-    own["renewed"] = format_time(now);
-    own["pid_space"] = space_of_process_ids();
-  }
+  if (must_renew()) set_members(own, {{"renewed", now}, {"pid_space", space_of_process_ids()}});
   bool was_listed = false;
   edit_json_note(store, notes::kRelays, [&](nlohmann::json& entries) {
     nlohmann::json kept = nlohmann::json::array();

@@ -88,9 +88,9 @@ void enter_command(const DestinationCommand& command, Timestamp now, nlohmann::j
   if (!route.changed) return;
   nlohmann::json& entry = object_at(commands, route.pattern);
   if (command.kind == DestinationCommand::Kind::pause)
-    entry["paused"] = {{"since", format_time(now)}, {"by", command.by}, {"reason", command.reason}};
+    entry["paused"] = json_object({{"since", now}, {"by", command.by}, {"reason", command.reason}});
   else  // Whoever resumes a route does not want to wait for its breaker either.
-    entry = {{"tries", count_at(entry, "tries") + 1}};
+    entry = json_object({{"tries", count_at(entry, "tries") + 1}});
   route.paused = pause_in(entry);
 }
 

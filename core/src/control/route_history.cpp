@@ -47,15 +47,15 @@ RouteSample sample_in(const nlohmann::json& object) {
 }
 
 void write_sample(const RouteSample& sample, nlohmann::json& object) {
-  if (sample.backlog) object["backlog"] = *sample.backlog;
-  if (sample.peak > 0) object["peak"] = sample.peak;
-  if (sample.failed > 0) object["failed"] = sample.failed;
-  if (sample.slowest_us > 0) object["slowest"] = sample.slowest_us;
+  set_members(object, {{"backlog", sample.backlog, sample.backlog.has_value()},
+                       {"peak", sample.peak, sample.peak > 0},
+                       {"failed", sample.failed, sample.failed > 0},
+                       {"slowest", sample.slowest_us, sample.slowest_us > 0}});
   for (const auto& [number, events] : sample.latencies) object_at(object, "latencies")[std::to_string(number)] = events;
 }
 
 void add_to_sheet(std::uint64_t step, const RouteSamples& samples, nlohmann::json& sheet) {
-  if (member_at(sheet, "sheet") != step / kStepsOnSheet) sheet = {{"sheet", step / kStepsOnSheet}};
+  if (member_at(sheet, "sheet") != step / kStepsOnSheet) sheet = json_object({{"sheet", step / kStepsOnSheet}});
   for (const auto& [pattern, sample] : samples) {
     nlohmann::json& object = object_at(object_at(sheet, std::to_string(step % kStepsOnSheet)), pattern);
     RouteSample sum = sample_in(object);

@@ -32,22 +32,23 @@ nlohmann::json route_entry(const RouteState& route, std::uint64_t relay, const n
     state.last_error = text_at(old, "error");  // The last error outlasts a restart.
     state.last_error_time = time_at(old, "error_time");
   }
-  nlohmann::json entry{{"pattern", route.pattern.to_string()}, {"name", route.name}, {"error", state.last_error}};
-  if (relay != 0) entry["relay"] = relay;
-  if (route.ordering == Ordering::aggregate) entry["ordered"] = true;
-  if (route.dead_head == DeadHead::skip) entry["skips_dead"] = true;
-  if (!route.rate.empty()) entry["rate"] = route.rate;
-  if (state.last_error_time) entry["error_time"] = format_time(*state.last_error_time);
-  if (state.down_since) entry["down_since"] = format_time(*state.down_since);
-  if (state.next_try) entry["next_try"] = format_time(*state.next_try);
-  if (state.down_since || state.endpoints_paused > 0) entry["longest_pause"] = format_duration(route.longest_pause);
-  entry["endpoints_paused"] = state.endpoints_paused;
-  entry["endpoints"] = nlohmann::json::array();
+  nlohmann::json entry = json_object(
+      {{"pattern", route.pattern.to_string()},
+       {"name", route.name},
+       {"error", state.last_error},
+       {"relay", relay, relay != 0},
+       {"ordered", true, route.ordering == Ordering::aggregate},
+       {"skips_dead", true, route.dead_head == DeadHead::skip},
+       {"rate", route.rate, !route.rate.empty()},
+       {"error_time", state.last_error_time, state.last_error_time.has_value()},
+       {"down_since", state.down_since, state.down_since.has_value()},
+       {"next_try", state.next_try, state.next_try.has_value()},
+       {"longest_pause", format_duration(route.longest_pause), state.down_since || state.endpoints_paused > 0},
+       {"endpoints_paused", state.endpoints_paused},
+       {"endpoints", nlohmann::json::array()}});
   for (const PausedEndpoint& one : state.endpoints)
-    entry["endpoints"].push_back({{"endpoint", one.name},
-                                  {"since", format_time(one.since)},
-                                  {"next_try", format_time(one.next_try)},
-                                  {"last_error", one.error}});
+    push_object(entry["endpoints"],
+                {{"endpoint", one.name}, {"since", one.since}, {"next_try", one.next_try}, {"last_error", one.error}});
   return entry;
 }
 

@@ -30,7 +30,7 @@ SourcePlace read_source_place(IEventQueries& store, const std::string& source) {
 }
 
 void write_source_place(IEventQueries& store, const std::string& source, const SourcePlace& place) {
-  const nlohmann::json note{{"checkpoint", place.checkpoint}, {"wanted_bytes", place.wanted_bytes}};
+  const nlohmann::json note = json_object({{"checkpoint", place.checkpoint}, {"wanted_bytes", place.wanted_bytes}});
   store.set_note(place_note(source), note.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
 }
 

@@ -2,6 +2,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "output/json_text.hpp"
 #include "output/text.hpp"
 
 namespace waybill::cli {
@@ -9,11 +10,10 @@ namespace {
 
 void print_json(const std::vector<DailyCount>& lines) {
   for (const DailyCount& line : lines)
-    print_line(nlohmann::ordered_json{{"stat_date", format_day(line.day)},
-                                      {"event_type", line.event_type},
-                                      {"publish_status", static_cast<int>(line.status)},
-                                      {"event_count", line.count}}
-                   .dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
+    print_line(object_text({{"stat_date", format_day(line.day)},
+                            {"event_type", line.event_type},
+                            {"publish_status", static_cast<int>(line.status)},
+                            {"event_count", line.count}}));
 }
 
 void print_table(const std::vector<DailyCount>& lines) {

@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "config/command_line.hpp"
+#include "output/json_text.hpp"
 #include "output/route_json.hpp"
 #include "output/text.hpp"
 #include "subscriptions/report.hpp"
@@ -14,26 +15,25 @@ using nlohmann::ordered_json;
 
 ordered_json route_health_json(const DestinationHealth& route) {
   const DestinationState& state = route.state;
-  ordered_json object{{"route", route.name},
-                      {"backlog", route.backlog},
-                      {"destination", state.down_since ? "down" : "up"},
-                      {"since", time_or_null(state.down_since)},
-                      {"next_try", time_or_null(state.next_try)},
-                      {"last_error", state.last_error_time ? ordered_json(state.last_error) : ordered_json()},
-                      {"last_error_time", time_or_null(state.last_error_time)},
-                      {"pattern", route.key},
-                      {"paused", pause_json(route.paused)},
-                      {"advice", state.down_since ? ordered_json(cure_for(state.last_error)) : ordered_json()},
-                      {"status", to_string(route.status)}};
-  if (!route.label.empty()) object["label"] = route.label;
-  if (!route.rate.empty()) object["rate"] = route.rate;
+  ordered_json object =
+      json_object({{"route", route.name},
+                   {"backlog", route.backlog},
+                   {"destination", state.down_since ? "down" : "up"},
+                   {"since", state.down_since},
+                   {"next_try", state.next_try},
+                   {"last_error", state.last_error_time ? ordered_json(state.last_error) : ordered_json()},
+                   {"last_error_time", state.last_error_time},
+                   {"pattern", route.key},
+                   {"paused", pause_json(route.paused)},
+                   {"advice", state.down_since ? ordered_json(cure_for(state.last_error)) : ordered_json()},
+                   {"status", to_string(route.status)},
+                   {"label", route.label, !route.label.empty()},
+                   {"rate", route.rate, !route.rate.empty()}});
   if (state.endpoints_paused == 0) return object;
-  object["endpoints_paused"] = state.endpoints_paused;
+  set_members(object, {{"endpoints_paused", state.endpoints_paused}});
   for (const PausedEndpoint& one : state.endpoints)
-    object["endpoints"].push_back({{"endpoint", one.name},
-                                   {"last_error", one.error},
-                                   {"next_try", format_time(one.next_try)},
-                                   {"since", format_time(one.since)}});
+    push_object(object["endpoints"],
+                {{"endpoint", one.name}, {"last_error", one.error}, {"next_try", one.next_try}, {"since", one.since}});
   return object;
 }
 
@@ -56,25 +56,26 @@ std::string cures_of(const std::vector<Explanation>& reasons, const Session& ses
 }
 
 ordered_json problem_json(const Problem& problem) {
-  ordered_json object{{"kind", to_string(problem.kind)},
-                      {"name", problem.name},
-                      {"since", time_or_null(problem.since)},
-                      {"events", problem.events},
-                      {"deliveries", problem.deliveries},
-                      {"reason", problem.reason},
-                      {"detail", problem.detail},
-                      {"fault", is_fault(problem.kind)}};
-  if (const auto& one = problem.destination) {
-    object[one->is_subscription ? "subscription" : "pattern"] = one->key;
-    if (!one->label.empty()) object["label"] = one->label;
-  }
-  if (problem.until) object["until"] = format_time(*problem.until);
-  if (!problem.event_no.empty()) object["event_no"] = problem.event_no;
-  if (!problem.holder.empty()) object["holder"] = problem.holder;
-  if (problem.is_sampled) object["at_least"] = true;
-  if (problem.kind == Problem::Kind::down) object["advice"] = cure_for(problem.reason);
-  if (!problem.advice.empty()) object["advice"] = problem.advice;
-  if (const std::string cure = cure_for(problem); !cure.empty()) object["cure"] = cure;
+  ordered_json object = json_object({{"kind", to_string(problem.kind)},
+                                     {"name", problem.name},
+                                     {"since", problem.since},
+                                     {"events", problem.events},
+                                     {"deliveries", problem.deliveries},
+                                     {"reason", problem.reason},
+                                     {"detail", problem.detail},
+                                     {"fault", is_fault(problem.kind)}});
+  if (const auto& one = problem.destination)
+    set_members(object, {{one->is_subscription ? "subscription" : "pattern", one->key},
+                         {"label", one->label, !one->label.empty()}});
+  const bool is_down = problem.kind == Problem::Kind::down;
+  const std::string cure = cure_for(problem);
+  set_members(object, {{"until", problem.until, problem.until.has_value()},
+                       {"event_no", problem.event_no, !problem.event_no.empty()},
+                       {"holder", problem.holder, !problem.holder.empty()},
+                       {"at_least", true, problem.is_sampled},
+                       {"advice", cure_for(problem.reason), is_down},
+                       {"advice", problem.advice, !problem.advice.empty()},
+                       {"cure", cure, !cure.empty()}});
   return object;
 }
 
@@ -101,29 +102,29 @@ ordered_json stats_json(const StoreCounts& counts, const StoreHealth& health, co
   const Stats& stats = counts.stats;
   ordered_json object;
   for (const Status status : kAllStatuses) object["by_status"][std::string{to_string(status)}] = stats.of(status);
-  object["dead"] = stats.dead;
-  if (counts.unwritten > 0) object["unwritten"] = counts.unwritten;
-  object["backlog"] = backlog_of(counts);
-  object["oldest_pending_age_s"] =
-      stats.oldest_pending ? ordered_json(age_of(*stats.oldest_pending, counts.time) / std::chrono::seconds{1})
-                           : ordered_json();
-  object["unroutable"] = health.unroutable ? ordered_json(*health.unroutable) : ordered_json();
-  object["archived"] = stats.archived;
-  object["purged"] = stats.purged;
-  object["dropped"] = stats.dropped;
+  std::optional<std::int64_t> age;
+  if (stats.oldest_pending) age = age_of(*stats.oldest_pending, counts.time) / std::chrono::seconds{1};
+  set_members(object, {{"dead", stats.dead},
+                       {"unwritten", counts.unwritten, counts.unwritten > 0},
+                       {"backlog", backlog_of(counts)},
+                       {"oldest_pending_age_s", age},
+                       {"unroutable", health.unroutable},
+                       {"archived", stats.archived},
+                       {"purged", stats.purged},
+                       {"dropped", stats.dropped}});
   for (const DroppedClass& one : stats.dropped_by_class)
-    object["dropped_by_class"].push_back({{"class", one.pattern}, {"events", one.events}});
+    push_object(object["dropped_by_class"], {{"class", one.pattern}, {"events", one.events}});
   if (const auto& salvages = stats.salvages)
-    object["salvages"] = {
-        {"lost", salvages->lost}, {"last_time", format_time(salvages->last)}, {"last_report", salvages->report}};
+    object["salvages"] =
+        json_object({{"lost", salvages->lost}, {"last_time", salvages->last}, {"last_report", salvages->report}});
   object["routes"] = ordered_json::array();
   for (const DestinationHealth& route : health.routes) object["routes"].push_back(route_health_json(route));
   for (const SourceLosses& one : losses)
-    object["source_losses"].push_back({{"source", one.source},
-                                       {"messages", one.messages},
-                                       {"uncounted", one.uncounted},
-                                       {"last_time", format_time(one.last_time)},
-                                       {"last_reason", one.last_reason}});
+    push_object(object["source_losses"], {{"source", one.source},
+                                          {"messages", one.messages},
+                                          {"uncounted", one.uncounted},
+                                          {"last_time", one.last_time},
+                                          {"last_reason", one.last_reason}});
   if constexpr (kWithSubscriptions)
     if (!counts.subscriptions.empty()) object["subscriptions"] = subscription_counts_json(counts, health);
   for (const Problem& problem : health.problems) object["problems"].push_back(problem_json(problem));

@@ -5,6 +5,7 @@
 #include <optional>
 #include <vector>
 
+#include "output/json_text.hpp"
 #include "waybill/detail/relay_list.hpp"
 #include "waybill/detail/route_commands.hpp"
 
@@ -14,10 +15,8 @@ namespace waybill::cli {
 [[nodiscard]] nlohmann::ordered_json relays_json(const RelayList& list);
 [[nodiscard]] nlohmann::ordered_json commanded_json(const CommandResult& result);
 [[nodiscard]] nlohmann::ordered_json group_json(const FailureGroup& group);
-/// Returns the object as one line. Invalid UTF-8, which stored texts may hold, is replaced.
 /// Gives an event's JSON object the member `dead_for`, if the search has found dead deliveries of it.
 void add_dead_for(const FoundEvents& found, const Event& event, std::string& event_json);
-[[nodiscard]] std::string json_text(const nlohmann::ordered_json& object);
 [[nodiscard]] nlohmann::ordered_json pause_json(const std::optional<Pause>& pause);
 
 }  // namespace waybill::cli

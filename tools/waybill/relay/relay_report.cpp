@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "config/command_line.hpp"
+#include "output/json_text.hpp"
 #include "output/text.hpp"
 #include "verb.hpp"
 #include "waybill/detail/source_notes.hpp"
@@ -14,17 +15,17 @@ namespace {
 nlohmann::ordered_json summary_json(const StoreReport& report) {
   const RunSummary& summary = report.summary;
   const StepResult& total = summary.total;
-  return {{"claimed", total.claimed},
-          {"delivered", total.delivered},
-          {"failed", total.retried + total.rejected},
-          {"released", total.released},
-          {"dead", total.dead},
-          {"fenced", total.fenced},
-          {"recovered", total.recovered},
-          {"left", report.left ? nlohmann::ordered_json(*report.left) : nullptr},
-          {"destination_down", summary.breaker_open},
-          {"finished", summary.finished},
-          {"store_error", summary.store_error}};
+  return json_object({{"claimed", total.claimed},
+                      {"delivered", total.delivered},
+                      {"failed", total.retried + total.rejected},
+                      {"released", total.released},
+                      {"dead", total.dead},
+                      {"fenced", total.fenced},
+                      {"recovered", total.recovered},
+                      {"left", report.left},
+                      {"destination_down", summary.breaker_open},
+                      {"finished", summary.finished},
+                      {"store_error", summary.store_error}});
 }
 
 std::string summary_line(const StoreReport& report, const char* who_is_away) {
@@ -39,7 +40,7 @@ void print_summary_json(const ServiceReport& report, std::span<const Session> st
   for (std::size_t at = 0; at < stores.size(); ++at)
     if (const std::string& name = stores[at].common.served_as; !name.empty())
       object["stores"][name] = summary_json(report.stores[at]);
-  std::fprintf(stderr, "%s\n", object.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace).c_str());
+  std::fprintf(stderr, "%s\n", json_text(object).c_str());
 }
 
 void tell_of_sources(const Session& session, const std::vector<SourceStatus>& sources) {
@@ -63,8 +64,7 @@ void tell_of_store(const Session& session, const StoreReport& report) {
 }  // namespace
 
 std::string revival_advice(const Session& store) {
-  if (store.common.store.starts_with("memory:"))
-    return "a store in memory has its dead events only until this run ends";
+  if (is_memory_store(store.common.store)) return "a store in memory has its dead events only until this run ends";
   return "`" + command_for(store, "retry") + " --status dead` gives dead events a fresh start, unless cancelled";
 }
 

@@ -17,6 +17,7 @@
 #include "waybill/backends/postgres.hpp"
 #endif
 #ifdef WAYBILL_WITH_SQLITE
+#include "output/json_text.hpp"
 #include "waybill/backends/sqlite.hpp"
 #endif
 
@@ -61,10 +62,10 @@ BackupFacts on_stored_data(const Session& session, const BackupFile& file, OpenM
 
 int tell_of_backup(const BackupFacts& facts, const char* done, const BackupFile& file, const Session& session) {
   if (session.common.json) {
-    nlohmann::ordered_json object{{"file", file.path}, {"events", facts.events}};
-    if (!facts.taken.empty()) object["taken"] = facts.taken;
-    if (!facts.set_aside.empty()) object["replaced"] = facts.set_aside;
-    print_json_line(object.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
+    print_json_line(object_text({{"file", file.path},
+                                 {"events", facts.events},
+                                 {"taken", facts.taken, !facts.taken.empty()},
+                                 {"replaced", facts.set_aside, !facts.set_aside.empty()}}));
     return kDone;
   }
   print_line(safe_text(counted(static_cast<std::size_t>(facts.events), "event") + done + file.path +

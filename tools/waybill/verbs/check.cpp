@@ -6,6 +6,7 @@
 
 #include "config/arguments.hpp"
 #include "output/health_report.hpp"
+#include "output/json_text.hpp"
 #include "output/text.hpp"
 #include "session.hpp"
 #include "verb.hpp"
@@ -213,10 +214,10 @@ void print_plugin_line(const std::vector<Measure>& measures, State state) {
 
 void print_json(const std::vector<Measure>& measures, const std::vector<Problem>& problems,
                 const std::vector<Finding>& findings, State state, const Session& session) {
-  nlohmann::ordered_json object{{"state", kStateNames[static_cast<int>(state)]}};
+  nlohmann::ordered_json object = json_object({{"state", kStateNames[static_cast<int>(state)]}});
   for (const Measure& m : measures)
-    object[m.name] = {
-        {"value", m.value}, {"warn", m.warn}, {"crit", m.crit}, {"state", kStateNames[static_cast<int>(m.state)]}};
+    object[m.name] = json_object(
+        {{"value", m.value}, {"warn", m.warn}, {"crit", m.crit}, {"state", kStateNames[static_cast<int>(m.state)]}});
   for (const Problem& one : problems)
     if (one.kind != Problem::Kind::dead)
       object[std::string{to_string(one.kind)}][one.destination ? "routes" : "findings"].push_back(
@@ -224,8 +225,8 @@ void print_json(const std::vector<Measure>& measures, const std::vector<Problem>
            {"detail", one.detail},
            {"advice", advice_for(one, session)}});
   for (const Finding& one : findings)
-    object["table"]["findings"].push_back({{"name", one.name}, {"detail", one.detail}, {"advice", one.advice}});
-  print_json_line(object.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
+    push_object(object["table"]["findings"], {{"name", one.name}, {"detail", one.detail}, {"advice", one.advice}});
+  print_json_line(json_text(object));
 }
 
 int run(const CheckOptions& options, const Session& session) {

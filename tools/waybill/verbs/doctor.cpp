@@ -8,6 +8,7 @@
 #include "config/command_line.hpp"
 #include "config/source_list.hpp"
 #include "output/health_report.hpp"
+#include "output/json_text.hpp"
 #include "output/text.hpp"
 #include "session.hpp"
 #include "store/store_file.hpp"
@@ -162,11 +163,10 @@ class Examination {
 
 void print_json(const std::vector<Finding>& findings) {
   for (const Finding& finding : findings)
-    print_json_line(nlohmann::ordered_json{{"level", level_name(finding.level)},
-                                           {"name", finding.name},
-                                           {"detail", finding.detail},
-                                           {"advice", finding.advice}}
-                        .dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
+    print_json_line(object_text({{"level", level_name(finding.level)},
+                                 {"name", finding.name},
+                                 {"detail", finding.detail},
+                                 {"advice", finding.advice}}));
 }
 
 void print_table(const std::vector<Finding>& findings) {

@@ -17,6 +17,7 @@
 #include "waybill/backends/postgres.hpp"
 #endif
 #ifdef WAYBILL_WITH_SQLITE
+#include "output/json_text.hpp"
 #include "waybill/backends/sqlite.hpp"
 #endif
 
@@ -111,8 +112,7 @@ void print_plan(const Url& url, const InitOptions& options, const Session& sessi
   std::vector<std::string> changes = planned_changes(url, session);
   if (!options.origin.empty()) changes.push_back("set the origin to " + options.origin);
   if (session.common.json) {
-    const nlohmann::ordered_json plan{{"store", session.store_name()}, {"dry_run", true}, {"changes", changes}};
-    print_json_line(plan.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
+    print_json_line(object_text({{"store", session.store_name()}, {"dry_run", true}, {"changes", changes}}));
     return;
   }
   for (const std::string& change : changes) print_line(safe_text(session.common.log_prefix + "would " + change));
@@ -134,7 +134,7 @@ int run(const InitOptions& options, const Session& session) {
   const auto repository = create_store(session, url);
   if (!options.origin.empty()) repository->set_note(kOriginNote, options.origin);
   if (session.common.json)
-    print_line(nlohmann::ordered_json{{"store", session.store_name()}, {"ready", true}}.dump());
+    print_line(object_text({{"store", session.store_name()}, {"ready", true}}));
   else
     session.tell("init: " + session.store_name() + " is ready");
   return kDone;

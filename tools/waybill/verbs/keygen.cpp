@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 #include <system_error>
 
+#include "output/json_text.hpp"
 #include "output/text.hpp"
 #include "session.hpp"
 #include "verb.hpp"
@@ -41,12 +42,9 @@ Action define_keygen(CLI::App& app, Session& session) {
   return [out, &session] {
     const CurveKeys keys = make_curve_keys();
     const std::string both = "public " + keys.public_key + "\nsecret " + keys.secret_key + "\n";
-    nlohmann::ordered_json object{{"public", keys.public_key}};
-    if (out->empty())
-      object["secret"] = keys.secret_key;
-    else
-      write_secret(*out, both);
-    print(session.common.json ? object.dump() + "\n" : out->empty() ? both : "public " + keys.public_key + "\n");
+    if (!out->empty()) write_secret(*out, both);
+    const std::string object = object_text({{"public", keys.public_key}, {"secret", keys.secret_key, out->empty()}});
+    print(session.common.json ? object + "\n" : out->empty() ? both : "public " + keys.public_key + "\n");
     return kDone;
   };
 }

@@ -5,6 +5,7 @@
 
 #include "config/arguments.hpp"
 #include "config/completion.hpp"
+#include "output/json_text.hpp"
 #include "output/text.hpp"
 #include "session.hpp"
 #include "verb.hpp"
@@ -82,10 +83,11 @@ void write_man_page(std::ostream& out, const std::vector<VerbApp>& verbs) {
 /// Writes one object a line for each verb, with all its options.
 void write_json_manual(std::ostream& out, const std::vector<VerbApp>& verbs) {
   for (const VerbApp& one : verbs) {
-    nlohmann::ordered_json verb{{"verb", one.verb->name}, {"group", one.verb->group}, {"help", one.verb->summary}};
+    nlohmann::ordered_json verb =
+        json_object({{"verb", one.verb->name}, {"group", one.verb->group}, {"help", one.verb->summary}});
     for (const bool common : {false, true})
       for (const OptionHelp& option : describe_options(*one.app, common)) verb["options"][option.usage] = option.text;
-    out << verb.dump() << "\n";
+    out << json_text(verb) << "\n";
   }
 }
 

@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "config/arguments.hpp"
+#include "output/json_text.hpp"
 #include "output/text.hpp"
 #include "session.hpp"
 #include "verb.hpp"
@@ -303,13 +304,12 @@ std::string PutJob::summary() const {
 
 void PutJob::print_json() const {
   if (!session_.common.json) return;
-  nlohmann::ordered_json object{{"inserted", counts_.inserted},
-                                {"duplicates", counts_.duplicates},
-                                {"conflicts", counts_.conflicts},
-                                {"refused", counts_.refused},
-                                {"complete", !stop_}};
-  if (stop_) object["resume_line"] = stop_->line;
-  print_line(object.dump());
+  print_line(object_text({{"inserted", counts_.inserted},
+                          {"duplicates", counts_.duplicates},
+                          {"conflicts", counts_.conflicts},
+                          {"refused", counts_.refused},
+                          {"complete", !stop_},
+                          {"resume_line", stop_ ? stop_->line : 0, stop_.has_value()}}));
 }
 
 /// The batch under way was not written, all before it was.

@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "config/filter.hpp"
+#include "output/json_text.hpp"
 #include "output/text.hpp"
 #include "session.hpp"
 #include "subscriptions/manager.hpp"
@@ -39,7 +40,7 @@ int run_replay(const ReplayOptions& options, const Session& session) {
   const std::size_t count =
       replay_events(*store, subscription, {.search = options.filter.search(*store), .dry_run = options.dry_run});
   if (session.common.json) {
-    print_line(nlohmann::ordered_json{{"queued", count}, {"dry_run", options.dry_run}}.dump());
+    print_line(object_text({{"queued", count}, {"dry_run", options.dry_run}}));
     return kDone;
   }
   print_line(counted(count, "event") + (options.dry_run ? " would be" : "") + " queued for " + subscription.name +

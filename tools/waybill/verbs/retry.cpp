@@ -8,6 +8,7 @@
 
 #include "config/arguments.hpp"
 #include "config/filter.hpp"
+#include "output/json_text.hpp"
 #include "output/text.hpp"
 #include "session.hpp"
 #include "verb.hpp"
@@ -92,13 +93,15 @@ int run_change(const ManualOptions& options, const ManualVerb& manual, const Ses
                  " of subscriptions, also dead; --deliveries include takes them too");
   else if (changed == 0)
     options.filter.advise(session, verb);
-  nlohmann::ordered_json answer{{done, changed}, {"failed", refused.size()}, {"dry_run", request.dry_run}};
-  if (deliveries > 0) answer["deliveries"] = deliveries;
-  if (left_out > 0) answer["left_out"] = left_out;
+  const std::string answer = object_text({{done, changed},
+                                          {"failed", refused.size()},
+                                          {"dry_run", request.dry_run},
+                                          {"deliveries", deliveries, deliveries > 0},
+                                          {"left_out", left_out, left_out > 0}});
   std::string what = counted(changed - deliveries, "event");
   if (deliveries > 0) what = (changed > deliveries ? what + " and " : "") + deliveries_text(deliveries);
   print_line(session.common.json
-                 ? answer.dump()
+                 ? answer
                  : what + (request.dry_run ? " would be " : " ") + done +
                        (request.search.subscription.empty() ? "" : " for " + request.search.subscription));
   return refused.empty() ? kDone : kFailed;

@@ -8,6 +8,7 @@
 #include <thread>
 
 #include "config/arguments.hpp"
+#include "output/json_text.hpp"
 #include "output/text.hpp"
 #include "session.hpp"
 #include "verb.hpp"
@@ -42,7 +43,7 @@ int run(const RollupOptions& options, const Session& session) {
     if (more && options.pause > Duration{0}) std::this_thread::sleep_for(options.pause);  // leaves room for the relays
   }
   if (session.common.json)
-    print_line(nlohmann::ordered_json{{"days", total}}.dump());
+    print_line(object_text({{"days", total}}));
   else
     print_line(counted(total, "day") + " rolled up");
   return kDone;

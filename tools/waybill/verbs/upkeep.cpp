@@ -9,6 +9,7 @@
 #include <thread>
 
 #include "config/arguments.hpp"
+#include "output/json_text.hpp"
 #include "output/text.hpp"
 #include "session.hpp"
 #include "subscriptions/report.hpp"
@@ -58,7 +59,7 @@ int tell_what_is_due(const Upkeep& upkeep, IStoreCare* care, Timestamp before, c
   if (care == nullptr) throw ConfigError("--dry-run needs a SQLite or MySQL store");
   const std::size_t count = care->count_due(upkeep.removal, before, SIZE_MAX);
   if (session.common.json)
-    print_line(nlohmann::ordered_json{{upkeep.done, count}, {"before", format_time(before)}, {"dry_run", true}}.dump());
+    print_line(object_text({{upkeep.done, count}, {"before", before}, {"dry_run", true}}));
   else
     print_line(counted(count, "event") + " would be " + upkeep.done + ", finished before " + format_short(before) +
                " UTC");
@@ -82,12 +83,12 @@ int run(const Upkeep& upkeep, const UpkeepOptions& options, const Session& sessi
     if (progress) std::fprintf(stderr, "\r%s: %zu %s\x1b[K\r", upkeep.verb, total, upkeep.done);
     if (options.pause > Duration{0}) std::this_thread::sleep_for(options.pause);  // leaves room for the relays
   }
-  nlohmann::ordered_json answer{{upkeep.done, total}, {"before", format_time(before)}};
+  const std::string answer =
+      object_text({{upkeep.done, total}, {"before", before}, {"expired", expired, expired.has_value()}});
   std::string line = counted(total, "event") + " " + upkeep.done;
-  if (expired) answer["expired"] = *expired;
   if (expired > 0U)
     line += ", " + std::to_string(*expired) + (expired == 1U ? " delivery" : " deliveries") + " expired";
-  print_line(session.common.json ? answer.dump() : line);
+  print_line(session.common.json ? answer : line);
   return kDone;
 }
 

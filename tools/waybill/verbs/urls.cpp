@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "config/source_list.hpp"
+#include "output/json_text.hpp"
 #include "output/text.hpp"
 #include "session.hpp"
 #include "verb.hpp"
@@ -57,14 +58,13 @@ void print_json(const char* kind, const FactoryRegistry<Interface>& registry) {
   for (const auto& [scheme, entry] : registry.entries()) {
     nlohmann::ordered_json options = nlohmann::ordered_json::array();
     for (const OptionSpec& spec : entry.options)
-      options.push_back({{"name", spec.name},
-                         {"type", type_name(spec.type)},
-                         {"values", values_of(spec)},
-                         {"default", spec.default_value},
-                         {"help", spec.help}});
-    print_line(nlohmann::ordered_json{
-        {"kind", kind}, {"scheme", scheme}, {"usage", entry.usage}, {"help", entry.help}, {"options", options}}
-                   .dump());
+      push_object(options, {{"name", spec.name},
+                            {"type", type_name(spec.type)},
+                            {"values", values_of(spec)},
+                            {"default", spec.default_value},
+                            {"help", spec.help}});
+    print_line(object_text(
+        {{"kind", kind}, {"scheme", scheme}, {"usage", entry.usage}, {"help", entry.help}, {"options", options}}));
   }
 }
 

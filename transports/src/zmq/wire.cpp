@@ -8,11 +8,13 @@
 #include "waybill/binary_body.hpp"
 #include "waybill/codec.hpp"
 #include "waybill/detail/hash.hpp"
+#include "waybill/detail/json_members.hpp"
 #include "waybill/detail/per_thread.hpp"
 
 namespace waybill::transports {
 namespace {
 
+using detail::object_of;
 using Json = nlohmann::json;
 using OrderedJson = nlohmann::ordered_json;
 
@@ -75,11 +77,11 @@ std::optional<Place> parse_place(std::string_view attributes) {
 }
 
 std::string to_text(const Heartbeat& heartbeat) {
-  Json json{{"epoch", heartbeat.epoch},
-            {"beat", heartbeat.beat},
-            {"sequence", heartbeat.sequence},
-            {"more", heartbeat.more},
-            {"topics", Json::object()}};
+  Json json = object_of<Json>({{"epoch", heartbeat.epoch},
+                               {"beat", heartbeat.beat},
+                               {"sequence", heartbeat.sequence},
+                               {"more", heartbeat.more},
+                               {"topics", Json::object()}});
   put_position(json, "position", heartbeat.position);
   put_position(json, "start", heartbeat.start);
   if (!heartbeat.replay.empty()) json["replay"] = heartbeat.replay;
@@ -101,8 +103,8 @@ std::optional<Heartbeat> parse_heartbeat(std::string_view text) {
 }
 
 std::string to_text(const ReplayRequest& request) {
-  Json json{
-      {"type", request.is_credit ? "credit" : "replay"}, {"request", request.request}, {"credit", request.credit}};
+  Json json = object_of<Json>(
+      {{"type", request.is_credit ? "credit" : "replay"}, {"request", request.request}, {"credit", request.credit}});
   if (request.is_credit) return dump(json);
   put_position(json, "after", request.after);
   if (!request.epoch.empty()) json["epoch"] = request.epoch;
@@ -136,7 +138,7 @@ std::optional<ReplayRequest> parse_request(std::string_view text, std::string& e
 }
 
 std::string to_text(const ReplayEnd& end) {
-  Json json{{"epoch", end.epoch}};
+  Json json = object_of<Json>({{"epoch", end.epoch}});
   put_position(json, "position", end.position);
   return dump(json);
 }
@@ -149,7 +151,7 @@ std::optional<ReplayEnd> parse_end(std::string_view text) {
 }
 
 std::string to_text(const ReplayStart& start) {
-  Json json{{"gone", start.gone}};
+  Json json = object_of<Json>({{"gone", start.gone}});
   put_position(json, "oldest", start.oldest);
   return dump(json);
 }
@@ -160,13 +162,14 @@ std::optional<ReplayStart> parse_start(std::string_view text) {
   return ReplayStart{flag_at(json, "gone"), position_at(json, "oldest")};
 }
 
-std::string error_text(std::string_view message) { return dump(Json{{"message", message}}); }
+std::string error_text(std::string_view message) { return dump(object_of<Json>({{"message", message}})); }
 
 std::string parse_error(std::string_view text) { return text_at(read_object(text), "message"); }
 
 std::string to_text(const AckMessage& message) {
-  if (message.is_hello) return dump(Json{{"type", "hello"}, {"name", message.name}});
-  return dump(Json{{"type", "ack"}, {"epoch", message.epoch}, {"from", message.from}, {"upto", message.upto}});
+  if (message.is_hello) return dump(object_of<Json>({{"type", "hello"}, {"name", message.name}}));
+  return dump(
+      object_of<Json>({{"type", "ack"}, {"epoch", message.epoch}, {"from", message.from}, {"upto", message.upto}}));
 }
 
 std::optional<AckMessage> parse_ack(std::string_view text) {
