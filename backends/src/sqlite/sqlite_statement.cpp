@@ -7,8 +7,29 @@
 #include "sqlite/sqlite_errors.hpp"
 #include "waybill_sql_sqlite.hpp"
 
+#ifdef WAYBILL_PACKED_SQL
+#define ZLIB_CONST
+#include <zlib.h>
+
+#include <cstdlib>
+#endif
+
 namespace waybill::sqlite {
 namespace {
+
+#ifdef WAYBILL_PACKED_SQL
+// The priority puts this before the constructors of static objects, which may open a store.
+[[gnu::constructor(101)]] void unpack_statements() {
+  constexpr int kGzipWindow = MAX_WBITS + 16;
+  z_stream stream{};
+  stream.next_in = sql::sqlite::kPacked;
+  stream.avail_in = sizeof sql::sqlite::kPacked;
+  stream.next_out = reinterpret_cast<Bytef*>(sql::sqlite::unpacked);
+  stream.avail_out = sizeof sql::sqlite::unpacked;
+  if (inflateInit2(&stream, kGzipWindow) != Z_OK || inflate(&stream, Z_FINISH) != Z_STREAM_END) std::abort();
+  inflateEnd(&stream);
+}
+#endif
 
 // Days as numbers since 1970, rounded down also before it. A time beyond what date() can tell, by plain SQL only,
 // counts for the first or the last day.

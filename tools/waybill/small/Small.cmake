@@ -21,6 +21,10 @@ add_compile_options(
   --param=uninlined-function-insns=5)
 # In one partition, each caller knows whether its callee throws and which registers it leaves alone.
 add_link_options(-flto-partition=one)
+if(CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
+  # Long texts would each be padded to 32 bytes.
+  add_compile_options(-malign-data=abi)
+endif()
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|aarch64)$")
   # The assembler writes unwind tables for all functions, GCC itself only for those that an exception can pass. The
   # assembler shortens GCC's only in the form of DWARF 2.
