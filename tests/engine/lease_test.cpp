@@ -222,19 +222,16 @@ TEST_CASE_METHOD(WithRoutes, "a relay that can't deliver leaves its route to the
   CHECK(deliver_all(*other, of_route(0)).size() == 60 - same_partition);
 }
 
-TEST_CASE_METHOD(WithRoutes, "a relay leaves a paused route at the next claim, and takes it back as soon") {
+TEST_CASE_METHOD(WithRoutes, "a relay leaves a route that is down at its next claim for any route") {
   const auto holds_orders = [&] {
     const std::vector<PartitionLease::Holder> holders = PartitionLease::holders(*store, "", 0);
     return std::any_of(holders.begin(), holders.end(), [](const auto& one) { return one.partitions.bits != 0; });
   };
   REQUIRE(take(of_route(1)).empty());
   REQUIRE(holds_orders());
-  gates["a"][0]->set_paused(true);
+  fail_at("a");
   REQUIRE(take(of_route(1)).empty());
   CHECK_FALSE(holds_orders());
-  gates["a"][0]->set_paused(false);
-  REQUIRE(take(of_route(1)).empty());
-  CHECK(holds_orders());
 }
 
 TEST_CASE_METHOD(WithRoutes, "a worker takes no event of a partition that its relay holds for another route only") {

@@ -70,7 +70,9 @@ class BareRunner {
 
  private:
   static RunnerOptions runner_options(const std::string& owner) {
-    RunnerOptions options{.poll = 10ms, .shutdown_deadline = kForever};
+    RunnerOptions options;
+    options.poll = 10ms;
+    options.shutdown_deadline = kForever;
     options.relay.claim.owner = owner;
     options.relay.claim.limit = 2;
     return options;

@@ -17,7 +17,6 @@
 
 namespace waybill {
 
-class RelayRegistration;
 class RunnerEntry;
 class Sharing;
 
@@ -49,8 +48,9 @@ struct RunnerOptions {
   std::string partition_owner{};  ///< The runner's name in the lease on partitions; by default a unique one.
   /// A drain is not over while this returns true. It may be empty, and must be thread-safe.
   std::function<bool()> expects_events{};
-  /// RelayService sets this to its entry in the list of relays. Without it the runner lists itself while it runs.
-  const RelayRegistration* registration{nullptr};
+  /// The runner shows itself in the store's list of relays, so that it and write-once relays repeat none of each
+  /// other's events. RelayService does that for its runner.
+  bool lists_itself{true};
 };
 
 /// The sums over all workers' steps.
@@ -70,7 +70,8 @@ class RelayRunner {
   /// All routes, but a transport only for that with this number. Workers of one route are given the same gate.
   using OpenRoutes = std::function<std::vector<Route>(std::size_t only)>;
 
-  /// Both are called once per worker (`open_repository` once more for the heartbeat).
+  /// Both are called once per worker (`open_repository` once more for the heartbeat, and to wait for write-once
+  /// relays).
   RelayRunner(OpenRepository open_repository, OpenRoutes open_routes, RunnerOptions options, ITelemetry& telemetry,
               LogSink log = {});
   ~RelayRunner();
@@ -99,7 +100,7 @@ class RelayRunner {
  private:
   using Moment = std::chrono::steady_clock::time_point;
   class Worker;
-  void join_other_relays();
+  void list_itself();
   void work(Worker& worker);
   [[nodiscard]] bool step(Worker& worker);
   [[nodiscard]] bool others_may_bring_work(Worker& worker, std::uint64_t seen);
@@ -152,7 +153,7 @@ class RelayRunner {
   std::unique_ptr<Sharing> sharing_;      ///< of partitions; empty: it has all
   std::vector<std::unique_ptr<Worker>> workers_;
   std::unique_ptr<IEventRepository> keeper_;  ///< extends the leases of all workers
-  std::unique_ptr<RunnerEntry> entry_;        ///< in the list of relays, without options_.registration
+  std::unique_ptr<RunnerEntry> entry_;        ///< in the list of relays
   std::thread lingering_;                     ///< does so after a run that was stuck
 };
 

@@ -59,7 +59,7 @@ RelayRunner::~RelayRunner() {
 }
 
 void RelayRunner::open() {
-  const std::lock_guard lock(mutex_);
+  std::unique_lock lock(mutex_);
   const bool one = options_.workers.size() == 1 && options_.workers.front() == 1;
   std::vector<std::shared_ptr<Gate>> gates(options_.workers.size());
   for (std::size_t route = 0; route < options_.workers.size(); ++route)
@@ -88,20 +88,21 @@ void RelayRunner::open() {
   keeper_ = open_repository_();
   log_writer_findings(*keeper_, log_);
   if (shares_looks()) clock_offset_ = clock_offset(*keeper_);
+  lock.unlock();
+  list_itself();
 }
 
 // Only on a table that can be written once do relays have to know of each other.
-void RelayRunner::join_other_relays() {
-  if (keeper_->write_once_table() == nullptr) return;
-  if (options_.registration == nullptr)
+void RelayRunner::list_itself() {
+  if (!entry_ && options_.lists_itself && keeper_->write_once_table() != nullptr)
     entry_ = std::make_unique<RunnerEntry>(*keeper_, options_, workers_.front()->relay.routes(), log_);
-  const RelayRegistration& relay = entry_ ? entry_->registration() : *options_.registration;
-  if (finds_write_once_relays(*keeper_, relay)) follow_write_once_relays(*keeper_, relay, stop_, log_);
 }
 
 RunSummary RelayRunner::run() {
   if (workers_.empty()) open();
-  join_other_relays();
+  list_itself();
+  if (entry_ && entry_->follows_write_once())
+    follow_write_once_relays(Store(open_repository_), entry_->registration(), stop_, log_);
   {
     const std::lock_guard lock(mutex_);
     running_ = workers_.size();

@@ -34,6 +34,7 @@ RunnerEntry::RunnerEntry(IEventRepository& store, const RunnerOptions& options, 
       registration_(listed_runner(store, options, routes), store.store_traits().file, true) {
   free_partitions_of_dead_relays(store_, log_);
   if (registration_.must_be_listed()) sign();
+  follows_write_once_ = finds_write_once_relays(store_, registration_);
   set_rival_search([this](IEventRepository& own) { return registration_.yields_to_rival(own, log_); });
 }
 

@@ -18,6 +18,8 @@ class RunnerEntry {
   /// Writes or renews the entry.
   void sign();
   [[nodiscard]] const RelayRegistration& registration() const noexcept { return registration_; }
+  /// Returns whether the runner must call follow_write_once_relays() before its first claim.
+  [[nodiscard]] bool follows_write_once() const noexcept { return follows_write_once_; }
 
  private:
   void set_rival_search(std::function<bool(IEventRepository&)> search);
@@ -26,6 +28,7 @@ class RunnerEntry {
   LogSink log_;
   RelayRegistration registration_;
   std::string last_warning_;
+  bool follows_write_once_{false};
 };
 
 }  // namespace waybill

@@ -8,6 +8,11 @@ namespace {
 
 constexpr Duration kRivalLook = std::chrono::milliseconds{100};
 
+/// The group of a program's own WriteOnce may have no name.
+bool may_hold_partitions(const ListedRelay& relay) {
+  return !relay.partition_owner.empty() && (relay.write_once || !relay.partition_group.empty());
+}
+
 PartitionLease lease_of(const ListedRelay& relay) {
   return {relay.partition_group, relay.partition_owner, relay.lease, 1, steady_time};
 }
@@ -17,7 +22,7 @@ PartitionLease lease_of(const ListedRelay& relay) {
 void free_partitions_of_dead_relays(IEventRepository& store, const LogSink& log) try {
   for (const ListedRelay& relay : listed_relays(store)) {
     PartitionLease lease = lease_of(relay);
-    if (!relay.is_dead || relay.partition_owner.empty() || !lease.look(store).owner) continue;
+    if (!relay.is_dead || !may_hold_partitions(relay) || !lease.look(store).owner) continue;
     lease.resign(store);
     log(LogLevel::info, "the relay " + relay.owner + " has died, so its partitions are free");
   }
@@ -31,10 +36,12 @@ bool finds_write_once_relays(IEventRepository& store, const RelayRegistration& r
   return false;  // A relay that can't read notes goes by the rows.
 }
 
-void follow_write_once_relays(IEventRepository& store, const RelayRegistration& relay, const StopFlag& stop,
+void follow_write_once_relays(const Store& served, const RelayRegistration& relay, const StopFlag& stop,
                               const LogSink& log) try {
+  const std::unique_ptr<IEventRepository> connection = served.connect();
+  IEventRepository& store = *connection;
   for (const ListedRelay& rival : relay.rivals(store)) {
-    if (!rival.write_once || rival.partition_owner.empty()) continue;
+    if (!rival.write_once || !may_hold_partitions(rival)) continue;
     PartitionLease lease = lease_of(rival);
     if (!lease.look(store).owner) continue;
     log(LogLevel::info, "waits until the write-once relay " + rival.owner + " has written what it has delivered");

@@ -3,6 +3,7 @@
 
 #include "control/relay_registration.hpp"
 #include "waybill/detail/periodic_task.hpp"
+#include "waybill/store.hpp"
 
 namespace waybill {
 
@@ -15,7 +16,7 @@ void free_partitions_of_dead_relays(IEventRepository& store, const LogSink& log)
 
 /// Waits until the relay's rivals have seen it and have given up their leases, and writes the rows of the events that
 /// they have only recorded. Usual claims go by the rows, and would repeat those. Errors of the store are logged.
-void follow_write_once_relays(IEventRepository& store, const RelayRegistration& relay, const StopFlag& stop,
+void follow_write_once_relays(const Store& served, const RelayRegistration& relay, const StopFlag& stop,
                               const LogSink& log);
 
 }  // namespace waybill

@@ -64,6 +64,7 @@ StoreService::StoreService(const StorePlan& plan, bool drain)
   // These two come last, so that a service that can't begin writes nothing.
   if (runner_) free_partitions_of_dead_relays(*store_, plan.log);
   writer_.open(*store_);
+  follows_write_once_ = may_write_once_ && finds_write_once_relays(*store_, registration_);
   writing_.start([this](bool woken) { return writer_.look(*store_, woken); });
 }
 
@@ -79,7 +80,7 @@ std::unique_ptr<RelayRunner> StoreService::open_runner() {
   if (routes_.empty()) return nullptr;
   RunnerOptions options = options_;
   options.drain = drain_;
-  options.registration = &registration_;
+  options.lists_itself = false;
   options.expects_events = [this] { return sources_.is_any_running(); };
   if (!write_once_) options.partition_group = listed_.partition_group;
   options.partition_owner = listed_.partition_owner;
@@ -136,6 +137,7 @@ StoreReport StoreService::run() {
   });
   if (!runner_) sources_.wait();
   if (runner_) {
+    if (follows_write_once_) follow_write_once_relays(plan_.served.store, registration_, stop_, plan_.log);
     subscriptions_->begin();
     report.summary = runner_->run();
     report.dead_deliveries = subscriptions_->end(report.summary, drain_);
@@ -164,6 +166,7 @@ std::optional<std::uint64_t> StoreService::close() {
 }
 
 void StoreService::stop(bool now) {
+  stop_.stop();
   maintenance_->stop();  // Maintenance comes first, or a drain that is stopped might still begin its pass.
   sources_.stop();
   subscriptions_->stop(now);

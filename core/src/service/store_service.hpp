@@ -61,6 +61,8 @@ class StoreService {
   std::unique_ptr<RelayRunner> runner_;  ///< The runner is empty when the store has only sources.
   std::optional<BackgroundMaintenance> maintenance_;
   std::exception_ptr error_;
+  bool follows_write_once_{false};
+  StopFlag stop_;
 };
 
 }  // namespace waybill
