@@ -1,7 +1,7 @@
 # cmake -DDIALECT=sqlite -DDIR=… -DOUT=… -P embed_sql.cmake: each statement of queries/*.sql and ../common/*.sql,
 # behind its line `-- name: NAME`, and each schema/NNNN_NAME.sql becomes a constant of namespace
 # waybill::sql::<dialect>. Comment lines stay out.
-# With -DPACKED=ON the constants point into the empty array `unpacked`, and kPacked has its content in the format of gzip.
+# With -DPACKED=ON the constants point into the empty array `unpacked`, and kPacked has its content as gzip.
 file(GLOB queries LIST_DIRECTORIES false "${DIR}/queries/*.sql" "${DIR}/../common/*.sql")
 file(GLOB schema LIST_DIRECTORIES false "${DIR}/schema/*.sql")
 list(SORT schema)
@@ -80,6 +80,7 @@ if(PACKED)
   # The four bytes in between are the time, which would make each build differ.
   string(REGEX REPLACE "(..)" "0x\\1," bytes "${start}00000000${bytes}")
   string(LENGTH "${packed}" length)
-  string(APPEND code "#define WAYBILL_PACKED_SQL\ninline char unpacked[${length}];\ninline constexpr unsigned char kPacked[]{${bytes}};\n\n")
+  string(APPEND code "#define WAYBILL_PACKED_SQL\ninline char unpacked[${length}];\n"
+    "inline constexpr unsigned char kPacked[]{${bytes}};\n\n")
 endif()
 file(WRITE "${OUT}" "${code}${constants}}};\n\n}  // namespace waybill::sql::${DIALECT}\n")
