@@ -9,7 +9,7 @@ import sys
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
-from testkit import PATIENCE, SLOWNESS, Receiver, WaitedInVain, eventually  # noqa: E402,F401
+from testkit import PATIENCE, SLOWNESS, Receiver, Reply, WaitedInVain, eventually  # noqa: E402,F401
 
 BATCH = 5
 WORKERS = 3

@@ -7,7 +7,7 @@ import threading
 import time
 
 from ledger import Cause
-from processes import Process, Receiver
+from processes import Process, Receiver, Reply
 
 # Whether a receiver that fails in this way keeps the events, and its answer. None closes the connection.
 FAILURES = {"error": (False, 500), "unavailable": (False, 503), "throttled": (False, 429),
@@ -33,13 +33,17 @@ class HttpReceiver:
 
     def take(self, request):
         keeps, status = FAILURES.get(self.failure, (True, 200))
-        if keeps and (events := events_of(request)):
-            arrivals = self.trial.arrive(self.name, events, acknowledged=status == 200)
-            # On a busy machine the relay's timeout may end first, and it never hears the answer.
-            if request.has_hung_up():
-                for arrival in arrivals:
-                    arrival.acknowledged = False
-        return status
+        events = events_of(request) if keeps else []
+        arrivals = self.trial.arrive(self.name, events, acknowledged=status == 200) if events else []
+
+        def forget_answer():
+            """On a busy machine the relay's timeout may end first, and it never hears the answer."""
+            for arrival in arrivals:
+                arrival.acknowledged = False
+
+        if request.has_hung_up():
+            forget_answer()
+        return Reply(status, on_unread=forget_answer) if status else None
 
     def collect(self):
         pass

@@ -9,6 +9,7 @@ import socketserver
 import sys
 import threading
 import time
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from email.message import Message
 from http.server import BaseHTTPRequestHandler
@@ -40,6 +41,7 @@ class Reply:
     status: int
     text: str = ""
     headers: dict = field(default_factory=dict)
+    on_unread: Callable[[], None] | None = None  # The sender has hung up without reading the reply.
 
 
 class Receiver(contextlib.AbstractContextManager):
@@ -101,8 +103,20 @@ class _Server(socketserver.ThreadingTCPServer):
 class _Handler(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
     disable_nagle_algorithm = True  # Otherwise each body waits 40 ms for the acknowledgement of its headers.
+    on_unread = None  # The function is that of the last reply.
+
+    def handle(self):
+        """A socket that is closed with bytes unread, or gets some afterwards, resets the connection."""
+        is_reset = True
+        try:
+            super().handle()
+            is_reset = self.connection.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) != 0
+        finally:
+            if is_reset and self.on_unread:
+                self.on_unread()
 
     def do_POST(self):
+        self.on_unread = None
         length = int(self.headers.get("Content-Length", 0))
         body = self.rfile.read(length)
         is_whole = "Content-Length" in self.headers and len(body) == length
@@ -110,6 +124,7 @@ class _Handler(BaseHTTPRequestHandler):
         if reply is None:
             self.close_connection = True
             return
+        self.on_unread = reply.on_unread
         text = b"" if reply.status == 204 else reply.text.encode()
         self.send_response(reply.status)
         for name, value in reply.headers.items():
