@@ -1,17 +1,23 @@
 """Proxies, locks and standbys that stand between the command and its work."""
 
 import contextlib
+import os
 import select
 import socket
 import ssl
+import sys
 import threading
 import unittest
+from pathlib import Path
 from urllib.parse import urlsplit
 
 from case import Case
 from proxy import Proxy
 from servers import changed, eventually, run, sql
 from traffic import PADDING, waybill
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "interop"))
+from wrong_clock import wrong_clock  # noqa: E402
 
 RECORD = 16384
 
@@ -64,7 +70,31 @@ class WithoutPayloads(Proxy):
         super().pass_on(source)
 
 
+class SettingTheClock(Proxy):
+    """Sets the client's wall clock an hour forward when its first bytes come."""
+
+    def __init__(self, stack, url, clock):
+        self.clock = clock
+        clock.write_text("+0")
+        clock.with_suffix(".later").write_text("+3600")
+        super().__init__(stack, url)
+
+    def pass_on(self, source):
+        with contextlib.suppress(FileNotFoundError):
+            self.clock.with_suffix(".later").replace(self.clock)
+        super().pass_on(source)
+
+
 class Connecting(Case):
+    def test_a_step_of_the_clock_ends_no_connection_that_is_being_made(self):
+        url = self.new_store()
+        sql(url, self.events.insert(range(3)))
+        proxy = SettingTheClock(self.stack, url, self.folder / "clock")
+        variables = wrong_clock(FAKETIME_TIMESTAMP_FILE=str(proxy.clock), FAKETIME_NO_CACHE="1")
+        done = run("env", *(f"{name}={value}" for name, value in variables.items()), os.environ["WAYBILL_COMMAND"],
+                   "relay", "--store", changed(url, hosts=[proxy.host]), "--to", "stdout:", "--drain")
+        self.assertEqual(len(done.stdout.splitlines()), 3)
+
     def test_an_answer_in_large_tls_records_is_read_to_its_end(self):
         url = self.new_store()
         sql(url, self.events.insert(range(50)))

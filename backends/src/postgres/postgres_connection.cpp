@@ -51,6 +51,12 @@ PGconn* connect_to(const PostgresOptions& options) {
       options.connection.c_str(),
       "UTF8",
       nullptr};
+  const auto clock_offset = [] { return SystemClock{}.now().time_since_epoch() - steady_time(); };
+  const Duration offset = clock_offset();
+  PGconn* connection = PQconnectdbParams(keys.data(), values.data(), 1);
+  // libpq measures connect_timeout by the wall clock, so a step forward ends the wait for a server that is well.
+  if (PQstatus(connection) == CONNECTION_OK || clock_offset() - offset < std::chrono::seconds{1}) return connection;
+  PQfinish(connection);
   return PQconnectdbParams(keys.data(), values.data(), 1);
 }
 
