@@ -35,6 +35,7 @@ waybill_test(backends QUICK_UNLESS "[slow]" LIBS waybill::backends waybill::sql 
   ordered_claim_test.cpp
   ordered_world.cpp
   outbox_test.cpp
+  page_cache_test.cpp
   power_test.cpp
   profile_test.cpp
   random_calls.cpp
