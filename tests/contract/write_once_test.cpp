@@ -82,6 +82,18 @@ TEST_CASE_METHOD(WritingOnce,
   CHECK(test::succeed(*worker, taken[0]) == SettleStatus::fenced);
 }
 
+TEST_CASE_METHOD(WritingOnce, "a claim of listed ids leaves a row untouched that is not the one meant") {
+  append({"meant", "other"});
+  const Event other = get("other");
+  const ClaimRestriction restriction{.scope = ClaimRestriction::Scope::listed,
+                                     .ids = {get("meant").id, other.id},
+                                     .is_meant = [](const Event& row) { return row.event_no == "meant"; }};
+  ClaimRequest request = claim_request(2);
+  request.restriction = &restriction;
+  CHECK(numbers_of(store->claim(request).events) == Numbers{"meant"});
+  CHECK(get("other") == other);
+}
+
 TEST_CASE_METHOD(WritingOnce, "rare events are claimed as usual, and take no lease") {
   worker = start("a", 100);
   for (const char* number : {"e1", "e2", "e3"}) {

@@ -224,6 +224,26 @@ TEST_CASE_METHOD(WithoutClaims, "the outcome of an event does not befall another
   CHECK(deliver_all(*worker) == Names{"new"});
 }
 
+TEST_CASE_METHOD(WithoutClaims,
+                 "a chosen event's claim leaves the row alone that has got its id in another aggregate") {
+  const bool has_failed = GENERATE(false, true);
+  has_failed ? start_busy() : start_after_crash();
+  append_to("theirs", {"new"});
+  meddling.edit_rows = [this](UnclaimedEvents& read) {
+    read.events.at(0).aggregate_id = "ours";
+    meddling.next[Call::claim] = [this] { meddling.edit_rows = nullptr; };
+  };
+  const std::vector<Event> taken = take();
+  REQUIRE(taken.size() == (has_failed ? 1 : 0));
+  if (has_failed) {
+    Settlement failure = outcome(taken.front(), Command::reject);
+    failure.skip_locked = true;
+    CHECK(settle(failure) == SettleStatus::fenced);
+  }
+  CHECK(get("new").version == 0);
+  CHECK(deliver_all(*worker) == Names{"new"});
+}
+
 TEST_CASE_METHOD(WithoutClaims, "a row that needs repair is claimed, and delivered as the claim finds it") {
   start_busy();
   append({"e"});

@@ -21,7 +21,7 @@ class Selection {
     const ClaimRestriction::Scope scope = scope_of(request_);
     if (scope == ClaimRestriction::Scope::listed) {
       for (const std::int64_t id : request_.restriction->ids)
-        if (table_.fresh().contains(id)) taken_.insert(id);
+        if (table_.fresh().contains(id) && takes_listed(request_, table_.at(id))) taken_.insert(id);
       return;
     }
     take_due(table_.retries(), shares.retries);

@@ -69,7 +69,7 @@ void ClaimScanner::take_listed(std::span<const std::int64_t> ids) {
   backends::in_parts(ids, [&](std::span<const std::int64_t> part) {
     std::vector<Event> locked =
         read_locked(statements_.named_list("lock_rows", part.size()).add_list(part).add(part.size()));
-    std::erase_if(locked, [](const Event& event) { return !is_new_event(event); });
+    std::erase_if(locked, [this](const Event& event) { return !takes_listed(*request_, event); });
     take(std::move(locked));
   });
 }

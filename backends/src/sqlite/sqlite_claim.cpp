@@ -62,7 +62,7 @@ void ClaimScanner::take_listed(std::span<const std::int64_t> ids) {
   std::vector<Event> found;
   for (const std::int64_t id : ids)
     if (const Query row(statements_.get(texts::find_by_id).add(id));
-        row->next() && is_new_event(backends::read_event(*row)))
+        row->next() && takes_listed(*request_, backends::read_event(*row)))
       found.push_back(read(*row));
   take(std::move(found));
 }

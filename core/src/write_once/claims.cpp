@@ -251,12 +251,16 @@ void Connection::claim_chosen(const ClaimRequest& request, ClaimResult& result) 
 ClaimResult Connection::claim_listed(std::vector<std::int64_t> ids, const std::string& owner) {
   auto locked = lock();
   std::vector needed(shared_->lease.routes(), Partitions{0});
+  std::map<std::int64_t, EventKeys> chosen;
   for (const std::int64_t id : ids) {
     const Flight& flight = underway_.flights.at(id);
+    chosen.emplace(id, flight.keys);
     needed[flight.route].bits |= flight.keys.partition().bits;
   }
   ClaimRestriction restriction = shared_->fenced(Scope::listed, std::move(needed));
   locked.unlock();
+  // An event that has got such an id since may be another relay's, which would deliver it too, or follow other events.
+  restriction.is_meant = [&chosen](const Event& row) { return chosen.at(row.id) == EventKeys(row); };
   restriction.ids = std::move(ids);
   ClaimRequest request;
   request.owner = owner;

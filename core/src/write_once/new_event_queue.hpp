@@ -21,6 +21,7 @@ struct EventKeys {
   [[nodiscard]] Partitions partition() const noexcept {
     return {std::uint64_t{1} << (partition_hash % Partitions::kCount)};
   }
+  bool operator==(const EventKeys&) const = default;
 
   std::uint64_t aggregate;  ///< A hash. Two aggregates with the same one only wait for each other.
   std::uint32_t partition_hash;

@@ -110,7 +110,8 @@ void Connection::claim_failed(std::span<const Settlement> settlements, Sorted& s
     if (!leases) leases = note(shared_->lease.note_name()).value_or("");
     const bool is_ours = shared_->lease.own_in(*leases, flight->route).has_hash(flight->keys.partition_hash);
     const std::vector<Event> row = table_.read_unclaimed({&one.token.id, 1}, 0).events;
-    const bool is_locked = one.skip_locked && is_ours && !row.empty() && is_new_event(row.front());
+    const bool is_unchanged = !row.empty() && is_new_event(row.front()) && EventKeys(row.front()) == flight->keys;
+    const bool is_locked = one.skip_locked && is_ours && is_unchanged;
     answer(one, is_locked ? SettleStatus::locked : SettleStatus::fenced);
   }
 }

@@ -21,6 +21,8 @@ struct ClaimRestriction {
 
   Scope scope{Scope::all};
   std::vector<std::int64_t> ids{};  ///< They ascend, and are no more than the request's limit.
+  /// Unless it is empty, a listed row is taken only if this accepts it: its id may have gone to another event.
+  std::function<bool(const Event&)> is_meant{};
   /// Unless it is empty, the claim takes nothing if `allows` refuses this note, which can't change until it has ended.
   std::string note{};
   std::function<bool(std::string_view)> allows{};
@@ -33,6 +35,11 @@ struct ClaimRestriction {
 /// A new event is pending and has no due time.
 [[nodiscard]] inline bool is_new_event(const Event& event) noexcept {
   return event.publish_status == Status::pending && !event.next_retry_time && !event.deleted;
+}
+
+/// Returns whether a claim with the scope `listed` takes the row, which has one of its ids.
+[[nodiscard]] inline bool takes_listed(const ClaimRequest& request, const Event& row) {
+  return is_new_event(row) && (!request.restriction->is_meant || request.restriction->is_meant(row));
 }
 
 struct NewEventsRequest {
