@@ -84,6 +84,17 @@ TEST_CASE_METHOD(Withdrawing, "a row withdrawn before waybill has seen it is not
   require_forgotten();
 }
 
+TEST_CASE_METHOD(Withdrawing, "one claim of one event gets past the rows that were deleted in front of it") {
+  for (int task = 3; task <= 20; ++task) add_task(*shop, "A");
+  CHECK(settle(*store, settlement_of(claim_head(), Command::release)) == SettleStatus::applied);
+  REQUIRE(delivery_rows(*shop) == "20");
+  shop->run("DELETE FROM task WHERE id < 20");
+  ClaimRequest probe = ordered_request();
+  probe.limit = 1;
+  probe.probe = true;
+  CHECK(numbers_of(store->claim(probe).events) == Numbers{"task:20"});
+}
+
 TEST_CASE_METHOD(Withdrawing, "a row that another program took is left to it") {
   const Event head = claim_head();
   CHECK(settle(*store, settlement_of(head, Command::release)) == SettleStatus::applied);

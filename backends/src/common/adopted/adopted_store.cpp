@@ -268,11 +268,20 @@ std::optional<Event> AdoptedStore::find_archived(std::string_view event_no) {
 
 ClaimResult AdoptedStore::claim(const ClaimRequest& request, const Scan& scan) {
   constexpr std::chrono::milliseconds kAfterLockOut{20};
+  constexpr std::size_t kMostPassedOver = 256;
   const bool is_full_scan = std::exchange(full_scan_, request.full_scan) != request.full_scan;
   if (is_full_scan)
     for (Pacer* pacer : {&searches_, &comparisons_}) pacer->make_due();
   const bool more = bring_in(request, is_full_scan);
-  ClaimResult result = finished(scan(), more);
+  ClaimResult result;
+  result.more = more;
+  // A small claim, such as a probe, looks past deleted rows. With a commit for each, it would never catch up with a
+  // full buffer that drops them.
+  for (std::size_t looked = 0; result.events.empty() && looked < kMostPassedOver;) {
+    ClaimResult scanned = scan();
+    looked += scanned.events.empty() ? kMostPassedOver : scanned.events.size();
+    result = finished(std::move(scanned), result.more);
+  }
   has_enough_ = result.events.size() == request.limit;
   result.dead = std::exchange(dead_, {});
   set_repetitions_aside(*this, result);
