@@ -180,6 +180,18 @@ TEST_CASE_METHOD(Subscribing, "a lease moves once with a clock that is set forwa
   CHECK(drain().recovered == 1);
 }
 
+TEST_CASE_METHOD(Subscribing, "a clock that is set forward in the middle of a step ends no other relay's lease") {
+  subscribe({.name = "a"});
+  append({"e"});
+  REQUIRE(start("living")->step(1).result.claimed == 1);
+  relay = start("other");
+  seen.next["write"] = [&] { clock->advance(1h); };
+  CHECK(drain().recovered == 0);
+  CHECK(seen.next.empty());
+  wait(31s);
+  CHECK(drain().recovered == 1);
+}
+
 TEST_CASE_METHOD(Subscribing, "a line of a history that was damaged by hand counts as not there") {
   subscribe({.name = "a"});
   append({"e"});

@@ -299,7 +299,8 @@ bool SubscriptionRelay::Impl::take_over(Transaction& txn, Id id, Worker& worker,
   }
   // If this relay holds the lease but has no batch for it, the answer to its COMMIT was lost.
   if (known->owner.empty() || known->owner == context_.options.relay.claim.owner) return true;
-  subscribed::correct_lease(txn, id, txn.now);
+  // The clock may have been set since follow_clock(), as while this transaction waited for its lock.
+  subscribed::correct_lease(txn, id, steps_.read(txn.now, time()).unstepped);
   if (known->is_leased(txn.now)) {
     done.work_at.emplace_back(id, known->lease_end);
     return false;
