@@ -10,6 +10,7 @@ import subprocess
 import tempfile
 import unittest
 from concurrent.futures import ThreadPoolExecutor
+from itertools import pairwise
 from pathlib import Path
 
 from rig import MB, PATIENCE, WAYBILL, Rig, eventually, idle_relays, memory
@@ -29,7 +30,7 @@ class DeviceProgram(unittest.TestCase):
         def warnings(entry):
             words = shlex.split(entry["command"])
             flags = [word for word in words if word.startswith(("-D", "-I", "-std"))]
-            flags += [word for pair in zip(words, words[1:]) if pair[0] in ("-include", "-isystem") for word in pair]
+            flags += [word for pair in pairwise(words) if pair[0] in ("-include", "-isystem") for word in pair]
             clang = ["clang++-14", "-fsyntax-only", "-Wno-everything", "-Wdangling", "-Wreturn-stack-address"]
             return subprocess.run([*clang, *flags, entry["file"]], stderr=subprocess.PIPE, text=True).stderr
 
