@@ -8,6 +8,7 @@
 #include "common/times/time_zone.hpp"
 #include "postgres/postgres_access.hpp"
 #include "remote/remote_writer.hpp"
+#include "waybill/detail/lease.hpp"
 #include "waybill_sql_postgres.hpp"
 
 namespace waybill::postgres {
@@ -51,11 +52,13 @@ PGconn* connect_to(const PostgresOptions& options) {
       options.connection.c_str(),
       "UTF8",
       nullptr};
-  const auto clock_offset = [] { return SystemClock{}.now().time_since_epoch() - steady_time(); };
-  const Duration offset = clock_offset();
+  StepDetector steps;
+  const auto read_clock = [&] { return steps.read(SystemClock{}.now(), steady_time()); };
+  (void)read_clock();
+  steps.accept();
   PGconn* connection = PQconnectdbParams(keys.data(), values.data(), 1);
   // libpq measures connect_timeout by the wall clock, so a step forward ends the wait for a server that is well.
-  if (PQstatus(connection) == CONNECTION_OK || clock_offset() - offset < std::chrono::seconds{1}) return connection;
+  if (PQstatus(connection) == CONNECTION_OK || !read_clock().has_stepped_forward()) return connection;
   PQfinish(connection);
   return PQconnectdbParams(keys.data(), values.data(), 1);
 }
