@@ -153,8 +153,8 @@ class RelayRunner {
   std::unique_ptr<Sharing> sharing_;      ///< of partitions; empty: it has all
   std::vector<std::unique_ptr<Worker>> workers_;
   std::unique_ptr<IEventRepository> keeper_;  ///< extends the leases of all workers
-  std::unique_ptr<RunnerEntry> entry_;        ///< in the list of relays
-  std::thread lingering_;                     ///< does so after a run that was stuck
+  std::unique_ptr<RunnerEntry> entry_;        ///< shows the runner in the list of relays
+  std::thread lingering_;                     ///< extends the leases after a run that was stuck
 };
 
 /// While it lives, SIGINT, SIGTERM and those named besides call `on_signal` (on a thread of its own) instead of ending
