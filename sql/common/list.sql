@@ -15,6 +15,13 @@ WHERE event_id = ? AND event_table = ? ORDER BY id
 -- name: create_time_of
 SELECT create_time FROM biz_outbox_event WHERE id = ?
 
+-- name: sample_waiting
+-- ? now, ? limit. The backlog without what is scheduled for later. In no order, so that the search ends at the limit.
+SELECT {columns} FROM biz_outbox_event
+WHERE deleted = 0 AND publish_status IN (0, 1, 3) AND NOT {dead}
+  AND (publish_status <> 0 OR next_retry_time IS NULL OR next_retry_time <= ?)
+LIMIT ?
+
 -- name: recent_attempts
 -- ? event table, ? limit.
 SELECT attempt_time, outcome, route, took, reason, event_id FROM waybill_attempt

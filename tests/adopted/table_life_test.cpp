@@ -3,7 +3,9 @@
 #include "adopted/tables.hpp"
 #include "support/subscribers.hpp"
 #include "waybill/backends/open.hpp"
+#include "waybill/backlog_age.hpp"
 #include "waybill/forwarding_repository.hpp"
+#include "waybill/health.hpp"
 #include "waybill/store_care.hpp"
 
 namespace waybill::test {
@@ -147,6 +149,29 @@ TEST_CASE_METHOD(Parcels, "with text keys, the backlog is as old as its oldest r
   write("b", "Ada", "NEW", "2020-01-01 00:00:00");
   write("c", "Ada", "NEW", "2020-01-03 00:00:00");
   CHECK(store->backlog().oldest == parse_time("2020-01-01T00:00:00Z"));
+}
+
+TEST_CASE_METHOD(Parcels, "with text keys, rows that no relay has seen age beside a scheduled event, and once due") {
+  shop->run(
+      "CREATE TABLE letter (id VARCHAR(9) PRIMARY KEY, body TEXT, state VARCHAR(9) NOT NULL, made DATETIME NULL, "
+      "due DATETIME NULL)");
+  model.table = "letter";
+  model.columns = {
+      {"event_payload", "body"}, {"publish_status", "state"}, {"create_time", "made"}, {"next_retry_time", "due"}};
+  model.status = {{"NEW"}, {"SENDING"}, {}, {"SENT"}, {"FAILED"}, {}, true};
+  model.time_zone = "+00:00";
+  store = shop->adopt(model);
+  const auto has_problem = [&] { return !read_health(*store, count_unfinished(*store)).problems.empty(); };
+  shop->run("INSERT INTO letter VALUES ('a', '{}', 'NEW', '2020-01-01 00:00:00', '2999-01-01 00:00:00')");
+  CHECK_FALSE(has_problem());
+  if (GENERATE(true, false)) CHECK(store->claim(ordered_request()).events.empty());
+
+  shop->run("INSERT INTO letter VALUES ('b', '{}', 'NEW', '2020-01-03 00:00:00', NULL)");
+  CHECK(count_unfinished(*store).backlog.oldest == parse_time("2020-01-03T00:00:00Z"));
+  CHECK(has_problem());
+  shop->run("INSERT INTO letter VALUES ('c', '{}', 'NEW', '2020-01-01 00:00:00', '2020-01-02 00:00:00')");
+  CHECK(count_store(*store).stats.oldest_pending == parse_time("2020-01-02T00:00:00Z"));
+  CHECK(aged_backlog(*store).oldest == parse_time("2020-01-02T00:00:00Z"));
 }
 
 TEST_CASE_METHOD(Parcels, "a replay does not queue a row that a purge has removed since the replay's search") {

@@ -61,7 +61,13 @@ TEST_CASE_METHOD(Viewing, "the sample has the backlog in the order of its ids, w
   CHECK(numbers_of(store->sample_backlog(100)) == Numbers{"failed", "in_progress", "scheduled1", "new1", "new2"});
 }
 
-TEST_CASE_METHOD(ViewingOutbox, "no number of scheduled events hides one that is due from the sample") {
+TEST_CASE_METHOD(Viewing, "no number of scheduled events hides one that is due from the sample") {
+  append_many("late", 1, 5, now() + 2h);
+  append_many("new", 1, 1);
+  CHECK(numbers_of(store->sample_backlog(1)) == Numbers{"late1", "new1"});
+}
+
+TEST_CASE_METHOD(ViewingOutbox, "the sample has the first of the new events, and the scheduled one that is due first") {
   append_many("late", 1, 5, now() + 2h);
   append_many("soon", 1, 1, now() + 1h);
   append_many("new", 1, 3);

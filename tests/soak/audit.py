@@ -235,7 +235,8 @@ def check_tells(ledger):
     for index, deliveries in sorted(waiting.items()):
         for event, destination in ledger.missing(deliveries, probes[index].end)[:1]:
             waited = probes[index].start - max(event.committed, event.due)
-            yield f"check was OK when {event.number} had waited {waited:.1f} s for {destination.name}", event.number
+            yield (f"check was OK when {event.number} had waited {waited:.1f} s for {destination.name}: "
+                   f"{probes[index].output}", event.number)
 
 
 def waits_are_explained(ledger):

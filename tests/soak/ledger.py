@@ -145,6 +145,7 @@ class Probe:
     end: float
     age: float
     is_ok: bool
+    output: str = ""
 
 
 @dataclass

@@ -412,7 +412,8 @@ class Trial:
             start = time.monotonic()
             done = self.command(store, "check", "--age-warn", f"{AGE_WARN * 1000:.0f}ms")
             self.collect()
-            self.ledger.probes.append(Probe(store.name, start, time.monotonic(), AGE_WARN, done.returncode == 0))
+            self.ledger.probes.append(Probe(store.name, start, time.monotonic(), AGE_WARN, done.returncode == 0,
+                                            done.stdout.strip()))
             self.allow_for_overload(start, self.lease / 5)
         self.inquire()
         self.next_look = time.monotonic() + 1.5

@@ -251,6 +251,7 @@ def first_due(keep):
     return rows(keep, lambda e: e.next_retry_time, by="next_retry_time", limit=1)
 
 
+case("sample_waiting", rows(lambda e: is_in(e, HELD) or retryable(e) or claimable(e)), [NOW, 99])
 case("sample_backlog", rows(lambda e: is_in(e, PENDING, HELD) or retried(e)), [99] * 4)
 case("sample_backlog", lambda w: first_due(scheduled)(w) + first_due(retried)(w), [0, 1, 1, 0],
      names={"columns": "next_retry_time"})

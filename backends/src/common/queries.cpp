@@ -26,6 +26,16 @@ Attempt read_attempt(const Statement& row) {
 /// Rows with no status, or with an unknown one, are in no count. Writer findings name them.
 bool has_known_status(const Statement& row) { return !row.is_null(0) && row.count(0) < kAllStatuses.size(); }
 
+/// Every relay takes samples, also on a device, and each event may have 64 KiB of headers.
+Statement& sampling(Statements& view, std::string_view name) {
+  const std::string columns = replaced_everywhere(view.texts().listed_columns(false), "event_headers", "NULL");
+  return view.get(view.text(name), nullptr, {{"columns", columns}});
+}
+
+bool is_id_before(Table& table, std::int64_t a, std::int64_t b) {
+  return table.traits().signed_ids ? a < b : table.rows().driver().id_before(a, b);
+}
+
 /// Passes on the statements that count a huge backlog's table in slices of ids, and returns whether it has one. On a
 /// server that must look up each row of its index, a single statement would outlast the timeout.
 template <class Use>
@@ -78,14 +88,27 @@ std::vector<AttemptOfEvent> recent_attempts_of(Table& table, std::size_t limit) 
 }
 
 std::vector<Event> sample_by_indexes(Statements& view, std::size_t limit) {
-  // Every relay takes samples, also on a device, and each event may have 64 KiB of headers.
-  const std::string columns = replaced_everywhere(view.texts().listed_columns(false), "event_headers", "NULL");
-  Statement& parts = view.get(view.text("sample_backlog"), nullptr, {{"columns", columns}});
-  std::vector<Event> events = rows_of(parts.add(limit, limit, limit, limit), read_event);
+  std::vector<Event> events = rows_of(sampling(view, "sample_backlog").add(limit, limit, limit, limit), read_event);
   std::erase_if(events, [](const Event& event) { return is_dead(event); });
   const auto id_before = view.driver().id_before;
   std::sort(events.begin(), events.end(), [&](const Event& a, const Event& b) { return id_before(a.id, b.id); });
   return events;
+}
+
+std::vector<Event> completed_sample(Table& table, std::vector<Event> front, std::size_t limit, Timestamp now) {
+  const auto waits = [&](const Event& event) { return event.publish_status != Status::pending || is_due(event, now); };
+  const auto waiting = static_cast<std::size_t>(std::count_if(front.begin(), front.end(), waits));
+  if (waiting == limit || (front.size() < limit && !table.traits().late_ids)) return front;
+  Statements& view = table.view(View::unfinished);
+  std::vector<Event> more = rows_of(sampling(view, "sample_waiting").add(now, limit), read_event);
+  const std::vector<std::int64_t> known = ids_of(front);
+  std::erase_if(more, [&](const Event& event) { return std::count(known.begin(), known.end(), event.id) != 0; });
+  std::sort(more.begin(), more.end(), [&](const Event& a, const Event& b) {
+    return table.traits().late_ids && (a.id == 0 || b.id == 0) ? a.id != 0 : is_id_before(table, a.id, b.id);
+  });
+  more.resize(std::min(more.size(), limit - waiting));
+  std::move(more.begin(), more.end(), std::back_inserter(front));
+  return front;
 }
 
 std::vector<ChannelBacklog> count_by_channel(Table& table) {
@@ -121,7 +144,7 @@ EventCounts counts_of(Table& table, Statement& groups) {
   std::optional<std::int64_t> first;
   std::optional<std::int64_t> first_pending;
   const auto keep_first = [&](std::optional<std::int64_t>& kept, std::int64_t id) {
-    if (!kept || (table.traits().signed_ids ? id < *kept : table.rows().driver().id_before(id, *kept))) kept = id;
+    if (!kept || is_id_before(table, id, *kept)) kept = id;
   };
   const auto add = [&](Statement& some) {
     for (const Query rows(some); rows->next();) {

@@ -120,7 +120,10 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
       return in_units(sample_by_indexes(view, limit));
     };
     std::optional<std::vector<Event>> events = store_.read("backlog", sample);
-    return events ? *std::move(events) : IEventRepository::sample_backlog(limit);
+    if (events) return *std::move(events);
+    const std::vector<Event> front = IEventRepository::sample_backlog(limit);
+    const Timestamp time = this->now();
+    return store_.read("backlog", [&] { return in_units(completed_sample(store_.table(), front, limit, time)); });
   }
   std::vector<AttemptOfEvent> recent_attempts(std::size_t limit) override {
     return store_.read("attempts", [&] { return recent_attempts_of(store_.table(), limit); });

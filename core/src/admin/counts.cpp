@@ -21,7 +21,12 @@ std::optional<Timestamp> longest_wait(std::optional<Timestamp> counted, const st
                                       Timestamp now) {
   if (sample.empty()) return counted;
   // A store that finds its writers west of the zone in which it reads them has moved the first event's time by that.
-  const Timestamp first = sample.front().create_time;
+  Timestamp first = sample.front().create_time;
+  if (sample.back().id == 0)  // Where rows have no id yet, the store has counted the earliest that is not scheduled.
+    first = std::min_element(sample.begin(), sample.end(), [](const Event& a, const Event& b) {
+              return std::pair(a.next_retry_time.has_value(), a.create_time) <
+                     std::pair(b.next_retry_time.has_value(), b.create_time);
+            })->create_time;
   Duration moved = counted && *counted > first && first > Timestamp{} ? *counted - first : Duration{0};
   if (moved % std::chrono::minutes{15} != Duration{0}) moved = {};
   // The smallest id may lie beyond the sample. Its time counts unless it may be that of a scheduled event.

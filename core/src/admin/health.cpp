@@ -21,10 +21,9 @@ constexpr Duration kLossesTold = std::chrono::hours{24};
 /// Returns false if the whole backlog waits for a later time, so that a relay would leave it too.
 bool has_due_events(admin::Situation& situation) {
   const std::vector<Event>& waiting = situation.sample();
-  // An adopted table may list only the rows that a relay has found.
-  return waiting.empty() || std::any_of(waiting.begin(), waiting.end(), [&](const Event& event) {
-           return event.publish_status == Status::in_progress || is_due(event, situation.now());
-         });
+  return std::any_of(waiting.begin(), waiting.end(), [&](const Event& event) {
+    return event.publish_status == Status::in_progress || is_due(event, situation.now());
+  });
 }
 
 /// Gives the status `no_relay` to the destinations that nobody serves, and adds up what waits for them.
