@@ -39,6 +39,7 @@ class ObservedTables final : public ISubscriptionTables {
   void read(const Task& task) override { at("read").read(task); }
   void write(const Task& task) override { at("write").write(task); }
   void wait(Duration timeout) override { at("wait").wait(timeout); }
+  std::optional<Timestamp> now() override { return inner_.now(); }
   std::string head() override { return inner_.head(); }
   void set_head(const std::string& head) override { at("set_head").set_head(head); }
 

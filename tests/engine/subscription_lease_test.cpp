@@ -22,6 +22,27 @@ TEST_CASE_METHOD(Subscribing, "a subscription's batch keeps its lease for as lon
   CHECK(relay->finish().fenced == 0);
 }
 
+TEST_CASE_METHOD(Subscribing, "a subscription's batch keeps its lease while each write waits nearly as long") {
+  subscribe({.name = "a"});
+  append({"e"});
+  relay = start("slow");
+  const SubscriptionRelay::Step slow = relay->step(10);
+  REQUIRE(slow.deliveries.size() == 1);
+  const auto other = start("other");
+  std::function<void()> wait_for_lock = [&] {
+    wait(25s);
+    REQUIRE(other->step(10).result.recovered == 0);
+    seen.next["write"] = wait_for_lock;
+  };
+  seen.next["write"] = wait_for_lock;
+  for (const char* number : {"f", "g", "h"}) {
+    append({number});
+    (void)relay->step(10);
+  }
+  slow.deliveries.front()();
+  CHECK(relay->finish().fenced == 0);
+}
+
 TEST_CASE_METHOD(Subscribing, "a heartbeat does not extend the lease that another relay has taken over") {
   subscribe({.name = "a"});
   append({"e"});

@@ -39,6 +39,7 @@ class MemorySubscriptionTables final : public ISubscriptionTables {
     db_.notes.insert_or_assign(std::string(kSubscriptionsNote), head);
     db_.announce();
   }
+  std::optional<Timestamp> now() override { return db_.options.clock->now(); }
 
   std::vector<Event> events(const EventFilter& filter, const Page& page) override {
     return in_memory::page_of(db_.table.rows(), filter, page, db_.options.clock->now());

@@ -77,7 +77,8 @@ class SubscriptionRelay::Impl {
     visit(table_scan_);
   }
   void follow_clock();
-  void extend_leases();
+  [[nodiscard]] bool is_heartbeat_due() const;
+  bool write_with_heartbeat(const subscribed::Work& work);
   void update_watch();
   void follow(Transaction& txn);
   void refresh_due_times(Transaction& txn);
@@ -143,18 +144,27 @@ void SubscriptionRelay::Impl::follow_clock() {
   steps_.accept();
 }
 
-// All leases are extended when the first is due, so that hundreds of slow batches share one transaction.
-void SubscriptionRelay::Impl::extend_leases() {
-  const Duration begun = time();
-  const auto is_due = [&](const auto& batch) { return begun >= batch->heartbeat_at; };
-  if (std::none_of(under_way_.begin(), under_way_.end(), is_due)) return;
+bool SubscriptionRelay::Impl::is_heartbeat_due() const {
+  const auto is_due = [now = time()](const auto& batch) { return now >= batch->heartbeat_at; };
+  return std::any_of(under_way_.begin(), under_way_.end(), is_due);
+}
+
+// Any write extends the leases, so that a lease need outlast only one wait for the store's lock. All are extended when
+// the first is due, so that hundreds of slow batches share one transaction.
+bool SubscriptionRelay::Impl::write_with_heartbeat(const subscribed::Work& work) {
   const Duration length = context_.options.relay.claim.lease;
-  write_txn(store_, catalog_, [&](Transaction& txn) {
+  std::optional<Duration> extended;
+  const bool has_any = write_txn(store_, catalog_, [&](Transaction& txn) {
+    extended = is_heartbeat_due() ? std::optional(time()) : std::nullopt;
     for (const auto& batch : under_way_)
-      if (is_ours(txn.progress(batch->subscription), *batch))
+      if (extended && is_ours(txn.progress(batch->subscription), *batch))
         txn.change_progress(batch->subscription).set_lease(Lease::starting(txn.now, length));
+    work(txn);
   });
-  for (const auto& batch : under_way_) batch->heartbeat_at = begun + Lease::heartbeat_interval(length);
+  if (!has_any) extended = time();  // No subscription is left, and so no lease.
+  for (const auto& batch : under_way_)
+    if (extended) batch->heartbeat_at = *extended + Lease::heartbeat_interval(length);
+  return has_any;
 }
 
 void SubscriptionRelay::Impl::follow(Transaction& txn) {
@@ -212,7 +222,7 @@ SubscriptionRelay::Step SubscriptionRelay::Impl::step(std::size_t room, bool wor
     returned_.clear();
   }
   follow_clock();
-  extend_leases();
+  if (is_heartbeat_due()) write_with_heartbeat([](Transaction&) {});
   // Outages go before the outcomes, or a crash could leave a destination paused with no event left to probe it.
   if (has_any_ && works) outages_.look(store_, time());
   if (has_any_ && !works) outages_.last_look(store_);
@@ -223,7 +233,7 @@ SubscriptionRelay::Step SubscriptionRelay::Impl::step(std::size_t room, bool wor
   Step step;
   if (!unsettled_.empty() || (works && (more_events_ || !found_.empty() || look(room)))) {
     Exchange done;
-    has_any_ = write_txn(store_, catalog_, [&](Transaction& txn) { exchange(txn, done = {}, room, works); });
+    has_any_ = write_with_heartbeat([&](Transaction& txn) { exchange(txn, done = {}, room, works); });
     account(done, step);
   }
   update_watch();
@@ -418,7 +428,7 @@ void SubscriptionRelay::Impl::run_periodic_tasks() {
   if (const std::size_t expired = Subscriptions(store_).expire(); expired != 0 && context_.log)
     context_.log(LogLevel::warning, std::to_string(expired) +
                                         " deliveries to subscriptions have expired: they waited longer than max_age");
-  write_txn(store_, catalog_, [&](Transaction& txn) {
+  write_with_heartbeat([&](Transaction& txn) {
     for (const auto& [id, when] : txn.tables.next_times())
       if (workers_.contains(id) && txn.tables.restart_held(id, txn.now + kClockTolerance, txn.now) != 0) {
         txn.changed = true;
