@@ -250,7 +250,10 @@ def step_clock(trial, seconds):
     if seconds < 0:  # A delayed event that no relay has claimed keeps its time, which would then be an hour away.
         with trial.producers_held():
             trial.may_delay = False
-        trial.await_delivery("before the step", [event for event in list(trial.ledger.events.values()) if event.due])
+        delayed = [event for event in list(trial.ledger.events.values()) if event.due]
+        trial.await_delivery("before the step", delayed)
+        if trial.ledger.may_drop:  # That wait takes any events for the dropped ones.
+            trial.until(lambda: have_arrived_or_gone(trial, delayed), 3 * trial.patience(), 0.3)
     with failure_of(trial, list(trial.receivers)[-1]):
         trial.pass_time(0.4)
         kill_one(trial)
@@ -261,6 +264,12 @@ def step_clock(trial, seconds):
             trial.set_clock(seconds)
             trial.may_delay = True
         trial.pass_time(0.5)
+
+
+def have_arrived_or_gone(trial, events):
+    stored = {number for store in trial.stores for number in store.numbers()}
+    return all(trial.ledger.arrivals_of(event, destination) or event.number not in stored
+               for event, destination in trial.ledger.owed(events))
 
 
 def clock_back(trial):

@@ -202,10 +202,12 @@ class Producer:
         time.sleep(0.2)
 
     def put(self, lines, kill_after=None):
+        start = time.monotonic()
         try:
             done = self.trial.command(self.store, "put", "--batch", 3, input=lines, timeout=kill_after or PATIENCE)
         except subprocess.TimeoutExpired:
             return {}
+        self.trial.allow_for_overload(start, self.trial.lease)  # Commands that only read don't wait for SQLite's lock.
         if done.returncode and "unbounded" in self.store.case and "disconnect" not in self.store.case:
             self.trial.complain("process", f"put ended with {done.returncode}: {done.stderr.strip()}")
         return json.loads(done.stdout or "{}")

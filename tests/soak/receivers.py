@@ -93,9 +93,10 @@ class FileReceiver:
 
     def collect(self):
         with self.lock, self.path.open("rb") as file:
+            end = self.path.stat().st_size  # On a busy machine the file can grow faster than it is read.
             file.seek(self.offset)
             for line in file:
-                if not line.endswith(b"\n"):
+                if self.offset >= end or not line.endswith(b"\n"):
                     break
                 self.offset += len(line)
                 # A writer that was killed may have left the beginning of a line in front of this one.
