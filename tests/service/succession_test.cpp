@@ -183,6 +183,14 @@ TEST_CASE_METHOD(Succession, "a bare runner on a file writes no entry, and a wri
   CHECK(log.count("claims events as usual while a relay that is not listed runs") == 1);
 }
 
+TEST_CASE_METHOD(Succession, "an idle bare runner renews its entry, so that no write-once relay takes it for lost") {
+  const BareRunner runner(*this, "bare", false);
+  REQUIRE(eventually([&] { return runner.has_begun(); }));
+  clock->advance(1h);
+  REQUIRE_FALSE(listed_relays(*plain).at(0).running);
+  CHECK(eventually([&] { return listed_relays(*plain).at(0).running; }));
+}
+
 TEST_CASE_METHOD(Succession, "a bare runner that may write no notes says so once, and delivers") {
   calls.fail("write", ErrorCode::denied);
   const BareRunner runner(*this, "bare", false);
