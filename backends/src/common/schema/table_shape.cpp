@@ -48,7 +48,7 @@ std::vector<std::string_view> sql_words(std::string_view sql, bool escapes) {
   return words;
 }
 
-std::vector<SqlWords> split_at(SqlWords words, std::string_view separator) {
+std::vector<SqlWords> split_words(SqlWords words, std::string_view separator) {
   std::vector<SqlWords> parts;
   while (!words.empty()) {
     const auto count = static_cast<std::size_t>(std::find(words.begin(), words.end(), separator) - words.begin());
@@ -87,7 +87,7 @@ std::vector<std::string_view> in_bracket(SqlWords words, bool escapes) {
 KeyShape key_in(SqlWords words, std::string_view name, bool unique) {
   KeyShape key{bare_name(name), {}, unique, as_written(words)};
   const std::vector<std::string_view> inner = in_bracket(words, false);
-  for (const SqlWords column : split_at(inner, ",")) key.columns.push_back(bare_name(column.front()));
+  for (const SqlWords column : split_words(inner, ",")) key.columns.push_back(bare_name(column.front()));
   return key;
 }
 
@@ -170,7 +170,7 @@ void take_statement(SqlWords words, bool escapes, TableShape& table) {
   } else if (is_one_of(words, 1, " table ")) {
     const std::vector<std::string_view> inner = in_bracket(words, escapes);
     // Only servers, which are the ones that escape, have keys within a table. Elsewhere `key` is a column's name.
-    for (const SqlWords definition : split_at(inner, ",")) take_definition(definition, escapes, table);
+    for (const SqlWords definition : split_words(inner, ",")) take_definition(definition, escapes, table);
     table.options = in_small_letters(as_written(words.subspan(bracket + 1)));
   } else if (is_one_of(words, unique ? 2 : 1, " index ")) {
     table.keys.push_back(key_in(words, words[bracket - 3], unique));
@@ -180,7 +180,7 @@ void take_statement(SqlWords words, bool escapes, TableShape& table) {
 TableShape shape_among(SqlWords words, const std::string& table, bool escapes) {
   TableShape shape;
   shape.name = table;
-  for (const SqlWords statement : split_at(words, ";")) take_statement(statement, escapes, shape);
+  for (const SqlWords statement : split_words(words, ";")) take_statement(statement, escapes, shape);
   return shape;
 }
 
