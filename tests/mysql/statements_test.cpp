@@ -214,8 +214,8 @@ TEST_CASE_METHOD(Tour, "every SQL text of the build is sent to the server") {
   const std::set<std::string> texts = take_sent_statements();
   for (const sql::mysql::Named& query : sql::mysql::kQueries) {
     // These need a huge backlog, a deleted event or an existing table. tests/sql runs each against its model.
-    const std::set<std::string_view> elsewhere{"has_more_unsettled", "next_slice", "count_slice", "count_backlog",
-                                               "count_in_one_pass"};
+    const std::set<std::string_view> elsewhere{"has_more_unsettled", "next_slice",        "count_slice",
+                                               "count_backlog",      "count_in_one_pass", "sample_waiting"};
     if (elsewhere.contains(query.name)) continue;
     INFO(query.name << ": no method sends it, or this tour lacks that method");
     const bool is_fragment =
