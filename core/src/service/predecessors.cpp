@@ -41,7 +41,7 @@ void follow_write_once_relays(const Store& served, const RelayRegistration& rela
   const std::unique_ptr<IEventRepository> connection = served.connect();
   IEventRepository& store = *connection;
   for (const ListedRelay& rival : relay.rivals(store)) {
-    if (!rival.write_once || !may_hold_partitions(rival)) continue;
+    if (!rival.write_once) continue;
     PartitionLease lease = lease_of(rival);
     if (!lease.look(store).owner) continue;
     log(LogLevel::info, "waits until the write-once relay " + rival.owner + " has written what it has delivered");
