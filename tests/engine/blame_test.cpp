@@ -217,6 +217,18 @@ TEST_CASE_METHOD(Blaming, "on a slow link batches stay at a size that passes, an
   CHECK(sizes == std::vector<std::size_t>{50, 100, 100, 50});
 }
 
+TEST_CASE_METHOD(Blaming, "a small batch that passes does not make a slow link try large ones sooner") {
+  carry(30ms);
+  Relay routes = make_relay();
+  for (const int burst : {800, 1, 1500}) {
+    append_many(burst, "burst" + std::to_string(burst) + ".");
+    sizes.clear();
+    run_for(routes, 2min);
+  }
+  CHECK(count(Status::succeeded) == 2301);
+  CHECK(std::count(sizes.begin(), sizes.end(), 100) == 1);
+}
+
 TEST_CASE_METHOD(Blaming, "a refusal at once, and a slow failure that is the events' own, limit no batch") {
   append_many(100);
   const bool is_slow = GENERATE(false, true);

@@ -29,7 +29,9 @@ TEST_CASE_METHOD(WriteOnceCost, "a batch of a burst is only read and marked as d
   const std::vector<Event> taken = take(up_to(2));
   CHECK(seen.calls["note"] == 0);
   CHECK(worker->extend(std::vector{token_of(taken.at(0))}, 30s) == Statuses{SettleStatus::applied});
+  seen.calls.erase("note");
   CHECK(worker->settle(successes(taken)) == Statuses(2, SettleStatus::applied));
+  CHECK(seen.calls["note"] == 0);
   CHECK(seen.calls["extend"] == 0);
   CHECK(log.empty());
   seen.calls.clear();

@@ -125,6 +125,34 @@ TEST_CASE_METHOD(Succession, "a relay that starts beside a write-once relay repe
   CHECK(log.count("may deliver events twice") == 0);
 }
 
+TEST_CASE_METHOD(Succession, "a write-once relay does not wait for the partitions of a relay that claims") {
+  Hold hold;
+  answer = [&](const Event& event) {
+    if (event.event_no == "e1") hold.wait();
+    return Outcome::delivered();
+  };
+  ServiceOptions claiming = options;
+  claiming.partitions = std::exchange(claiming.write_once, false);
+  RelayService first(claiming, connectors);
+  first.start();
+  (void)plain->append(make_events("e", 1));
+  REQUIRE(hold.is_reached());
+  (void)holder();
+
+  (void)BareRunner(*this, "second", true);  // A runner looks for its predecessors even when it is stopped at once.
+  CHECK(log.count("waits until") == 0);
+  hold.release();
+}
+
+TEST_CASE_METHOD(Succession, "a relay has nothing to wait for or to write beside an idle write-once relay") {
+  list_relay("idle", "*", R"(,"write_once":true,"partition_owner":"idle")");
+  REQUIRE(listed_relays(*plain).at(0).write_once);
+  options.write_once = false;
+  (void)plain->append(make_events("e", 2));
+  CHECK(drain().summary.total.delivered == 2);
+  CHECK(log.count("write-once relay") == 0);
+}
+
 TEST_CASE_METHOD(Succession, "a bare runner and a write-once relay repeat none of each other's events") {
   const TempDir folder;
   if (GENERATE(false, true)) traits.file = folder.path();
