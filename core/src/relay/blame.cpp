@@ -23,7 +23,8 @@ bool is_suspect(const Event& event) noexcept {
 }
 
 void DoubtfulFailures::note_delivery(const Event& event, const Outcome& outcome) {
-  const auto found = endpoints_.try_emplace(Endpoint::of(outcome.endpoint, event)).first;
+  const auto found = endpoints_.find(Endpoint::of(outcome.endpoint, event));
+  if (found == endpoints_.end()) return;
   AtEndpoint& endpoint = found->second;
   endpoint.failed.erase(event.id);
   endpoint = {endpoint.deliveries + 1, std::move(endpoint.failed)};
