@@ -208,7 +208,7 @@ TEST_CASE("every SQL text of the build is run by the store") {
   const std::set<std::string> texts = texts_of_a_tour();
   REQUIRE(texts.size() > kQueries.size());
   for (const Named& query : kQueries) {
-    // An existing table's view takes the place of the table in these.
+    // An existing table's view takes the place of the table in these statements.
     if (query.name == "count_in_one_pass" || query.name == "sample_waiting") continue;
     INFO(query.name << ": no method runs it, or this tour lacks that method");
     CHECK(was_run(texts, query.name, query.text, !is_fragment(query)));

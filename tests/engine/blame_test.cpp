@@ -220,7 +220,7 @@ TEST_CASE_METHOD(Blaming, "on a slow link batches stay at a size that passes, an
 TEST_CASE_METHOD(Blaming, "a small batch that passes does not make a slow link try large ones sooner") {
   carry(30ms);
   Relay routes = make_relay();
-  for (const int burst : {563, 1, 1200}) {  // The first ends just as the limit is lifted.
+  for (const int burst : {563, 1, 1200}) {  // The first burst ends just as the limit is lifted.
     append_many(burst, "burst" + std::to_string(burst) + ".");
     sizes.clear();
     run_for(routes, 2min);

@@ -252,7 +252,7 @@ def step_clock(trial, seconds):
             trial.may_delay = False
         delayed = [event for event in list(trial.ledger.events.values()) if event.due]
         trial.await_delivery("before the step", delayed)
-        if trial.ledger.may_drop:  # That wait takes any events for the dropped ones.
+        if trial.ledger.may_drop:  # await_delivery() excuses as many missing events as were dropped.
             trial.until(lambda: have_arrived_or_gone(trial, delayed), 3 * trial.patience(), 0.3)
     with failure_of(trial, list(trial.receivers)[-1]):
         trial.pass_time(0.4)

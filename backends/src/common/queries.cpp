@@ -26,7 +26,7 @@ Attempt read_attempt(const Statement& row) {
 /// Rows with no status, or with an unknown one, are in no count. Writer findings name them.
 bool has_known_status(const Statement& row) { return !row.is_null(0) && row.count(0) < kAllStatuses.size(); }
 
-/// Every relay takes samples, also on a device, and each event may have 64 KiB of headers.
+/// Prepares a sample without headers: every relay takes samples, also on a device, and headers may have 64 KiB.
 Statement& sampling(Statements& view, std::string_view name) {
   const std::string columns = replaced_everywhere(view.texts().listed_columns(false), "event_headers", "NULL");
   return view.get(view.text(name), nullptr, {{"columns", columns}});
