@@ -7,14 +7,13 @@ import sys
 import tempfile
 import unittest
 import uuid
-from contextlib import closing
 from datetime import UTC, datetime
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "soak"))
 sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
 from stores import Postgres  # noqa: E402
-from testkit import PATIENCE  # noqa: E402
+from testkit import PATIENCE, Session  # noqa: E402
 
 KEY = "ff112233-4455-6677-8899-aabbccddeeff"
 FLAGS = "pending = false\nsucceeded = true"
@@ -32,14 +31,8 @@ class PostgresTables(unittest.TestCase):
     def setUp(self):
         self.schema = f"s{uuid.uuid4().hex[:8]}"
         self.config = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="waybill-tables."))) / "waybill.toml"
-        self.connection = self.enterContext(closing(self.database.connect()))
-        self.connection.autocommit = True
+        self.sql = self.enterContext(Session(self.database.url))
         self.sql(f"CREATE SCHEMA {self.schema}; SET search_path = {self.schema}")
-
-    def sql(self, text, *values):
-        with self.connection.cursor() as cursor:
-            cursor.execute(text, values or None)
-            return cursor.fetchall() if cursor.description else None
 
     def waybill(self, verb, *words, statuses=(0,), text=None):
         url = f"{self.database.url}{'&' if '?' in self.database.url else '?'}schema={self.schema}"

@@ -7,14 +7,13 @@ import os
 import re
 import sqlite3
 import sys
-from collections import defaultdict
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
 
 from interop.world import WAYBILL, World, event, stop  # noqa: E402,F401
-from testkit import PATIENCE, Receiver, Reply, eventually  # noqa: E402,F401
+from testkit import PATIENCE, Delivery, Judge, Receiver, Reply, describe, eventually  # noqa: E402,F401
 
 SUCCEEDED, FAILED = 2, 3
 
@@ -91,22 +90,15 @@ class Stage(World):
         expected = {number: (payload.encode(), (kind, aggregate), at) for at, (number, payload, kind, aggregate)
                     in enumerate(self.rows("event_no, event_payload, aggregate_type, aggregate_id",
                                            "publish_status = ?", SUCCEEDED))}
-        faults, seen, last = defaultdict(list), set(), {}
-        for message in messages:
+
+        def delivery_of(message):
             try:
                 number = peer.attribute(message, "id")
             except KeyError:
-                faults["without a number"].append(message)
-                continue
+                return Delivery(message, is_readable=False)
             payload, aggregate, at = expected.get(number, (None, None, 0))
-            if message.body != payload:
-                faults["changed or unknown"].append(number)
-            if number not in seen:
-                if at < last.get(aggregate, 0):
-                    faults["out of order"].append(number)
-                last[aggregate] = at
-                seen.add(number)
-        faults["lost"] = sorted(expected.keys() - seen)
-        faults["charged an attempt"] = self.rows("event_no", "publish_status <> ? AND retry_count > 0", FAILED)
-        told = [f"{len(some)} {fault}, such as {some[0]}" for fault, some in faults.items() if some]
-        return told, len(messages) - len(seen)
+            return Delivery(number, aggregate, at, is_intact=message.body == payload)
+
+        judge = Judge(map(delivery_of, messages))
+        charged = self.rows("event_no", "publish_status <> ? AND retry_count > 0", FAILED)
+        return judge.verdict(expected) + describe({"charged an attempt": charged}), judge.repeated

@@ -4,21 +4,18 @@ import contextlib
 import json
 import os
 import signal
-import tempfile
 import unittest
-from pathlib import Path
 
-from books import Books
-from load import Relays, as_lines, waybill
-from servers import Galera, Replicated, is_installed, wait_until
-from trial import Trial, parse
+from clusters import Galera, Replicated, is_installed, store_of, wait_until
+from testkit import Events, new_folder, waybill
+from trial import EVENTS, Trial, parse, start_relays
 
 SEED = os.environ.get("WAYBILL_TEST_SEED")
 STANDING = "SELECT publish_status, retry_count, COUNT(*) FROM biz_outbox_event GROUP BY 1, 2 ORDER BY 1, 2"
 
 
 def findings(node):
-    lines = waybill("doctor", node, "--json", check=False).stdout.splitlines()
+    lines = waybill("doctor", store_of(node), "--json", status=None).stdout.splitlines()
     return {finding["name"]: finding for finding in map(json.loads, lines)}
 
 
@@ -36,9 +33,9 @@ class OnCluster(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         stack = cls.enterClassContext(contextlib.ExitStack())
-        cls.folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="waybill-cluster.")))
+        cls.folder = new_folder(stack)
         cls.cluster = cls.kind(stack, cls.folder)
-        waybill("init", cls.cluster.for_producers[0])
+        waybill("init", store_of(cls.cluster.for_writer[0]))
 
     def assert_finding(self, node, name, level, words):
         finding = findings(node)[name]
@@ -72,41 +69,39 @@ class GaleraNodes(OnCluster):
         self.there.sql("CREATE TABLE slow (n INT)", "INSERT INTO slow SELECT seq FROM seq_1_to_3000")
         self.cluster.ask("SELECT 1 FROM slow LIMIT 1")
         self.there.sql("DELETE FROM slow ORDER BY n DESC")
-        waybill("put", self.there, input=as_lines(range(50), lambda _: 1))
-        waybill("put", self.here, input=as_lines([50], lambda _: 1))
-        lines = waybill("relay", self.here, "--to", "stdout:?format=payload", "--order", "aggregate", "--drain").stdout
+        events, here = Events(aggregates=1, payload=EVENTS.payload), store_of(self.here)
+        events.put(store_of(self.there), range(50))
+        events.put(here, [50])
+        lines = waybill("relay", here, "--to", "stdout:?format=payload", "--order", "aggregate", "--drain").stdout
         self.assertEqual([json.loads(line)["n"] for line in lines.splitlines()], list(range(51)))
 
     def test_relays_that_conflict_deliver_once_in_order_and_count_no_attempt(self):
         before, events = self.cluster.conflicts(), 0
         with contextlib.ExitStack() as stack:
-            relays = Relays(stack, Path(tempfile.mkdtemp(dir=self.folder)), self.cluster.nodes, ["--batch=10"])
+            relays = start_relays(stack, self.folder / "conflicts", self.cluster.nodes, "--batch=10")
             while self.cluster.conflicts() < before + 30 and events < 20_000:
-                waybill("put", self.here, "--batch=500", input=as_lines(range(events, events + 500)))
+                EVENTS.put(store_of(self.here), range(events, events + 500), "--batch=500")
                 events += 500
                 wait_until("the deliveries", lambda events=events: relays.delivered() >= events)
             self.assertEqual(relays.stop(), [0] * 3)
         self.assertGreaterEqual(self.cluster.conflicts(), before + 30)
-        books = Books([], {}, 30)
-        books.read(relays.deliveries.read_bytes().splitlines(), events)
-        self.assertEqual(books.verdict(), [])
-        self.assertEqual(self.cluster.ask(STANDING), [((2, 0, events),)] * 3)
+        self.assertEqual(relays.judge.verdict(range(events), most_repeated=0), [])
+        self.assertEqual(self.cluster.ask(STANDING), [[(2, 0, events)]] * 3)
 
     def test_a_relay_that_loses_every_claim_settles_what_it_has_delivered_and_logs_no_error(self):
-        waybill("put", self.here, input=as_lines(range(2)))
+        EVENTS.put(store_of(self.here), range(2))
         self.here.sql("CREATE TABLE losses (n INT) ENGINE=MEMORY",  # which no rollback empties
                       "CREATE TRIGGER loses BEFORE UPDATE ON biz_outbox_event FOR EACH ROW IF NEW.event_no = 'E1' THEN "
                       "INSERT INTO losses VALUES (1); SIGNAL SQLSTATE '40001' SET MYSQL_ERRNO = 1213; END IF")
-        folder = Path(tempfile.mkdtemp(dir=self.folder))
         with contextlib.ExitStack() as stack:
             stack.callback(self.here.sql, "DROP TRIGGER IF EXISTS loses")
-            relays = Relays(stack, folder, [self.here], ["--batch=1"])
+            relays = start_relays(stack, self.folder / "losses", [self.here], "--batch=1")
             wait_until("more losses than one call bears", lambda: len(self.here.sql("SELECT n FROM losses")) > 20)
-            self.assertEqual(self.here.sql(STANDING), ((0, 0, 1), (2, 0, 1)))
+            self.assertEqual(self.here.sql(STANDING), [(0, 0, 1), (2, 0, 1)])
             self.here.sql("DROP TRIGGER loses")
-            wait_until("the second event", lambda: self.here.sql(STANDING) == ((2, 0, 2),))
-            self.assertEqual(relays.delivered(), 2)
-        self.assertNotIn(" error ", (folder / "relay-node1.log").read_text())
+            wait_until("the second event", lambda: self.here.sql(STANDING) == [(2, 0, 2)])
+            self.assertEqual((relays.delivered(), relays.judge.repeated), (2, 0))
+        self.assertNotIn(" error ", relays.logged())
 
     def test_doctor_knows_the_cluster_and_says_what_to_set(self):
         node = self.here
@@ -114,7 +109,7 @@ class GaleraNodes(OnCluster):
         self.assert_finding(node, "cluster-conflicts", "ok", "rolled back for other nodes")
         self.assert_finding(node, "cluster-order", "warning", "SET GLOBAL wsrep_sync_wait = 7")
         with setting(node, "wsrep_sync_wait", 7):
-            self.assertEqual(waybill("doctor", node, check=False).returncode, 0)
+            self.assertEqual(waybill("doctor", store_of(node), status=None).returncode, 0)
         with setting(node, "wsrep_auto_increment_control", 0):
             self.assert_finding(node, "cluster-ids", "warning", "wsrep_auto_increment_control = ON")
         with setting(node, "wsrep_desync", 1):
@@ -126,10 +121,10 @@ class GaleraNodes(OnCluster):
     def test_a_node_that_is_cut_off_says_so(self):
         with self.cluster.cut_off(self.there):
             self.assert_finding(self.there, "open", "error", "cut off from the majority")
-            self.assertEqual(waybill("put", self.there, input=as_lines([1]), check=False).returncode, 1)
+            EVENTS.put(store_of(self.there), [1], status=1)
             wait_until("the others to go on", lambda: self.here.status("wsrep_cluster_size") == "2")
             self.assert_finding(self.here, "cluster", "warning", "bring the third node back")
-        self.assertEqual(self.cluster.ask("SELECT id FROM biz_outbox_event"), [()] * 3)
+        self.assertEqual(self.cluster.ask("SELECT id FROM biz_outbox_event"), [[]] * 3)
 
 
 class Promotion(OnCluster):

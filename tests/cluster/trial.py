@@ -11,20 +11,16 @@ import argparse
 import contextlib
 import random
 import shlex
-import shutil
-import signal
 import sys
-import tempfile
 import time
 from collections import defaultdict
 from datetime import UTC
 from functools import partial
-from pathlib import Path
 
-from books import Books, Strike
-from load import Producers, Relays, waybill
-from servers import Galera, Replicated, wait_until
+from clusters import Galera, Replicated, store_of, wait_until
+from testkit import Events, LeaseAudit, PutLane, Relays, SqlLane, Strike, Writer, describe, run_trial, say, waybill
 
+LANES = 3
 UNFINISHED = "SELECT id FROM biz_outbox_event WHERE publish_status IN (0, 1, 3) LIMIT 1"
 LEASED = "SELECT event_no FROM biz_outbox_event WHERE publish_status = 1"
 TOTALS = ("SELECT COUNT(*), SUM(publish_status = 2), SUM(retry_count), BIT_XOR(CRC32(CONCAT(id, event_no, version))) "
@@ -33,8 +29,32 @@ ATTEMPTS = ("SELECT event_no, outcome, attempt_time FROM waybill_attempt "
             "JOIN biz_outbox_event ON biz_outbox_event.id = event_id")
 
 
-def say(text):
-    print(text, file=sys.stderr, flush=True)
+class EventsInRuns(Events):
+    """Four events of a lane in a row share an aggregate, so that batches end within aggregates."""
+
+    def aggregate_of(self, number):
+        return number % LANES + LANES * (number // (4 * LANES) % (self.aggregates // LANES))
+
+
+EVENTS = EventsInRuns(aggregates=1000 * LANES, payload='{"n":%d}')
+
+
+def start_writer(stack, nodes):
+    """One lane uses `waybill put`, and the others plain SQL as docs/mysql.md says."""
+    def insert(session, numbers):
+        session.each("/*M! SET wsrep_sync_wait = 7 */", "BEGIN", EVENTS.insert(numbers, "mysql"), "COMMIT")
+
+    lanes = [PutLane(EVENTS, batch=502), *(SqlLane(insert, batch=102) for _ in range(LANES - 1))]
+    return Writer(stack, [store_of(node) for node in nodes], lanes)
+
+
+def start_relays(stack, folder, nodes, *flags):
+    """One for each node, named after it."""
+    relays = Relays(stack, folder, EVENTS.parse_event)
+    for node in nodes:
+        relays.start(store_of(node), "--owner", node.name, *flags, to="stdout:?format=event",
+                     log=f"relay-{node.name}.log")
+    return relays
 
 
 class Trial:
@@ -77,26 +97,26 @@ class Trial:
 
     def await_deliveries(self, count):
         """However slow the machine is, as long as something moves."""
-        while (before := (self.relays.delivered(), self.producers.written()))[0] < count:
+        while (before := (self.relays.delivered(), self.writer.written()))[0] < count:
             wait_until("a further delivery",
-                       lambda before=before: (self.relays.delivered(), self.producers.written()) != before)
+                       lambda before=before: (self.relays.delivered(), self.writer.written()) != before)
             time.sleep(0.02)
 
     def drain(self):
-        self.await_deliveries(self.producers.allowed)
-        wait_until("the producers", lambda: self.producers.written() == self.producers.allowed)
+        self.await_deliveries(self.writer.allowed)
+        wait_until("the writer", lambda: self.writer.written() == self.writer.allowed)
         wait_until("the last settlement", lambda: self.relays.delivered() and not any(self.cluster.ask(UNFINISHED)))
 
     def play(self):
         plan = self.plan()
         part = self.options.events // (len(plan) + 2)
-        self.producers.allowed = part
+        self.writer.allowed = part
         self.drain()
         if isinstance(self.cluster, Galera):
             self.conflicts = self.cluster.conflicts()
         for kind, node, action in plan:
-            self.await_deliveries(self.producers.allowed - part // 2)
-            self.producers.allowed += part
+            self.await_deliveries(self.writer.allowed - part // 2)
+            self.writer.allowed += part
             self.await_deliveries(self.relays.delivered() + self.random.randint(1, part // 4 + 1))
             node, begin = node or self.cluster.primary, time.time()
             delivered = self.relays.delivered()
@@ -106,19 +126,19 @@ class Trial:
             self.strikes.append(Strike(kind, node.name, begin, time.time(), leased))
             say(f"{len(self.strikes)}/{len(plan)}: {kind} of {node.name} after {delivered} deliveries, "
                 f"over in {time.time() - begin:.1f} s")
-        self.producers.allowed = self.options.events
+        self.writer.allowed = self.options.events
         self.drain()
 
     def run(self):
         """The faults."""
         cluster, options, begin = self.cluster, self.options, time.monotonic()
-        waybill("init", cluster.for_producers[0])
+        waybill("init", store_of(cluster.for_writer[0]))
         wait_until("the tables", lambda: all(node.sql("SELECT COUNT(*) FROM waybill_schema") == cluster.ask(
             "SELECT COUNT(*) FROM waybill_schema")[0] for node in cluster.nodes))
         flags = ["--lease", f"{options.lease}s", "--poll", "200ms", *shlex.split(options.relay_flags)]
         with contextlib.ExitStack() as stack:
-            self.relays = Relays(stack, self.folder, cluster.for_relays, flags)
-            self.producers = Producers(stack, cluster.for_producers)
+            self.relays = start_relays(stack, self.folder, cluster.for_relays, *flags)
+            self.writer = start_writer(stack, cluster.for_writer)
             self.play()
             statuses = self.relays.stop()
         faults = self.close_books(time.monotonic() - begin)
@@ -130,29 +150,28 @@ class Trial:
         for event_no, outcome, moment in attempts:
             if outcome == "expire":
                 expiries[int(event_no[1:])].append(moment.replace(tzinfo=UTC).timestamp())
-        books = Books(self.strikes, expiries, self.options.lease)
-        with self.relays.deliveries.open("rb") as lines:
-            books.read(lines, events)
-        faults = books.verdict()
+        judge = self.relays.judge
+        audit = LeaseAudit(judge, self.strikes, expiries, self.options.lease)
+        faults = judge.verdict(range(events)) + describe(audit.faults)
         expired = sum(map(len, expiries.values()))
-        if len(set(totals)) != 1:
+        if any(rows != totals[0] for rows in totals):
             faults.append(f"the nodes differ: {totals}")
         if totals[0][0][:3] != (events, events, expired):
             faults.append(f"rows, succeeded and attempts are {totals[0][0][:3]}, not {(events, events, expired)}")
         print(f"{events} events in {seconds:.0f} s, seed {self.options.seed}; "
-              f"{sum(self.producers.repeated)} batches were written again")
-        print("deliveries: " + ", ".join(f"{count} by {name}" for name, count in sorted(books.by_relay.items())))
+              f"{len(self.writer.errors)} batches were written again")
+        print("deliveries: " + ", ".join(f"{count} by {name}" for name, count in sorted(judge.by_relay.items())))
         if self.conflicts is not None:
             print(f"partitions by {self.cluster.network.name}; {self.conflicts} conflicts before the first failure")
-        print(f"{expired} leases ran out, {sum(books.repetitions.values())} repetitions:")
-        for (strike, relay), count in books.repetitions.items():
+        print(f"{expired} leases ran out, {sum(audit.explained.values())} repetitions:")
+        for (strike, relay), count in audit.explained.items():
             print(f"  {count} that the relay of {relay} could not settle during failure "
                   f"{self.strikes.index(strike) + 1}, the {strike.kind} of {strike.node}")
         return faults
 
 
 def parse(arguments=None):
-    parser = argparse.ArgumentParser("tools/cluster-trial", description=__doc__,
+    parser = argparse.ArgumentParser("tools/trial cluster", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("kind", choices=["galera", "mysql9"])
     parser.add_argument("--events", type=int, default=1_000_000, help="(%(default)s)")
@@ -170,20 +189,11 @@ def parse(arguments=None):
     return options
 
 
-def main():
-    options = parse()
-    signal.signal(signal.SIGTERM, signal.default_int_handler)  # the servers are in sessions of their own
-    folder = Path(tempfile.mkdtemp(prefix="waybill-cluster."))
-    say(f"seed {options.seed}; data and logs are in {folder}, and stay there if the trial fails")
-    with contextlib.ExitStack() as stack:
-        cluster = (Galera(stack, folder, not options.no_namespaces) if options.kind == "galera"
-                   else Replicated(stack, folder))
-        faults = Trial(cluster, folder, options).run()
-    print("; ".join(faults) or "none lost, changed or out of order; each repetition is explained")
-    if not faults:
-        shutil.rmtree(folder)
-    return 1 if faults else 0
+def play(stack, folder, options):
+    cluster = (Galera(stack, folder, not options.no_namespaces) if options.kind == "galera"
+               else Replicated(stack, folder))
+    return Trial(cluster, folder, options).run()
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(run_trial(play, parse(), "none lost, changed or out of order; each repetition is explained"))

@@ -2,7 +2,7 @@
 
 from urllib.parse import urlsplit
 
-from hosts import TOOLS, changed, name_of, program, sql, tool
+from hosts import TOOLS, changed, name_of, postgres_program, sql, tool
 
 
 def mysql_tool(kind, which, url, *words, stdin=""):
@@ -16,7 +16,7 @@ def dump(life, *options, table=None, by=None):
     if life.dialect == "sqlite":
         return tool("sqlite3", urlsplit(life.url).path, f".dump {table or ''}")
     if life.dialect == "postgres":
-        return tool(program("pg_dump"), *options, *([f"--table={table}"] if table else []), life.url)
+        return tool(postgres_program("pg_dump"), *options, *([f"--table={table}"] if table else []), life.url)
     kind = by or life.case.store
     usual = ["--single-transaction", "--no-tablespaces", *(["--set-gtid-purged=OFF"] if kind == "mysql9" else [])]
     script = mysql_tool(kind, "dump", life.url, *usual, *options, name_of(life.url), *([table] if table else []))
@@ -29,7 +29,7 @@ def load(life, url, script):
     if life.dialect == "sqlite":
         tool("sqlite3", "-bail", urlsplit(url).path, stdin=script)
     elif life.dialect == "postgres":
-        tool(program("psql"), "--no-psqlrc", "--set=ON_ERROR_STOP=1", url, stdin=script)
+        tool(postgres_program("psql"), "--no-psqlrc", "--set=ON_ERROR_STOP=1", url, stdin=script)
     else:
         mysql_tool(life.case.store, "client", url, name_of(url), stdin=script)
 
@@ -59,7 +59,7 @@ def by_archive(life, url):
     file = life.folder / "archive"
     dump(life, "--format=custom", f"--file={file}")
     for again in ([], ["--clean"]):
-        tool(program("pg_restore"), "--exit-on-error", "--no-owner", *again, f"--dbname={url}", file)
+        tool(postgres_program("pg_restore"), "--exit-on-error", "--no-owner", *again, f"--dbname={url}", file)
 
 
 def by_vacuum(life, url):

@@ -3,7 +3,7 @@
 import sqlite3
 import sys
 import threading
-from contextlib import closing, contextmanager
+from contextlib import contextmanager
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -11,12 +11,23 @@ import psycopg2
 import pymysql
 
 TESTS = Path(__file__).resolve().parents[1]
-sys.path += [str(TESTS / "soak"), str(TESTS / "postgres_operation")]
+sys.path += [str(TESTS / "soak"), str(TESTS / "support")]
+import testkit  # noqa: E402
 from processes import Process  # noqa: E402,F401
-from servers import changed, new_folder, program, run, unique_name  # noqa: E402,F401
-from soak import TOOLS, find_servers, start_server  # noqa: E402,F401
-from stores import ON_SERVERS, Sqlite, connect_to, kind_of  # noqa: E402,F401
-from testkit import PATIENCE, WaitedInVain, eventually  # noqa: E402,F401
+from soak import find_servers, start_server  # noqa: E402,F401
+from stores import ON_SERVERS, Sqlite  # noqa: E402,F401
+from testkit import (  # noqa: E402,F401
+    PATIENCE,
+    TOOLS,
+    WaitedInVain,
+    changed,
+    eventually,
+    kind_of,
+    new_folder,
+    postgres_program,
+    run,
+    unique_name,
+)
 
 ERRORS = (sqlite3.Error, pymysql.Error, psycopg2.Error)
 DIALECTS = {"sqlite": "sqlite", "mariadb": "mysql", "mysql9": "mysql", "postgres": "postgres"}
@@ -50,34 +61,27 @@ class Refused(AssertionError):
     """The database, or one of its tools, has refused what the application asked for."""
 
 
-class Session:
-    """One connection to any kind of database, without the driver's own BEGIN. Thread-confined."""
+class Session(testkit.Session):
+    """It waits for no lock for ever, and raises Refused instead of the drivers' errors."""
 
     def __init__(self, url):
-        parts = urlsplit(url)
-        if parts.scheme == "sqlite":
-            self.connection, self.mark = Sqlite(parts.path).connect(), "?"
-        elif parts.scheme == "mysql":
-            self.connection, self.mark = connect_to(url, parts.path[1:], read_timeout=PATIENCE), "%s"
-        else:
-            self.connection, self.mark = psycopg2.connect(url, options=f"-c lock_timeout={PATIENCE}s"), "%s"
-            self.connection.autocommit = True
-        self.cursor = self.connection.cursor()
+        scheme = urlsplit(url).scheme
+        options = {"sqlite": {"check_same_thread": False}, "mysql": {"tls": False, "read_timeout": PATIENCE}}
+        super().__init__(url, **options.get(scheme, {"options": f"-c lock_timeout={PATIENCE}s"}))
+        self.mark = "?" if scheme == "sqlite" else "%s"
+        if scheme == "sqlite":
+            self.connection.execute("PRAGMA wal_autocheckpoint = 0")
 
     def __call__(self, statement, *values):
         """Returns the rows. A `?` stands for each of the values."""
         try:
-            self.cursor.execute(*([statement.replace("?", self.mark), values] if values else [statement]))
+            return super().__call__(statement.replace("?", self.mark) if values else statement, *values)
         except ERRORS as error:
             raise Refused(f"{' '.join(statement.split())[:60]}: {' '.join(str(error).split())}") from None
-        return list(self.cursor.fetchall()) if self.cursor.description else []
-
-    def close(self):
-        self.connection.close()
 
 
 def sql(url, statement, *values):
-    with closing(Session(url)) as session:
+    with Session(url) as session:
         return session(statement, *values)
 
 

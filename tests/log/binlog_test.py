@@ -2,8 +2,7 @@
 
 import unittest
 
-from case import FILE, KIND, MEMORY, Case, only_on
-from servers import Server
+from case import FILE, KIND, MEMORY, Case, new_server, only_on
 
 IS_MARIADB = KIND == "mariadb"
 
@@ -96,7 +95,7 @@ class Binlog(Case):
 
     @only_on("mysql9")
     def test_server_without_gtids_is_followed_by_file_and_a_reset_is_a_loss(self):
-        self.use(Server.of(self.stack, KIND, "--gtid-mode=OFF").start())
+        self.use(new_server(self.stack, "--gtid-mode=OFF").start())
         self.assertIn("gtid_mode", self.doctor(1)["log-gtids"]["detail"])
         self.drain()
         for number in 1, 2:

@@ -8,20 +8,28 @@ import os
 import re
 import signal
 import subprocess
+import sys
 import unittest
 import uuid
+from pathlib import Path
 
-from servers import PATIENCE, WAYBILL, Receiver, Server, eventually, new_folder, run
+sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
+from testkit import LOG_OPTIONS, PATIENCE, WAYBILL, Receiver, Server, changed, eventually, new_folder, run  # noqa: E402
 
 KIND = os.environ.get("WAYBILL_TEST_DATABASE", "postgres")
 FILE, MEMORY = "sqlite:events.db", "memory:"
+
+
+def new_server(stack, *options):
+    """The shared servers of other tests write no log that can be followed. This one is not started yet."""
+    return Server.of(stack, KIND, *LOG_OPTIONS[KIND], *options)
 
 
 @functools.cache
 def shared_server():
     stack = contextlib.ExitStack()
     atexit.register(stack.close)
-    return Server.of(stack, KIND).start()
+    return new_server(stack).start()
 
 
 def only_on(*kinds):
@@ -40,8 +48,7 @@ class Case(unittest.TestCase):
 
     def use(self, server):
         self.server = server
-        with server.session() as session:
-            session(f"CREATE DATABASE {self.database}" + " CHARACTER SET utf8mb4" * (KIND != "postgres"))
+        server.sql(f"CREATE DATABASE {self.database}" + " CHARACTER SET utf8mb4" * (KIND != "postgres"))
         self.sql = self.session()
         self.create_outbox()
         if server is shared_server() and KIND == "postgres":  # Or the next test's CREATE DATABASE is decoded for them.
@@ -59,9 +66,9 @@ class Case(unittest.TestCase):
     def session(self):
         return self.stack.enter_context(self.server.session(self.database))
 
-    def url(self, **options):
-        return self.server.url(self.database, **{name: value for name, value in {"table": "debezium", **options}.items()
-                                                 if value is not None})
+    def url(self, login=None, **options):
+        options = {name: value for name, value in {"table": "debezium", **options}.items() if value is not None}
+        return changed(self.server.url, user=login, database=self.database, **options)
 
     def insert(self, numbers, session=None, note=""):
         rows = [(f"E{n:05}", str(n % 3), json.dumps({"n": n, "note": note})) for n in numbers]

@@ -10,8 +10,8 @@ import threading
 import unittest
 import urllib.request
 
-from case import FILE, KIND, MEMORY, Case
-from servers import Server, run
+from case import FILE, KIND, MEMORY, Case, new_server
+from testkit import run
 
 
 class Source(Case):
@@ -114,7 +114,7 @@ class Source(Case):
         self.wait_for(range(3))
 
     def test_server_that_is_silent_or_killed_is_named_and_waited_for(self):
-        self.use(Server.of(self.stack, KIND).start())
+        self.use(new_server(self.stack).start())
         relay = self.start_relay(FILE, timeout="2s")
         self.wait_for_log("consuming")
         processes = [self.server.pid(), *map(int, run("pgrep", "-P", self.server.pid(), status=None).stdout.split())]
@@ -180,7 +180,7 @@ class Source(Case):
             with sqlite3.connect(self.folder / "events.db") as file:
                 file.execute("UPDATE waybill_note SET value = replace(value, 'server ', 'server 1')")
         else:
-            self.use(Server.of(self.stack, KIND, "--server-id=9").start())
+            self.use(new_server(self.stack, "--server-id=9").start())
         self.drain(status=1)
         self.assertIn("does not fit this server", self.said)
         self.waybill("consume", self.url(), "--store", FILE, "--remove")

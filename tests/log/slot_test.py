@@ -2,8 +2,8 @@
 
 import unittest
 
-from case import FILE, MEMORY, Case
-from servers import Server, run
+from case import FILE, MEMORY, Case, new_server
+from testkit import LOG_OPTIONS
 
 
 class Slot(Case):
@@ -39,7 +39,7 @@ class Slot(Case):
         self.assertNotIn("may be lost", self.said)
 
     def test_slot_that_the_server_gave_up_is_a_loss(self):
-        self.use(Server.of(self.stack, "postgres", "--max-slot-wal-keep-size=1MB", "--wal-keep-size=0").start())
+        self.use(new_server(self.stack, "--max-slot-wal-keep-size=1MB", "--wal-keep-size=0").start())
         self.drain()
         for number in range(4):
             self.insert([number])
@@ -118,7 +118,7 @@ class Slot(Case):
                          ["é", [2]])
 
     def test_doctors_statements_are_all_that_a_role_needs(self):
-        self.use(Server.of(self.stack, "postgres", "--wal-level=replica").start())
+        self.use(new_server(self.stack, "--wal-level=replica").start())
         self.sql("CREATE ROLE reader LOGIN")
         self.insert([1])
         lines = self.waybill("doctor", "--from", self.url(login="reader"), status=2).stdout
@@ -127,14 +127,14 @@ class Slot(Case):
         self.assertIn("wal_level = logical", advice[0])
         self.sql.each(*(one.removeprefix("as the table's owner: ") for one in advice[1:]))
         self.server.stop()
-        self.server.options = ()
+        self.server.options = LOG_OPTIONS["postgres"]
         self.server.start()
         self.assertEqual(self.drained(MEMORY, login="reader"), [1])
         self.assertRegex(self.doctor(0, login="reader")["log-slot"]["detail"], r"holds \d+ \w+ of log")
 
     def test_commits_do_not_wait_for_the_source_where_any_standby_may_be_the_synchronous_one(self):
         settings = "--synchronous-standby-names=*", "--synchronous-commit=local"
-        self.use(Server.of(self.stack, "postgres", *settings).start())
+        self.use(new_server(self.stack, *settings).start())
         self.assertIn("log-synchronous", self.doctor(1))
         # The periodic status also clears flush_lsn. With this timeout it comes too late to hide a fault.
         self.start_relay(FILE, timeout="1h")
@@ -147,19 +147,17 @@ class Slot(Case):
         self.wait(lambda: self.sql("SELECT 1 FROM pg_stat_replication WHERE write_lsn > '0/0' AND flush_lsn IS NULL"))
 
     def test_server_shuts_down_while_an_event_holds_the_position_and_a_standby_has_no_slot(self):
-        self.use(Server.of(self.stack, "postgres").start())
+        self.use(new_server(self.stack).start())
         self.drain()
         relay = self.start_relay(MEMORY, "--retry", "1h", answer=lambda n: 500 if n == 1 else 200, slot="held")
         self.wait_for_log("consuming")
         self.insert([1, 2])
         self.wait_for([2])
-        standby = Server.of(self.stack, "postgres")
-        standby.address = run(standby.script, "standby", standby.folder, self.server.folder, "--",
-                              *standby.settings).stdout.strip()
+        standby = new_server(self.stack).follow(self.server)
         self.server.stop()
-        self.assertIn("database system is shut down", (self.server.folder / "log").read_text())
+        self.assertIn("database system is shut down", self.server.logged())
         self.stop(relay)
-        run(standby.script, "promote", standby.folder)
+        standby.promote()
         self.server = standby
         self.assertEqual(self.drained(), [1, 2])
         self.assert_loss("as after a failover")

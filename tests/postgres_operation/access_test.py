@@ -3,9 +3,8 @@
 import unittest
 
 import psycopg2
-from case import Case
-from servers import changed, eventually, new_role, shared_database, sql
-from traffic import waybill
+from case import Case, new_role, shared_database
+from testkit import changed, eventually, sql, waybill
 
 APPEND = "SELECT {}waybill_append('{}', 'ORDER', '1', 'PAID', '{{}}')"
 DRAIN = ("--to", "stdout:", "--drain")

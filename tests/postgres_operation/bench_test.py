@@ -4,8 +4,7 @@ import json
 import unittest
 
 from case import Case
-from servers import sql
-from traffic import waybill
+from testkit import sql, waybill
 
 
 class Bench(Case):

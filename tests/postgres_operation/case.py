@@ -2,20 +2,69 @@
 
 import contextlib
 import json
+import os
+import sys
 import unittest
+from pathlib import Path
 
-from servers import Server, Session, new_folder, shared_database
-from traffic import Events, Relays, Webhook, waybill
+sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
+from testkit import (  # noqa: E402
+    NO_SYNC_OPTIONS,
+    PATIENCE,
+    Events,
+    Judge,
+    Receiver,
+    Relays,
+    Server,
+    Session,
+    changed,
+    new_folder,
+    sql,
+    unique_name,
+    waybill,
+)
 
 # For tests in which an answer or a batch is lost, so that events wait for a lease.
 SHORT_LEASE = ("--lease", "1500ms", "--poll", "100ms", "--recovery", "100ms", "--retry", "100ms")
+
+
+def shared_database(stack):
+    """The URL of a new database on the server that all tests share."""
+    server, name = os.environ["WAYBILL_TEST_POSTGRES"], unique_name()
+    sql(server, f"CREATE DATABASE {name}")
+    stack.callback(sql, server, f"DROP DATABASE {name} WITH (FORCE)")
+    return changed(server, database=name)
+
+
+def new_role(stack):
+    """The name of a role of the shared server. It must be made before the databases in which it gets rights."""
+    server, name = os.environ["WAYBILL_TEST_POSTGRES"], unique_name()
+    sql(server, f"CREATE ROLE {name} LOGIN")
+    stack.callback(sql, server, f"DROP ROLE {name}")
+    return name
+
+
+class Webhook(Receiver):
+    """The far end of a subscription."""
+
+    def __init__(self, stack):
+        super().__init__(lambda _: 204)
+        self.flags = ("--allow-destination", self.url)
+        stack.callback(self.close)
+
+    def subscribe(self, url):
+        waybill("subscriptions", url, "add", "hook", "--to", f"{self.url}/hook?timeout={PATIENCE}s",
+                "--order", "aggregate", "--retry", "100ms", "--breaker", "100ms,500ms")
+
+    def judge(self, events):
+        return Judge(events.parse_payload(request.body) for request in self.requests[:])
 
 
 class Case(unittest.TestCase):
     def setUp(self):
         self.stack = self.enterContext(contextlib.ExitStack())
         self.folder, self.events = new_folder(self.stack), Events()
-        self.relays, self.webhook = Relays(self.stack, self.folder, self.events), Webhook(self.stack)
+        self.relays, self.webhook = Relays(self.stack, self.folder, self.events.parse_payload), Webhook(self.stack)
 
     def tearDown(self):
         self.relays.kill_all()  # before their databases go
@@ -26,24 +75,23 @@ class Case(unittest.TestCase):
         waybill("init", url)
         return url
 
-    def server(self, name):
-        return Server(self.stack, self.folder / name)
+    def server(self, name, *options):
+        return Server.of(self.stack, "postgres", *NO_SYNC_OPTIONS["postgres"], *options, folder=self.folder / name)
 
     def session(self, url):
-        return self.stack.enter_context(contextlib.closing(Session(url)))
+        return self.stack.enter_context(Session(url))
 
     def expect(self, numbers, *, subscribed=False, repetitions=False):
         """Waits until just these events have arrived, each aggregate's in order."""
         numbers = set(numbers)
-        self.relays.wait_until("the route", lambda: numbers <= self.relays.books.seen)
-        all_books = [self.relays.books]
+        self.relays.wait_until("the route", lambda: numbers <= self.relays.judge.seen)
+        judges = [self.relays.judge]
         if subscribed:
-            self.relays.wait_until("the subscription", lambda: numbers <= self.webhook.books(self.events).seen)
-            all_books.append(self.webhook.books(self.events))
-        for books in all_books:
-            self.assertEqual(books.faults(numbers), [], self.relays.logged())
-            if not repetitions:
-                self.assertEqual(books.repeated, 0, self.relays.logged())
+            self.relays.wait_until("the subscription", lambda: numbers <= self.webhook.judge(self.events).seen)
+            judges.append(self.webhook.judge(self.events))
+        rules = {} if repetitions else {"most_repeated": 0}
+        for judge in judges:
+            self.assertEqual(judge.verdict(numbers, **rules), [], self.relays.logged())
 
     def stop_relays(self):
         self.assertEqual(set(self.relays.stop()), {0}, self.relays.logged())

@@ -1,7 +1,6 @@
 """Proxies, locks and standbys that stand between the command and its work."""
 
 import contextlib
-import os
 import select
 import socket
 import ssl
@@ -13,8 +12,7 @@ from urllib.parse import urlsplit
 
 from case import Case
 from proxy import Proxy
-from servers import changed, eventually, run, sql
-from traffic import PADDING, waybill
+from testkit import PADDING, WAYBILL, changed, eventually, run, sql, waybill
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "interop"))
 from wrong_clock import wrong_clock  # noqa: E402
@@ -91,7 +89,7 @@ class Connecting(Case):
         sql(url, self.events.insert(range(3)))
         proxy = SettingTheClock(self.stack, url, self.folder / "clock")
         variables = wrong_clock(FAKETIME_TIMESTAMP_FILE=str(proxy.clock), FAKETIME_NO_CACHE="1")
-        done = run("env", *(f"{name}={value}" for name, value in variables.items()), os.environ["WAYBILL_COMMAND"],
+        done = run("env", *(f"{name}={value}" for name, value in variables.items()), WAYBILL,
                    "relay", "--store", changed(url, hosts=[proxy.host]), "--to", "stdout:", "--drain")
         self.assertEqual(len(done.stdout.splitlines()), 3)
 

@@ -3,8 +3,7 @@
 import unittest
 
 from case import SHORT_LEASE, Case
-from servers import changed, sql, url_of_primary
-from traffic import Writers, waybill
+from testkit import Writer, changed, sql, url_of_primary, waybill
 
 
 class Failover(Case):
@@ -23,11 +22,11 @@ class Failover(Case):
         self.first.require_standby()
         self.start_relay(self.url)
         self.start_relay(self.url, "--overlap")
-        writers = Writers(self.stack, self.url, self.events, batch=2, allowed=400)
+        writer = Writer.inserting(self.stack, self.url, self.events, batch=2, allowed=400)
         self.relays.await_count(40)
         self.first.kill()
         self.second.promote()
-        writers.finish()
+        writer.finish()
         self.events.put(self.url, range(400, 420))
         self.expect(range(420), subscribed=True, repetitions=True)
         self.stop_relays()

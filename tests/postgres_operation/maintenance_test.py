@@ -4,34 +4,33 @@ import json
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from case import Case
-from servers import changed, program, run, shared_database, sql
-from traffic import Writers, waybill
+from case import Case, shared_database
+from testkit import Writer, changed, postgres_program, run, sql, waybill
 
 
 class Maintenance(Case):
     def start_traffic(self, url):
         self.relays.start(url, "--batch", "10")
-        self.writers = Writers(self.stack, url, self.events, batch=2)
+        self.writer = Writer.inserting(self.stack, url, self.events, batch=2)
 
     def add_traffic(self):
         """Returns while it flows."""
-        self.writers.allowed += 200
-        self.relays.await_count(self.writers.allowed - 190)
+        self.writer.allowed += 200
+        self.relays.await_count(self.writer.allowed - 190)
 
     def finish(self):
         self.add_traffic()
-        self.expect(range(self.writers.allowed))
-        self.assertEqual(self.writers.errors, [])
+        self.expect(range(self.writer.allowed))
+        self.assertEqual(self.writer.errors, [])
         self.stop_relays()
 
     def test_a_dump_beside_writers_restores_to_a_store_that_goes_on(self):
         url, copy = self.new_store(), shared_database(self.stack)
         self.start_traffic(url)
         self.add_traffic()
-        dump = run(program("pg_dump"), url).stdout
+        dump = run(postgres_program("pg_dump"), url).stdout
         self.finish()
-        run(program("psql"), "--no-psqlrc", "--set=ON_ERROR_STOP=1", copy, stdin=dump)
+        run(postgres_program("psql"), "--no-psqlrc", "--set=ON_ERROR_STOP=1", copy, stdin=dump)
         sql(copy, "UPDATE biz_outbox_event SET lock_until = now() WHERE publish_status = 1")
         sql(copy, self.events.insert(range(500)))
         self.relays.start(copy, "--retry", "100ms")

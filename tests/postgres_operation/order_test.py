@@ -3,8 +3,7 @@
 import unittest
 
 from case import Case
-from servers import QUICK, Server, sql
-from traffic import waybill
+from testkit import sql, waybill
 
 MANY = 21_000
 
@@ -12,10 +11,10 @@ MANY = 21_000
 class LateCommits(Case):
     def setUp(self):
         super().setUp()
-        self.events.aggregates = self.relays.books.aggregates = 2
+        self.events.aggregates = 2
 
     def test_a_prepared_transaction_is_delivered_at_its_commit_and_not_after_its_rollback(self):
-        self.url = Server(self.stack, self.folder / "server", (*QUICK, "--max-prepared-transactions=2")).start().url
+        self.url = self.server("server", "--max-prepared-transactions=2").start().url
         waybill("init", self.url)
         self.webhook.subscribe(self.url)
         self.relays.start(self.url, *self.webhook.flags)
@@ -60,7 +59,7 @@ class LateCommits(Case):
         Its successors become visible with it, so a relay that only looks ahead would deliver those first.
         Returns the next free even number.
         """
-        earlier, end = set(self.relays.books.seen), first + 2 * max(others, 4)
+        earlier, end = set(self.relays.judge.seen), first + 2 * max(others, 4)
         late, odd, even = self.session(self.url), range(first + 1, first + 2 * others, 2), range(first, first + 8, 2)
         late(f"BEGIN; {self.events.insert(even[:1])}")
         sql(self.url, self.events.insert(odd))

@@ -13,8 +13,7 @@ from pathlib import Path
 from urllib.parse import unquote
 
 from case import Case
-from servers import PATIENCE, program, run, sql
-from traffic import COLUMNS
+from testkit import COLUMNS, PATIENCE, TOOLS, postgres_program, run, sql
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "brokers"))
 from kafka_peer import Kafka  # noqa: E402
@@ -53,7 +52,7 @@ class Payloads(Case):
         path = os.environ.get("WAYBILL_TEST_EVENTS")
         events = list(events_of(path)) if path else awkward_events()
         url, kafka = self.new_store(), Kafka(self.folder / "broker")
-        self.stack.callback(run, Path(__file__).resolve().parents[2] / "tools/broker-server", "kill", kafka.folder)
+        self.stack.callback(run, TOOLS / "broker-server", "kill", kafka.folder)
         kafka.start()
         kafka.create("orders")
         sql(url, "CREATE TABLE shop_order (id serial)")
@@ -62,7 +61,7 @@ class Payloads(Case):
                           to=kafka.url("{topic}", timeout=f"{PATIENCE}s", connect_timeout=f"{PATIENCE}s"))
         script = "".join(transaction((f"undone {n}", *event[1:]), "ROLLBACK") * (n % 5 == 0)
                          + transaction(event, "COMMIT") for n, event in enumerate(events))
-        run(program("psql"), "--no-psqlrc", "--set=ON_ERROR_STOP=1", url, stdin="\\encoding UTF8\n" + script)
+        run(postgres_program("psql"), "--no-psqlrc", "--set=ON_ERROR_STOP=1", url, stdin="\\encoding UTF8\n" + script)
         self.relays.await_settlement(url)
         self.relays.wait_until("the subscription", lambda: len(self.webhook.requests) >= len(events))
         self.stop_relays()

@@ -3,8 +3,7 @@
 import unittest
 
 from case import SHORT_LEASE, Case
-from servers import changed, program, run, sql
-from traffic import Writers, waybill
+from testkit import Writer, changed, postgres_program, run, sql, waybill
 
 # PgBouncer itself gives each client its own value of the settings that are left out.
 SESSION_STATE = """
@@ -45,7 +44,7 @@ class Pooler(Case):
     def test_one_session_is_enough_whatever_other_clients_have_left_in_it(self):
         url = self.start(1)
         waybill("init", url)
-        run(program("pg_dump"), "--schema-only", url)  # It leaves an empty search_path.
+        run(postgres_program("pg_dump"), "--schema-only", url)  # It leaves an empty search_path.
         self.in_each_session("SET default_transaction_isolation = serializable; SET bytea_output = escape")
         self.tour(changed(url, schema="public"))
 
@@ -53,15 +52,15 @@ class Pooler(Case):
         url = self.start(2)
         waybill("init", url)
         self.relays.start(url, "--batch", "10", *SHORT_LEASE)
-        writers = Writers(self.stack, url, self.events, allowed=600)
+        writer = Writer.inserting(self.stack, url, self.events, allowed=600)
         self.relays.await_count(50)
         self.pooler.kill()
         self.pooler.pool(self.primary, "server_login_retry=0.1")
-        writers.allowed = 1200
+        writer.allowed = 1200
         self.relays.await_count(650)
         self.primary.stop()
         self.primary.start()
-        writers.allowed = 1300
+        writer.allowed = 1300
         self.expect(range(1300), repetitions=True)
         self.stop_relays()
 

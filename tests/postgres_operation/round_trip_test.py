@@ -4,8 +4,7 @@ import unittest
 
 from case import Case
 from proxy import Proxy
-from servers import changed, sql
-from traffic import PADDING, waybill
+from testkit import PADDING, changed, sql, waybill
 
 
 class RoundTrip(Case):

@@ -5,8 +5,7 @@ import unittest
 
 from case import SHORT_LEASE, Case
 from proxy import Proxy
-from servers import changed, eventually, sql
-from traffic import PADDING
+from testkit import PADDING, changed, eventually, sql
 
 # With these a relay gives up soon. One that does so for no other reason than a busy machine only connects again.
 IMPATIENT = {"timeout": "1s", "connect_timeout": "2", "sslmode": "disable"}
@@ -28,7 +27,7 @@ class Silence(Case):
         for tries_left in reversed(range(5)):
             self.relays.start(self.url, *SHORT_LEASE)
             relay, = self.relays.processes
-            eventually(lambda relay=relay: relay.poll() is not None or (self.folder / "deliveries").stat().st_size,
+            eventually(lambda relay=relay: relay.poll() is not None or self.relays.deliveries.stat().st_size,
                        "a first delivery")
             if relay.poll() is None or not tries_left:
                 break

@@ -10,9 +10,9 @@ import unittest
 from collections import Counter, defaultdict
 from urllib.parse import urlsplit
 
-import pymysql
 from running import DaemonTest, has
 from server import PATIENCE, WAYBILL, Receiver, event, eventually
+from testkit import Session, changed
 
 LOOPBACK = ("--allow-destination", "http://127.0.0.1:*")
 
@@ -59,13 +59,11 @@ class FanOutTest(DaemonTest):
 
     def stores(self):
         yield "sqlite:events.db"
-        for server in map(urlsplit, os.environ["WAYBILL_TEST_MYSQL"].split()):
-            cursor = pymysql.connect(host=server.hostname, port=server.port, user=server.username,
-                                     password=server.password, ssl={"check_hostname": False}).cursor()
-            name = f"waybill_fan_out_{os.getpid()}"
-            cursor.execute(f"CREATE DATABASE {name}")
-            self.addCleanup(cursor.execute, f"DROP DATABASE {name}")
-            yield server._replace(path=f"/{name}").geturl()
+        for server in os.environ["WAYBILL_TEST_MYSQL"].split():
+            sql, name = self.enterContext(Session(server, database=None)), f"waybill_fan_out_{os.getpid()}"
+            sql(f"CREATE DATABASE {name}")
+            self.addCleanup(sql, f"DROP DATABASE {name}")
+            yield changed(server, database=name)
 
     def test_five_subscriptions_with_four_ailments_and_relays_that_are_killed(self):
         for store in self.stores():

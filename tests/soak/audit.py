@@ -1,12 +1,17 @@
 """The checks of the promise. Each is a function of the ledger alone, and yields a text and maybe an event's number."""
 
 import math
+import sys
 from bisect import bisect_left
 from collections import Counter, defaultdict
 from dataclasses import dataclass
 from datetime import datetime
+from pathlib import Path
 
 from ledger import OLDER, OPTIONAL, OWED, RESUMED
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
+from testkit import Delivery, Judge  # noqa: E402
 
 QUEUED_WITHIN = 3  # On a busy machine, a relay may take so many seconds to find an event with a low id.
 NO_OBSTACLES = {"queued", "partition", "rate"}
@@ -27,9 +32,22 @@ def received(ledger):
             if event.store == destination.store and (arrivals := ledger.arrivals_of(event, destination))]
 
 
+def judges_of(ledger):
+    """A judge for each destination's name, which knows what has arrived there, but not in which order."""
+    judges = defaultdict(Judge)
+    for (number, name), arrivals in ledger.arrivals.items():
+        for arrival in arrivals:
+            judges[name].add(Delivery(number, is_intact=arrival.intact))
+    return judges
+
+
 def none_lost(ledger):
-    for event, destination in ledger.missing(ledger.owed()):
-        yield f"{event.number} never reached {destination.name}", event.number
+    judges = judges_of(ledger)
+    for destination in ledger.destinations:
+        lost = judges[destination.name].lost(event.number for event, _ in ledger.owed(destinations=[destination]))
+        if len(lost) > ledger.dropped(destination.store):
+            for number in lost:
+                yield f"{number} never reached {destination.name}", number
     for replay in ledger.replays:
         if replay.number and replay.queued and not ledger.dropped(replay.destination.store):
             if ledger.arrivals[replay.number, replay.destination.name][-1].time < replay.start:
@@ -37,10 +55,10 @@ def none_lost(ledger):
 
 
 def none_unwanted(ledger):
-    for (number, name), arrivals in ledger.arrivals.items():
-        if number not in ledger.events:
+    for name, judge in judges_of(ledger).items():
+        for number in judge.invented(ledger.events):
             yield f"{number} reached {name}, and nobody wrote it", None
-        elif not all(arrival.intact for arrival in arrivals):
+        for number in sorted(ledger.events.keys() & judge.changed):
             yield f"{number} reached {name} with another payload or aggregate", number
     for event, destination, _ in received(ledger):
         if (duty := ledger.duty(event, destination)) not in (OWED, OPTIONAL, OLDER):
@@ -57,15 +75,14 @@ def in_order(ledger):
     """First arrivals count. A row that was away for a while has lost its place, as has one dropped and stored anew."""
     if not ledger.ordered:
         return
-    latest = {}
+    judges = defaultdict(Judge)
     for event, destination, _ in sorted(received(ledger), key=lambda delivery: delivery[2][0].time):
         was_away = event.deleted is not None or (ledger.dropped(event.store) and event.offered_again)
         if not was_away and ledger.duty(event, destination) == OWED:
-            ahead = latest.setdefault((destination, event.aggregate), event)
-            if event.place < ahead.place:
-                yield f"{event.number} reached {destination.name} behind {ahead.number}", event.number
-            else:
-                latest[destination, event.aggregate] = event
+            judges[destination].add(Delivery(event.number, event.aggregate, event.place))
+    for destination, judge in judges.items():
+        for number, ahead in judge.overtaken.items():
+            yield f"{number} reached {destination.name} behind {ahead}", number
 
 
 def none_repeated(ledger):

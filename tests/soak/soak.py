@@ -7,7 +7,6 @@ import random
 import shlex
 import shutil
 import signal
-import subprocess
 import sys
 import tempfile
 import threading
@@ -23,15 +22,11 @@ from cases import VALUES, case_of, covering_cases, name_of
 from factors import FACTORS, LONG_CASES
 from logs import LOGS
 from processes import EMBEDDED, Abandoned
-from stores import ON_SERVERS, kind_of
+from stores import ON_SERVERS
+from testkit import NO_SYNC_OPTIONS, Server, kind_of
 from trial import Trial
 
-TOOLS = Path(__file__).parents[2] / "tools"
 SERVERS = set(ON_SERVERS)
-# No server is killed here, so none has to wait for its disk.
-POSTGRES_OPTIONS = ["--fsync=off", "--full-page-writes=off"]
-MYSQL_OPTIONS = ["--innodb-flush-log-at-trx-commit=2", "--innodb-flush-method=nosync", "--innodb-doublewrite=0",
-                 "--performance-schema=OFF", "--innodb-file-per-table=0"]
 EXPLANATION = "The factors and their values, of which the first is the default:\n" + "".join(
     f"  {factor:<12}{values}\n" for factor, values in FACTORS.items()) + """
 It starts the servers that it needs, unless WAYBILL_TEST_MYSQL and WAYBILL_TEST_POSTGRES have their URLs.
@@ -39,20 +34,20 @@ The log that a source follows is always that of a server which the trial has sta
 Exit status: 0 all cases passed; 1 one failed, and its folder is kept; 2 wrong usage.
 
 Examples:
-  tools/soak
-  tools/soak --waybill build/release/bin/waybill --seed 4711 --only mariadb,own-ids
-  tools/soak --seed 4711 --case device,both,ordered,kill --keep
-  tools/soak --previous /usr/bin/waybill --only two-relays
-  tools/soak --minutes 60
+  tools/trial soak
+  tools/trial soak --waybill build/release/bin/waybill --seed 4711 --only mariadb,own-ids
+  tools/trial soak --seed 4711 --case device,both,ordered,kill --keep
+  tools/trial soak --previous /usr/bin/waybill --only two-relays
+  tools/trial soak --minutes 60
 """
 
 
 def parser_of_arguments():
-    parser = argparse.ArgumentParser(prog="tools/soak", description=__doc__, epilog=EXPLANATION, allow_abbrev=False,
-                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = argparse.ArgumentParser(prog="tools/trial soak", description=__doc__, epilog=EXPLANATION,
+                                     allow_abbrev=False, formatter_class=argparse.RawDescriptionHelpFormatter)
     add = parser.add_argument
     add("--waybill", default=os.environ.get("WAYBILL_COMMAND"), metavar="PATH",
-        help="the command to run; without it tools/soak builds one (default: $WAYBILL_COMMAND)")
+        help="the command to run; without it tools/trial builds one (default: $WAYBILL_COMMAND)")
     add("--previous", metavar="PATH",
         help="the command of an earlier release, to be the second relay of each case that has two")
     add("--seed", type=int, default=os.environ.get("WAYBILL_TEST_SEED") or random.randrange(10**6), metavar="N",
@@ -104,13 +99,9 @@ def arguments():
 
 def start_server(kind, folder, stack, *more):
     """Returns its URL. `more` are further options of the server."""
-    script, which, options = ((TOOLS / "postgres-server", [], POSTGRES_OPTIONS) if kind == "postgres"
-                              else (TOOLS / "mysql-server", [kind], MYSQL_OPTIONS))
-    subprocess.run([script, "install", *which], check=True)
     folder.chmod(0o711)  # Root's PostgreSQL runs as another user.
     stack.callback(shutil.rmtree, folder / kind, ignore_errors=True)
-    stack.callback(subprocess.run, [script, "stop", folder / kind], check=False, start_new_session=True)
-    return subprocess.check_output([script, "start", *which, folder / kind, "--", *options, *more], text=True).strip()
+    return Server.of(stack, kind, *NO_SYNC_OPTIONS[kind], *more, folder=folder / kind).install().start().url
 
 
 def find_servers(options, folder, stack):
@@ -142,7 +133,7 @@ def find_servers(options, folder, stack):
 
 
 def command_for(case, options):
-    words = ["tools/soak", "--waybill", options.waybill, "--seed", options.seed, "--case", name_of(case)]
+    words = ["tools/trial", "soak", "--waybill", options.waybill, "--seed", options.seed, "--case", name_of(case)]
     words += ["--previous", options.previous] if options.previous else []
     for name in ("minutes", "lease", "patience", "pause_delay"):
         if getattr(options, name) != parser_of_arguments().get_default(name):

@@ -10,7 +10,6 @@ import uuid
 from contextlib import closing, contextmanager
 from datetime import UTC, datetime, timedelta, timezone
 from pathlib import Path
-from urllib.parse import unquote, urlsplit
 from zoneinfo import ZoneInfo
 
 import psycopg2
@@ -20,7 +19,7 @@ from tables import ATTEMPTS, EXISTING, FEW_ATTEMPTS
 sys.path.append(str(Path(__file__).resolve().parents[2] / "tools/clients/python/src"))
 sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
 import waybill  # noqa: E402
-from testkit import PATIENCE, eventually  # noqa: E402
+from testkit import Session, changed, connect, eventually  # noqa: E402
 
 # InternalError is what a session that is killed during its handshake raises.
 ERRORS = (sqlite3.OperationalError, pymysql.OperationalError, pymysql.InterfaceError, pymysql.InternalError,
@@ -34,18 +33,6 @@ BOUNDS = {"reject": f"max_events={MAX_EVENTS}", "drop": f"max_events={MAX_EVENTS
           "max-bytes": "max_bytes=2MiB&on_full=drop_oldest"}
 
 
-def connect_to(server, database=None, **how):
-    url = urlsplit(server)
-    return pymysql.connect(host=url.hostname, port=url.port or 3306, user=unquote(url.username), database=database,
-                           password=unquote(url.password or ""), charset="utf8mb4", autocommit=True, **how)
-
-
-def kind_of(server):
-    """After this login over TLS, MySQL knows the password and takes it over the cheaper plain connections too."""
-    with closing(connect_to(server, ssl={"check_hostname": False})) as connection:
-        return "mariadb" if "MariaDB" in connection.get_server_info() else "mysql9"
-
-
 class Sqlite:
     dialect, mark, begin = "sqlite", "?", "BEGIN IMMEDIATE"
     list_tables = "SELECT name FROM sqlite_master WHERE type = 'table'"
@@ -54,7 +41,7 @@ class Sqlite:
         self.path, self.url = path, f"sqlite:{path}"
 
     def connect(self):
-        connection = sqlite3.connect(self.path, timeout=PATIENCE, isolation_level=None, check_same_thread=False)
+        connection = connect(self.url, check_same_thread=False)
         connection.execute("PRAGMA wal_autocheckpoint = 0")
         return connection
 
@@ -86,16 +73,16 @@ class Mysql:
 
     def __init__(self, server):
         self.server, self.name = server, f"soak_{os.getpid()}_{uuid.uuid4().hex[:8]}"
-        self.url = urlsplit(server)._replace(path=f"/{self.name}").geturl()
+        self.url = changed(server, database=self.name)
         self.administer(f"CREATE DATABASE {self.name} CHARACTER SET utf8mb4")
 
     def administer(self, statement):
-        with closing(connect_to(self.server)) as connection, connection.cursor() as cursor:
-            cursor.execute(statement)
-            return cursor.fetchall()
+        with Session(self.server, database=None, tls=False) as session:
+            return session(statement)
 
     def connect(self):
-        return connect_to(self.server, self.name)
+        """Each transaction connects anew, so it saves the time of TLS. On MySQL 9, kind_of() has to come first."""
+        return connect(self.url, tls=False)
 
     def disconnect_all(self):
         """Ends the sessions on this database, and no others."""
@@ -121,16 +108,15 @@ class Postgres:
 
     def __init__(self, server):
         self.server, self.name = server, f"soak_{os.getpid()}_{uuid.uuid4().hex[:8]}"
-        self.url = urlsplit(server)._replace(path=f"/{self.name}").geturl()
+        self.url = changed(server, database=self.name)
         self.administer(f"CREATE DATABASE {self.name}")
 
     def administer(self, statement):
-        with closing(psycopg2.connect(self.server)) as connection:
-            connection.autocommit = True
-            connection.cursor().execute(statement)
+        with Session(self.server) as session:
+            session(statement)
 
     def connect(self):
-        return psycopg2.connect(self.url)
+        return connect(self.url, autocommit=False)
 
     def disconnect_all(self):
         """Ends the sessions on this database, and no others."""

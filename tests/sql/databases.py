@@ -8,14 +8,17 @@ import os
 import re
 import sqlite3
 import subprocess
+import sys
 import tempfile
 import zlib
 from pathlib import Path
-from urllib.parse import urlsplit
 
 import psycopg2
 import pymysql
 from world import DAY, NOW, Day, Time
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
+from testkit import changed, connect  # noqa: E402
 
 SQL = Path(__file__).parents[2] / "sql"
 EPOCH = datetime.datetime(1970, 1, 1)
@@ -42,7 +45,7 @@ class Sqlite:
              "date": "date(?1 * 86400, 'unixepoch')", "until": "date(?2 * 86400, 'unixepoch')"}
 
     def __init__(self, path):
-        self.connection = sqlite3.connect(path, isolation_level=None, cached_statements=2000)
+        self.connection = connect(f"sqlite:{path}", cached_statements=2000)
         self.connection.create_function("waybill_partition", 1, lambda text: zlib.crc32(text.encode()) % 64)
 
     def run(self, text, values=()):
@@ -62,8 +65,7 @@ class Mysql:
              "date": "FROM_DAYS(? + 719528)"}
 
     def __init__(self, url):
-        self.cursor = pymysql.connect(host=url.hostname, port=url.port or 3306, user=url.username,
-                                      password=url.password, ssl={"check_hostname": False}).cursor()
+        self.cursor = connect(url, database=None, autocommit=False).cursor()
         self.name = self.run("SELECT VERSION()")[0][0]
         self.run(f"SET time_zone = '+00:00', timestamp = {NOW // 1_000_000}")
 
@@ -94,8 +96,7 @@ class Postgres:
 
     def __init__(self, url):
         self.names = {**postgres_fragments(), "floor": "0", "visible": "coalesce(t.deleted, 0) = 0"}
-        self.connection = psycopg2.connect(url, options="-c TimeZone=UTC -c jit=off")
-        self.connection.autocommit = True
+        self.connection = connect(url, options="-c TimeZone=UTC -c jit=off")
         self.cursor = self.connection.cursor()
 
     def literal(self, value):
@@ -138,7 +139,7 @@ def sqlite(command):
 
 def mysql(command):
     ours, theirs = (f"waybill_guards_{os.getpid()}_{n}" for n in (1, 2))
-    for url in map(urlsplit, os.environ["WAYBILL_TEST_MYSQL"].split()):
+    for url in os.environ["WAYBILL_TEST_MYSQL"].split():
         database = Mysql(url)
         with contextlib.ExitStack() as end:
             for name in (theirs, ours):  # a table of another database must not be taken for ours
@@ -146,14 +147,14 @@ def mysql(command):
                 end.callback(database.run, f"DROP DATABASE {name}")
                 database.run(f"CREATE TABLE {name}.sample (a INT PRIMARY KEY, b INT) COLLATE utf8mb4_bin")
             database.run(f"CREATE TABLE {theirs}.elsewhere (a INT)")
-            subprocess.run([command, "init", "--quiet", "--store", url._replace(path=f"/{ours}").geturl()], check=True)
+            subprocess.run([command, "init", "--quiet", "--store", changed(url, database=ours)], check=True)
             database.run(f"USE {ours}")
             yield database
 
 
 def postgres(command):
     server, name = os.environ["WAYBILL_TEST_POSTGRES"], f"waybill_guards_{os.getpid()}"
-    url, admin = urlsplit(server)._replace(path=f"/{name}").geturl(), Postgres(server).cursor
+    url, admin = changed(server, database=name), Postgres(server).cursor
     admin.execute(f"CREATE DATABASE {name}")
     try:
         subprocess.run([command, "init", "--quiet", "--store", url], check=True)

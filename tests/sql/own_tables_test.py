@@ -13,8 +13,8 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 import psycopg2
-import pymysql
 from refused_rows import RefusedRows
+from testkit import Session, changed
 
 COMMAND, DIALECT = sys.argv[1:3]
 OUTBOX, ARCHIVE, JOBS = "biz_outbox_event", "biz_outbox_event_archive", "biz_message_event"
@@ -311,18 +311,14 @@ class OnServer(Store):
 
     def setUp(self):
         name = f"waybill_own_{os.getpid()}"
-        self.cursor = pymysql.connect(host=self.server.hostname, port=self.server.port or 3306, autocommit=True,
-                                      user=self.server.username, password=self.server.password,
-                                      ssl={"check_hostname": False}).cursor()
-        self.addCleanup(self.cursor.connection.close)
+        self.session = self.enterContext(Session(self.server, database=None))
         self.sql(f"CREATE DATABASE {name} CHARACTER SET utf8mb4")
         self.addCleanup(self.sql, f"DROP DATABASE {name}")
         self.sql(f"USE {name}")
-        self.url = self.server._replace(path="/" + name).geturl()
+        self.url = changed(self.server, database=name)
 
     def sql(self, text, *values):
-        self.cursor.execute(text.replace("?", "%s"), values or None)
-        return list(self.cursor.fetchall())
+        return self.session(text.replace("?", "%s"), *values)
 
     def everything(self):
         return [self.sql(f"SHOW CREATE TABLE {table}") + self.sql(f"SELECT * FROM {table}")
@@ -382,20 +378,14 @@ class OnPostgres(Store, OnEachDatabase):
 
     def setUp(self):
         server, name = os.environ["WAYBILL_TEST_POSTGRES"], f"waybill_own_{os.getpid()}"
-        admin = self.cursor_on(server)
-        admin.execute(f"CREATE DATABASE {name}")
-        self.addCleanup(admin.execute, f"DROP DATABASE {name} WITH (FORCE)")
-        self.url = urlsplit(server)._replace(path="/" + name).geturl()
-        self.cursor = self.cursor_on(self.url)
-
-    def cursor_on(self, url):
-        connection = self.enterContext(contextlib.closing(psycopg2.connect(url, options="-c TimeZone=UTC")))
-        connection.autocommit = True
-        return connection.cursor()
+        admin = self.enterContext(Session(server))
+        admin(f"CREATE DATABASE {name}")
+        self.addCleanup(admin, f"DROP DATABASE {name} WITH (FORCE)")
+        self.url = changed(server, database=name)
+        self.session = self.enterContext(Session(self.url, options="-c TimeZone=UTC"))
 
     def sql(self, text, *values):
-        self.cursor.execute(text.replace("?", "%s") if values else text, values or None)
-        return self.cursor.fetchall() if self.cursor.description else []
+        return self.session(text.replace("?", "%s") if values else text, *values)
 
     def findings(self):
         """The tests' server does not sync, and other tests' snapshots are none of these tests' matter."""
@@ -491,9 +481,9 @@ class OnPostgres(Store, OnEachDatabase):
 def load_tests(loader, _tests, _pattern):
     if DIALECT == "postgres":
         return loader.loadTestsFromTestCase(OnPostgres)
-    servers = map(urlsplit, os.environ["WAYBILL_TEST_MYSQL"].split()) if DIALECT == "mysql" else []
-    kinds = [type(f"OnPort{url.port}", (OnServer, OnEachDatabase), {"server": url}) for url in servers] or [OnSqlite]
-    return unittest.TestSuite(map(loader.loadTestsFromTestCase, kinds))
+    servers = os.environ["WAYBILL_TEST_MYSQL"].split() if DIALECT == "mysql" else []
+    kinds = [type(f"OnPort{urlsplit(url).port}", (OnServer, OnEachDatabase), {"server": url}) for url in servers]
+    return unittest.TestSuite(map(loader.loadTestsFromTestCase, kinds or [OnSqlite]))
 
 
 if __name__ == "__main__":

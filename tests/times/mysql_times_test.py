@@ -5,11 +5,10 @@ import os
 import time
 import unittest
 from datetime import UTC, datetime, timedelta
-from urllib.parse import urlsplit
 from zoneinfo import ZoneInfo
 
-import pymysql
 from stores import HOUR, OnStore
+from testkit import Session, changed
 
 TABLES = ("biz_outbox_event", "biz_message_event")
 NOW = {"create_time": "NOW()", "update_time": "NOW()"}
@@ -24,21 +23,13 @@ class OnServer(OnStore):
 
     def setUp(self):
         super().setUp()
-        url = urlsplit(self.server)
-        connection = self.enterContext(pymysql.connect(
-            host=url.hostname, port=url.port or 3306, user=url.username, password=url.password, autocommit=True,
-            ssl={"check_hostname": False}))
-        self.cursor = connection.cursor()
+        self.sql = self.enterContext(Session(self.server, database=None))
         name = f"waybill_times_{os.getpid()}"
         self.sql(f"CREATE DATABASE {name} CHARACTER SET utf8mb4")
         self.addCleanup(self.sql, f"DROP DATABASE {name}")
         self.sql(f"USE {name}")
-        self.url = url._replace(path=f"/{name}").geturl()
+        self.url = changed(self.server, database=name)
         self.server_offset = self.value("SELECT TIMESTAMPDIFF(SECOND, UTC_TIMESTAMP(), NOW())")
-
-    def sql(self, text):
-        self.cursor.execute(text)
-        return list(self.cursor.fetchall())
 
     def value(self, text):
         return self.sql(text)[0][0]

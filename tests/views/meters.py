@@ -3,19 +3,11 @@ take in all that anybody reads."""
 
 import contextlib
 import re
-import sqlite3
-import subprocess
+import sys
 from pathlib import Path
-from urllib.parse import urlsplit
 
-import psycopg2
-import pymysql
-
-TOOLS = Path(__file__).parents[2] / "tools"
-
-
-def tool(name, *words):
-    return subprocess.run([TOOLS / name, *words], check=True, stdout=subprocess.PIPE, text=True).stdout.strip()
+sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
+from testkit import NO_SYNC_OPTIONS, Server, Session, changed  # noqa: E402
 
 
 class Sqlite:
@@ -30,11 +22,9 @@ class Sqlite:
         self.folder = folder
 
     def create(self, name):
-        self.connection = sqlite3.connect(self.folder / name, isolation_level=None)
-        return f"sqlite:{self.folder / name}"
-
-    def run(self, text):
-        return self.connection.execute(text).fetchall()
+        url = f"sqlite:{self.folder / name}"
+        self.run = Session(url)
+        return url
 
     def settle(self):
         self.run("PRAGMA wal_checkpoint(TRUNCATE)")
@@ -50,13 +40,9 @@ class Sqlite:
         return int(re.search(r"rchar: (\d+)", Path(f"/proc/{pid}/io").read_text())[1]) // self.PAGE if pid else 0
 
 
-class Server:
+class OnServer:
     unit, slack = "rows", 300
     number = "CONCAT('E', n)"
-
-    def run(self, text):
-        self.cursor.execute(text)
-        return self.cursor.fetchall() if self.cursor.description else []
 
     def size(self, rows):
         return rows
@@ -65,7 +51,7 @@ class Server:
         pass
 
 
-class Mysql(Server):
+class Mysql(OnServer):
     """MySQL has no counter for the index entries that a pushed-down condition skips, so nothing is pushed down."""
 
     kind, counter = "mysql9", "Innodb_rows_read"
@@ -73,20 +59,15 @@ class Mysql(Server):
     tomorrow = "UTC_TIMESTAMP() + INTERVAL (86400 + n) SECOND"
 
     def __init__(self, folder, end):
-        end.callback(tool, "mysql-server", "kill", folder / "server")
-        self.url = urlsplit(tool("mysql-server", "start", self.kind, folder / "server", "--",
-                                 "--innodb-flush-log-at-trx-commit=2", "--innodb-flush-method=nosync",
-                                 "--innodb-doublewrite=0", "--performance-schema=OFF", "--innodb-file-per-table=0",
-                                 "--optimizer-switch=index_condition_pushdown=off"))
-        self.cursor = pymysql.connect(host=self.url.hostname, port=self.url.port, user=self.url.username,
-                                      password=self.url.password, ssl={"check_hostname": False},
-                                      autocommit=True).cursor()
+        options = *NO_SYNC_OPTIONS[self.kind], "--optimizer-switch=index_condition_pushdown=off"
+        self.url = Server.of(end, self.kind, *options, folder=folder / "server").start().url
+        self.run = Session(self.url)
         self.run(f"SET {self.recursion} = 1000000")
 
     def create(self, name):
         self.run(f"CREATE DATABASE {name} CHARACTER SET utf8mb4")
         self.run(f"USE {name}")
-        return self.url._replace(path=f"/{name}").geturl()
+        return changed(self.url, database=name)
 
     def settle(self):
         self.run("ANALYZE TABLE biz_outbox_event, waybill_subscription_queue, waybill_subscription_held"
@@ -101,31 +82,29 @@ class Mariadb(Mysql):
     recursion = "max_recursive_iterations"
 
 
-class Postgres(Server):
+class Postgres(OnServer):
     """A session reports to pg_stat_* up to ten seconds late, so this adds up the plans that the server logs."""
 
     tomorrow = "now() + (86400 + n) * interval '1 second'"
     SCAN = re.compile(r"Scan .*\bon (?:biz|waybill)_.*actual rows=([\d.]+) loops=(\d+)")
 
     def __init__(self, folder, end):
-        end.callback(tool, "postgres-server", "kill", folder / "server")
-        self.url = tool("postgres-server", "start", folder / "server", "--", "--fsync=off", "--autovacuum=off",
-                        "--shared-preload-libraries=auto_explain", "--auto_explain.log_min_duration=0",
-                        "--auto_explain.log_analyze=on", "--auto_explain.log_timing=off",
-                        "--auto_explain.log_nested_statements=on", "--max-parallel-workers-per-gather=0")
+        options = ("--fsync=off", "--autovacuum=off", "--shared-preload-libraries=auto_explain",
+                   "--auto_explain.log_min_duration=0", "--auto_explain.log_analyze=on",
+                   "--auto_explain.log_timing=off", "--auto_explain.log_nested_statements=on",
+                   "--max-parallel-workers-per-gather=0")
+        self.url = Server.of(end, "postgres", *options, folder=folder / "server").start().url
         self.log = end.enter_context(open(folder / "server/log", errors="replace"))
         self.rows = 0
         self.connect(self.url)
 
     def connect(self, url):
-        connection = psycopg2.connect(url, options="-c auto_explain.log_min_duration=-1")
-        connection.autocommit = True
-        self.cursor = connection.cursor()
+        self.run = Session(url, options="-c auto_explain.log_min_duration=-1")
         return url
 
     def create(self, name):
         self.run(f"CREATE DATABASE {name}")
-        return self.connect(urlsplit(self.url)._replace(path=f"/{name}").geturl())
+        return self.connect(changed(self.url, database=name))
 
     def settle(self):
         self.run("ANALYZE")

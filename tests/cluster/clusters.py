@@ -3,7 +3,6 @@
 import contextlib
 import os
 import re
-import shutil
 import socket
 import subprocess
 import sys
@@ -15,18 +14,14 @@ from pathlib import Path
 import pymysql
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
-from testkit import PATIENCE, eventually  # noqa: E402
+from testkit import PATIENCE, TOOLS, Server, VirtualAddress, changed, eventually, run  # noqa: E402
 
-HERE = Path(__file__).resolve().parent
-SERVER = HERE.parents[1] / "tools/mysql-server"
-ENVIRONMENT = {**os.environ, "PATH": f"{HERE}:{os.environ['PATH']}:/usr/sbin:/sbin"}
+# Galera runs wsrep_sst_copy of this folder, and `ip` is in sbin.
+WITH_PATH = ["env", f"PATH={Path(__file__).resolve().parent}:{os.environ['PATH']}:/usr/sbin:/sbin"]
 
 
-def run(*words, check=True, **how):
-    done = subprocess.run([str(word) for word in words], env=ENVIRONMENT, capture_output=True, text=True, **how)
-    if check and done.returncode != 0:
-        raise RuntimeError(f"{' '.join(done.args)}: exit status {done.returncode}\n{done.stderr}")
-    return done
+def store_of(node):
+    return changed(node.socket_url, indexes="lean", attempts=1_000_000)
 
 
 def wait_until(what, condition):
@@ -41,7 +36,7 @@ def side_by_side(work, items):
 
 def is_installed(kind):
     with tempfile.TemporaryDirectory() as empty:
-        return "is not installed" not in run(SERVER, "client", kind, empty, check=False).stderr
+        return "is not installed" not in run(TOOLS / "mysql-server", "client", kind, empty, status=None).stderr
 
 
 def free_port():
@@ -49,44 +44,9 @@ def free_port():
         return listener.getsockname()[1]
 
 
-class Address:
-    """Where clients find a server: a Unix socket, which they reach from any network namespace."""
-
-    def __init__(self, path):
-        self.path, self.name = path, path.parent.name
-
-    def url(self):
-        return f"mysql://waybill:waybill@localhost/waybill?socket={self.path}&indexes=lean&attempts=1000000"
-
-    def connect(self, **how):
-        return pymysql.connect(unix_socket=str(self.path), user="waybill", password="waybill", database="waybill",
-                               autocommit=True, read_timeout=2 * PATIENCE, **how)
-
-    def sql(self, *statements):
-        """The rows of the last."""
-        with self.connect() as connection, connection.cursor() as cursor:
-            for statement in statements:
-                cursor.execute(statement)
-            return cursor.fetchall()
-
-    def status(self, name):
-        return self.sql(f"SHOW GLOBAL STATUS LIKE '{name}'")[0][1]
-
-
-class Server(Address):
-    def __init__(self, kind, folder):
-        super().__init__(folder / "socket")
-        self.kind, self.folder, self.inside = kind, folder, []
-
-    def start(self, *options, check=True):
-        run(*self.inside, SERVER, "start", self.kind, self.folder, "--", "--performance-schema=OFF", *options,
-            check=check)
-
-    def stop(self):
-        run(SERVER, "stop", self.folder)
-
-    def kill(self):
-        run(SERVER, "kill", self.folder, check=False)
+def new_nodes(stack, folder, kind, count):
+    return [Server.of(stack, kind, "--performance-schema=OFF", folder=folder / f"node{number}")
+            for number in range(1, count + 1)]
 
 
 class Namespaces:
@@ -97,7 +57,7 @@ class Namespaces:
     @staticmethod
     def available():
         probe = "ip link add name hub type bridge && ip link add name near type veth peer name far"
-        return bool(shutil.which("unshare")) and run("unshare", "--net", "sh", "-c", probe, check=False).returncode == 0
+        return run(*WITH_PATH, "unshare", "--net", "sh", "-c", probe, status=None).returncode == 0
 
     def __init__(self, stack):
         self.stack = stack
@@ -110,18 +70,18 @@ class Namespaces:
             ["unshare", "--net", "sh", "-c", "echo && exec cat"], stdin=subprocess.PIPE, stdout=subprocess.PIPE))
         if not holder.stdout.readline():
             raise RuntimeError("unshare made no network namespace")
-        return holder.pid, ["nsenter", f"--net=/proc/{holder.pid}/ns/net"]
+        return holder.pid, [*WITH_PATH, "nsenter", f"--net=/proc/{holder.pid}/ns/net"]
 
     @staticmethod
     def ip(inside, *commands):
-        run(*inside, "ip", "-batch", "-", input="\n".join(commands) + "\n")
+        run(*inside, "ip", "-batch", "-", stdin="\n".join(commands) + "\n")
 
     def attach(self, node, number):
-        pid, node.inside = self.new()
-        node.host, node.port, node.transfer_port = f"192.0.2.{number}", 4567, 4568
+        pid, node.launcher = self.new()
+        node.ip, node.port, node.transfer_port = f"192.0.2.{number}", 4567, 4568
         self.ip(self.hub, f"link add name {node.name} type veth peer name wire netns {pid}",
                 f"link set {node.name} master hub up")
-        self.ip(node.inside, "link set lo up", f"address add {node.host}/24 dev wire", "link set wire up")
+        self.ip(node.launcher, "link set lo up", f"address add {node.ip}/24 dev wire", "link set wire up")
 
     def cut(self, node):
         self.ip(self.hub, f"link set {node.name} nomaster")
@@ -136,7 +96,8 @@ class Loopback:
     name = "gmcast.isolate"
 
     def attach(self, node, _number):
-        node.host, node.port, node.transfer_port = "127.0.0.1", free_port(), free_port()
+        node.launcher = WITH_PATH
+        node.ip, node.port, node.transfer_port = "127.0.0.1", free_port(), free_port()
 
     def cut(self, node):
         node.sql("SET GLOBAL wsrep_provider_options = 'gmcast.isolate=1'")
@@ -150,23 +111,23 @@ class Galera:
 
     def __init__(self, stack, folder, namespaces=True):
         self.network = Namespaces(stack) if namespaces and Namespaces.available() else Loopback()
-        self.nodes = [Server("mariadb", folder / f"node{number}") for number in (1, 2, 3)]
-        self.for_relays = self.for_producers = self.nodes
+        self.nodes = self.for_relays = self.for_writer = new_nodes(stack, folder, "mariadb", 3)
         for number, node in enumerate(self.nodes, 1):
             self.network.attach(node, number)
-            stack.callback(node.kill)
+        for node in self.nodes:
+            node.options += tuple(self.options(node))
         first, *others = self.nodes
-        first.start(*self.options(first), "--wsrep-new-cluster")
+        first.start("--wsrep-new-cluster")
         for node in others:
-            node.start(*self.options(node))
+            node.start()
         self.wait_until_whole()
 
     def options(self, node):
-        provider = (f"gmcast.listen_addr=tcp://{node.host}:{node.port};ist.recv_addr={node.host}:{node.transfer_port};"
+        provider = (f"gmcast.listen_addr=tcp://{node.ip}:{node.port};ist.recv_addr={node.ip}:{node.transfer_port};"
                     "gcache.size=128M;evs.suspect_timeout=PT3S;pc.announce_timeout=PT1S")
         return ["--wsrep-on=ON", "--wsrep-provider=/usr/lib/galera/libgalera_smm.so", "--wsrep-sst-method=copy",
-                "--wsrep-cluster-address=gcomm://" + ",".join(f"{one.host}:{one.port}" for one in self.nodes),
-                f"--wsrep-node-address={node.host}:{node.port}", f"--wsrep-node-name={node.name}",
+                "--wsrep-cluster-address=gcomm://" + ",".join(f"{one.ip}:{one.port}" for one in self.nodes),
+                f"--wsrep-node-address={node.ip}:{node.port}", f"--wsrep-node-name={node.name}",
                 f"--wsrep-provider-options={provider}", "--binlog-format=ROW", "--innodb-autoinc-lock-mode=2",
                 "--innodb-log-file-size=96M"]
 
@@ -185,9 +146,10 @@ class Galera:
         wait_until(f"{node.name} to be missed", lambda: self.others(node)[0].status("wsrep_cluster_size") == "2")
         yield
         # As galera_recovery does: a run that only logs how far the data are, so that the node fetches just the rest.
-        node.start(*self.options(node), "--wsrep-recover", check=False)
-        position = re.findall(r"Recovered position: (\S+)", (node.folder / "log").read_text(errors="replace"))[-1]
-        node.start(*self.options(node), f"--wsrep-start-position={position}")
+        with contextlib.suppress(AssertionError):
+            node.start("--wsrep-recover")
+        position = re.findall(r"Recovered position: (\S+)", node.logged())[-1]
+        node.start(f"--wsrep-start-position={position}")
         self.wait_until_whole()
 
     @contextlib.contextmanager
@@ -202,7 +164,7 @@ class Galera:
 
     def restart(self, node):
         node.stop()
-        node.start(*self.options(node))
+        node.start()
         self.wait_until_whole()
 
     def conflicts(self):
@@ -219,13 +181,10 @@ class Replicated:
     """A MySQL 9 primary and its semi-synchronous replica. `moving` leads to the primary, as a virtual address would."""
 
     def __init__(self, stack, folder):
-        self.nodes = [Server("mysql9", folder / f"node{number}") for number in (1, 2)]
-        for node in self.nodes:
-            stack.callback(node.kill)
+        self.nodes = new_nodes(stack, folder, "mysql9", 2)
         side_by_side(self.start, self.nodes)
-        (folder / "moving").mkdir()
-        self.moving = Address(folder / "moving/socket")
-        self.for_relays, self.for_producers = [*self.nodes, self.moving], [self.moving]
+        self.moving = VirtualAddress(folder / "moving")
+        self.for_relays, self.for_writer = [*self.nodes, self.moving], [self.moving]
         self.primary, self.replica = self.nodes
         self.follow()
         self.open_primary()
@@ -235,27 +194,18 @@ class Replicated:
                    "--gtid-mode=ON", "--enforce-gtid-consistency=ON", "--super-read-only=ON",
                    "--plugin-load-add=semisync_source.so;semisync_replica.so", "--rpl-semi-sync-replica-enabled=ON",
                    "--rpl-semi-sync-source-timeout=4294967295", "--innodb-redo-log-capacity=64M")
-        # PyMySQL can't log in for the first time without a package for RSA.
-        run(SERVER, "client", node.kind, node.folder, "--execute=DO 0")
 
     def follow(self):
-        port = int((self.primary.folder / "port").read_text())
         self.primary.sql("SET GLOBAL rpl_semi_sync_source_enabled = ON")
-        self.replica.sql(f"CHANGE REPLICATION SOURCE TO SOURCE_HOST = '127.0.0.1', SOURCE_PORT = {port}, "
-                         "SOURCE_USER = 'waybill', SOURCE_PASSWORD = 'waybill', SOURCE_SSL = 1, "
-                         "SOURCE_AUTO_POSITION = 1", "START REPLICA")
+        self.replica.follow(self.primary)
         wait_until("the replica to connect", lambda: self.primary.status("Rpl_semi_sync_source_clients") == "1")
 
     def open_primary(self):
         self.primary.sql("SET GLOBAL read_only = OFF")
-        link = self.moving.path.with_name("next")
-        link.symlink_to(self.primary.path)
-        link.replace(self.moving.path)
+        self.moving.move_to(self.primary)
 
-    def promote(self, transactions):
-        wait_until("the replica to catch up",
-                   lambda: self.replica.sql(f"SELECT GTID_SUBSET('{transactions}', @@gtid_executed)")[0][0])
-        self.replica.sql("STOP REPLICA", "RESET REPLICA ALL")
+    def promote(self, transactions=None):
+        self.replica.promote(transactions)
         self.primary, self.replica = self.replica, self.primary
 
     def switch_over(self):
@@ -268,11 +218,7 @@ class Replicated:
         """For good: the old primary may hold transactions that nobody was told of, and would have to be rebuilt."""
         self.primary.kill()
         self.nodes.remove(self.primary)
-        self.replica.sql("STOP REPLICA IO_THREAD")
-        with self.replica.connect(cursorclass=pymysql.cursors.DictCursor) as connection, connection.cursor() as cursor:
-            cursor.execute("SHOW REPLICA STATUS")
-            received = cursor.fetchone()["Retrieved_Gtid_Set"]
-        self.promote(received)
+        self.promote()
         self.open_primary()
 
     def ask(self, statement):

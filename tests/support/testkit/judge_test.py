@@ -1,0 +1,96 @@
+"""The judge finds each fault that it is to find, and none in sound deliveries. No server is needed."""
+
+import json
+import sys
+import unittest
+from datetime import UTC, datetime
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+from testkit import Events, Judge, LeaseAudit, Strike  # noqa: E402
+
+EVENTS = Events(aggregates=2)
+KILL = Strike("kill", "node1", 100, 120)
+
+
+def payload(number):
+    return (EVENTS.payload % number).encode()
+
+
+def judge_of(*arrivals):
+    """An arrival is a line, or the number of an event whose payload arrives as it was written."""
+    return Judge(EVENTS.parse_payload(one if isinstance(one, bytes) else payload(one)) for one in arrivals)
+
+
+def event(number, claimed=99, version=1, relay="node1", **changes):
+    return EVENTS.parse_event(json.dumps({
+        "event_no": f"E{number}", "aggregate_id": str(number % 2), "event_payload": json.loads(payload(number)),
+        "version": version, "locked_by": relay, "last_publish_time": datetime.fromtimestamp(claimed, UTC).isoformat(),
+        **changes}))
+
+
+def audit_of(*deliveries, expiries=None):
+    return LeaseAudit(Judge(deliveries), [KILL], expiries or {}, lease=8)
+
+
+class Deliveries(unittest.TestCase):
+    def test_a_lost_unknown_or_changed_event(self):
+        self.assertEqual(judge_of(0, 1).verdict(range(2)), [])
+        self.assertEqual(judge_of(0, 2).verdict(range(2)), ["1 lost, such as 1", "1 invented, such as 2"])
+        self.assertEqual(judge_of(0, b"{}").verdict(range(1)), ["1 changed, such as b'{}'"])
+
+    def test_a_lost_or_changed_event(self):
+        self.assertEqual(Judge([event(0)]).faults(range(2)), {"lost": [1]})
+        self.assertEqual(Judge([event(0, event_payload={"n": 1})]).faults(range(1)), {"changed": [0]})
+        self.assertEqual(Judge([event(0, aggregate_id="1")]).faults(range(1)), {"changed": [0]})
+
+    def test_a_repetition_must_be_unchanged_too(self):
+        self.assertEqual(Judge([event(0), event(0, event_payload={})]).faults(range(1)), {"changed": [0]})
+
+    def test_order_counts_within_an_aggregate(self):
+        self.assertEqual(Judge(map(event, [1, 0, 3, 2])).faults(range(4)), {})
+        self.assertEqual(Judge(map(event, [4, 1, 0, 2, 3])).faults(range(5)), {"out of order": [0, 2]})
+
+    def test_order_counts_within_an_aggregate_and_for_first_arrivals(self):
+        self.assertEqual(judge_of(2, 1, 0).verdict(range(3)), ["1 out of order, such as 0"])
+        judge = judge_of(1, 0, 2, 0)
+        self.assertEqual((judge.verdict(range(3)), judge.repeated), ([], 1))
+
+    def test_order_counts_only_where_it_is_asked_for(self):
+        self.assertEqual(judge_of(2, 1, 0).verdict(range(3), ordered=False), [])
+
+    def test_more_repetitions_than_are_allowed(self):
+        self.assertEqual(judge_of(0, 0, 0).verdict(range(1), most_repeated=2), [])
+        self.assertEqual(judge_of(0, 0, 0).verdict(range(1), most_repeated=1), ["2 repeated where 1 may be, such as 0"])
+
+    def test_half_a_line_is_no_delivery_and_hides_none(self):
+        self.assertEqual(judge_of(payload(0)[:30] + payload(1)).verdict(range(2)), ["1 lost, such as 0"])
+
+    def test_anything_else_around_a_payload_is_a_change(self):
+        for line in (b"?" + payload(0), payload(0) + b"?"):
+            self.assertEqual(judge_of(line).faults(range(1)), {"lost": [0], "changed": [line]})
+
+
+class Leases(unittest.TestCase):
+    def test_a_lease_that_ran_out_during_a_failure_explains_a_repetition(self):
+        audit = audit_of(event(0), event(0, 109, 2, "node2"), expiries={0: [108]})
+        self.assertEqual((audit.faults, audit.explained), ({}, {(KILL, "node1"): 1}))
+
+    def test_nothing_else_does(self):
+        unexplained = {"repeated without a reason": [0]}
+        self.assertEqual(audit_of(event(0), event(0, 109, 2)).faults, unexplained)
+        self.assertEqual(audit_of(event(0), event(0, 109, 2), expiries={0: [103]}).faults, unexplained)
+        self.assertEqual(audit_of(event(0, 121), event(0, 131, 2), expiries={0: [130]}).faults, unexplained)
+        self.assertEqual(audit_of(event(0), event(0, relay="node2")).faults, {"delivered twice under one claim": [0]})
+
+    def test_an_attempt_in_peace(self):
+        self.assertEqual(audit_of(event(0), expiries={0: [50]}).faults, {"charged an attempt while all was well": [0]})
+
+    def test_a_lease_that_outlived_a_failure_may_be_taken_back_late_but_only_once(self):
+        strikes = [Strike("kill", "node1", 100, 120, frozenset({0, 1}))]
+        audit = LeaseAudit(Judge(), strikes, {0: [500], 1: [125, 500], 2: [500]}, lease=8)
+        self.assertEqual(audit.faults, {"charged an attempt while all was well": [1, 2]})
+
+
+if __name__ == "__main__":
+    unittest.main()
