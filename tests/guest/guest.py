@@ -29,9 +29,9 @@ It starts the servers that it needs, unless WAYBILL_TEST_MYSQL and WAYBILL_TEST_
 Exit status: 0 all cases passed; 1 one failed, and its folder is kept; 2 wrong usage.
 
 Examples:
-  tools/guest-trial
-  tools/guest-trial --waybill build/release/bin/waybill --only postgres,no-status
-  tools/guest-trial --only mariadb,mysql9,dump,swap
+  tools/trial guest
+  tools/trial guest --waybill build/release/bin/waybill --only postgres,no-status
+  tools/trial guest --only mariadb,mysql9,dump,swap
 """
 
 
@@ -44,11 +44,11 @@ def chosen(cases, values):
 
 
 def arguments():
-    parser = argparse.ArgumentParser(prog="tools/guest-trial", description=__doc__, epilog=EXPLANATION,
+    parser = argparse.ArgumentParser(prog="tools/trial guest", description=__doc__, epilog=EXPLANATION,
                                      allow_abbrev=False, formatter_class=argparse.RawDescriptionHelpFormatter)
     add = parser.add_argument
     add("--waybill", default=os.environ.get("WAYBILL_COMMAND"), metavar="PATH",
-        help="the command to run; without it tools/guest-trial builds one (default: $WAYBILL_COMMAND)")
+        help="the command to run; without it tools/trial builds one (default: $WAYBILL_COMMAND)")
     add("--only", metavar="VALUES", help="run the cases with these stores, tables and steps, separated by commas")
     add("--part", choices=PARTS, help="run the cases that ctest or tools/versions-trial runs")
     add("--list", action="store_true", help="print the cases and run none")

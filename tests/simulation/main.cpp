@@ -1,4 +1,4 @@
-// The program behind tools/simulate.
+// The program behind `tools/trial simulation`.
 
 #include <CLI/CLI.hpp>
 #include <chrono>
@@ -57,7 +57,7 @@ int main(int argc, char** argv) {
   Arguments arguments;
   std::string store = "local";
   CLI::App app("Plays histories of producers, relays, operators and destinations in virtual time, with faults.");
-  app.name("tools/simulate");
+  app.name("tools/trial simulation");
   const auto* seed = app.add_option("--seed", arguments.seed, "the first history; by default a random one");
   app.add_option("--count", arguments.count, "how many, with the seeds that follow")->capture_default_str();
   app.add_option("--minutes", arguments.minutes, "go on for so long");
@@ -71,7 +71,7 @@ int main(int argc, char** argv) {
     arguments.stores = stores_named(store);
     return run_all(arguments);
   } catch (const std::exception& error) {
-    std::cerr << "tools/simulate: " << error.what() << '\n';
+    std::cerr << "tools/trial simulation: " << error.what() << '\n';
     return 2;
   }
 }

@@ -137,8 +137,8 @@ std::string report(const Scenario& scenario, const StoreKind& kind, const Verdic
   text += "broken: " + verdict.check + ": " + verdict.what + '\n';
   if (again.what != verdict.what) text += "NOT REPEATABLE: the second run ended with '" + again.what + "'\n";
   const std::string load = scenario.load == kUsualLoad ? "" : " --load " + std::to_string(scenario.load);
-  return text + "repeat with tools/simulate --seed " + std::to_string(scenario.seed) + load + " --store " + kind.name +
-         " --trace\n";
+  return text + "repeat with tools/trial simulation --seed " + std::to_string(scenario.seed) + load + " --store " +
+         kind.name + " --trace\n";
 }
 
 }  // namespace waybill::simulation
