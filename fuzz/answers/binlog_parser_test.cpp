@@ -1,0 +1,406 @@
+// Which rows of a binary log count, when they do, and where a reader may go on.
+
+#include "scripted_binlog.hpp"
+
+namespace waybill::test::formats {
+namespace {
+
+constexpr unsigned kStandalone = 1;
+constexpr unsigned kPreparedXa = 64;
+
+/// Two such rows are more than a parser keeps in memory.
+std::string large_row(const std::string& name) { return name + std::string(300'000, ' '); }
+
+class XaBinlog : public ScriptedBinlog {
+ protected:
+  void prepare(std::uint64_t number, const std::string& xid, const std::vector<std::string>& rows) {
+    begin(number, kPreparedXa);
+    for (const std::string& row : rows) insert(row);
+    query("XA END " + xid);
+    write(38, hex("00"));
+  }
+  void decide(std::uint64_t number, const std::string& sql) {
+    begin(number, kStandalone);
+    query(sql);
+  }
+};
+
+/// Returns a zstd frame whose blocks hold the bytes as they are.
+std::string zstd_frame(std::string_view plain) {
+  std::string frame = hex("28b52ffd 00 58");
+  while (!plain.empty()) {
+    const std::string_view block = plain.substr(0, 100'000);
+    plain.remove_prefix(block.size());
+    frame.append(little(block.size() << 3U | (plain.empty() ? 1U : 0U), 3)).append(block);
+  }
+  return frame;
+}
+
+}  // namespace
+
+TEST_CASE_METHOD(ScriptedBinlog, "binlog: rows come at their commit, with its name and time, and the place follows") {
+  describe_format(GENERATE(false, true));
+  begin(0x100000007);
+  ++seconds;
+  insert("a");
+  write_row("b", kTableId);
+  CHECK(read().empty());
+  CHECK(parser->is_in_transaction());
+  CHECK(parser->place().offset == 4);
+  SECTION("InnoDB's commit") { commit(); }
+  SECTION("that of an engine without transactions") { query("COMMIT"); }
+  CHECK(read() == "a b");
+  CHECK(transaction == "0-5:4294967303");
+  CHECK(committed == Timestamp{std::chrono::seconds{1'700'000'000}});
+  CHECK_FALSE(parser->is_in_transaction());
+  CHECK(parser->place().offset == offset);
+  CHECK(parser->place().has_gtids);
+  CHECK(gtids() == "0-5-4294967303");
+}
+
+TEST_CASE_METHOD(ScriptedBinlog, "binlog: the place passes a transaction only when all its rows are handed over") {
+  commit_row(1, "a");
+  while (transaction.empty()) REQUIRE(parser->advance({}));
+  CHECK(parser->place().offset == 4);
+  CHECK(gtids().empty());
+}
+
+TEST_CASE_METHOD(ScriptedBinlog, "binlog: each form of an insert gives rows, and no update or delete does") {
+  begin(1);
+  for (const unsigned type : {23U, 24U, 25U, 30U, 31U, 32U, 166U, 167U, 168U, 169U, 170U, 171U})
+    insert(std::to_string(type), type);
+  commit();
+  CHECK(read() == "23 30 166 169");
+}
+
+TEST_CASE_METHOD(ScriptedBinlog, "binlog: other tables give no rows, even with an id that the followed one had") {
+  begin(1);
+  map_table("shop", "outbox", kTableId);
+  for (const auto& [database, table] : {std::pair{"other", "outbox"}, {"shop", "outbox2"}, {"shop", "OUTBOX"}}) {
+    map_table(database, table, 7);
+    write_row(table, 7);
+  }
+  write_row("ours", kTableId);
+  map_table("shop", "orders", kTableId);
+  write_row("order", kTableId);
+  map_table("shop", "outbox", 9);
+  write_row("reopened", 9);
+  commit();
+  CHECK(read() == "ours reopened");
+}
+
+TEST_CASE_METHOD(ScriptedBinlog, "binlog: MySQL names a transaction by its GTID, and tells the microsecond") {
+  name_transaction(3, std::string(17, 'p') + little(1'700'000'000'123'456 | std::uint64_t{1} << 55U, 7));
+  query("BEGIN");
+  query("UPDATE orders SET paid = 1");
+  insert("a", 30);
+  commit();
+  CHECK(read() == "a");
+  CHECK(transaction == kServerUuid + std::string(":3"));
+  CHECK(committed == Timestamp{Duration{1'700'000'000'123'456}});
+
+  name_transaction(4, std::string(17, 'p'));  // MySQL 5.7 has only the second.
+  query("TRUNCATE outbox");
+  CHECK(read() == "(empties)");
+  CHECK(committed == Timestamp{std::chrono::seconds{seconds}});
+  CHECK(gtids() == kServerUuid + std::string(":3-4"));
+}
+
+TEST_CASE_METHOD(ScriptedBinlog, "binlog: a GTID may have a tag") {
+  const std::string front = hex("02 78 00 00 00 02 00020406080a0c0e10121416181a1c1e 04");
+  const auto name_of = [&](const std::string& number, const std::string& tag) {
+    write(42, front + number + hex("06") + little(2 * tag.size(), 1) + tag);
+    query("DROP TABLE outbox");
+    (void)read();
+    return transaction.substr(36);
+  };
+  CHECK(name_of(hex("0c"), "eu_1") == ":eu_1:3");
+  CHECK(name_of(little(2000U << 2U | 1U, 2), "z") == ":z:1000");
+  CHECK(name_of(hex("ff") + little(std::uint64_t{1} << 61U, 8), "z") == ":z:1152921504606846976");
+  CHECK(transaction.starts_with(kServerUuid));
+  for (const char* tag : {"", "a,b"}) CHECK_THAT(refusal([&] { name_of(hex("0c"), tag); }), Contains("no valid tag"));
+}
+
+TEST_CASE_METHOD(ScriptedBinlog, "binlog: transactions without GTIDs differ by file, offset or time") {
+  const auto next_name = [&] {
+    name_transaction(0);
+    query("BEGIN");
+    insert("a");
+    commit();
+    REQUIRE(read() == "a");
+    return transaction;
+  };
+  const std::string first = next_name();
+  CHECK_FALSE(parser->place().has_gtids);
+  CHECK(gtids().empty());
+  CHECK(next_name() != first);
+  rotate("log.000002");
+  CHECK(next_name() != first);
+  rotate("log.000001");
+  CHECK(next_name() == first);
+  rotate("log.000001");
+  ++seconds;
+  CHECK(next_name() != first);
+}
+
+TEST_CASE_METHOD(ScriptedBinlog, "binlog: rows that are rolled back, or cut off by a crash, do not count") {
+  begin(1);
+  insert("undone");
+  query("ROLLBACK");
+  CHECK(read().empty());
+  CHECK(parser->place().offset == offset);
+  begin(2);
+  insert("torn");
+  rotate("log.000002");
+  CHECK(read().empty());
+  CHECK_FALSE(parser->is_in_transaction());
+  CHECK(gtids() == "0-5-1");
+  commit_row(2, "whole");
+  CHECK(read() == "whole");
+}
+
+TEST_CASE_METHOD(ScriptedBinlog, "binlog: ROLLBACK TO takes back the rows since the last savepoint of its name") {
+  const bool is_large = GENERATE(false, true);
+  const auto add = [&](const std::string& name) { insert(is_large ? large_row(name) : name); };
+  begin(1);
+  add("a");
+  query("SAVEPOINT `one`");
+  add("b");
+  query("SAVEPOINT `one`");
+  add("c");
+  query("SAVEPOINT `two`");
+  for (const char* name : {"d", "e", "f", "g"}) add(name);
+  const auto [name, kept] = GENERATE(std::pair<std::string, std::string>{"`one`", "a b"},
+                                     std::pair<std::string, std::string>{"\"TWO\"", "a b c"},
+                                     std::pair<std::string, std::string>{"`unknown`", "a b c d e f g"});
+  query("ROLLBACK TO " + name);
+  for (const char* later : {"x", "y", "z"}) add(later);
+  CHECK(read().empty());
+  commit();
+  CHECK(read() == kept + " x y z");
+}
+
+TEST_CASE_METHOD(ScriptedBinlog, "binlog: a large plain transaction is passed on as it comes, but the place waits") {
+  begin(1);
+  insert(large_row("a"));
+  CHECK(read().empty());
+  insert(large_row("b"));
+  CHECK(read() == "a b");
+  CHECK(parser->is_in_transaction());
+  CHECK(parser->place().offset == 4);
+  insert("c");
+  commit();
+  CHECK(read() == "c");
+  CHECK(parser->place().offset == offset);
+}
+
+TEST_CASE_METHOD(XaBinlog, "binlog: the place stays before the oldest prepared transaction that is not decided") {
+  commit_row(1, "plain");
+  const std::uint32_t before_first = offset;
+  prepare(2, "X'01'", {"first"});
+  const std::uint32_t before_second = offset;
+  prepare(3, "X'02'", {"second"});
+  prepare(4, "X'03'", {"third"});
+  commit_row(5, "later");
+  CHECK(read() == "plain later");
+  CHECK(parser->place().offset == before_first);
+  CHECK(gtids() == "0-5-1");
+
+  decide(6, "XA COMMIT X'03'");
+  CHECK(read() == "third");
+  CHECK(transaction == "0-5:6");
+  CHECK(parser->place().offset == before_first);
+  decide(7, "XA ROLLBACK X'01'");
+  decide(8, "XA COMMIT X'99'");
+  CHECK(read().empty());
+  CHECK(parser->place().offset == before_second);
+  CHECK(gtids() == "0-5-2");
+  decide(9, "XA COMMIT X'02'");
+  CHECK(read() == "second");
+  CHECK(parser->place().offset == offset);
+  CHECK(gtids() == "0-5-9");
+}
+
+TEST_CASE_METHOD(XaBinlog, "binlog: a prepared transaction of any size waits, and one of other tables holds nothing") {
+  prepare(1, "X'01'", {});
+  CHECK(read().empty());
+  CHECK(parser->place().offset == offset);
+  prepare(2, "X'02'", {large_row("a"), large_row("b"), large_row("c"), "d"});
+  rotate("log.000002");
+  CHECK(read().empty());
+  CHECK(parser->place().file == "log.000001");
+  decide(3, "XA COMMIT X'02'");
+  CHECK(read() == "a b c d");
+  CHECK(parser->place().file == "log.000002");
+}
+
+TEST_CASE_METHOD(ScriptedBinlog, "binlog: MySQL's XA transaction counts at its commit in one phase or in two") {
+  name_transaction(1);
+  query("XA START X'01'");
+  query("UPDATE orders SET paid = 1");
+  insert(large_row("a"));
+  insert(large_row("b"));
+  query("XA END X'01'");
+  const bool is_one_phase = GENERATE(false, true);
+  if (!is_one_phase) {
+    write(38, hex("00"));
+    name_transaction(2);
+  }
+  CHECK(read().empty());
+  is_one_phase ? write(38, hex("01")) : query("XA COMMIT X'01'");
+  CHECK(read() == "a b");
+  CHECK(parser->place().offset == offset);
+}
+
+TEST_CASE_METHOD(ScriptedBinlog, "binlog: statements on the table are reported, and end a transaction of their own") {
+  begin(1, kStandalone);
+  query("ALTER TABLE outbox ADD note TEXT", GENERATE(2U, 165U));
+  CHECK(read() == "(alters)");
+  CHECK(transaction == "0-5:1");
+  CHECK(parser->place().offset == offset);
+  begin(2);
+  query("INSERT INTO orders VALUES (1)");
+  query("LOAD DATA INFILE 'f' INTO TABLE outbox", 18);
+  CHECK(read() == "(inserts)");
+  CHECK(parser->is_in_transaction());
+}
+
+TEST_CASE_METHOD(ScriptedBinlog, "binlog: an incident is reported as missing rows, and the place passes it") {
+  if (GENERATE(false, true)) begin(1);
+  write(26, hex("0100"));
+  CHECK(read() == "(inserts)");
+  CHECK_THAT(transaction, Contains("log.000001"));
+  CHECK_FALSE(parser->is_in_transaction());
+  CHECK(parser->place().offset == offset);
+}
+
+TEST_CASE_METHOD(ScriptedBinlog, "binlog: each file says anew whether events have checksums") {
+  for (const bool with_checksums : {true, false, true}) {
+    describe_format(with_checksums);
+    commit_row(1, "a");
+    rotate("log.000002", 120);
+    CHECK(read() == "a");
+    CHECK(parser->place().file == "log.000002");
+    CHECK(parser->place().offset == 120);
+  }
+}
+
+TEST_CASE_METHOD(ScriptedBinlog, "binlog: without GTIDs, a file of the same name and another time is another file") {
+  describe_format(false);
+  (void)read();
+  mysql::BinlogPlace place = parser->place();
+  place.has_gtids = GENERATE(false, true);
+  const std::string file = GENERATE("log.000001", "log.000002");
+  const bool is_later = GENERATE(false, true);
+  follow(place, {});
+  rotate(file);
+  seconds += is_later ? 1 : 0;
+  describe_format(false);
+  if (!place.has_gtids && file == place.file && is_later)
+    CHECK_THROWS_AS(read(), mysql::LogGone);
+  else
+    CHECK_NOTHROW(read());
+}
+
+TEST_CASE_METHOD(ScriptedBinlog, "binlog: a reader has caught up at the end that the log had, between transactions") {
+  const auto is_at_end = [&](const std::string& file, std::uint32_t at) {
+    follow({}, {"log.999999", 500});
+    rotate(file, at);
+    (void)read();
+    return parser->has_caught_up();
+  };
+  CHECK_FALSE(is_at_end("log.999998", 900));
+  CHECK_FALSE(is_at_end("log.999999", 499));
+  CHECK(is_at_end("log.999999", 500));
+  CHECK(is_at_end("log.1000000", 4));
+  begin(1);
+  (void)read();
+  CHECK_FALSE(parser->has_caught_up());
+
+  const auto at_gtid = [](const char* gtid, bool counts) {
+    return mysql::BinlogPlace{"log.000001", 4, 0, counts, mysql::GtidSet::parse(gtid)};
+  };
+  follow(at_gtid("0-5-7", true), at_gtid("0-5-7", true));
+  CHECK(parser->has_caught_up());
+  follow(at_gtid("0-5-6", true), at_gtid("0-5-7", true));
+  CHECK_FALSE(parser->has_caught_up());
+  follow(at_gtid("", false), at_gtid("", false));
+  CHECK_FALSE(parser->has_caught_up());
+}
+
+TEST_CASE_METHOD(ScriptedBinlog, "binlog: an offset past 4 GiB is not taken for a place") {
+  rotate("log.000001", UINT32_MAX - 50);
+  commit_row(1, "a");
+  commit_row(2, "b");
+  CHECK(read() == "a b");
+  CHECK(parser->place().offset == UINT32_MAX - 50);
+  rotate("log.000002");
+  commit_row(3, "c");
+  CHECK(read() == "c");
+  CHECK(parser->place().offset == offset);
+}
+
+TEST_CASE_METHOD(ScriptedBinlog, "binlog: the events within MySQL's compressed transaction count like others") {
+  describe_format(true);
+  name_transaction(1);
+  payload.emplace();
+  query("BEGIN");
+  insert("a", 30);
+  insert("b" + std::string(1'200'000, ' '), 30);
+  commit();
+  const std::string events = std::exchange(payload, std::nullopt).value();
+  const auto send_payload = [&](const char* method, const std::string& bytes) {
+    write(40, hex("01 01 09 02") + with_length(hex(method)) + hex("03 01 09 00") + bytes);
+  };
+  const auto refused = [&](const char* method, const std::string& bytes) {
+    send_payload(method, bytes);
+    return refusal([&] { (void)read(); });
+  };
+  SECTION("whole") {
+    GENERATE(false, true) ? send_payload("00", zstd_frame(events)) : send_payload("fcff00", events);
+    CHECK(read() == "a b");
+    CHECK(parser->place().offset == offset);
+  }
+  SECTION("cut") { CHECK_THAT(refused("00", zstd_frame(events.substr(0, events.size() - 1))), Contains("too early")); }
+  SECTION("damaged") { CHECK_THAT(refused("00", events), Contains("is damaged")); }
+  SECTION("of another method") { CHECK_THAT(refused("01", events), Contains("unknown method")); }
+}
+
+TEST_CASE_METHOD(ScriptedBinlog, "binlog: a cut event, and rows outside of a transaction, are refused") {
+  insert("a");
+  CHECK_THAT(refusal([&] { (void)read(); }), Contains("outside of a transaction"));
+  describe_format(true);
+  write(27, "");
+  CHECK(read().empty());
+  send(std::string(22, '\0'));
+  CHECK_THAT(refusal([&] { (void)read(); }), Contains("is cut"));
+}
+
+TEST_CASE("binlog: a statement alters, empties or fills the table only if it names that table so") {
+  using enum mysql::StatementEffect;
+  const auto check = [](mysql::StatementEffect effect, std::initializer_list<const char*> statements) {
+    for (const char* sql : statements) {
+      INFO(sql);
+      CHECK(mysql::effect_on({"shop", "outbox"}, "shop", sql) == effect);
+    }
+  };
+  check(inserts,
+        {"INSERT INTO outbox VALUES (1)", "insert low_priority ignore `shop` . `outbox` SET a = 1",
+         "REPLACE DELAYED outbox VALUES (1)", "INSERT HIGH_PRIORITY INTO \"outbox\"(a) VALUES (1)",
+         "LOAD DATA INFILE 'orders' REPLACE INTO TABLE outbox", "/* a */ -- b\n# c\n INSERT outbox SET a = 1"});
+  check(empties, {"TRUNCATE outbox", "truncate table shop.outbox", "CREATE OR REPLACE TABLE outbox (a INT)",
+                  "/*!50100 TRUNCATE */ outbox", "/*M!100100 TRUNCATE outbox */"});
+  check(alters, {"ALTER TABLE outbox ADD a INT", "DROP TABLE IF EXISTS orders, outbox", "RENAME TABLE new TO outbox"});
+  check(none, {"", "UPDATE outbox SET a = 1", "DELETE FROM outbox", "INSERT INTO orders SELECT * FROM outbox",
+               "TRUNCATE other.outbox", "TRUNCATE outbox.orders", "TRUNCATE OUTBOX", "TRUNCATE outbox_2",
+               "TRUNCATE outbox$", "TRUNCATE outbox2", "TRUNCATE outbox\u00e9", "TRUNCATE /* outbox */ orders",
+               "TRUNCATE orders -- outbox", "INSERT INTO `table` SELECT * FROM outbox", "/* TRUNCATE outbox"});
+  CHECK(mysql::effect_on({"shop", "outbox"}, "shop", "CREATE TABLE copy LIKE outbox") != empties);
+  CHECK(mysql::effect_on({"shop", "outbox"}, "other", "TRUNCATE outbox") == none);
+  CHECK(mysql::effect_on({"shop", "table"}, "other", "TRUNCATE TABLE shop.`table`") == empties);
+  CHECK(mysql::effect_on({"shop", "table"}, "shop", "TRUNCATE TABLE `table`") == empties);
+  CHECK(mysql::effect_on({"Shop", "Outbox", true}, "SHOP", "TRUNCATE OUTBOX") == empties);
+  CHECK(mysql::effect_on({"Shop", "Outbox", true}, "other", "TRUNCATE OUTBOX") == none);
+}
+
+}  // namespace waybill::test::formats

@@ -1,0 +1,98 @@
+// Sets of GTIDs, the text in which a reader's position is stored, and the times that rows hold.
+
+#include "log/log_position.hpp"
+#include "log/log_times.hpp"
+#include "scripted_binlog.hpp"
+
+namespace waybill::test::formats {
+
+TEST_CASE("binlog: GTIDs join into the same ranges in whatever order they come") {
+  const std::string uuid = kServerUuid;
+  std::vector<std::uint64_t> numbers{1, 2, 2, 3, 5, 6};
+  do {
+    mysql::GtidSet set = mysql::GtidSet::parse(uuid + ":8-9");
+    for (const std::uint64_t number : numbers) set.add({uuid, number});
+    REQUIRE(set.text() == uuid + ":1-3:5-6:8-9");
+    for (const std::uint64_t number : {7U, 4U}) set.add({uuid, number});
+    REQUIRE(set.text() == uuid + ":1-9");
+  } while (std::next_permutation(numbers.begin(), numbers.end()));
+}
+
+TEST_CASE("binlog: a set of GTIDs is read as the servers show it, and sent as MySQL takes it") {
+  using mysql::GtidSet;
+  const std::string uuid = kServerUuid;
+  const std::string other = "ffffffff-0405-0607-0809-0a0b0c0d0e0f";
+  const GtidSet both = GtidSet::parse(other + ":7,\n" + uuid + ":1-5:9:eu:2-3");
+  CHECK(both.text() == uuid + ":1-5:9-9," + uuid + ":eu:2-3," + other + ":7-7");
+  CHECK(GtidSet::parse(both.text()).text() == both.text());
+  CHECK(both.shares_source_with(GtidSet::parse(other + ":100")));
+  CHECK_FALSE(GtidSet::parse(uuid + ":7").shares_source_with(GtidSet::parse(other + ":7")));
+
+  const std::string id = hex(kServerUuidDigits);
+  const auto range = [](std::uint64_t first, std::uint64_t end) { return little(first, 8) + little(end, 8); };
+  CHECK(GtidSet{}.encoded() == little(0, 8));
+  CHECK(GtidSet::parse(uuid + ":1-5:9").encoded() == little(1, 8) + id + little(2, 8) + range(1, 6) + range(9, 10));
+  CHECK(GtidSet::parse(uuid + ":1:eu:2-3").encoded() == hex("01 020000000000 01") + id + hex("00") + little(1, 8) +
+                                                            range(1, 2) + id + hex("04") + "eu" + little(1, 8) +
+                                                            range(2, 4));
+
+  GtidSet domains = GtidSet::parse("0-1-10, 1-1-20,12-1-30");
+  domains.add({"1-2", 21});
+  CHECK(domains.text() == "0-1-10,1-2-21,12-1-30");
+}
+
+TEST_CASE("log: a position that an earlier run has stored is read, and written the same") {
+  const std::string at = "gtid 0-1-10 4000000000 1700000000 my log.000007";
+  const mysql::BinlogPlace place = mysql::BinlogPlace::parse(at);
+  CHECK(place.has_gtids);
+  CHECK(place.gtids.text() == "0-1-10");
+  CHECK(place.offset == 4'000'000'000);
+  CHECK(place.file_begun == 1'700'000'000);
+  CHECK(place.file == "my log.000007");
+  CHECK(place.text() == at);
+  CHECK(mysql::BinlogPlace::parse("file  4 0 log.000001").text() == "file  4 0 log.000001");
+
+  const std::string lines = "server a b\nat " + at + "\ntransaction 0-1:11\nrows 3\ngeneration @5\n";
+  for (const char* more :
+       {"", "existing\n", "altered\n", "column the id\t\tint unsigned\ncolumn b\t COLLATE c\ttext\n"})
+    CHECK(logs::LogPosition::parse(lines + "unknown line\n" + more).text() == lines + more);
+  CHECK(logs::LogPosition::parse("existing\n").reads_existing);
+  CHECK(logs::LogPosition::parse("altered\n").may_be_altered);
+  CHECK(logs::LogPosition::parse("column a\tb\tc\n").columns.at(0).type == "c");
+}
+
+TEST_CASE("log: a time is a count whose magnitude tells its unit, a day, or a time with or without a zone") {
+  const auto check = [](const char* given, const std::string& expected) {
+    INFO(given);
+    const std::optional<logs::WrittenTime> read = logs::read_written_time(given);
+    CHECK((read ? format_time(read->time) + (read->is_local ? " local" : "") : "none") == expected);
+  };
+  check("1700000000", "2023-11-14T22:13:20.000000Z");
+  check("1700000000.25", "2023-11-14T22:13:20.250000Z");
+  check("1700000000123.5", "2023-11-14T22:13:20.123500Z");
+  check("1700000000123456", "2023-11-14T22:13:20.123456Z");
+  check("1700000000123456789", "2023-11-14T22:13:20.123456Z");
+  check("99999999999", "5138-11-16T09:46:39.000000Z");
+  check("100000000000", "1973-03-03T09:46:40.000000Z");
+  check("99999999999999", "5138-11-16T09:46:39.999000Z");
+  check("100000000000000", "1973-03-03T09:46:40.000000Z");
+  check("253402300799999999", "9999-12-31T23:59:59.999999Z");
+  check("253402300800000000", "1978-01-11T21:31:40.800000Z");
+  check("0.5", "1970-01-01T00:00:00.500000Z");
+  check("-1", "1970-01-01T00:00:00.000000Z");
+  check("2026-05-06", "2026-05-06T00:00:00.000000Z local");
+  check("2026-05-06 07:08", "2026-05-06T07:08:00.000000Z local");
+  check("2026-05-06 07:08:09.123", "2026-05-06T07:08:09.123000Z local");
+  check("2026-05-06T07:08Z", "2026-05-06T07:08:00.000000Z");
+  check("2026-05-06 07:08:09+02", "2026-05-06T05:08:09.000000Z");
+  check("2026-05-06T07:08:09-03:30", "2026-05-06T10:38:09.000000Z");
+  for (const char* never : {"infinity", "12026-05-06 07:08:09"}) check(never, "9999-12-31T23:59:59.999999Z");
+  for (const char* wrong : {"", "soon", "1.x", "2026-13-06", "0000-00-00 00:00:00"}) check(wrong, "none");
+
+  const Timestamp first = std::chrono::sys_days{std::chrono::year{1000} / 1 / 1};
+  CHECK(logs::storable_time(first) == first);
+  CHECK_FALSE(logs::storable_time(first - Duration{1}).has_value());
+  CHECK(logs::storable_time(Timestamp::max()) == logs::kLastEventTime);
+}
+
+}  // namespace waybill::test::formats
