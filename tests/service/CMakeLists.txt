@@ -10,6 +10,7 @@ waybill_test(service QUICK LIBS waybill::backends SOURCES
   failure_test.cpp
   health_test.cpp
   history_test.cpp
+  holdups_test.cpp
   lifecycle_test.cpp
   many_stores_test.cpp
   relay_list_test.cpp
