@@ -209,13 +209,23 @@ TEST_CASE("salvage: damage within a table costs just the rows that it has hit") 
 
 TEST_CASE("salvage: the rows below a lost inner page are found, and those on free pages stay deleted") {
   FormatFile file(512, GENERATE(0, 2));
-  file.add_items(900);
   file.make_store();
+  file.add_items(900);
   // Whole pages become free with their rows on them: more than one trunk of the free list or one pointer map names.
-  file.run("PRAGMA secure_delete = OFF; DELETE FROM item WHERE id BETWEEN 101 AND 800");
+  file.run("PRAGMA secure_delete = OFF; DELETE FROM item WHERE id BETWEEN 101 AND 700 OR id > 800");
   REQUIRE(file.number("PRAGMA freelist_count") > 200);
   const Numbers before = file.items();
   file.clear_page(file.page_where("name = 'item' AND path = '/'"));
+  file.salvage();
+  file.check_kept(before);
+}
+
+TEST_CASE("salvage: a lost inner page amid others costs no row, not even its first or its last") {
+  FormatFile file(512);
+  file.add_items(900);
+  file.make_store();
+  const Numbers before = file.items();
+  file.clear_page(file.page_where("name = 'item' AND path = '/001/' AND pagetype = 'internal'"));
   file.salvage();
   file.check_kept(before);
 }
@@ -250,6 +260,7 @@ TEST_CASE("salvage: of the WAL the last commit of each page counts, also behind 
   write_file(file.path(), store);
   write_file(file.wal(), wal);
   file.clear_page(spoiled);
+  (void)file.number("PRAGMA user_version");  // Without an open connection, the WAL is written back before the salvage.
   file.salvage();
   CHECK((file.items() == committed));
 }
