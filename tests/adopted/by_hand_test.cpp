@@ -111,7 +111,7 @@ TEST_CASE_METHOD(Withdrawing, "a row withdrawn while its event waits to be claim
   require_forgotten();
 }
 
-TEST_CASE_METHOD(Withdrawing, "a row withdrawn while waybill holds it stays as it is, delivered or not") {
+TEST_CASE_METHOD(Withdrawing, "a row withdrawn while waybill holds it stays as it is, delivered or not", "[slow]") {
   const Event head = claim_head();
   withdraw();
   SECTION("delivered") { CHECK(succeed(*store, head) == SettleStatus::applied); }

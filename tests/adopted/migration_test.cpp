@@ -53,7 +53,8 @@ class WithMigrations : public Shops {
 using Migrations = WithMigrations<InAllShops>;
 using MigrationsOnServers = WithMigrations<OnAllServers>;
 
-TEST_CASE_METHOD(MigrationsOnServers, "columns that are widened or retyped fail no INSERT, and need no init") {
+TEST_CASE_METHOD(MigrationsOnServers, "columns that are widened or retyped fail no INSERT, and need no init",
+                 "[postgres]") {
   adopt("INTEGER");
   write("1");
   retype("letter", "id", "VARCHAR(64)");
@@ -107,7 +108,8 @@ TEST_CASE_METHOD(MigrationsOnServers,
   CHECK(delivered() == Rows{"a 1 {}", "longer than nine Ada {}"});
 }
 
-TEST_CASE_METHOD(MigrationsOnServers, "init makes the copy of a text binary when its original has become so") {
+TEST_CASE_METHOD(MigrationsOnServers, "init makes the copy of a text binary when its original has become so",
+                 "[postgres]") {
   adopt();
   write_and_delete("a", "1", "[\"\u00e9\"]");
   retype("letter", "body", shop->is_postgres() ? "bytea" : "BLOB");
@@ -143,7 +145,8 @@ TEST_CASE_METHOD(Migrations, "pending events get the values of a column that is 
   CHECK(events[0].event_type == "ours");
 }
 
-TEST_CASE_METHOD(Migrations, "after a swap by RENAME both tables take rows, and init gives the new one the trigger") {
+TEST_CASE_METHOD(Migrations, "after a swap by RENAME both tables take rows, and init gives the new one the trigger",
+                 "[mariadb]") {
   model.filter = GENERATE("", "t.KIND = 'ours'");
   adopt();
   shop->run("ALTER TABLE letter RENAME TO letter_old");

@@ -7,6 +7,7 @@ namespace waybill::test {
 namespace {
 
 using Catch::Matchers::Contains;
+using test::model_of;  // The one below would hide it from the later files of a unity build.
 
 TableModel model_of(const std::string& table, std::map<std::string, std::string> columns, StatusValues status = {}) {
   TableModel model;
@@ -212,7 +213,8 @@ TEST_CASE_METHOD(WithoutStatus, "a restore brings back the state of the table's 
   CHECK(deliver_all(*shop->open(theirs)) == Numbers{"news:kept"});
 }
 
-TEST_CASE_METHOD(WithoutStatus, "a purge leaves a row that the application has locked, and does not wait for it") {
+TEST_CASE_METHOD(WithoutStatus, "a purge leaves a row that the application has locked, and does not wait for it",
+                 "[mariadb]") {
   if (shop->is_sqlite()) return;
   const auto store = shop->adopt(model);
   write("a");

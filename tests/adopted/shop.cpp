@@ -5,6 +5,7 @@
 #include <sqlite3.h>
 
 #include <algorithm>
+#include <cstdlib>
 #include <map>
 #include <regex>
 #include <stdexcept>
@@ -216,7 +217,14 @@ class PostgresShop final : public Shop {
 };
 #endif
 
+// WAYBILL_TEST_DATABASE keeps a test to one kind: that of its name, or with `first` the first that the test is for.
 const ShopKind& each_of(const std::vector<ShopKind>& kinds) {
+  if (const char* variable = std::getenv("WAYBILL_TEST_DATABASE")) {
+    const std::string chosen = variable;
+    for (const ShopKind& kind : kinds)
+      if (chosen == "first" || chosen == kind.name) return kind;
+    throw std::runtime_error("this test has no database of the kind " + chosen);
+  }
   const std::size_t count = kinds.size();  // a variable of its own: GENERATE keeps what it is given by reference
   return kinds[GENERATE_COPY(range(std::size_t{0}, count))];
 }
