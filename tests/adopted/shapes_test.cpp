@@ -247,5 +247,17 @@ TEST_CASE_METHOD(InShops, "after a restore, a row with a key that the backup lac
   CHECK_THAT(command.ok({"show", "--json", "outbox:1"}, table), Contains(R"("outbox:1")"));
 }
 
+TEST_CASE_METHOD(InShops, "after a restore, the newest row of the backup keeps its number") {
+  create_local_message_table(*shop);
+  const ShopCommand command(*shop);
+  const std::string table = "table=outbox";
+  (void)command.ok({"init"}, table);
+  const std::string number = place_order(*shop);
+  (void)command.ok({"backup", "copy"}, table);
+  shop->disconnect();
+  (void)command.ok({"restore", "--force", "copy"}, table);
+  CHECK(deliver_all(*shop->open(model_of("outbox"))) == Numbers{number});
+}
+
 }  // namespace
 }  // namespace waybill::test
