@@ -1,6 +1,7 @@
 cmake_minimum_required(VERSION 3.25)
 set(outer_version "${CMAKE_PROJECT_VERSION}")
-project(waybill VERSION 0.2.0 DESCRIPTION "Transactional outbox and event delivery" LANGUAGES CXX)
+include(tools/cmake/WaybillVersion.cmake)
+project(waybill VERSION ${waybill_header_version} DESCRIPTION "Transactional outbox and event delivery" LANGUAGES CXX)
 # CMake hands our version to an outer project that has none.
 if(NOT PROJECT_IS_TOP_LEVEL AND outer_version STREQUAL "")
   foreach(part "" _MAJOR _MINOR _PATCH _TWEAK)

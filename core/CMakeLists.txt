@@ -24,7 +24,6 @@ if(WAYBILL_WITH_SUBSCRIPTIONS)
   target_compile_definitions(waybill_core PRIVATE WAYBILL_WITH_SUBSCRIPTIONS=1)
 endif()
 target_include_directories(waybill_core PRIVATE src)
-target_compile_definitions(waybill_core PRIVATE WAYBILL_VERSION="${PROJECT_VERSION}")
 target_link_libraries(waybill_core PUBLIC Threads::Threads
   PRIVATE nlohmann_json::nlohmann_json simdjson::simdjson ${CMAKE_DL_LIBS})
 if(CMAKE_SIZEOF_VOID_P EQUAL 4)

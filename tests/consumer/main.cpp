@@ -11,6 +11,11 @@
 #include "waybill/backends/builtin.hpp"
 #include "waybill/relay.hpp"
 #include "waybill/transports/builtin.hpp"
+#include "waybill/version.hpp"
+
+#if WAYBILL_VERSION_MAJOR == 0 && WAYBILL_VERSION_MINOR < 3
+#error "the installed waybill/version.hpp does not tell the version"
+#endif
 
 namespace {
 

@@ -54,7 +54,6 @@ waybill_target(waybill_command)
 waybill_quick_to_build(waybill_command)
 waybill_lightly_optimised(waybill_command)
 set_target_properties(waybill_command PROPERTIES OUTPUT_NAME waybill)
-target_compile_definitions(waybill_command PRIVATE WAYBILL_VERSION="${PROJECT_VERSION}")
 set(commit_source "${CMAKE_CURRENT_BINARY_DIR}/commit.cpp")
 add_custom_target(waybill_commit BYPRODUCTS "${commit_source}"
   COMMAND ${CMAKE_COMMAND} "-DSOURCE=${PROJECT_SOURCE_DIR}" "-DOUTPUT=${commit_source}"

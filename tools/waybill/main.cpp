@@ -23,6 +23,7 @@
 #include "verbs/control.hpp"
 #include "verbs/subscriptions.hpp"
 #include "waybill/options.hpp"
+#include "waybill/version.hpp"
 
 namespace waybill::cli {
 

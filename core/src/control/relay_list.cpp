@@ -19,6 +19,7 @@
 #include "waybill/detail/hash.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/routing.hpp"
+#include "waybill/version.hpp"
 
 namespace waybill {
 namespace {

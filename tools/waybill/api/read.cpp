@@ -14,6 +14,7 @@
 #include "waybill/error.hpp"
 #include "waybill/lifecycle.hpp"
 #include "waybill/limits.hpp"
+#include "waybill/version.hpp"
 #include "waybill/write_once.hpp"
 
 namespace waybill::cli::api {

@@ -9,6 +9,7 @@
 #include "output/text.hpp"
 #include "session.hpp"
 #include "verb.hpp"
+#include "waybill/version.hpp"
 
 namespace waybill::cli {
 namespace {

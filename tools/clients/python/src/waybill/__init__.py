@@ -11,7 +11,7 @@ from ._sql import Dialect, is_waybill_table, schema_statements
 from ._sqlite import configure_sqlite
 from ._types import AppendResult, Event, RawJSON, ReceivedEvent, Status
 
-__version__ = "0.2.0"
+__version__ = "0.3.0"
 __all__ = [
     "AppendResult",
     "Dialect",

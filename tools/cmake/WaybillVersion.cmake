@@ -1,0 +1,12 @@
+# Sets waybill_header_version to the version in waybill/version.hpp.
+block(PROPAGATE waybill_header_version)
+  set(header "${CMAKE_CURRENT_SOURCE_DIR}/core/include/waybill/version.hpp")
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${header}")
+  file(STRINGS "${header}" numbers REGEX "^#define WAYBILL_VERSION_(MAJOR|MINOR|PATCH) ")
+  list(TRANSFORM numbers REPLACE ".* " "")
+  list(JOIN numbers . waybill_header_version)
+  file(STRINGS "${header}" text REGEX "^#define WAYBILL_VERSION ")
+  if(NOT text STREQUAL "#define WAYBILL_VERSION \"${waybill_header_version}\"")
+    message(FATAL_ERROR "${header}: the numbers say ${waybill_header_version}, but the text is: ${text}")
+  endif()
+endblock()
