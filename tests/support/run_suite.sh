@@ -3,6 +3,7 @@
 # lets pass: a sanitizer's report of a process whose end no test looks at, and in CI a skipped test.
 set -euo pipefail
 
+here=$(dirname "${BASH_SOURCE[0]}")
 scratch=$(mktemp -d /tmp/waybill-suite.XXXXXX)
 trap 'rm -rf "$scratch"' EXIT
 chmod 711 "$scratch" # Some tests run a program as another user.
@@ -18,8 +19,13 @@ fi
 
 status=0
 # Most tests wait for a clock or a server, not for a processor: two for each.
-"$(dirname "${BASH_SOURCE[0]}")/with_servers.sh" "$1" \
-  ctest --output-on-failure --no-tests=error -j "$((2 * $(nproc)))" "${@:2}" | tee "$scratch/output" || status=$?
+"$here/with_servers.sh" "$1" ctest --output-on-failure --no-tests=error -j "$((2 * $(nproc)))" \
+  --output-junit "$scratch/report.xml" --test-output-truncation middle "${@:2}" | tee "$scratch/output" || status=$?
+
+# Once more, since thousands of tests may have passed after the failure.
+if [ "$status" != 0 ] && [ -e "$scratch/report.xml" ]; then
+  python3 -B "$here/failed_tests.py" "$scratch/report.xml"
+fi
 
 if [ -n "${CI:-}" ] && grep -E ' \((Skipped|Disabled)\)$' "$scratch/output"; then
   echo "FAILED: in CI every test must run"

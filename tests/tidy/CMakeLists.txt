@@ -6,10 +6,11 @@ add_test(NAME tidy.rules COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_
 # What makes a run of the suite fail.
 add_test(NAME tidy.suite
   COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/run_suite_test.py)
+add_test(NAME tidy.ci COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/ci_test.py)
 
 add_test(NAME tidy.old_standard
   COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/old_standard_test.py ${CMAKE_CXX_COMPILER})
-waybill_quick(tidy.tree tidy.rules tidy.suite tidy.old_standard)
+waybill_quick(tidy.tree tidy.rules tidy.suite tidy.ci tidy.old_standard)
 if(WAYBILL_SANITIZE MATCHES "^(address|thread)")
   add_executable(waybill_faulty faulty.cpp)
   waybill_target(waybill_faulty)

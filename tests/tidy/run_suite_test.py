@@ -15,12 +15,17 @@ def run(script, **environment):
         Path(folder, "CTestTestfile.cmake").write_text(
             f"add_test(one sh -c [[{script}]])\nset_tests_properties(one PROPERTIES SKIP_RETURN_CODE 77)\n")
         return subprocess.run([RUN_SUITE, ""], cwd=folder, env={"PATH": os.environ["PATH"], **environment},
-                              capture_output=True, text=True, check=False)
+                              capture_output=True, text=True, errors="replace", check=False)
 
 
 class Verdict(unittest.TestCase):
     def test_a_failure_counts(self):
         self.assertNotEqual(run("false").returncode, 0)
+
+    def test_the_output_of_a_failed_test_comes_after_that_of_ctest(self):
+        after_ctest = run(r"seq 1000; printf 'expected <2> \033[0m\377\n'; false").stdout.split("tests FAILED:")[1]
+        self.assertRegex(after_ctest, r"(?s)FAILED: one\n1\n2\n.*\n1000\nexpected <2> .*\n0 passed, 1 failed")
+        self.assertLess(len(after_ctest.splitlines()), 200)
 
     def test_a_skipped_test_is_said_and_fails_in_ci_only(self):
         by_hand = run("exit 77")

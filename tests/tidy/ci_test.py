@@ -1,0 +1,84 @@
+"""What .ci/run chooses and reports, in a repository whose tools only say how they were called."""
+
+import os
+import random
+import re
+import shutil
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+HOUR = 3600
+TOOL = """#!/bin/sh
+echo "called: $0 $*"
+[ "$0 $*" != "$FAILING" ] || { echo "the cause" >&2; exit 1; }
+"""
+
+
+class Ci(unittest.TestCase):
+    def setUp(self):
+        self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        for name in (".ci/run", "tests/subjects.txt"):
+            (self.root / name).parent.mkdir()
+            shutil.copy(ROOT / name, self.root / name)
+        (self.root / "tools").mkdir()
+        for name in ("test", "lint", "device"):
+            (self.root / "tools" / name).write_text(TOOL)
+            (self.root / "tools" / name).chmod(0o755)
+        self.call("git", "init", "--quiet").check_returncode()
+        self.now = 1_700_000_000
+        self.commit()
+
+    def call(self, *words, **environment):
+        environment |= {"PATH": os.environ["PATH"], "GIT_CONFIG_GLOBAL": "/dev/null"}
+        return subprocess.run(words, cwd=self.root, env=environment, capture_output=True, text=True, check=False)
+
+    def commit(self):
+        self.call("git", "-c", "user.name=test", "-c", "user.email=test@localhost", "commit", "--allow-empty",
+                  "--message=change", GIT_COMMITTER_DATE=f"{self.now} +0000").check_returncode()
+
+    def calls(self, *words):
+        done = self.call(".ci/run", *words)
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        return [call.strip() for call in re.findall("^called: (.*)", done.stdout, re.MULTILINE)]
+
+    def test_any_three_changes_in_a_row_run_everything(self):
+        chance = random.Random(1)
+        everything = set(self.calls("--all"))
+        runs = []
+        for _ in range(8):
+            begun = self.now = self.now + chance.choice([3, 4, 24, 72]) * HOUR
+            for delay in [0, *sorted(chance.sample(range(3 * HOUR), chance.randrange(6)))]:
+                self.now = begun + delay
+                self.commit()
+            runs.append(self.calls())
+            self.assertEqual(runs[-1][:2], ["tools/test", "tools/lint"])
+            self.assertLess(set(runs[-1]), everything)
+        for first, second, third in zip(runs, runs[1:], runs[2:], strict=False):
+            self.assertEqual({*first, *second, *third}, everything)
+
+    def test_the_slow_tests_of_each_folder_are_in_one_group(self):
+        slow = [subject for call in self.calls("--all") if call.startswith("tools/test --slow ")
+                for subject in call.split()[2:]]
+        folders = [path.parent.name for path in ROOT.glob("tests/*/CMakeLists.txt")]
+        self.assertCountEqual(slow, [*folders, "fuzz"])
+
+    def test_the_listed_groups_one_by_one_are_all(self):
+        groups = self.call(".ci/run", "--list").stdout.split()
+        self.assertEqual([call for group in groups for call in self.calls(group)], self.calls("--all"))
+
+    def test_an_unknown_group_is_refused_before_anything_runs(self):
+        done = self.call(".ci/run", "lint", "asna")
+        self.assertEqual((done.returncode, done.stdout), (2, ""))
+        self.assertIn("no group 'asna'", done.stderr)
+
+    def test_a_failure_stops_nothing_and_is_told_last(self):
+        done = self.call(".ci/run", "lint", "quick", FAILING="tools/lint ")
+        self.assertEqual(done.returncode, 1)
+        self.assertRegex(done.stdout, r"(?s)called: tools/test.*\nthe cause\n.ci/run: FAILED [^\n]*tools/lint\n$")
+
+
+if __name__ == "__main__":
+    unittest.main()
