@@ -39,6 +39,7 @@ foreach(dependency nlohmann_json::nlohmann_json simdjson::simdjson SQLiteCpp)
 endforeach()
 option(WAYBILL_INSTALL "Add install rules" ${exportable})
 option(WAYBILL_STRICT "Compile our own targets with many warnings, as errors" ${PROJECT_IS_TOP_LEVEL})
+option(WAYBILL_UNITY_BUILD "Compile several of our sources as one, which is much faster" ON)
 set(WAYBILL_SANITIZE "" CACHE STRING
   "Sanitizers for our own targets: address,undefined or thread; with clang also fuzzer-no-link, for fuzz/")
 
@@ -56,6 +57,7 @@ if(NOT TARGET simdjson::simdjson)
   find_package(simdjson REQUIRED)
 endif()
 
+add_custom_target(waybill_generated_headers)  # all that an editor needs to be built
 add_subdirectory(core)
 add_subdirectory(sql)
 add_subdirectory(backends)

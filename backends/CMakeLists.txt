@@ -104,8 +104,7 @@ waybill_cold_sources(waybill_backends binlog_columns binlog_server replication_s
   sqlite_btree sqlite_damage sqlite_draft sqlite_lost_rows sqlite_raw_file sqlite_rebuild sqlite_recovery sqlite_salvage
   _dialect adopted_fields column_times
   shape adopted_filters adopted_sql adopted_table repetitions sql_template table_facts unoffered zone_watch _writer
-  mysql_cluster mysql_setup mysql_tls mysql_zone sqlite_losses sqlite_time_forms sqlite_types sqlite_units)
-# These sources take long to optimise, and a change to one compiles its whole unit.
-if(TARGET waybill_backends_hot AND CMAKE_BUILD_TYPE STREQUAL "Release")
-  set_target_properties(waybill_backends_hot PROPERTIES UNITY_BUILD_BATCH_SIZE 6)
-endif()
+  mysql_cluster mysql_setup mysql_tls mysql_zone sqlite_losses sqlite_time_forms sqlite_types sqlite_units
+  _clock _upkeep /ages /queries adopted_copies adopted_delivery_key adopted_registration clock_watch mysql_store
+  postgres_access postgres_sequences postgres_store remote_dump remote_locks remote_queries remote_sessions remote_table
+  sqlite_drop_order stored_ages)

@@ -33,4 +33,5 @@ if(CMAKE_SIZEOF_VOID_P EQUAL 4)
 endif()
 waybill_cold_sources(waybill_core control/ service/ activity counts cures explain_event health holdups inspection losses
   manual_change delivery_policy janitor memory_budget options outage_ owner partition_lease product_layouts redaction retry_policy stop_on_signals table_model text_file
-  runner_entry shared_library wording writer_findings /subscriptions.cpp subscription_runner database_url)
+  runner_entry shared_library wording writer_findings /subscriptions.cpp subscription_runner database_url
+  /cause failure_groups /search relay_runner_leases /expiry /url /notes /error /lease)

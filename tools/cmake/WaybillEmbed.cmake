@@ -12,6 +12,8 @@ function(waybill_embed target header)
   add_custom_command(OUTPUT "${folder}/${header}"
     COMMAND ${CMAKE_COMMAND} "-DOUT=${folder}/${header}" "-DFILES=${files}" -P "${WAYBILL_EMBED_SCRIPT}"
     DEPENDS ${files} "${WAYBILL_EMBED_SCRIPT}" VERBATIM)
-  target_sources(${target} PRIVATE "${folder}/${header}")
+  add_custom_target(${target}_${header} DEPENDS "${folder}/${header}")
+  add_dependencies(${target} ${target}_${header})
+  add_dependencies(waybill_generated_headers ${target}_${header})
   target_include_directories(${target} PRIVATE "${folder}")
 endfunction()

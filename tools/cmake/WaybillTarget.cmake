@@ -4,7 +4,7 @@ function(waybill_target name)
   target_compile_features(${name} PUBLIC cxx_std_20)
   # The headers take longer to read than the sources themselves: several of these are read as one.
   set_target_properties(${name} PROPERTIES
-    UNITY_BUILD ON CXX_EXTENSIONS OFF CXX_VISIBILITY_PRESET hidden POSITION_INDEPENDENT_CODE ON)
+    UNITY_BUILD ${WAYBILL_UNITY_BUILD} CXX_EXTENSIONS OFF CXX_VISIBILITY_PRESET hidden POSITION_INDEPENDENT_CODE ON)
   if(WAYBILL_STRICT)
     target_compile_options(${name} PRIVATE
       -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wnon-virtual-dtor -Wold-style-cast -Woverloaded-virtual -Werror)
@@ -32,6 +32,19 @@ endfunction()
 # hands events to the libraries.
 function(waybill_lightly_optimised name)
   target_compile_options(${name} PRIVATE $<$<CONFIG:Release>:-O1>)
+endfunction()
+
+# As few units as `most` sources in each allow, and of like size: a change to one source compiles its whole unit.
+# With 0, all sources are one unit.
+function(waybill_even_units name most)
+  get_target_property(sources ${name} SOURCES)
+  list(FILTER sources INCLUDE REGEX "[.]cpp$")
+  list(LENGTH sources count)
+  if(most GREATER 0 AND count GREATER 0)
+    math(EXPR units "(${count} + ${most} - 1) / ${most}")
+    math(EXPR most "(${count} + ${units} - 1) / ${units}")
+  endif()
+  set_target_properties(${name} PROPERTIES UNITY_BUILD_BATCH_SIZE ${most})
 endfunction()
 
 # The target's sources whose paths match one of the regular expressions do nothing for each event: they read options,
@@ -66,11 +79,11 @@ function(waybill_cold_sources name)
     add_dependencies(${name}_hot ${prerequisites})
   endif()
   target_compile_options(${name} PRIVATE $<$<CONFIG:Release>:-Og>)
-  # A unit should compile in half a minute, since a change to one source compiles all of it. These take less each.
-  get_target_property(batch ${name} UNITY_BUILD_BATCH_SIZE)
-  math(EXPR batch "${batch} * 5 / 2")
-  set_target_properties(${name} PROPERTIES UNITY_BUILD_BATCH_SIZE ${batch})
   set_property(TARGET ${name} PROPERTY SOURCES $<TARGET_OBJECTS:${name}_hot> ${cold})
+  get_target_property(batch ${name} UNITY_BUILD_BATCH_SIZE)
+  waybill_even_units(${name}_hot ${batch})
+  math(EXPR batch "${batch} * 2")  # Cold sources take less time each.
+  waybill_even_units(${name} ${batch})
 endfunction()
 
 # Adds FOLDER/NAME.cpp for each name.

@@ -158,12 +158,9 @@ endif()
 target_link_libraries(waybill_command PRIVATE
   waybill::core waybill::backends waybill::transports waybill::sources waybill::server
   CLI11::CLI11 tomlplusplus::tomlplusplus spdlog::spdlog_header_only nlohmann_json::nlohmann_json)
-waybill_cold_sources(waybill_command config/ daemon/ relay/ store/ subscriptions main.cpp api/control api/pages
-  "verbs/(backup|bench|check|consume|control|doctor|init|keygen|manual|relay|replay|retry|rollup|serve|show|stats|u)")
-# These sources take long to optimise, and a change to one compiles its whole unit.
-if(TARGET waybill_command_hot AND CMAKE_BUILD_TYPE STREQUAL "Release")
-  set_target_properties(waybill_command_hot PROPERTIES UNITY_BUILD_BATCH_SIZE 6)
-endif()
+# All verbs are cold: they leave the work for each event to the libraries, and CLI11 takes long to optimise.
+waybill_cold_sources(waybill_command config/ daemon/ relay/ store/ subscriptions verbs/ main.cpp session.cpp
+  "api/(audit|control|operate|pages|survey)" "output/(daily|health_report|route_json)")
 # As options they stand before the command's own objects, so that the optimised copies of inline functions are kept.
 foreach(library IN ITEMS core backends transports)
   target_link_options(waybill_command PRIVATE "$<$<CONFIG:Release>:$<TARGET_OBJECTS:waybill_${library}_hot>>")
