@@ -2,10 +2,6 @@
 if(NOT (WAYBILL_WITH_MYSQL AND TARGET waybill_command))
   return()
 endif()
-# The judge's rule for repetitions, which needs no server. postgres_operation.books runs the rest of that suite.
-add_test(NAME cluster.books
-  COMMAND /usr/bin/python3 -B ${PROJECT_SOURCE_DIR}/tests/support/testkit/judge_test.py Leases)
-waybill_quick(cluster.books)
 foreach(case IN ITEMS GaleraTrial GaleraNodes Promotion)
   add_test(NAME cluster.${case} COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/cluster_test.py ${case})
   set_tests_properties(cluster.${case} PROPERTIES ENVIRONMENT "WAYBILL_COMMAND=$<TARGET_FILE:waybill_command>"

@@ -9,10 +9,6 @@ function(waybill_operation_test name)
     ENVIRONMENT "WAYBILL_COMMAND=$<TARGET_FILE:waybill_command>" TIMEOUT 900 COST 20)
 endfunction()
 
-# The judge's rules, which need no server. cluster.books runs the rest of that suite.
-waybill_operation_test(books ${PROJECT_SOURCE_DIR}/tests/support/testkit/judge_test.py Deliveries)
-waybill_quick(postgres_operation.books)
-
 # Connections that break are where a sanitizer has most to find.
 set(subjects silence failover)
 if(NOT WAYBILL_SANITIZE)

@@ -4,6 +4,8 @@ foreach(part IN ITEMS audit cases)
   add_test(NAME soak.${part} COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/${part}_test.py)
   waybill_quick(soak.${part})
 endforeach()
+add_test(NAME soak.judge COMMAND /usr/bin/python3 -B ${PROJECT_SOURCE_DIR}/tests/support/testkit/judge_test.py)
+waybill_quick(soak.judge)
 if(TARGET waybill_command AND WAYBILL_WITH_SQLITE AND WAYBILL_WITH_MYSQL AND WAYBILL_WITH_HTTP AND WAYBILL_WITH_ZMQ
    AND WAYBILL_WITH_SUBSCRIPTIONS AND WAYBILL_WITH_POSTGRES AND WAYBILL_WITH_MQTT)
   add_executable(waybill_embedded_relay embedded_relay.cpp)
