@@ -16,11 +16,10 @@ waybill_test(sources QUICK LIBS waybill::sources waybill::backends ZLIB::ZLIB SO
   store_test.cpp
   ../support/process.cpp)
 
-# The parsers of databases' logs have private headers, which only fuzz/ may include. Their tests are part of this
-# program, since one of their own would take as long again to compile.
+# The parsers of databases' logs need no server. Their tests are part of this program, since one of their own would
+# take as long again to compile.
 if(WAYBILL_WITH_LOG AND WAYBILL_WITH_MYSQL AND WAYBILL_WITH_POSTGRES)
-  set(answers binlog_parser_test.cpp binlog_values_test.cpp log_place_test.cpp pgoutput_test.cpp)
-  list(TRANSFORM answers PREPEND "${PROJECT_SOURCE_DIR}/fuzz/answers/")
-  target_sources(waybill_sources_tests PRIVATE log_url_test.cpp ${answers})
+  target_sources(waybill_sources_tests PRIVATE log_url_test.cpp)
+  waybill_sources_in(waybill_sources_tests log_parsers binlog_parser_test binlog_values_test log_place_test pgoutput_test)
   target_include_directories(waybill_sources_tests PRIVATE "${PROJECT_SOURCE_DIR}/backends/src")
 endif()

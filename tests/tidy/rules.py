@@ -23,7 +23,9 @@ MAY_KNOW = {
     "backends": ("waybill/backends/", "waybill_sql_"),
     "transports": ("waybill/transports/",),
 }
-# What comes over a network is parsed behind these private headers: fuzz/ may include them, and no others.
+# What comes over a network is parsed behind these private headers: fuzz/ and the parsers' own tests may include them,
+# and no others.
+TESTS_OF_PARSERS = ("fuzz/", "tests/sources/log_parsers/")
 FUZZED = ("transports/src/http/http_outcome.hpp", "transports/src/zmq/live_stream.hpp", "transports/src/zmq/wire.hpp",
           "transports/src/rocketmq/rocketmq_wire.hpp", "transports/src/http/answer_text.hpp",
           "transports/src/http/html_text.hpp", "backends/src/mysql/log/binlog_parser.hpp",
@@ -163,7 +165,7 @@ def _owner_of_private(source, name, paths):
     else:
         candidates = [path for path in paths if path == name or path.endswith("/" + name)]
     for path in candidates:
-        if (source.module == "fuzz" and path in FUZZED) or path == TESTED_DIRECTLY.get(source.path):
+        if (source.path.startswith(TESTS_OF_PARSERS) and path in FUZZED) or path == TESTED_DIRECTLY.get(source.path):
             continue
         top, _, rest = path.partition("/")
         if top in MODULES and top != source.module and rest.startswith("src/"):
