@@ -6,7 +6,7 @@ add_test(NAME tidy.rules COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_
 # What makes a run of the suite fail.
 add_test(NAME tidy.suite
   COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/run_suite_test.py)
-add_test(NAME tidy.ci COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/ci_test.py)
+add_test(NAME tidy.ci COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/ci_test.py ${PROJECT_BINARY_DIR})
 
 add_test(NAME tidy.old_standard
   COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/old_standard_test.py ${CMAKE_CXX_COMPILER})

@@ -1,10 +1,12 @@
-"""What .ci/run chooses and reports, in a repository whose tools only say how they were called."""
+"""ci_test.py BUILD: what .ci/run chooses and reports, in a repository whose tools only say how they were called."""
 
+import json
 import os
 import random
 import re
 import shutil
 import subprocess
+import sys
 import tempfile
 import unittest
 from pathlib import Path
@@ -59,11 +61,16 @@ class Ci(unittest.TestCase):
         for first, second, third in zip(runs, runs[1:], runs[2:], strict=False):
             self.assertEqual({*first, *second, *third}, everything)
 
-    def test_the_slow_tests_of_each_folder_are_in_one_group(self):
-        slow = [subject for call in self.calls("--all") if call.startswith("tools/test --slow ")
-                for subject in call.split()[2:]]
-        folders = [path.parent.name for path in ROOT.glob("tests/*/CMakeLists.txt")]
-        self.assertCountEqual(slow, [*folders, "fuzz"])
+    def test_each_test_of_the_build_is_in_one_group(self):
+        subjects = [subject for call in self.calls("--all") if call.startswith("tools/test --slow ")
+                    for subject in call.split()[2:]]
+        # From another folder, where ctest can't overwrite the files of the ctest that runs this.
+        (self.root / "CTestTestfile.cmake").write_text(f"subdirs([[{Path(sys.argv[1]).resolve()}]])")
+        tests = json.loads(self.call("ctest", "--show-only=json-v1").stdout)["tests"]
+        self.assertIn("tidy.ci", [test["name"] for test in tests])
+        for test in tests:
+            labels = {one["name"]: one["value"] for one in test["properties"]}.get("LABELS", [])
+            self.assertEqual(sum(map(subjects.count, labels)), 1, f"{test['name']}, with the labels {labels}")
 
     def test_the_listed_groups_one_by_one_are_all(self):
         groups = self.call(".ci/run", "--list").stdout.split()
@@ -81,4 +88,4 @@ class Ci(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    unittest.main(argv=sys.argv[:1])
