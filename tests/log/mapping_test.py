@@ -49,7 +49,7 @@ class Mapping(Case):
 
     def test_waybills_own_table(self):
         def write():
-            for number, status, deleted in (1, 0, 0), (2, 2, 0), (3, 0, 1), (4, 4, 0), (5, 0, 0):
+            for number, status, deleted in (1, 0, 0), (2, 2, 0), (3, 0, 1), (4, 4, 0), (5, 0, 0), (6, 2, 0):
                 self.sql("INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, "
                          "event_source, publish_channel, topic, event_payload, event_headers, publish_status, deleted, "
                          "event_version, max_retry_count, remark, create_time) "
@@ -135,6 +135,15 @@ class Mapping(Case):
             self.sql("INSERT INTO shop (body, sent) VALUES ('{}', '2026-01-01')")
 
         self.compare(table, write, 14, "create_time")
+
+    def test_version_that_is_no_whole_number_makes_a_dead_event(self):
+        self.sql("CREATE TABLE shop (id integer PRIMARY KEY, body text, version varchar(20))")
+        self.configure('name = "shop"\ncolumns = {event_payload = "body", event_version = "version"}')
+        for row in enumerate(["2", " +3.00", "2147483647", "2.5", "2147483648", "v2"]):
+            self.sql("INSERT INTO shop VALUES (%s, '{}', %s)", *row)
+        self.assertEqual([event["event_version"] for event in self.follow()], [2, 3, 2147483647])
+        dead = self.waybill("list", "--store", FILE, "--status", "dead", "--json").stdout.splitlines()
+        self.assertEqual(["event_version is not a 32-bit whole number" in line for line in dead], [True] * 3)
 
     def test_key_that_comes_again_after_truncate_is_another_event(self):
         self.sql("CREATE TABLE shop (id integer PRIMARY KEY, body text)")

@@ -12,6 +12,7 @@ from blocks import ROOT, internals, manual, pages, read_prose
 
 FOLDERS = ("backends", "core", "docs", "fuzz", "sql", "tests", "tools", "transports")
 MANUAL = ROOT / "docs"
+GUIDES = [ROOT / "CONTRIBUTING.md", ROOT / "SECURITY.md"]
 LINK = re.compile(r"\]\((?!\w+:)([^)#]*)#?([^)]*)\)")
 SOURCE = re.compile(rf"`((?:{'|'.join(FOLDERS)}|src|include|waybill)/[\w./@-]+)[` ]")
 
@@ -62,7 +63,7 @@ def check_headers():
 def main():
     readmes = [path for folder in FOLDERS for path in sorted((ROOT / folder).rglob("README.md"))
                if "node_modules" not in path.parts]
-    findings = [finding for page in pages() + readmes for finding in check_page(page)]
+    findings = [finding for page in pages() + readmes + GUIDES for finding in check_page(page)]
     sys.exit("\n".join(findings + check_index() + check_headers()) or 0)
 
 
