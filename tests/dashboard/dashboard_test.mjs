@@ -6,7 +6,22 @@ import { everyWayOfBeingStuck, writeOnce } from "./stuck.mjs";
 import { badMorning } from "./causes.mjs";
 import { night, slowStore } from "./night.mjs";
 import { deadDelivery, receiverThatStaysDown, subscriptionLife } from "./subscriptions.mjs";
-import { begin, close, end, event, inspect, kTokens, open, picture, put, run, see, server, waybill } from "./world.mjs";
+import {
+  begin,
+  close,
+  end,
+  event,
+  inspect,
+  isLostConnection,
+  kTokens,
+  open,
+  picture,
+  put,
+  run,
+  see,
+  server,
+  waybill,
+} from "./world.mjs";
 
 const backlog = () => JSON.parse(waybill("stats", ["--json"])).backlog;
 const kPhone = { viewport: { width: 375, height: 750 }, hasTouch: true, isMobile: true };
@@ -271,7 +286,7 @@ test("a server that goes away is told calmly and found again; another version br
   await page.locator("#banner:empty").waitFor({ state: "attached" });
   await see(page, ".figure", `Backlog${backlog()}`);
   assert.ok(
-    page.problems.every((text) => text.includes("ERR_CONNECTION")),
+    page.problems.every(isLostConnection),
     page.problems.join(),
   );
   await page.context().close();

@@ -7,7 +7,20 @@ import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
-import { close, event, folder, inspect, kPatience, kTokens, open, picture, run, see, Server } from "./world.mjs";
+import {
+  close,
+  event,
+  folder,
+  inspect,
+  isLostConnection,
+  kPatience,
+  kTokens,
+  open,
+  picture,
+  run,
+  see,
+  Server,
+} from "./world.mjs";
 
 const kStore = "sqlite:night.db";
 const kBoth = kTokens["operate,manage"];
@@ -213,7 +226,7 @@ async function faultOfTable(page, server) {
   await explains(page, "P1", /The table has a fault: .*without publish_status.*waybill init/);
   await visit(page, "#/now");
   await see(page, ".problems li", "The table has a fault");
-  page.problems = page.problems.filter((text) => !/ERR_(CONNECTION|EMPTY)/.test(text));
+  page.problems = page.problems.filter((text) => !isLostConnection(text));
 }
 
 /** @param {import("node:test").TestContext} context */

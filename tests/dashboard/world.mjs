@@ -112,6 +112,9 @@ export async function open(hash, { token = kTokens.operate, server: { address } 
   return page;
 }
 
+/** Chromium's error for a request to a server that stops depends on how far the request had come. */
+export const isLostConnection = (text) => /ERR_(CONNECTION_|EMPTY_RESPONSE|SOCKET_NOT_CONNECTED)/.test(text);
+
 export async function close(page) {
   assert.deepEqual(page.problems, []);
   await page.context().close();
