@@ -34,8 +34,8 @@ function(waybill_lightly_optimised name)
   target_compile_options(${name} PRIVATE $<$<CONFIG:Release>:-O1>)
 endfunction()
 
-# As few units as `most` sources in each allow, and of like size: a change to one source compiles its whole unit.
-# With 0, all sources are one unit.
+# Divides the target's sources into unity units of at most `most` sources; with 0 they are one unit. The units are of
+# like size, because a change to one source compiles its whole unit.
 function(waybill_even_units name most)
   get_target_property(sources ${name} SOURCES)
   list(FILTER sources INCLUDE REGEX "[.]cpp$")
