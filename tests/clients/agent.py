@@ -15,15 +15,21 @@ LANGUAGES = ("cpp", "java", "python", "node", "go")
 class Agent:
     def __init__(self, language, work, **environment):
         """For C++, `work` is the program itself."""
-        command = [work] if language == "cpp" else [Path(__file__).parent / language / "run", "agent", work]
-        self.language = language
-        self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, encoding="utf-8",
-                                        env={**os.environ, **environment})
+        self.command = [work] if language == "cpp" else [Path(__file__).parent / language / "run", "agent", work]
+        self.language, self.environment = language, {**os.environ, **environment}
+        self.start()
 
     def __enter__(self):
         return self
 
     def __exit__(self, *_):
+        self.stop()
+
+    def start(self):
+        self.process = subprocess.Popen(self.command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, encoding="utf-8",
+                                        env=self.environment)
+
+    def stop(self):
         self.process.stdin.close()
         try:
             self.process.wait(timeout=PATIENCE)

@@ -252,6 +252,11 @@ def rounds_on(kind, url, agents, drivers, first_driver):
     if kind != "sqlite" and first_driver in drivers:
         yield f"{first_driver} under SERIALIZABLE", overlap_under_serializable(agents, first_driver, url)
     for index, driver in enumerate(drivers):
+        # Drivers bring their own copies of SQLite, which do not see each other's locks within one process. libsql
+        # closes a file only when its statements are collected, and would then delete the next driver's WAL.
+        for agent in agents if kind == "sqlite" and index > 0 else ():
+            agent.stop()
+            agent.start()
         for place, agent in enumerate(agents):
             agent.do("connect", driver=driver, url=url)
             yield f"{driver} in {ZONES[place]}", Round(agent, kind, url, next(numbers)).run(place != index % 2)
