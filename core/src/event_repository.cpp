@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "queries.hpp"
+#include "waybill/consuming_store.hpp"
 
 namespace waybill {
 
@@ -34,6 +35,12 @@ std::vector<Event> IEventQueries::sample_backlog(std::size_t limit) {
 std::size_t IEventUpkeep::make_due(const EventFilter& /*filter*/, std::size_t /*limit*/) {
   throw StorageError(ErrorCode::invalid, "this store can't make events due by hand");
 }
+
+std::size_t IEventUpkeep::set_due_time(const EventFilter& /*filter*/, Timestamp /*due*/, std::size_t /*limit*/) {
+  throw StorageError(ErrorCode::invalid, "this store can't change the due time of events");
+}
+
+IConsumingStore* IEventUpkeep::consuming() { return dynamic_cast<IConsumingStore*>(this); }
 
 ClaimShares claim_shares(std::size_t limit, unsigned retry_percent, std::uint64_t turn) noexcept {
   if (limit < 3) {

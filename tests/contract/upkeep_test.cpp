@@ -157,4 +157,17 @@ TEST_CASE_METHOD(Upkeep, "purge never touches what is not finished", "[upkeep][p
 }
 
 }  // namespace
+TEST_CASE_METHOD(Contract, "only a pending event takes another due time, and is claimed from then on", "[upkeep]") {
+  for (const Status status :
+       {Status::succeeded, Status::failed, Status::cancelled, Status::in_progress, Status::pending})
+    (void)add_in(status, std::string(to_string(status)));
+  const Timestamp due = now() + 10s;
+  CHECK(store->set_due_time({}, due, 10) == 1);
+  CHECK(get("pending").next_retry_time == due);
+  CHECK(get("failed").next_retry_time != due);
+  CHECK(store->claim({.owner = "early", .routes = {}}).events.empty());
+  clock().advance(10s);
+  CHECK(claim_one("pending").retry_count == 0);
+}
+
 }  // namespace waybill::test

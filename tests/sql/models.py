@@ -146,6 +146,8 @@ change("requeue_row", lambda e: is_in(e, FAILED), [NOW], [])
 case("reschedule_row", rows(lambda e: e.id == ONE and is_in(e, PENDING, DONE, FAILED, CANCELLED)), sqlite=[ONE, FAR],
      names={"pending": "0"})
 case("reschedule_rows", rows(lambda e: e.id in SOME and is_in(e, DONE)), mysql=[DONE], names={"pending": "0"})
+case("set_due_row", rows(lambda e: e.id == ONE and is_in(e, PENDING)), sqlite=[ONE, NOW, FAR], names={"pending": "0"})
+case("set_due_rows", rows(lambda e: e.id in SOME and is_in(e, PENDING)), mysql=[FAR], names={"pending": "0"})
 change("delete_rows", lambda e: True, [], [99])
 change("archive_copy", lambda e: True, [NOW], [], after="DELETE FROM biz_outbox_event_archive")
 case("still_finished", rows(lambda e: e.id in SOME and e.publish_status in (DONE, CANCELLED) and e.update_time < NOW),

@@ -150,8 +150,7 @@ std::vector<Settlement> fail_many(IEventRepository& store, const std::string& pr
 }
 
 void ask_in_every_way(IEventRepository& store, ManualClock& clock) {
-  (void)store.find("F1");
-  (void)store.find("no such number");
+  for (const char* number : {"F1", "no such number"}) (void)store.find(number);
   EventFilter filter;
   for (const Status status : kAllStatuses) {
     filter.statuses = {status};
@@ -200,6 +199,7 @@ void ask_in_every_way(IEventRepository& store, ManualClock& clock) {
   (void)store.rollup(10);
   (void)store.requeue({}, 10);
   (void)store.make_due({}, 1);
+  (void)store.set_due_time({}, store.now(), 1);
   (void)store.cancel({}, "not wanted", 10);
   (void)store.rollup(10);
   (void)store.daily_stats({});

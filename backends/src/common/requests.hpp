@@ -49,7 +49,11 @@ void make_page(std::vector<Event>& events, const Page& page);
 [[nodiscard]] bool is_about_unsettled(const EventFilter& filter);
 
 /// An operator changes events in one of these ways.
-enum class Change { requeue, cancel, reschedule };
+enum class Change { requeue, cancel, reschedule, set_due_time };
+struct ChangeInput {
+  std::string_view reason{};  ///< For `cancel`.
+  Timestamp due{};            ///< For `set_due_time`.
+};
 [[nodiscard]] constexpr const char* name_of(Change change) noexcept {
   return change == Change::requeue ? "requeue" : change == Change::cancel ? "cancel" : "send";
 }

@@ -170,7 +170,7 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
   std::size_t cancel(const EventFilter& filter, std::string_view reason, std::size_t limit) override {
     write_recorded(*this);  // An event that is delivered must not be cancelled.
     ages_.before_cancel();
-    return change(narrowed(filter, transition(Command::cancel).from), Change::cancel, reason, limit);
+    return change(narrowed(filter, transition(Command::cancel).from), Change::cancel, {reason}, limit);
   }
   std::size_t make_due(const EventFilter& filter, std::size_t limit) override {
     const std::optional<EventFilter> allowed = narrowed(filter, kReschedulable);
@@ -180,6 +180,10 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
                          "back to pending, or insert it anew");
     write_recorded(*this);  // Otherwise the record of an earlier delivery would finish the event again.
     return change(allowed, Change::reschedule, {}, limit);
+  }
+  std::size_t set_due_time(const EventFilter& filter, Timestamp due, std::size_t limit) override {
+    write_recorded(*this);  // An event that is delivered must not wait again.
+    return change(narrowed(filter, {Status::pending}), Change::set_due_time, {.due = due}, limit);
   }
   std::size_t archive(Timestamp before, std::size_t limit) override {
     if (limit == 0) return 0;
@@ -261,9 +265,9 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
     return batch.events.empty() ? std::vector<AppendResult>{} : append_events(store_, std::move(batch));
   }
 
-  std::size_t change(const std::optional<EventFilter>& allowed, Change how, std::string_view reason,
+  std::size_t change(const std::optional<EventFilter>& allowed, Change how, const ChangeInput& input,
                      std::size_t limit) {
-    const std::size_t changed = allowed && limit != 0 ? change_events(store_, *allowed, how, reason, limit) : 0;
+    const std::size_t changed = allowed && limit != 0 ? change_events(store_, *allowed, how, input, limit) : 0;
     if (changed != 0) store_.start_over();
     return changed;
   }

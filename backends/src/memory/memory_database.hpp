@@ -65,11 +65,12 @@ class MemoryTable {
     return applied;
   }
 
-  /// Applies reschedule() to an event that is not in progress.
-  void make_due(std::int64_t id, Timestamp now) {
+  /// Applies reschedule() to an event that is not in progress. With `due`, only that time of a pending event changes.
+  void make_due(std::int64_t id, Timestamp now, std::optional<Timestamp> due) {
     Event& event = rows_.at(id);
     index_state(event, false);
-    if (reschedule(event, now)) event.update_time = now;
+    if (due) event.next_retry_time = due;
+    if (due || reschedule(event, now)) event.update_time = now;
     index(event);
   }
 

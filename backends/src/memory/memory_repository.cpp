@@ -50,7 +50,9 @@ class MemoryRepository final : public IEventRepository {
   std::vector<SettleStatus> extend(std::span<const Token> tokens, Duration lease) override;
   std::vector<ExpiredLease> expired(std::size_t limit) override;
   Timestamp now() override { return db_->options.clock->now(); }
-  [[nodiscard]] StoreTraits store_traits() const override { return {.limits = db_->options.limits}; }
+  [[nodiscard]] StoreTraits store_traits() const override {
+    return {.limits = db_->options.limits, .is_in_memory = true};
+  }
   bool wait_for_work(Duration timeout) override;
   void wake() noexcept override;
 
@@ -72,7 +74,12 @@ class MemoryRepository final : public IEventRepository {
 
   std::size_t requeue(const EventFilter& filter, std::size_t limit) override;
   std::size_t cancel(const EventFilter& filter, std::string_view reason, std::size_t limit) override;
-  std::size_t make_due(const EventFilter& filter, std::size_t limit) override;
+  std::size_t make_due(const EventFilter& filter, std::size_t limit) override {
+    return make_pending(backends::narrowed(filter, backends::kReschedulable), std::nullopt, limit);
+  }
+  std::size_t set_due_time(const EventFilter& filter, Timestamp due, std::size_t limit) override {
+    return make_pending(backends::narrowed(filter, {Status::pending}), due, limit);
+  }
   std::size_t archive(Timestamp before, std::size_t limit) override;
   std::size_t purge(Timestamp before, std::size_t limit) override;
   RollupResult rollup(std::size_t limit) override;
@@ -85,6 +92,7 @@ class MemoryRepository final : public IEventRepository {
   std::vector<AppendResult> add(std::span<const NewEvent> events, bool may_drop);
   void insert(std::vector<Event> rows, bool may_drop);
   bool settle_one(const Settlement& settlement, Timestamp now);
+  std::size_t make_pending(const std::optional<EventFilter>& allowed, std::optional<Timestamp> due, std::size_t limit);
   std::size_t run_on(const EventFilter& filter, CommandInput command, std::size_t limit);
   void start_ages() { wrong_times_.start_ages(now(), std::bind_front(&MemoryDatabase::redate, db_.get())); }
   std::shared_ptr<MemoryDatabase> db_;
@@ -392,15 +400,15 @@ std::size_t MemoryRepository::cancel(const EventFilter& filter, std::string_view
   return run_on(filter, input, limit);
 }
 
-std::size_t MemoryRepository::make_due(const EventFilter& filter, std::size_t limit) {
-  const std::optional<EventFilter> allowed = backends::narrowed(filter, backends::kReschedulable);
+std::size_t MemoryRepository::make_pending(const std::optional<EventFilter>& allowed, std::optional<Timestamp> due,
+                                           std::size_t limit) {
   if (!allowed) return 0;
   write_recorded(*this);  // Otherwise the record of an earlier delivery would finish the event again.
   const std::lock_guard lock(db_->mutex);
   const Timestamp at = now();
   const std::vector<Event> events = in_memory::page_of(db_->table.rows(), *allowed, {limit, false, {}, false}, at);
   for (const Event& event : events) {
-    db_->table.make_due(event.id, at);
+    db_->table.make_due(event.id, at, due);
     db_->subscriptions.note_changed(event.id);
   }
   if (!events.empty()) db_->announce();

@@ -34,8 +34,8 @@ void follow_server_time(Store& store, const ClaimResult& result);
 void scan_events(Store& store, const EventFilter& filter, Page& rest, const GlanceVisitor& visit);
 [[nodiscard]] PublishedPage replay(Store& store, const PublishedRequest& request);
 
-std::size_t change_events(Store& store, const EventFilter& filter, backends::Change change, std::string_view reason,
-                          std::size_t limit);
+std::size_t change_events(Store& store, const EventFilter& filter, backends::Change change,
+                          const backends::ChangeInput& input, std::size_t limit);
 std::size_t archive_events(Store& store, Timestamp before, std::size_t limit, backends::Priority priority);
 std::size_t purge_events(Store& store, Timestamp before, std::size_t limit, backends::Priority priority);
 /// The server reuses the space of deleted rows and never returns it to the file system.

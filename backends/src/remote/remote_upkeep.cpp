@@ -41,10 +41,10 @@ std::size_t purge_booked(backends::Table& events, Timestamp before, std::size_t 
 
 }  // namespace
 
-std::size_t change_events(Store& store, const EventFilter& filter, backends::Change change, std::string_view reason,
-                          std::size_t limit) {
+std::size_t change_events(Store& store, const EventFilter& filter, backends::Change change,
+                          const backends::ChangeInput& input, std::size_t limit) {
   using backends::Change;
-  const std::string kept = clip_reason(reason);
+  const std::string kept = clip_reason(input.reason);
   const auto ask = [&](const EventFilter& which, const Page& page) { return list_events(store, which, page); };
   return store.write(name_of(change), [&] {
     const std::vector<std::int64_t> ids = store.table().to_change(filter, command_like(change), limit, ask);
@@ -52,6 +52,7 @@ std::size_t change_events(Store& store, const EventFilter& filter, backends::Cha
     std::size_t count = 0;
     if (change == Change::requeue) count = rows.run_for(rows.text("requeue_rows"), ids);
     if (change == Change::cancel) count = rows.run_for(rows.text("cancel_rows"), ids, kept);
+    if (change == Change::set_due_time) count = rows.run_for(rows.text("set_due_rows"), ids, input.due);
     if (change == Change::reschedule)
       backends::in_parts(ids, [&](std::span<const std::int64_t> part) {
         // The statuses rise, so no event is counted again once it is pending.

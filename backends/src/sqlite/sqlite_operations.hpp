@@ -38,8 +38,8 @@ void scan_events(Store& store, const EventFilter& filter, Page& rest, const Glan
 /// Returns the findings for `doctor` that concern biz_outbox_event alone.
 [[nodiscard]] std::vector<Finding> outbox_findings(Statements& statements);
 
-std::size_t change_events(Store& store, const EventFilter& filter, backends::Change change, std::string_view reason,
-                          std::size_t limit);
+std::size_t change_events(Store& store, const EventFilter& filter, backends::Change change,
+                          const backends::ChangeInput& input, std::size_t limit);
 std::size_t archive_events(Store& store, Timestamp before, std::size_t limit, backends::Priority priority);
 std::size_t purge_events(Store& store, Timestamp before, std::size_t limit, backends::Priority priority);
 std::size_t return_unused(Store& store, std::size_t pages);

@@ -85,16 +85,19 @@ std::size_t look_after(Store& store, const Chore& chore) {
   return store.write_for(chore.purpose, chore.doing, search_and_change);
 }
 
-std::size_t change_rows(Store& store, const EventFilter& filter, Change how, std::string_view reason, const Ids& ids) {
-  constexpr std::array<std::string_view, 3> kTexts{texts::requeue_row, texts::cancel_row, texts::reschedule_row};
+std::size_t change_rows(Store& store, const EventFilter& filter, Change how, const backends::ChangeInput& input,
+                        const Ids& ids) {
+  constexpr std::array<std::string_view, 4> kTexts{texts::requeue_row, texts::cancel_row, texts::reschedule_row,
+                                                   texts::set_due_row};
   store.reserve().expect_rows(ids.size());
-  const std::string kept = store.reserve().reason_to_keep(reason);
+  const std::string kept = store.reserve().reason_to_keep(input.reason);
   const Timestamp time = store.now();
   std::size_t count = 0;
   for (const std::int64_t id : ids) {
     Statement& row = store.rows().get(kTexts[static_cast<std::size_t>(how)]);
     row.add(id, time);
     if (how == Change::cancel) row.add(kept);
+    if (how == Change::set_due_time) row.add(input.due);
     count += row.run();
   }
   store.table().show(ids);
@@ -168,7 +171,7 @@ std::size_t purge_booked(Store& store, Timestamp before, std::size_t limit, Prio
 
 }  // namespace
 
-std::size_t change_events(Store& store, const EventFilter& filter, Change how, std::string_view reason,
+std::size_t change_events(Store& store, const EventFilter& filter, Change how, const backends::ChangeInput& input,
                           std::size_t limit) {
   const char* doing = name_of(how);
   const auto ask = [&](const EventFilter& which, const Page& page) { return list_events(store, which, page); };
@@ -176,7 +179,7 @@ std::size_t change_events(Store& store, const EventFilter& filter, Change how, s
   if (store.guarded(doing, [&] { return store.table().traits().search_writes; })) {
     std::size_t changed = 0;
     store.fitting(limit, nullptr, [&](std::size_t most) {
-      changed = store.write(doing, [&] { return change_rows(store, filter, how, reason, matching(most)); });
+      changed = store.write(doing, [&] { return change_rows(store, filter, how, input, matching(most)); });
     });
     return changed;
   }
@@ -191,7 +194,7 @@ std::size_t change_events(Store& store, const EventFilter& filter, Change how, s
   };
   const auto change = [&](Ids ids) {
     std::erase_if(ids, [&](std::int64_t id) { return !still_matches(store, filter, id); });
-    return change_rows(store, filter, how, reason, ids);
+    return change_rows(store, filter, how, input, ids);
   };
   return look_after(store, {doing, Purpose::change, purge_for_room, search, change});
 }

@@ -204,6 +204,7 @@ class IEventQueries {
   [[nodiscard]] virtual StoreTraits store_traits() const { return {}; }
 };
 
+class IConsumingStore;
 class IStoreCare;
 class ISubscriptionTables;
 class IWriteOnceTable;
@@ -221,6 +222,8 @@ class IEventUpkeep {
   /// Applies reschedule() of lifecycle.hpp to matching events, and returns how many, at most `limit`. Throws `invalid`
   /// by default, and on an existing table for a filter that allows finished events.
   [[nodiscard]] virtual std::size_t make_due(const EventFilter& filter, std::size_t limit);
+  /// Gives matching pending events another due time. Returns how many, at most `limit`. Throws `invalid` by default.
+  [[nodiscard]] virtual std::size_t set_due_time(const EventFilter& filter, Timestamp due, std::size_t limit);
   /// Moves succeeded and cancelled events last changed before `before` to the archive table.
   [[nodiscard]] virtual std::size_t archive(Timestamp before, std::size_t limit) = 0;
   /// Removes succeeded and cancelled events last changed before `before` for good, archived or not. Never any other.
@@ -230,6 +233,8 @@ class IEventUpkeep {
   [[nodiscard]] virtual RollupResult rollup(std::size_t limit) = 0;
   /// See store_care.hpp; it lives as long as the store. nullptr: the store has none.
   [[nodiscard]] virtual IStoreCare* care() { return nullptr; }
+  /// For sources (consuming_store.hpp); it lives as long as the store. nullptr: the store is not known to last.
+  [[nodiscard]] virtual IConsumingStore* consuming();
   /// For Subscriptions (subscriptions.hpp); it lives as long as the store. nullptr: the store can keep none.
   [[nodiscard]] virtual ISubscriptionTables* subscription_tables() { return nullptr; }
   /// For WriteOnce (write_once.hpp); it lives as long as the store. nullptr: the store's events must be claimed.

@@ -63,10 +63,17 @@ class ForwardingRepository : public IEventRepository {
   std::size_t make_due(const EventFilter& filter, std::size_t limit) override {
     return inner_->make_due(filter, limit);
   }
+  std::size_t set_due_time(const EventFilter& filter, Timestamp due, std::size_t limit) override {
+    return inner_->set_due_time(filter, due, limit);
+  }
   std::size_t archive(Timestamp before, std::size_t limit) override { return inner_->archive(before, limit); }
   std::size_t purge(Timestamp before, std::size_t limit) override { return inner_->purge(before, limit); }
   RollupResult rollup(std::size_t limit) override { return inner_->rollup(limit); }
   IStoreCare* care() override { return inner_->care(); }
+  IConsumingStore* consuming() override {
+    IConsumingStore* const own = IEventUpkeep::consuming();
+    return own != nullptr ? own : inner_->consuming();
+  }
   ISubscriptionTables* subscription_tables() override { return inner_->subscription_tables(); }
   IWriteOnceTable* write_once_table() override { return inner_->write_once_table(); }
   [[nodiscard]] const WriteOnce* write_once() const override { return inner_->write_once(); }

@@ -20,6 +20,8 @@ struct StoreTraits {
   bool has_existing_table{false};
   /// What append() accepts.
   Limits limits{};
+  /// The events end with the process, so a source may purge those that are finished without being asked to.
+  bool is_in_memory{false};
 };
 
 }  // namespace waybill

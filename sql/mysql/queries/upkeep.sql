@@ -14,6 +14,11 @@ SET publish_status = {pending}, retry_count = 0, next_retry_time = UTC_TIMESTAMP
     update_time = UTC_TIMESTAMP(6)
 WHERE publish_status = ? AND id IN ({list}) AND deleted = 0
 
+-- name: set_due_rows
+-- ? the due time, ids…
+UPDATE biz_outbox_event FORCE INDEX (PRIMARY) SET next_retry_time = ?, update_time = UTC_TIMESTAMP(6)
+WHERE id IN ({list}) AND publish_status = {pending} AND deleted = 0
+
 -- name: cancel_dead
 -- ids… Policy: a dead event is cancelled; its reason stays.
 UPDATE biz_outbox_event FORCE INDEX (PRIMARY) SET publish_status = {to:cancel}, update_time = UTC_TIMESTAMP(6)

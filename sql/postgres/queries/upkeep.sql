@@ -9,6 +9,10 @@ UPDATE biz_outbox_event
 SET publish_status = {pending}, retry_count = 0, next_retry_time = $now, published_time = NULL, update_time = $now
 WHERE publish_status + 0 = ? AND id IN ({list}) AND deleted + 0 = 0
 
+-- name: set_due_rows
+UPDATE biz_outbox_event SET next_retry_time = ?, update_time = $now
+WHERE id IN ({list}) AND publish_status + 0 = {pending} AND deleted + 0 = 0
+
 -- name: cancel_dead
 UPDATE biz_outbox_event SET publish_status = {to:cancel}, update_time = $now WHERE id IN ({list}) AND {dead}
 

@@ -12,6 +12,11 @@ UPDATE biz_outbox_event
 SET publish_status = {pending}, retry_count = 0, next_retry_time = ?2, published_time = NULL, update_time = ?2
 WHERE id = ?1 AND publish_status <> {in_progress} AND deleted = 0
 
+-- name: set_due_row
+-- ?1 id, ?2 now, ?3 the due time.
+UPDATE biz_outbox_event SET next_retry_time = ?3, update_time = ?2
+WHERE id = ?1 AND publish_status = {pending} AND deleted = 0
+
 -- name: cancel_dead
 -- ?1 id, ?2 now. Policy: a dead event is cancelled; its reason stays.
 UPDATE biz_outbox_event SET publish_status = {to:cancel}, update_time = ?2 WHERE id = ?1 AND {dead}
