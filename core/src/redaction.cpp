@@ -142,7 +142,9 @@ void add_secret_values(std::string_view text, Views& secrets) {
     const std::size_t key_end = text.find_first_of("=?&", mark + 1);
     if (key_end >= text.size() || text[key_end] != '=') continue;
     const std::string key = percent_decode(text.substr(mark + 1, key_end - mark - 1)).value_or("secret");
-    const bool is_of_message = (key == "key" || key == "routing_key") && takes_host_list(up_to(text, ":"));
+    const std::string_view scheme = up_to(text, ":");
+    const bool is_of_message =
+        (key == "key" || key == "routing_key") && takes_host_list(scheme) && !is_database_scheme(scheme);
     if (is_of_message || !is_secret_key(key)) continue;
     if (const std::string_view value = up_to(text.substr(key_end + 1), "&"); !value.empty()) secrets.push_back(value);
   }

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <tuple>
 
 #include "mysql/mysql_tls.hpp"
 #include "mysql/mysql_zone.hpp"
@@ -40,11 +41,33 @@ bool is_galera_node(Statements& statements) {
 Connection::Connection(const MysqlOptions& options)
     : remote::Connection(options.clock), handle_(mysql_init(nullptr)), statements_(driver_of(handle_.get())) {
   if (handle_ == nullptr) throw StorageError(ErrorCode::unavailable, "connect: out of memory");
-  connect(options);
+  connect(on_primary(options));
   (void)::fcntl(handle_->net.fd, F_SETFD, FD_CLOEXEC);  // no program that this one starts inherits the login
   set_session(options);
   statements_ =
       Statements(driver_in_zone(handle_.get(), options.time_zone, clock() ? clock()->now() : SystemClock{}.now()));
+}
+
+MysqlOptions on_primary(MysqlOptions options) {
+  if (options.other_hosts.empty()) return options;
+  auto hosts = std::exchange(options.other_hosts, {});
+  hosts.emplace(hosts.begin(), options.host, options.port);
+  std::optional<MysqlOptions> replica;
+  std::optional<ErrorCode> code;
+  std::string errors;
+  for (const auto& host : hosts) {
+    std::tie(options.host, options.port) = host;
+    try {
+      if (!Connection(remote::in_mode(options, OpenMode::read_only)).is_read_only()) return options;
+      if (!replica) replica = options;
+    } catch (const StorageError& error) {
+      // While one host is only away, waiting may help.
+      if (code != ErrorCode::unavailable) code = error.code();
+      errors.append(errors.empty() ? "" : "; ").append(error.what());
+    }
+  }
+  if (replica) return *replica;
+  throw remote::ServerError(*code, errors, {.breaks_connection = true});
 }
 
 void Connection::connect(const MysqlOptions& options) {

@@ -62,4 +62,7 @@ class Connection final : public remote::Connection {
   bool in_galera_{false};
 };
 
+/// Returns the options for one of their hosts, as MysqlOptions::other_hosts says. Throws StorageError.
+[[nodiscard]] MysqlOptions on_primary(MysqlOptions options);
+
 }  // namespace waybill::mysql

@@ -1,10 +1,12 @@
-// `mysql://user[:password]@host[:port]/database?options`.
+// `mysql://user[:password]@host[:port][,host[:port]]/database?options`.
 
 #include <array>
 #include <cstdlib>
+#include <tuple>
 
 #include "remote/remote_options.hpp"
 #include "waybill/backends/mysql.hpp"
+#include "waybill/detail/text.hpp"
 
 namespace waybill {
 namespace {
@@ -50,6 +52,21 @@ std::string database_of(const Url& url) {
   return name;
 }
 
+void read_hosts(const Url& url, MysqlOptions& options) {
+  constexpr std::uint16_t kUsualPort = 3306;
+  options.host = url.host;
+  options.port = url.port.value_or(kUsualPort);
+  if (url.host.find(',') == std::string::npos) return;
+  if (!options.socket.empty()) throw ConfigError("'" + url.redacted() + "': give several hosts or a socket, not both");
+  auto& hosts = options.other_hosts;
+  for (const std::string_view one : detail::split_at(',', url.host)) {
+    const Url server = Url::parse("mysql://" + std::string(one));
+    hosts.emplace_back(server.host, server.port.value_or(kUsualPort));
+  }
+  std::tie(options.host, options.port) = hosts.front();
+  hosts.erase(hosts.begin());
+}
+
 }  // namespace
 
 std::span<const OptionSpec> mysql_option_specs() noexcept { return kMysqlOptions; }
@@ -61,8 +78,7 @@ MysqlOptions mysql_options(const Url& url, const OpenContext& context) {
   if (url.host.empty() && options.socket.empty())
     throw ConfigError("'" + url.redacted() +
                       "': the host is missing; write mysql://user@host/database, or give socket=PATH");
-  options.host = url.host;
-  options.port = url.port.value_or(3306);
+  read_hosts(url, options);
   options.user = url.user;
   options.password = password_of(url, given);
   options.database = database_of(url);

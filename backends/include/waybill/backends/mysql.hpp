@@ -6,6 +6,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "waybill/event_repository.hpp"
@@ -47,12 +48,15 @@ struct MysqlOptions {
   /// writing with it moves waybill's tables of events to that zone, and the database remembers it. For `table` it is
   /// the default of TableModel::time_zone. Empty: as the database remembers, or else UTC.
   std::string time_zone{};
+  /// Further hosts, each with its port. Of all hosts the first that takes writes is used, or else the first that
+  /// answers.
+  std::vector<std::pair<std::string, std::uint16_t>> other_hosts{};
 };
 
 /// Throws StorageError: `schema` (no database, no tables, old, future), `denied`, `unavailable`. Throws
 /// ConfigError for a time_zone that is none, or not the one that the database remembers.
 [[nodiscard]] std::unique_ptr<IEventRepository> open_mysql(const MysqlOptions& options);
-/// `mysql://user[:password]@host[:port]/database?options` -> options. Throws ConfigError.
+/// `mysql://user[:password]@host[:port][,host[:port]]/database?options` -> options. Throws ConfigError.
 [[nodiscard]] MysqlOptions mysql_options(const Url& url, const OpenContext& context);
 /// The table of URL options, for help and docs.
 [[nodiscard]] std::span<const OptionSpec> mysql_option_specs() noexcept;
