@@ -89,18 +89,22 @@ elseif(WAYBILL_WITH_LOG)
   set(WAYBILL_WITH_LOG OFF PARENT_SCOPE)
 endif()
 if(WAYBILL_WITH_LOG)
-  waybill_sources_in(waybill_backends src/log log_options log_reader log_table)
+  waybill_sources_in(waybill_backends src/log log_options log_position log_reader log_table log_tables
+    position_record row_lookup table_read)
   if(WAYBILL_WITH_MYSQL)
-    waybill_sources_in(waybill_backends src/mysql/log binlog_columns binlog_events binlog_parser binlog_place
-      binlog_server binlog_stream binlog_values mysql_log)
+    waybill_sources_in(waybill_backends src/mysql/log binlog_columns binlog_events binlog_history binlog_parser
+      binlog_place binlog_server binlog_statements binlog_stream binlog_values mysql_log mysql_reader mysql_start)
     target_include_directories(waybill_backends SYSTEM PRIVATE ${WAYBILL_ZLIB_INCLUDE_DIR} ${WAYBILL_ZSTD_INCLUDE_DIR})
   endif()
   if(WAYBILL_WITH_POSTGRES)
-    waybill_sources_in(waybill_backends src/postgres/log postgres_log replication_connection replication_slot)
+    waybill_sources_in(waybill_backends src/postgres/log postgres_log postgres_reader postgres_sql postgres_start
+      replication_connection replication_slot slot_advice wal_history)
   endif()
 endif()
 
-waybill_cold_sources(waybill_backends binlog_columns binlog_server replication_slot backup builtin diagnose drift errors init_run open options rollup schema
+waybill_cold_sources(waybill_backends binlog_columns binlog_history binlog_server binlog_statements log_options
+  log_tables mysql_log mysql_start position_record postgres_log postgres_sql postgres_start replication_slot row_lookup
+  slot_advice wal_history backup builtin diagnose drift errors init_run open options rollup schema
   sqlite_btree sqlite_damage sqlite_draft sqlite_lost_rows sqlite_raw_file sqlite_rebuild sqlite_recovery sqlite_salvage
   _dialect adopted_fields column_times
   shape adopted_filters adopted_sql adopted_table repetitions sql_template table_facts unoffered zone_watch _writer

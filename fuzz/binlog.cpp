@@ -17,7 +17,7 @@ class Replica final : public mysql::BinlogParser::Handler {
     return log_.bytes(std::max<std::uint32_t>(1, mysql::EventHeader::of(log_.rest()).size));
   }
 
-  void take_table_map(std::string_view body) override {
+  void take_table_map(const mysql::TableName& /*name*/, std::string_view body) override {
     images_ = mysql::read_table_map(mysql::ByteReader(body)).images;
   }
 
@@ -32,7 +32,7 @@ class Replica final : public mysql::BinlogParser::Handler {
           if (values[at]) (void)mysql::ValueFormat(images_[at], declared, mysql::JsonBlanks::none).text(*values[at]);
   }
 
-  void take_statement(mysql::StatementEffect /*effect*/, const std::string& /*transaction*/,
+  void take_statement(const mysql::Effect& /*effect*/, const std::string& /*transaction*/,
                       Timestamp /*time*/) override {}
 
  private:

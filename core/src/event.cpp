@@ -1,6 +1,7 @@
 #include "waybill/event.hpp"
 
 #include "codec/json_object.hpp"
+#include "waybill/detail/long_texts.hpp"
 
 namespace waybill {
 namespace {
@@ -12,7 +13,9 @@ std::optional<std::string> lasting_headers(const std::optional<std::string>& hea
   if (!headers.has_value()) return "{}";
   auto members = stored_members(*headers);
   if (!members) return std::nullopt;
-  std::erase_if(*members, [](const JsonMember& one) { return one.key == "traceparent" || one.key == "tracestate"; });
+  std::erase_if(*members, [](const JsonMember& one) {
+    return one.key == "traceparent" || one.key == "tracestate" || one.key == detail::kRowHeader;
+  });
   return object_of(*members);
 }
 

@@ -11,7 +11,7 @@
 namespace waybill::detail {
 namespace {
 
-constexpr std::string_view kLongPrefix = "waybill:long:";
+constexpr std::string_view kOwnPrefix = "\"waybill:";
 constexpr std::size_t kColumnWidth = 64;
 constexpr std::array<std::pair<std::string_view, std::string EventContent::*>, 5> kLongFields{{
     {"waybill:long:event_no", &EventContent::event_no},
@@ -22,14 +22,15 @@ constexpr std::array<std::pair<std::string_view, std::string EventContent::*>, 5
 }};
 
 bool has_long_text(const Event& event) {
-  return event.event_headers && event.event_headers->find(kLongPrefix) != std::string::npos;
+  return event.event_headers && event.event_headers->find(kOwnPrefix) != std::string::npos;
 }
 
 /// A header counts only if it is what the stored text was made of, so no producer gets past a filter with one.
 void restore_long_texts(Event& event) {
   auto members = stored_members(*event.event_headers);
   if (!members) return;
-  std::erase_if(*members, [&](const JsonMember& one) {
+  const std::size_t erased = std::erase_if(*members, [&](const JsonMember& one) {
+    if (one.key == kRowHeader) return true;
     for (const auto& [header, field] : kLongFields) {
       if (one.key != header || !one.raw.starts_with('"')) continue;
       std::string whole = json_unquote(one.raw);
@@ -39,7 +40,20 @@ void restore_long_texts(Event& event) {
     }
     return false;
   });
-  event.event_headers = members->empty() ? std::nullopt : std::optional{object_of(*members)};
+  if (erased > 0) event.event_headers = members->empty() ? std::nullopt : std::optional{object_of(*members)};
+}
+
+/// Returns false if the headers are no object, which makes the event invalid anyway.
+bool add_header(EventContent& event, std::string_view name, std::string_view text) {
+  const std::string headers = event.event_headers.value_or("{}");
+  const auto members = stored_members(headers);
+  if (!members) return false;
+  JsonLine line{JsonLine::OnBadUtf8::strict, headers.size() + text.size()};
+  for (const JsonMember& one : *members)
+    if (one.key != name) line.json(one.raw_key, one.raw);
+  line.text(name, text);
+  event.event_headers = std::move(line).finish();
+  return true;
 }
 
 }  // namespace
@@ -48,15 +62,17 @@ void shorten_long_texts(EventContent& event) {
   for (const auto& [header, field] : kLongFields) {
     std::string& text = event.*field;
     if (text.size() <= kColumnWidth || utf8_length(text).value_or(0) <= kColumnWidth) continue;
-    const std::string headers = event.event_headers.value_or("{}");
-    const auto members = stored_members(headers);
-    if (!members) return;  // The event is invalid anyway.
-    JsonLine line{JsonLine::OnBadUtf8::strict, headers.size() + text.size()};
-    for (const JsonMember& one : *members) line.json(one.raw_key, one.raw);
-    line.text(header, text);
-    event.event_headers = std::move(line).finish();
-    text = fitted(std::move(text));
+    if (add_header(event, header, text)) text = fitted(std::move(text));
   }
+}
+
+void set_row_header(EventContent& event, std::string_view reference) { add_header(event, kRowHeader, reference); }
+
+std::string row_header(const EventContent& event) {
+  if (!event.event_headers || event.event_headers->find(kRowHeader) == std::string::npos) return {};
+  for (const JsonMember& one : stored_members(*event.event_headers).value_or(std::vector<JsonMember>{}))
+    if (one.key == kRowHeader && one.raw.starts_with('"')) return json_unquote(one.raw);
+  return {};
 }
 
 std::optional<std::vector<Event>> with_long_texts(std::span<const Event> events) {

@@ -11,6 +11,7 @@
 #include "support/seed.hpp"
 #include "support/temp_dir.hpp"
 #include "waybill/backends/open.hpp"
+#include "waybill/forwarding_repository.hpp"
 #include "waybill/transports/connectors.hpp"
 #include "waybill/transports/sources.hpp"
 
@@ -134,6 +135,25 @@ TEST_CASE("a drain delivers a log that is larger than its buffer, and leaves not
   CHECK(most_held < 40);
   CHECK(log->confirmed == 300);
   CHECK(store.connect()->query({}, {}).empty());
+}
+
+TEST_CASE("a store behind a decorator keeps its events, whether or not it says that it lasts") {
+  struct Silent final : ForwardingRepository {
+    using ForwardingRepository::ForwardingRepository;
+    IConsumingStore* consuming() override { return nullptr; }
+  };
+  const bool is_silent = GENERATE(false, true);
+  const TempDir folder{"waybill-log", quick_root()};
+  const Store plain = init_store("sqlite:" + (folder.path() / "events.db").string());
+  const Store decorated{[&]() -> std::unique_ptr<IEventRepository> {
+    if (is_silent) return std::make_unique<Silent>(plain.connect());
+    return std::make_unique<ForwardingRepository>(plain.connect());
+  }};
+  const auto log = std::make_shared<ListLog>();
+  for (int count = 0; count < 60; ++count) log->add("1");
+  CHECK(log_relay(log, decorated, [](const Event&) {}).drain().summary.total.delivered == 60);
+  CHECK(log->confirmed == 60);
+  CHECK(plain.connect()->query({}, {}).size() == 60);
 }
 
 TEST_CASE("a text that is too long for its column is delivered whole, and no header poses as one") {

@@ -41,7 +41,8 @@ TEST_CASE("a log takes its own options and those of a connection, and shows no p
   CHECK(settings.buffer == 65536);
   CHECK(settings.timeout == std::chrono::seconds{3});
   CHECK(settings.shown.find("secret") == std::string::npos);
-  for (const std::string option : {"max_payload=2000", "attempts=5", "in_flight=0", "existing=never"})
+  for (const std::string option :
+       {"max_payload=2000", "attempts=5", "in_flight=0", "existing=never", "delete_after=soon"})
     CHECK_THROWS_AS(settings_of_log("shop?" + option), ConfigError);
 }
 

@@ -231,8 +231,12 @@ TEST_CASE("what a service wraps around the store sees the appends, and none for 
 TEST_CASE("a source refuses a store that does not last") {
   ScriptedSource source;
   // The memory store may be left out of a build, so a wrapper stands for a store that can't keep dead messages.
+  struct Fleeting : ForwardingRepository {
+    using ForwardingRepository::ForwardingRepository;
+    IConsumingStore* consuming() override { return nullptr; }
+  };
   source.context.store =
-      Store{[watched = source.context.store] { return std::make_unique<ForwardingRepository>(watched.connect()); }};
+      Store{[watched = source.context.store] { return std::make_unique<Fleeting>(watched.connect()); }};
   CHECK_THROWS_AS(source.open(), ConfigError);
 }
 

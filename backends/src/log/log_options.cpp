@@ -15,15 +15,19 @@ namespace {
 constexpr std::size_t kLongestSlot = 56;
 constexpr std::string_view kSlotCharacters = "abcdefghijklmnopqrstuvwxyz0123456789_";
 
-constexpr std::array<OptionSpec, 5> kLogOptions{{
+constexpr std::array<OptionSpec, 8> kLogOptions{{
     {"table", OptionType::text, "",
      "the outbox: biz_outbox_event, a layout such as debezium, or by default that of [source.table] in --config"},
+    {"tables", OptionType::text, "",
+     "follow all tables that fit this pattern, as outbox_* or shop_*.outbox, mapped alike"},
     {"slot", OptionType::text, "", "names the position, and on PostgreSQL the slot; default: waybill_DATABASE_TABLE"},
     {"existing", OptionType::choice, "deliver", "first start: deliver the unfinished rows that are there, or skip them",
      "deliver|skip"},
     {"in_flight", OptionType::integer, "1000", "rows stored in one transaction", "1..10000"},
     {"buffer", OptionType::bytes, "8MiB", "with the store memory:, how much undelivered events may take",
      "64KiB..1GiB"},
+    {"position_file", OptionType::text, "", "a file for the position, instead of the table waybill_log_position"},
+    {"delete_after", OptionType::text, "never", "delete a row so long after its delivery; with memory: only 0s"},
 }};
 
 bool has_option(std::span<const OptionSpec> specs, std::string_view name) {
@@ -42,12 +46,20 @@ TableModel own_table_model() {
   return model;
 }
 
-std::string default_slot(const Url& url, const TableModel& model) {
+std::optional<Duration> read_age(const std::string& text) {
+  const std::optional<Duration> age = parse_duration(text);
+  if (!age && text != "never") throw ConfigError("delete_after: '" + text + "' is no duration; write 0s, 7d or never");
+  return age;
+}
+
+std::string default_slot(const Url& url, const TableModel& model, const std::string& pattern) {
   const std::string* option = url.option("dbname");
   const std::string* schema = url.option("schema");
   const std::string whole = "waybill_" + (option != nullptr ? *option : std::string(detail::trim(url.path, "/"))) +
                             (schema != nullptr ? "_" + *schema : "") + "_" +
-                            (model.table.empty() ? model.layout : model.table);
+                            (!pattern.empty()      ? pattern
+                             : model.table.empty() ? model.layout
+                                                   : model.table);
   std::string slot = detail::folded(whole);
   const auto is_foreign = [](char c) { return kSlotCharacters.find(c) == std::string_view::npos; };
   if (slot.size() <= kLongestSlot && std::none_of(slot.begin(), slot.end(), is_foreign)) return slot;
@@ -74,15 +86,18 @@ LogOptions read_log_options(const std::string& kind, const Url& url, const OpenC
   std::erase_if(options.store_url.query, [&](const auto& one) { return !has_option(store, one.first); });
   options.model = chosen_table(given.text("table"), context.table).value_or(own_table_model());
   options.reads_existing = given.text("existing") != "skip" && !options.model.skip_existing;
-  options.slot = given.given("slot") ? given.text("slot") : default_slot(url, options.model);
+  options.slot = given.given("slot") ? given.text("slot") : default_slot(url, options.model, given.text("tables"));
   const std::string& slot = options.slot;
   if (slot.empty() || slot.size() > kLongestSlot || slot.find_first_not_of(kSlotCharacters) != std::string::npos)
     throw ConfigError("slot: '" + slot + "' can't be a slot's name; it has 1 to 56 lower-case letters, digits and '_'");
+  const std::string* publication = url.option("publication");
+  options.publication = publication != nullptr ? *publication : slot;
   options.settings = {.name = kind + ":" + slot,
                       .shown = url.redacted(),
                       .in_flight = static_cast<std::size_t>(given.integer("in_flight")),
                       .buffer = static_cast<std::size_t>(given.bytes("buffer")),
-                      .timeout = given.duration("timeout")};
+                      .timeout = given.duration("timeout"),
+                      .delete_after = read_age(given.text("delete_after"))};
   return options;
 }
 

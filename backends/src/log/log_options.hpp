@@ -15,6 +15,7 @@ struct LogOptions {
   IChangeLog::Settings settings{};
   TableModel model{};
   std::string slot{};
+  std::string publication{};  ///< Only PostgreSQL has one.
   bool reads_existing{true};
 };
 

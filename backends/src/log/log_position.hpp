@@ -1,57 +1,70 @@
 #pragma once
 // All that a reader must know to go on. Stores, files and tables keep it as text, so its lines are a stored format.
+// docs/internals/log.md explains how it is used.
 
+#include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "common/schema/table_facts.hpp"
-#include "waybill/detail/text.hpp"
+#include "log/seen_rows.hpp"
 
 namespace waybill::logs {
 
 using Column = backends::TableFacts::Column;
 
+/// Returns any bytes, or NULL, as one word of printable ASCII that is not empty.
+[[nodiscard]] std::string word_of(std::optional<std::string_view> value);
+[[nodiscard]] std::optional<std::string> value_of_word(std::string_view word);
+
+/// A table at a place of a log that does not describe it.
+struct TableShape {
+  std::vector<Column> columns{};
+  bool may_be_altered{false};  ///< A statement may have changed their types since, or appended others.
+  bool may_be_moved{false};    ///< A statement may have changed their order too.
+};
+
 struct LogPosition {
-  std::string server{};        ///< The server for which `at` holds.
-  std::string at{};            ///< A place between two transactions, as that kind of server names it.
-  bool reads_existing{false};  ///< The rows that were there before are still to be read.
+  // Who reads, and for whom.
+  std::string reader{};   ///< It is empty once the reader has signed off.
+  std::uint64_t turn{0};  ///< The number rises whenever another reader takes over.
+  std::string store{};    ///< The origin of the store that is fed; it is empty for one in memory.
+  std::string store_file{};
+  Timestamp written{};      ///< The time at which the database's record was written.
+  bool is_complete{false};  ///< The reader has signed off with all delivered that it had read.
+
+  // On which history.
+  std::string server{};       ///< PostgreSQL: the cluster and its timeline. MySQL: the server's UUID.
+  std::string node{};         ///< PostgreSQL: the time of the server's start. MariaDB: its id, host and port.
+  std::uint64_t version{0};   ///< PostgreSQL's major version.
+  std::string publication{};  ///< PostgreSQL: the catalogue's rows that publish the table.
+  bool has_outlasted{false};  ///< PostgreSQL: the slot has outlasted a restart or a failover.
+
+  // How far.
+  std::string at{};  ///< A place between two transactions, as that kind of server names it.
   /// So many rows of this transaction have been read, which matters if it lies behind `at`.
   std::string transaction{};
   std::uint64_t rows{0};
-  std::string generation{};  ///< The suffix of event numbers that are made of keys, since the table was last emptied.
-  std::vector<Column> columns{};  ///< The table at this place, for a log that does not describe it.
-  bool may_be_altered{false};     ///< A statement may have changed those columns since.
+  Timestamp committed{};   ///< The time of that transaction.
+  Timestamp not_before{};  ///< An operator has asked to pass over what is older.
 
-  [[nodiscard]] std::string text() const {
-    std::string lines = "server " + server + "\nat " + at + "\ntransaction " + transaction + "\nrows " +
-                        std::to_string(rows) + "\ngeneration " + generation + "\n";
-    if (reads_existing) lines += "existing\n";
-    if (may_be_altered) lines += "altered\n";
-    for (const Column& one : columns) lines += "column " + one.name + '\t' + one.collation + '\t' + one.type + '\n';
-    return lines;
-  }
+  // How far in the table.
+  bool reads_existing{false};  ///< The table is to be read before the log.
+  bool fills_gap{false};       ///< Only its rows that may have been missed are.
+  std::string after{};         ///< The last row that this reading has had.
+  SeenRows seen{};
+  std::uint64_t horizon{0};  ///< PostgreSQL: all transactions with lower ids lie before `at`.
 
+  // Which table.
+  std::string table{};         ///< Its name, or the pattern of several.
+  std::uint64_t table_oid{0};  ///< PostgreSQL: the relation that has last had that name.
+  std::string generation{};    ///< The suffix of event numbers that are made of keys, since those may have come again.
+  std::map<std::string, TableShape> shapes{};  ///< By the names that LogTables has.
+
+  [[nodiscard]] std::string text() const;
   /// Skips the lines that it does not know.
-  [[nodiscard]] static LogPosition parse(std::string_view lines) {
-    LogPosition position;
-    while (!lines.empty()) {
-      std::string_view line = detail::cut_word(lines, '\n');
-      const std::string_view key = detail::cut_word(line);
-      if (key == "server") position.server = line;
-      if (key == "at") position.at = line;
-      if (key == "transaction") position.transaction = line;
-      if (key == "rows") position.rows = detail::parse_number<std::uint64_t>(line).value_or(0);
-      if (key == "generation") position.generation = line;
-      if (key == "existing") position.reads_existing = true;
-      if (key == "altered") position.may_be_altered = true;
-      if (key != "column") continue;
-      Column& column = position.columns.emplace_back();
-      column.name = detail::cut_word(line, '\t');
-      column.collation = detail::cut_word(line, '\t');
-      column.type = line;
-    }
-    return position;
-  }
+  [[nodiscard]] static LogPosition parse(std::string_view lines);
 };
 
 }  // namespace waybill::logs

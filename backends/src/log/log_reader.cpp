@@ -1,96 +1,248 @@
 #include "log/log_reader.hpp"
 
-#include <sys/socket.h>
-
 #include <utility>
+
+#include "log/row_lookup.hpp"
+#include "waybill/detail/source_notes.hpp"
+#include "waybill/owner.hpp"
 
 namespace waybill::logs {
 namespace {
 
-constexpr Duration kCheckEvery = std::chrono::seconds{10};
+constexpr Duration kCheckAfterRows = std::chrono::seconds{1};
+constexpr Duration kCheckEvery = std::chrono::seconds{5};
 /// A row waits so long at most for others, while the reader works through the changes of other tables.
 constexpr Duration kLongestGathering = std::chrono::milliseconds{20};
+/// Writers round NOW(), and MariaDB logs whole seconds, so a due time that is nearer to the commit means "at once".
+constexpr Duration kLeastDelay = std::chrono::seconds{1};
+constexpr std::size_t kMostRememberedRows = 250'000;
 
 }  // namespace
 
-/// One query, whose rows are fetched as they are needed.
-class LogReader::ExistingRows {
- public:
-  ExistingRows(std::unique_ptr<remote::Connection> connection, int socket)
-      : connection_(std::move(connection)), socket_(socket) {}
-  ~ExistingRows() {
-    // The client library would fetch all the remaining rows first.
-    if (may_have_more_) (void)::shutdown(socket_, SHUT_RDWR);
-  }
-  ExistingRows(const ExistingRows&) = delete;
-  ExistingRows& operator=(const ExistingRows&) = delete;
-
-  /// The values are valid until the next call, and empty at the end.
-  std::span<const Value> next(LogTable& table) {
-    may_have_more_ = false;  // After an error the library may have closed the socket.
-    if (!rows_) {
-      statement_ = connection_->statements().driver().prepare(table.bind_existing());
-      rows_.emplace(statement_->streamed());
-    }
-    may_have_more_ = statement_->next();
-    values_.clear();
-    for (int column = 0; may_have_more_ && column < statement_->columns(); ++column)
-      values_.push_back(statement_->is_null(column) ? Value{} : statement_->text(column));
-    return values_;
-  }
-
- private:
-  std::unique_ptr<remote::Connection> connection_;
-  int socket_;
-  std::unique_ptr<backends::Statement> statement_;
-  std::optional<backends::Query> rows_;
-  std::vector<Value> values_;
-  bool may_have_more_{false};
-};
-
-LogReader::LogReader(std::unique_ptr<remote::Connection> connection, LogOptions options, LogTable::Server server)
+LogReader::LogReader(std::unique_ptr<remote::Connection> connection, LogOptions options, PositionKeeper keeper,
+                     Server server)
     : connection_(std::move(connection)),
       options_(std::move(options)),
-      table_(connection_->statements(), options_.model, server) {}
+      keeper_(keeper),
+      tables_(connection_->statements(), options_, server.table),
+      record_(*connection_, options_, server.record) {}
 
-LogReader::~LogReader() = default;
+// --- Whose position counts -------------------------------------------------------------------------------------------
+
+void LogReader::start(const std::string& position) {
+  if (feed_.reader.empty()) feed_.reader = unique_owner();
+  choose_position(position);
+  follow_other_table();
+  if (!feed_.seek.empty()) {
+    position_.reads_existing = feed_.seek == "table";
+    position_.fills_gap = false;
+    position_.after.clear();
+    position_.not_before = parse_time(feed_.seek).value_or(Timestamp{});
+    if (position_.reads_existing) position_.seen = {};
+  }
+  locate();
+}
+
+void LogReader::choose_position(const std::string& given) {
+  position_ = LogPosition::parse(given);
+  recorded_ = record_.read();
+  if (!recorded_) {
+    if (!given.empty()) return;
+    position_.reads_existing = options_.reads_existing;
+    return require_no_earlier_slot();
+  }
+  // A store in memory holds nothing that its record has passed, so any other store may take its place.
+  const bool is_unnamed = keeper_ == PositionKeeper::caller && feed_.store.empty();
+  const bool is_others = !is_unnamed && recorded_->store != feed_.store;
+  if (is_others && !recorded_->store.empty() && !feed_.adopts)
+    throw StorageError(ErrorCode::schema,
+                       "slot " + options_.slot + " feeds another store, " + recorded_->store +
+                           (recorded_->store_file.empty() ? "" : " in " + recorded_->store_file) +
+                           ". If this store is to take its place, run `waybill consume URL --store STORE --adopt`; if "
+                           "both are to get the events, give this source another slot=");
+  const bool is_newer =
+      recorded_->reader != feed_.reader && recorded_->turn >= std::max<std::uint64_t>(position_.turn, 1);
+  is_from_record_ = given.empty() || (is_newer && (is_others || keeper_ == PositionKeeper::log));
+  if (is_from_record_) position_ = *recorded_;
+  if (is_from_record_ && !position_.store.empty() && position_.at.empty() && is_others)
+    report_loss("the store that was fed before has not recorded what it had delivered");
+}
+
+// The default name of a slot has the table's, so a changed mapping would otherwise begin anew and leave the old slot.
+void LogReader::require_no_earlier_slot() {
+  if (options_.given.given("slot")) return;
+  for (const auto& [slot, other] : record_.others()) {
+    if (!slot.starts_with("waybill_") || other.store != feed_.store || other.table.empty()) continue;
+    const bool is_same = other.table == tables_.label();
+    if (!is_same && tables_.exists(other.table)) continue;
+    const std::string seen = "the table " + other.table + (is_same ? " is" : ", which is gone, was") +
+                             " followed with slot=" + slot + ". Put that into the URL to go on from there";
+    // Relays without a disk need not have anything to do with each other.
+    if (is_same || !feed_.store.empty())
+      throw StorageError(ErrorCode::schema, seen + ", or slot=" + options_.slot + " to begin another source");
+    warn(seen + ", or to drop it with `waybill consume URL --remove`");
+  }
+}
+
+// The rows of a table that was renamed are in the log under its former name. A table that is still there is another.
+void LogReader::follow_other_table() {
+  const std::string label = tables_.label();
+  if (position_.table == label) return;
+  if (!position_.table.empty() && tables_.pattern().empty() && !tables_.exists(position_.table)) return;
+  if (!position_.table.empty()) position_.shapes.clear();
+  position_.table = label;
+  position_.table_oid = 0;
+}
+
+std::string LogReader::claim(std::string refusal) {
+  const auto is_mine = [&](const LogPosition& one) { return one.reader == feed_.reader && one.store == feed_.store; };
+  const bool is_claimed = recorded_ && is_mine(*recorded_);
+  if (!is_mine(position_) || (recorded_ && !is_claimed))
+    position_.turn = std::max(position_.turn, recorded_ ? recorded_->turn : 0) + 1;
+  position_.reader = feed_.reader;
+  position_.store = feed_.store;
+  position_.store_file = feed_.file;
+  position_.written = {};
+  position_.is_complete = false;
+  if (keeper_ == PositionKeeper::caller && feed_.store.empty()) return "the store has no origin";
+  // Without a place in the log, a record only says whether whoever takes it begins with the table.
+  LogPosition record = recorded_.value_or(
+      LogPosition{.reads_existing = position_.at.empty() ? position_.reads_existing : options_.reads_existing,
+                  .table = position_.table});
+  record.reader = feed_.reader;
+  record.turn = position_.turn;
+  record.store = feed_.store;
+  record.store_file = feed_.file;
+  record.is_complete = false;
+  if (refusal.empty() && !(is_claimed && recorded_->turn == position_.turn)) refusal = record_.write(record);
+  keeps_record_ = refusal.empty();
+  if (keeps_record_) recorded_ = std::move(record);
+  if (!keeps_record_ && feed_.adopts && recorded_ && recorded_->store != feed_.store) refuse_without_record(refusal);
+  return refusal;
+}
+
+void LogReader::keep_record(LogPosition position) {
+  if (!keeps_record_) return;
+  const std::string refusal = record_.write(position);
+  if (!refusal.empty() && keeper_ == PositionKeeper::log) refuse_without_record(refusal);
+  if (refusal.empty()) recorded_ = std::move(position);
+}
+
+void LogReader::refuse_without_record(const std::string& why) const {
+  throw StorageError(ErrorCode::denied, "the position can't be written to the table waybill_log_position, since " +
+                                            why +
+                                            "; follow the primary with the rights CREATE, SELECT, INSERT, UPDATE and "
+                                            "DELETE on that table, or name a file with position_file=");
+}
+
+bool LogReader::is_same_database() const { return feed_.adopts || (recorded_ && record_.is_in_database()); }
+
+// A position from before another reader's turn would set that one's work back.
+void LogReader::confirm(const std::string& position) {
+  const LogPosition safe = LogPosition::parse(position);
+  if (safe.turn != position_.turn) return;
+  if (keeper_ == PositionKeeper::log && !has_signed_off_) keep_record(safe);
+  release(safe);
+}
+
+void LogReader::note_delivered(const std::string& position) {
+  if (LogPosition safe = LogPosition::parse(position); safe.turn == position_.turn) keep_record(std::move(safe));
+}
+
+// The first record makes the server write its log, so that reading on reaches what check() has seen. The second one
+// has the result. Each is itself in the log, and pg_upgrade refuses a slot that has not passed it.
+std::string LogReader::sign_off(const std::string& position, const std::string& delivered) {
+  if (LogPosition::parse(position).turn != position_.turn || !recorded_) return position;
+  bool reads_on = position == returned_ && is_streaming_ && !position_.reads_existing;
+  if (reads_on) check();
+  std::string last = position;
+  for (int round = 0; round < 2 && (round == 0 || reads_on); ++round) {
+    LogPosition record = LogPosition::parse(position == delivered ? last : delivered);
+    if (record.turn != position_.turn) record = *recorded_;
+    record.reader.clear();
+    record.is_complete = position == delivered;
+    keep_record(std::move(record));
+    reads_on = reads_on && read_to_end();
+    if (reads_on) last = position_.text();
+  }
+  has_signed_off_ = true;
+  return last;
+}
+
+/// Returns false if that has brought anything for the caller.
+bool LogReader::read_to_end() {
+  if (!aim_at_end()) return false;
+  const Duration until = steady_time() + std::chrono::seconds{1};
+  const auto is_clear = [&] { return batch_.rows.empty() && !batch_.is_milestone; };
+  while (!note_place() && is_clear() && steady_time() < until) (void)advance(until - steady_time());
+  return is_clear();
+}
+
+// --- Batches ---------------------------------------------------------------------------------------------------------
 
 LogBatch LogReader::read(Duration wait, std::size_t most_bytes) {
-  if (steady_time() - checked_at_ >= kCheckEvery) {
+  if (steady_time() - checked_at_ >= (has_unchecked_rows_ ? kCheckAfterRows : kCheckEvery)) {
     check();
     checked_at_ = steady_time();
+    has_unchecked_rows_ = false;
   }
   Duration until = steady_time() + wait;
   while (!batch_.is_milestone && batch_.rows.size() < options_.settings.in_flight && batch_bytes_ < most_bytes) {
-    if (existing_) {
-      read_existing_row();
+    const Duration now = steady_time();
+    if (table_read_) {
+      if (now >= until + kLongestGathering) break;
+      read_table_row();
       continue;
     }
     if (!std::exchange(is_streaming_, true)) open_stream();
-    const Duration now = steady_time();
     if (!batch_.rows.empty()) until = std::min(until, now + kLongestGathering);
     const bool may_end = !batch_.rows.empty() && !is_in_transaction();
     if (now >= until || !advance(may_end ? Duration{0} : until - now)) break;
   }
-  batch_.has_caught_up = note_place() && !existing_;
-  batch_.position = position_.text();
+  has_unchecked_rows_ = has_unchecked_rows_ || !batch_.rows.empty();
+  follow_delayed_rows();
+  batch_.has_caught_up = note_place() && !table_read_ && is_streaming_;
+  if (table_read_) position_.after = table_read_->place();
+  if (batch_.has_caught_up) {
+    read_from_table_ = {};
+    position_.table = tables_.label();
+  }
+  batch_.trouble = trouble_;
+  batch_.position = returned_ = position_.text();
   batch_bytes_ = 0;
   return std::exchange(batch_, {});
 }
 
-void LogReader::read_existing(std::unique_ptr<remote::Connection> connection, int socket) {
-  existing_ = std::make_unique<ExistingRows>(std::move(connection), socket);
+void LogReader::read_table(TableRead::Snapshot snapshot, std::string gap_condition) {
+  table_read_.emplace(std::move(snapshot), tables_, position_,
+                      TableRead::Choice{std::move(gap_condition), options_.reads_existing});
 }
 
-void LogReader::read_existing_row() {
-  if (const std::span<const Value> values = existing_->next(table_); !values.empty()) {
-    LogRow row = table_.row_of(values, std::nullopt, position_.generation);
-    row.place = "existing " + row.fields.front().second;
-    return push(std::move(row));
+void LogReader::read_table_row() {
+  const auto take = [this](LogTable& table, std::span<const Value> values, MappedRow row) {
+    if (read_from_table_.size() < kMostRememberedRows)
+      read_from_table_.push_back(row.mark.fingerprint);
+    else
+      read_from_table_[table_rows_++ % kMostRememberedRows] = row.mark.fingerprint;
+    row.row.place = "existing " + row.row.fields.front().second;
+    check_zone(table, row, std::nullopt);
+    const Timestamp now = row.due ? SystemClock{}.now() : Timestamp{};
+    push(table, values, std::move(row), now);
+  };
+  try {
+    if (table_read_->step(take)) return;
+  } catch (const StorageError& error) {
+    // A source that skips the existing rows needs no right to read them.
+    if (error.code() != ErrorCode::denied || options_.reads_existing || !position_.fills_gap) throw;
+    warn(std::string("the gap can't be filled from the table: ") + error.what());
   }
-  existing_.reset();
-  position_.reads_existing = false;
-  batch_.is_milestone = true;  // Another first read would bring newer rows before those that only the log has.
+  if (const std::string doubt = table_read_->doubt(); !doubt.empty() && !std::exchange(has_warned_of_order_, true))
+    warn(doubt);
+  table_read_.reset();
+  std::sort(read_from_table_.begin(), read_from_table_.end());
+  position_.reads_existing = position_.fills_gap = false;
+  position_.after.clear();
+  batch_.is_milestone = true;  // Another read of the table would bring newer rows before those that only the log has.
 }
 
 void LogReader::begin_rows(const std::string& transaction, Timestamp committed) {
@@ -99,25 +251,86 @@ void LogReader::begin_rows(const std::string& transaction, Timestamp committed) 
   committed_ = committed;
 }
 
-void LogReader::add_row(std::span<const Value> values, std::string_view flaw) {
-  if (++ordinal_ <= position_.rows && position_.transaction == transaction_) return;
-  if (flaw.empty() && !table_.is_event(values)) return;
+bool LogReader::add_row(LogTable& table, std::span<const Value> values, std::string_view flaw) {
+  if (++ordinal_ <= position_.rows && position_.transaction == transaction_) return false;
+  if (committed_ < position_.not_before || (flaw.empty() && !table.is_event(values))) return false;
+  position_.not_before = {};
   position_.transaction = transaction_;
+  position_.committed = committed_;
   position_.rows = ordinal_;
-  LogRow row = table_.row_of(values, committed_, position_.generation);
-  row.place = transaction_ + ' ' + std::to_string(ordinal_);
-  if (!flaw.empty()) row.fields.emplace_back(LogRow::kFlaw, flaw);
-  push(std::move(row));
+  MappedRow row = table.row_of(values, committed_, position_.generation);
+  if (std::binary_search(read_from_table_.begin(), read_from_table_.end(), row.mark.fingerprint)) return false;
+  row.row.place = transaction_ + ' ' + std::to_string(ordinal_);
+  if (!flaw.empty()) row.row.fields.emplace_back(LogRow::kFlaw, flaw);
+  check_zone(table, row, committed_);
+  const bool is_delayed = push(table, values, std::move(row), committed_);
+  if (is_delayed) delayed_.push_back(batch_.rows.size() - 1);
+  return is_delayed;
 }
 
-void LogReader::push(LogRow row) {
-  batch_bytes_ += row.payload.size();
-  for (const auto& [name, text] : row.fields) batch_bytes_ += sizeof(row.fields.front()) + text.size();
-  batch_.rows.push_back(std::move(row));
+/// Returns whether the row is delayed.
+bool LogReader::push(LogTable& table, std::span<const Value> values, MappedRow row, Timestamp written) {
+  position_.seen.add(row.mark);
+  const bool is_delayed = table.has_status() && row.due && *row.due > written + kLeastDelay;
+  if (is_delayed || options_.settings.delete_after)
+    row.row.fields.emplace_back(LogRow::kReference,
+                                reference_to(options_.settings.name, is_delayed, table, values, row.mark));
+  batch_bytes_ += row.row.payload.size();
+  for (const auto& [name, text] : row.row.fields) batch_bytes_ += sizeof(row.row.fields.front()) + text.size();
+  batch_.rows.push_back(std::move(row.row));
+  return is_delayed;
+}
+
+void LogReader::check_zone(LogTable& table, const MappedRow& row, std::optional<Timestamp> committed) {
+  if (has_warned_of_zone_ || !row.is_in_assumed_zone) return;
+  std::string doubt = table.doubt_of_zone(*row.created, committed);
+  has_warned_of_zone_ = !doubt.empty();
+  if (has_warned_of_zone_) warn(std::move(doubt));
+}
+
+// An event that is read late is due as soon as it is stored, so what has happened to its row must be known before.
+void LogReader::follow_delayed_rows() {
+  if (delayed_.empty()) return;
+  std::vector<std::string> references;
+  for (const std::size_t at : delayed_) references.push_back(batch_.rows[at].fields.back().second);
+  await_commits();
+  const std::vector<std::optional<RowState>> states = look_up(references);
+  for (std::size_t at = 0; at < states.size(); ++at) {
+    if (!states[at]) continue;
+    auto& fields = batch_.rows[delayed_[at]].fields;
+    std::erase_if(fields, [&](const auto& one) { return !states[at]->is_wanted || one.first == "next_retry_time"; });
+    if (states[at]->is_wanted && states[at]->due) fields.emplace_back("next_retry_time", format_time(*states[at]->due));
+  }
+  std::erase_if(batch_.rows, [](const LogRow& row) { return row.fields.empty(); });
+  delayed_.clear();
+}
+
+std::vector<std::optional<RowState>> LogReader::look_up(std::span<const std::string> references) {
+  return look_up_rows(tables_, references);
+}
+
+void LogReader::erase(std::span<const std::string> references) {
+  if (connection_->is_read_only()) throw StorageError(ErrorCode::denied, "the server is read-only");
+  erase_rows(tables_, references);
+}
+
+// --- Breaks in the history -------------------------------------------------------------------------------------------
+
+void LogReader::renumber(Timestamp time) {
+  if (time < position_.not_before) return;
+  position_.generation = "@" + std::to_string(time.time_since_epoch() / std::chrono::milliseconds{1});
+}
+
+// Without a summary the whole table may be read again, and the store must then recognise its rows.
+void LogReader::note_divergence() {
+  if (!position_.seen.empty()) renumber(SystemClock{}.now());
+  position_.transaction.clear();
 }
 
 void LogReader::note_truncation(Timestamp time) {
-  position_.generation = "@" + std::to_string(time.time_since_epoch() / std::chrono::milliseconds{1});
+  renumber(time);
+  read_from_table_.clear();
+  if (tables_.pattern().empty()) position_.seen = {};
 }
 
 void LogReader::report_loss(std::string reason) {
@@ -126,21 +339,24 @@ void LogReader::report_loss(std::string reason) {
 }
 
 void LogReader::begin_again(std::string reason) {
-  report_loss(std::move(reason) +
-              (options_.reads_existing ? "; the rows that are still in the table are read again" : ""));
-  position_.reads_existing = options_.reads_existing;
+  const bool can_tell = position_.horizon != 0 || (!position_.seen.empty() && tables_.any().has_rising_ranks());
+  position_.reads_existing = position_.fills_gap = options_.reads_existing || can_tell;
+  report_loss(std::move(reason) + (position_.fills_gap ? "; the rows that are still in the table are read" : ""));
+  position_.after.clear();
   position_.transaction.clear();
+  read_from_table_.clear();
   is_streaming_ = false;
 }
 
 void LogReader::refuse_other_server(const std::string& why) const {
-  throw StorageError(ErrorCode::schema, "the saved position does not fit this server: " + why +
-                                            "; give this source another slot=, or begin anew after `waybill consume "
-                                            "URL --remove`");
+  throw StorageError(ErrorCode::schema,
+                     "the saved position does not fit this server: " + why +
+                         ". If this is the right database, run `waybill consume URL --store STORE --adopt`, which "
+                         "reads what is missing from the table; otherwise correct the URL, or give it another slot=");
 }
 
 void LogReader::refuse_rival() const {
-  throw StorageError(ErrorCode::busy, "another relay follows this log with slot=" + options_.slot);
+  throw StorageError(ErrorCode::busy, kAnotherReader + (" with slot=" + options_.slot));
 }
 
 void require_no_error(const std::vector<Finding>& findings) {

@@ -1,9 +1,8 @@
 #pragma once
-// What the readers of all logs share: the rows that were there before, batches, and the position.
+// What the readers of all logs share: whose position counts, the rows of the table, and batches.
 
-#include "log/log_options.hpp"
-#include "log/log_table.hpp"
-#include "remote/remote_connection.hpp"
+#include "log/position_record.hpp"
+#include "log/table_read.hpp"
 
 namespace waybill::logs {
 
@@ -13,57 +12,109 @@ inline constexpr std::chrono::seconds kLockIdleLimit{60};
 /// A server's reader finds its place and turns the messages of its log into calls of add_row().
 class LogReader : public ILogReader {
  public:
-  LogReader(std::unique_ptr<remote::Connection> connection, LogOptions options, LogTable::Server server);
-  ~LogReader() override;
+  struct Server {
+    LogTable::Server table;
+    PositionRecord::Sql record;
+  };
+
+  LogReader(std::unique_ptr<remote::Connection> connection, LogOptions options, PositionKeeper keeper, Server server);
   LogReader(const LogReader&) = delete;
   LogReader& operator=(const LogReader&) = delete;
 
+  void introduce(const LogFeed& feed) final { feed_ = feed; }
+  void start(const std::string& position) final;
   LogBatch read(Duration wait, std::size_t most_bytes) final;
+  void confirm(const std::string& position) final;
+  void note_delivered(const std::string& position) final;
+  std::string sign_off(const std::string& position, const std::string& delivered) final;
+  std::vector<std::optional<RowState>> look_up(std::span<const std::string> references) override;
+  void erase(std::span<const std::string> references) final;
 
  protected:
+  /// Finds position_ on this server, calls claim(), and then read_table() if the position says so.
+  virtual void locate() = 0;
   /// Begins to read the log at position_.
   virtual void open_stream() = 0;
   /// Handles the next message of the log. Returns false if none has come within `wait`.
   virtual bool advance(Duration wait) = 0;
   [[nodiscard]] virtual bool is_in_transaction() const = 0;
-  /// Brings position_.at up to date, and returns LogBatch::has_caught_up.
+  /// Brings position_ up to date, and returns LogBatch::has_caught_up.
   virtual bool note_place() = 0;
-  /// Runs a statement on connection_ to keep the lock alive, and throws if the log no longer shows the table.
+  /// Runs a statement on connection_, which keeps the lock alive. Throws if the log no longer shows the table.
   virtual void check() = 0;
+  /// Lets the server discard its log before this position.
+  virtual void release(const LogPosition& /*safe*/) {}
+  /// Returns whether a reader that signs off is to read on to the end of the log. If so, that end is what note_place()
+  /// compares with from now on.
+  virtual bool aim_at_end() = 0;
+  /// Returns when the rows of the transactions that were read can be seen in the table.
+  virtual void await_commits() {}
 
-  /// Has the existing rows read first, in the transaction that this connection has begun. `socket` is its own.
-  void read_existing(std::unique_ptr<remote::Connection> connection, int socket);
+  /// Records that this reader has taken over. It follows all checks of the server, so that none that is refused gets a
+  /// record. Returns why no record can be kept, or nothing. The caller may know such a reason already.
+  [[nodiscard]] std::string claim(std::string refusal = {});
+  /// Writes the record, and throws if that is no longer allowed although the position has no other place.
+  void keep_record(LogPosition position);
+  [[noreturn]] void refuse_without_record(const std::string& why) const;
+  /// Returns whether a server with another history has this source's database all the same.
+  [[nodiscard]] bool is_same_database() const;
+  void read_table(TableRead::Snapshot snapshot, std::string gap_condition = {});
   /// Says to which transaction the following rows belong. It may be repeated.
   void begin_rows(const std::string& transaction, Timestamp committed);
-  /// Takes a row with the columns that table_ is bound to. With a `flaw` it is kept, but gives no event.
-  void add_row(std::span<const Value> values, std::string_view flaw = {});
-  /// The table was emptied, so its keys may come again.
+  /// Takes a row with the columns that the table is bound to. With a `flaw` it is kept, but gives no event. Returns
+  /// whether it is a delayed event.
+  bool add_row(LogTable& table, std::span<const Value> values, std::string_view flaw = {});
+  /// Keys may come again from this time on, so the event numbers that are made of them get a new suffix.
+  void renumber(Timestamp time);
+  /// The database has lost commits that were read, as by a restore.
+  void note_divergence();
   void note_truncation(Timestamp time);
+  void warn(std::string text) { batch_.warnings.push_back(std::move(text)); }
   void report_loss(std::string reason);
-  /// Reports a gap in the log. What is still in the table is then read as at the first start.
+  /// Reports a gap in the log, which is then filled from the table as far as the rows are still there.
   void begin_again(std::string reason);
   [[noreturn]] void refuse_other_server(const std::string& why) const;
   [[noreturn]] void refuse_rival() const;
 
   const std::unique_ptr<remote::Connection> connection_;
   const LogOptions options_;
-  LogTable table_;
+  const PositionKeeper keeper_;
+  LogFeed feed_;
+  LogTables tables_;
+  PositionRecord record_;
+  std::optional<LogPosition> recorded_;  ///< The record as it was last read or written.
   LogPosition position_;
+  bool is_from_record_{false};  ///< position_ was taken from the record, not from the caller.
+  bool keeps_record_{false};
+  bool has_signed_off_{false};
+  std::string trouble_;  ///< For LogBatch::trouble.
 
  private:
-  class ExistingRows;
+  void choose_position(const std::string& given);
+  void require_no_earlier_slot();
+  void follow_other_table();
+  void read_table_row();
+  bool push(LogTable& table, std::span<const Value> values, MappedRow row, Timestamp written);
+  void check_zone(LogTable& table, const MappedRow& row, std::optional<Timestamp> committed);
+  void follow_delayed_rows();
+  [[nodiscard]] bool read_to_end();
 
-  void read_existing_row();
-  void push(LogRow row);
-
-  std::unique_ptr<ExistingRows> existing_;
+  std::optional<TableRead> table_read_;
+  /// The newest rows of a table read, which the log may have too. They are sorted when that read is over.
+  std::vector<std::uint64_t> read_from_table_;
+  std::uint64_t table_rows_{0};
   LogBatch batch_{.is_milestone = true};
+  std::vector<std::size_t> delayed_;  ///< The rows of batch_ that are delayed, and have come from the log.
   std::size_t batch_bytes_{0};
+  std::string returned_;  ///< The position of the last batch.
   std::string transaction_;
   Timestamp committed_{};
   std::uint64_t ordinal_{0};  ///< The number of the last row within its transaction.
   Duration checked_at_{steady_time()};
+  bool has_unchecked_rows_{false};
   bool is_streaming_{false};
+  bool has_warned_of_zone_{false};
+  bool has_warned_of_order_{false};
 };
 
 /// Throws StorageError for the first finding that is an error.
@@ -79,7 +130,7 @@ class ServerLog : public IChangeLog {
 
   [[nodiscard]] const Settings& settings() const noexcept final { return options_.settings; }
 
-  [[nodiscard]] std::unique_ptr<ILogReader> connect(PositionKeeper keeper) const final {
+  [[nodiscard]] std::unique_ptr<ILogReader> connect(PositionKeeper keeper) const override {
     return std::make_unique<Reader>(login_, options_, keeper);
   }
 

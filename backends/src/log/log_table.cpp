@@ -20,6 +20,27 @@ bool is_content(std::string_view field) {
          !(backends::is_among(backends::kWritten, field) || field == "publish_status" || field == "deleted");
 }
 
+/// Any result is safe, but it should keep the order of numbers, times, and keys such as ULIDs and UUIDs of version 7.
+std::uint64_t rank_of(std::string_view text) {
+  if (const auto number = detail::parse_number<std::uint64_t>(text)) return *number;
+  if (text.size() > 4 && text[4] == '-')
+    if (const auto written = read_written_time(text))
+      return static_cast<std::uint64_t>(std::max(written->time, Timestamp{}).time_since_epoch().count());
+  std::uint64_t rank = 0;
+  for (int digits = 0; digits < 12; ++digits) {
+    if (text.starts_with('-')) text.remove_prefix(1);
+    const std::string_view digit = text.substr(0, 1);
+    rank = rank * 36 + detail::parse_number<std::uint64_t>(digit, 36).value_or(0);
+    text.remove_prefix(digit.size());
+  }
+  return rank;
+}
+
+bool rises(const Column& column) {
+  return backends::holds_integers(column) || backends::holds_times(column) || column.type.starts_with("decimal") ||
+         column.type == "numeric";
+}
+
 }  // namespace
 
 /// Makes the fields of one row.
@@ -27,9 +48,10 @@ class LogTable::Row {
  public:
   Row(LogTable& table, std::span<const Value> values) : table_(table), model_(table.model_), values_(values) {}
 
-  LogRow take(std::optional<Timestamp> written, const std::string& generation) {
+  MappedRow take(std::optional<Timestamp> written, const std::string& generation) {
     row_.fields.reserve(12);
     number_ = text("event_no").value_or("");
+    const std::uint64_t of_number = detail::fnv1a(number_);
     if (number_.empty()) number_ = number_by_key(generation);
     const std::optional<Timestamp> due = time("next_retry_time");
     const bool passes = due && setting(detail::kWhileDelayedField) == "pass";
@@ -42,18 +64,35 @@ class LogTable::Row {
     add("event_version", whole_number("event_version"));
     add("max_retry_count", whole_number("max_retry_count"));
     if (due) add("next_retry_time", format_time(*due));
-    if (const auto created = time("create_time"); created || written)
-      add("create_time", format_time(created ? *created : *written));
+    is_local_ = false;
+    const std::optional<Timestamp> created = time("create_time");
+    if (created || written) add("create_time", format_time(created ? *created : *written));
     const std::string type = text(detail::kContentTypeField).value_or("");
     row_.payload = backends::payload_of(raw("event_payload", type));
     add("event_headers", headers(type));
     if (const Origin* payload = origin("event_payload"); payload != nullptr && payload->column == kNoColumn)
       refuse("event_payload", "is not in the log");
     if (!flaw_.empty()) add(LogRow::kFlaw, std::move(flaw_));
-    return std::move(row_);
+    const RowMark mark{rank_of(value_at(table_.rank_place_).value_or("")), fingerprint(of_number)};
+    return {std::move(row_), mark, due, created, created && is_local_ && table_.assumes_zone_};
   }
 
  private:
+  /// The payload tells a row from an earlier one with its key. JSON has other blanks in the log than in the table.
+  [[nodiscard]] std::uint64_t fingerprint(std::uint64_t hash) const {
+    hash = detail::fnv1a(table_.name_, hash);
+    for (const std::size_t column : table_.key_places_)
+      hash = detail::fnv1a(value_at(column).value_or(""), hash * detail::kFnvPrime);
+    std::size_t left = 256;
+    for (const char& c : row_.payload) {
+      if (c != ' ') hash = detail::fnv1a({&c, 1}, hash);
+      if (c != ' ' && --left == 0) break;
+    }
+    // Fingerprints are added up, so those of like rows must not differ by like amounts.
+    for (int round = 0; round < 2; ++round) hash = (hash ^ hash >> 31U) * 0x9E3779B97F4A7C15U;
+    return hash;
+  }
+
   void add(std::string_view name, std::optional<std::string> value) {
     if (value) row_.fields.emplace_back(name, std::move(*value));
   }
@@ -151,7 +190,8 @@ class LogTable::Row {
     if (!read && from.path && field == "next_retry_time") refuse(field, "holds no time that waybill can read");
     if (!read) return std::nullopt;
     const bool is_utc = !from.path && table_.columns_[from.column].type.starts_with(table_.server_.utc_type);
-    return storable_time(read->is_local && !is_utc ? table_.to_utc(read->time) : read->time);
+    is_local_ = read->is_local && !is_utc;
+    return storable_time(is_local_ ? table_.to_utc(read->time) : read->time);
   }
 
   [[nodiscard]] backends::RawValue raw(std::string_view field, const std::string& type) const {
@@ -180,29 +220,77 @@ class LogTable::Row {
   LogRow row_;
   std::string number_;
   std::string flaw_;
+  bool is_local_{false};  ///< The last time that was read names no zone.
 };
 
-LogTable::LogTable(backends::Statements& statements, TableModel model, Server server)
-    : statements_(statements), given_(std::move(model)), server_(server) {
-  describe();
-}
-
-void LogTable::describe() {
+LogTable::LogTable(backends::Statements& statements, const TableModel& model, Server server, const Shard& shard)
+    : statements_(statements), server_(server), name_(shard.name), database_(shard.database), model_(model) {
   const backends::Driver& driver = statements_.driver();
-  std::tie(model_, facts_) = backends::read_fitting_model(statements_, given_);
+  if (!name_.empty()) model_.table = shard.table;
+  std::tie(model_, facts_) = backends::read_fitting_model(statements_, TableModel(model_));
   key_ = backends::key_of(facts_, model_);
-  const bool is_ours = model_.table == "biz_outbox_event" && model_.time_zone.empty() && !driver.writers_zone;
+  const bool is_ours = backends::is_message_table(model) ||
+                       (model.table == "biz_outbox_event" && model.time_zone.empty() && !driver.writers_zone);
   zone_ = backends::configured_zone(driver, is_ours ? *known_table("biz_message_event") : model_);
+  assumes_zone_ = is_ours ? !driver.own_zone : model.time_zone.empty() && !driver.writers_zone;
   std::shared_ptr<const backends::ColumnTimes> times = driver.dialect->times_of(statements_, model_, facts_);
   condition_ = model_.filter.empty() ? "" : driver.dialect->filter_on(facts_, model_.filter);
-  if (backends::RowCopies::are_needed(model_)) return;
-  TableModel alive = model_;
-  alive.status.failed.clear();  // What another sender has given up is not sent, unless that status is also for retries.
-  condition_ = backends::AdoptedTable(std::move(alive), facts_, std::move(times), *driver.dialect)
-                   .render("({live}{or_unset}) AND {not_deleted} AND {filter}");
+  has_status_ = !backends::RowCopies::are_needed(model_);
+  if (has_status_) {
+    TableModel alive = model_;
+    alive.status.failed
+        .clear();  // What another sender has given up is not sent, unless that status is for retries too.
+    condition_ = backends::AdoptedTable(std::move(alive), facts_, std::move(times), *driver.dialect)
+                     .render("({live}{or_unset}) AND {not_deleted} AND {filter}");
+  }
+  if (!name_.empty()) model_.table = name_;  // Numbers that are made of keys must differ between the tables.
 }
 
-std::string LogTable::quoted_name() const { return statements_.driver().dialect->quoted_table(facts_.name); }
+std::string LogTable::quoted_name() const {
+  const backends::Dialect& dialect = *statements_.driver().dialect;
+  return (database_.empty() ? "" : dialect.quoted(database_) + ".") + dialect.quoted_table(facts_.name);
+}
+
+// Each of several tables may count its keys for itself.
+std::string LogTable::rank_column() const {
+  if (!model_.order.empty()) return model_.order;
+  const bool has_rising_key = key_.size() == 1 && rises(*facts_.column(key_[0])) && name_.empty();
+  return has_rising_key || !has_create_time() ? key_.back() : model_.columns.at("create_time");
+}
+
+bool LogTable::has_rising_ranks() const { return rises(*facts_.column(rank_column())); }
+
+LogTable::Order LogTable::order() const {
+  const backends::Dialect& dialect = *statements_.driver().dialect;
+  const auto term = [&](const std::string& name) {
+    return SortTerm{"t." + dialect.quoted(name), *facts_.column(name)};
+  };
+  Order order;
+  if (!model_.order.empty()) {
+    order.terms = {term(model_.order)};
+  } else if (!rises(*facts_.column(key_.back()))) {
+    if (server_.order_of_writing != nullptr) order = server_.order_of_writing(*this);
+    const std::string by = has_create_time()      ? "by create_time"
+                           : !order.terms.empty() ? "as their transactions began to write"
+                                                  : "by their key";
+    order.doubt = "the rows that were in table " + facts_.name + " have come " + by +
+                  ", which may not be the order of their commits; if a column has that order, name it with `order`";
+    if (has_create_time()) order.terms.insert(order.terms.begin(), term(model_.columns.at("create_time")));
+  }
+  for (const std::string& name : key_) order.terms.push_back(term(name));
+  for (const auto& [value, column] : order.terms) {
+    // The text of such a value is rounded, or does not compare as the value sorts.
+    for (const char* inexact : {"float", "double", "real", "enum", "set", "bit", "json"})
+      if (column.type.starts_with(inexact)) return {order.terms, "", order.doubt};
+    order.signature += value + column.type + column.collation;
+  }
+  order.signature = detail::hex_digits(detail::fnv1a(order.signature));
+  return order;
+}
+
+std::string LogTable::as_parameter(const Column& column, const std::string& value) const {
+  return server_.holds_bytes(column) ? statements_.driver().dialect->bytes_parameter(value) : value;
+}
 
 std::vector<std::string> LogTable::condition_columns() const {
   std::vector<std::string> names;
@@ -248,6 +336,7 @@ void LogTable::bind(std::vector<Column> columns) {
   headers_ = backends::header_fields(model_);
   key_places_.clear();
   for (const std::string& name : key_) key_places_.push_back(place_of(name));
+  rank_place_ = place_of(rank_column());
 
   std::string row = "1 AS waybill_one";
   condition_places_.clear();
@@ -259,20 +348,17 @@ void LogTable::bind(std::vector<Column> columns) {
   check_ = "SELECT 1 FROM (SELECT " + row + ") AS t WHERE " + condition_;
 }
 
-std::string LogTable::bind_existing() {
+std::string LogTable::select(std::span<const SortTerm> more) {
   const backends::Dialect& dialect = *statements_.driver().dialect;
   std::vector<std::string> values;
-  for (const Column& column : facts_.columns) {
-    std::string value = uses(column.name) ? dialect.in_row(column) : "NULL";
+  const auto add = [&](std::string value, const Column& column) {
     if (column.type.starts_with("bit(")) value += " + 0";  // The log has such a column as a number too.
     values.push_back(server_.holds_bytes(column) ? value : dialect.text_of(value));
-  }
+  };
   bind(facts_.columns);
-  std::vector<std::string> order;
-  if (!model_.order.empty()) order.push_back("t." + dialect.quoted(model_.order));
-  for (const std::string& name : key_) order.push_back("t." + dialect.quoted(name));
-  return "SELECT /* report */ " + backends::list_of(values) + " FROM " + quoted_name() + " AS t" +
-         (condition_.empty() ? "" : " WHERE " + condition_) + " ORDER BY " + backends::list_of(order);
+  for (const Column& column : facts_.columns) add(needs(values.size()) ? dialect.in_row(column) : "NULL", column);
+  for (const SortTerm& term : more) add(term.value, term.column);
+  return "SELECT /* report */ " + backends::list_of(values) + " FROM " + quoted_name() + " AS t";
 }
 
 // Only the server knows what the filter means. Few rows differ in a status or a tenant, so it is seldom asked.
@@ -297,19 +383,40 @@ bool LogTable::is_event(std::span<const Value> values) {
   return holds;
 }
 
-LogRow LogTable::row_of(std::span<const Value> values, std::optional<Timestamp> written,
-                        const std::string& generation) {
+MappedRow LogTable::row_of(std::span<const Value> values, std::optional<Timestamp> written,
+                           const std::string& generation) {
   return Row(*this, values).take(written, generation);
 }
 
-Timestamp LogTable::to_utc(Timestamp local) {
-  if (zone_) return zone_->to_utc(local);
+std::string LogTable::key_words(std::span<const Value> values) const {
+  std::vector<std::string> words;
+  for (const std::size_t place : key_places_) words.push_back(word_of(place == kNoColumn ? Value{} : values[place]));
+  return backends::list_of(words, " ");
+}
+
+// A row may tell of an earlier time than its commit for many reasons, so only the server's own offset counts as a sign.
+std::string LogTable::doubt_of_zone(Timestamp created, std::optional<Timestamp> committed) {
+  constexpr Duration kLeastOffset = std::chrono::minutes{14};
+  const Duration shift = created - (committed ? *committed : SystemClock{}.now());
+  if (committed ? std::chrono::abs(shift) < kLeastOffset : shift < kLeastOffset) return {};
+  const Duration assumed = zone_ ? zone_->offset_at(created) : server_offset();
+  const Duration other = assumed == Duration{0} ? server_offset() : Duration{0};
+  const Duration rest = shift - (other - assumed);
+  if (other == assumed || rest > std::chrono::minutes{1} || (committed && rest < -std::chrono::minutes{1})) return {};
+  return "the times of table " + facts_.name + " seem to be written in the zone " + backends::format_offset(other) +
+         ", and are read in " + backends::format_offset(assumed) + ", so delayed events are sent at the wrong time; " +
+         "add time_zone=" + backends::format_offset(other) + " to the source's URL, or the zone's name";
+}
+
+Duration LogTable::server_offset() {
   auto& [offset, read_at] = server_offset_;
   if (!read_at || steady_time() - *read_at > std::chrono::minutes{1}) {
-    offset = backends::server_offset(statements_, model_.time_zone).value_or(Duration{0});
+    offset = backends::server_offset(statements_, zone_ ? "" : model_.time_zone).value_or(Duration{0});
     read_at = steady_time();
   }
-  return local - offset;
+  return offset;
 }
+
+Timestamp LogTable::to_utc(Timestamp local) { return zone_ ? zone_->to_utc(local) : local - server_offset(); }
 
 }  // namespace waybill::logs

@@ -19,38 +19,92 @@ namespace waybill::logs {
 /// A column's value as SELECT shows it, in UTF-8; bytes as they are; nullopt for NULL.
 using Value = std::optional<std::string_view>;
 
-/// Confined to the thread of its connection. Throws StorageError.
+struct MappedRow {
+  LogRow row{};
+  RowMark mark{};
+  std::optional<Timestamp> due{};
+  std::optional<Timestamp> created{};  ///< The time is set only if the row has one.
+  bool is_in_assumed_zone{false};      ///< That time names no zone, and neither has the user.
+};
+
+/// A table as it was described when this object was made. Confined to the thread of its connection. Throws
+/// StorageError.
 class LogTable {
  public:
+  struct SortTerm {
+    std::string value;  ///< SQL, in which the table is `t`.
+    Column column;      ///< Its type.
+  };
+  /// The order in which the table's rows are read.
+  struct Order {
+    std::vector<SortTerm> terms{};
+    /// While this word stays the same, so does each row's place. It is empty if the terms can't be compared exactly.
+    std::string signature{};
+    std::string doubt{};  ///< Says why this may not be the order of commits, or is empty.
+  };
   /// What differs between the servers.
   struct Server {
     std::string_view utc_type;  ///< Times of types that begin so are in UTC, unless they have an offset.
     /// Returns SQL that turns a text parameter into a value that compares like those of the column.
     std::string (*parameter_like)(const Column&);
     bool (*holds_bytes)(const Column&);
+    std::string_view own_schema;  ///< The query returns the connection's schema.
+    std::string_view
+        tables_like;  ///< The query returns SCHEMA.TABLE for the tables whose names are LIKE its parameter.
+    bool schemas_are_databases{false};
+    bool sorts_nulls_first{false};
+    std::string_view awaiting_commit{};  ///< The end of a SELECT that waits for rows whose commit is not visible yet.
+    std::string_view hides_rows{};       ///< The query returns whether the session may not see all rows of a table.
+    /// If it is set, it returns the order in which the rows were written.
+    Order (*order_of_writing)(const LogTable&){nullptr};
+  };
+  /// One of the tables that fit a pattern.
+  struct Shard {
+    std::string name;        ///< As LogTables names it.
+    std::string table;       ///< As the catalogue's queries take it.
+    std::string database{};  ///< That of `table`, where they can't be told.
   };
 
-  LogTable(backends::Statements& statements, TableModel model, Server server);
+  /// Throws `schema` if the model does not fit the table.
+  LogTable(backends::Statements& statements, const TableModel& model, Server server, const Shard& shard);
 
-  /// Reads the table's definition again. Throws `schema` if the model does not fit it.
-  void describe();
+  /// Returns the name that LogTables has for it.
+  [[nodiscard]] const std::string& name() const noexcept { return name_; }
+  /// Makes this the description of another table of its pattern.
+  void stand_in_for(const std::string& name) { model_.table = name_ = name; }
   [[nodiscard]] const backends::TableFacts& facts() const noexcept { return facts_; }
+  [[nodiscard]] const std::vector<std::string>& key() const noexcept { return key_; }
+  [[nodiscard]] const Server& server() const noexcept { return server_; }
+  [[nodiscard]] backends::Statements& statements() const noexcept { return statements_; }
   [[nodiscard]] std::string quoted_name() const;
   /// Returns whether the mapping or its filter reads the table's column of this name.
   [[nodiscard]] bool uses(const std::string& column) const;
+  [[nodiscard]] bool has_status() const noexcept { return has_status_; }
+  [[nodiscard]] bool has_create_time() const { return model_.columns.contains("create_time"); }
+  /// Returns whether RowMark::rank comes from a number or a time.
+  [[nodiscard]] bool has_rising_ranks() const;
+  /// The SQL holds for the rows that are events. It is empty if all are.
+  [[nodiscard]] const std::string& condition() const noexcept { return condition_; }
+  [[nodiscard]] Order order() const;
+  /// Returns a value as a parameter of Server::parameter_like() takes it.
+  [[nodiscard]] std::string as_parameter(const Column& column, const std::string& value) const;
 
   /// Says which columns the following rows have. They are those of the table when the rows were written.
   void bind(std::vector<Column> columns);
-  /// Returns a SELECT of the unfinished rows in their order, and binds its columns.
-  [[nodiscard]] std::string bind_existing();
+  /// Returns a SELECT of all rows, with `more` values behind their columns, and binds those columns.
+  [[nodiscard]] std::string select(std::span<const SortTerm> more);
   /// Returns whether the bound column is read. The others may be given as NULL.
   [[nodiscard]] bool needs(std::size_t column) const { return needed_[column]; }
 
   /// Returns false for a row that the filter leaves out, or that was inserted as finished.
   [[nodiscard]] bool is_event(std::span<const Value> values);
   /// `written` stands in for a missing create_time, and `generation` is that of LogPosition.
-  [[nodiscard]] LogRow row_of(std::span<const Value> values, std::optional<Timestamp> written,
-                              const std::string& generation);
+  [[nodiscard]] MappedRow row_of(std::span<const Value> values, std::optional<Timestamp> written,
+                                 const std::string& generation);
+  /// Returns word_of() for each part of the key, with blanks between them.
+  [[nodiscard]] std::string key_words(std::span<const Value> values) const;
+  /// Returns a warning if a row's time shows that its writer has another zone than the one assumed.
+  [[nodiscard]] std::string doubt_of_zone(Timestamp created, std::optional<Timestamp> committed);
 
  private:
   static constexpr std::size_t kNoColumn = SIZE_MAX;
@@ -62,17 +116,22 @@ class LogTable {
 
   [[nodiscard]] std::size_t place_of(const std::string& name);
   [[nodiscard]] std::vector<std::string> condition_columns() const;
+  [[nodiscard]] std::string rank_column() const;
+  [[nodiscard]] Duration server_offset();
   [[nodiscard]] Timestamp to_utc(Timestamp local);
 
   backends::Statements& statements_;
-  const TableModel given_;
   const Server server_;
+  std::string name_;
+  const std::string database_;
   TableModel model_;
   backends::TableFacts facts_;
   std::vector<std::string> key_;
-  std::string condition_;  ///< The SQL holds for the rows that are events; it is empty if all are.
+  std::string condition_;
+  bool has_status_{false};
+  bool assumes_zone_{false};
   std::shared_ptr<const backends::TimeZone> zone_;
-  std::pair<Duration, std::optional<Duration>> server_offset_;  ///< Without zone_: the offset, and when it was read.
+  std::pair<Duration, std::optional<Duration>> server_offset_;  ///< The offset, and when it was read.
 
   std::vector<Column> columns_;
   std::vector<bool> needed_;
@@ -80,6 +139,7 @@ class LogTable {
   std::map<std::string, Origin, std::less<>> origins_;
   std::set<std::string> headers_;  ///< The fields that are one header each.
   std::vector<std::size_t> key_places_;
+  std::size_t rank_place_{kNoColumn};
   std::vector<std::size_t> condition_places_;
   std::string check_;                               ///< The SQL applies condition_ to the values of those places.
   std::unordered_map<std::string, bool> verdicts_;  ///< The results of check_, by its parameters.

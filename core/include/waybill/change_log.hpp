@@ -4,6 +4,8 @@
 
 #include <cstddef>
 #include <memory>
+#include <optional>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -17,6 +19,10 @@ namespace waybill {
 struct LogRow {
   /// The field of this name says why the row can't be an event.
   static constexpr const char* kFlaw = "flaw";
+  /// The field of this name is what ILogReader::look_up() and erase() find the row by. It begins with the source's
+  /// name, followed by kDelayed if the application may still cancel the event or change its due time.
+  static constexpr const char* kReference = "reference";
+  static constexpr const char* kDelayed = " delayed ";
 
   /// Columns of biz_outbox_event, but for the payload, with their values as text. NULL values are left out.
   std::vector<std::pair<std::string, std::string>> fields{};
@@ -25,11 +31,28 @@ struct LogRow {
 };
 
 struct LogBatch {
-  std::vector<LogRow> rows{};         ///< The rows are in the order of their commits.
-  std::string position{};             ///< A reader that starts here goes on behind these rows.
-  std::vector<std::string> losses{};  ///< Each is a sentence on rows that may have been missed.
-  bool has_caught_up{false};          ///< All that was committed when the reader started has been returned.
-  bool is_milestone{false};           ///< The position is to be saved before more is read, as the first one is.
+  std::vector<LogRow> rows{};           ///< The rows are in the order of their commits.
+  std::string position{};               ///< A reader that starts here goes on behind these rows.
+  std::vector<std::string> losses{};    ///< Each is a sentence on rows that may have been missed.
+  bool has_caught_up{false};            ///< All that was committed when the reader started has been returned.
+  bool is_milestone{false};             ///< The position is to be saved before more is read, as the first one is.
+  std::vector<std::string> warnings{};  ///< Each is a sentence for the source's log.
+  std::string trouble{};                ///< Says why new commits do not reach this server's log, or is empty.
+};
+
+/// Who reads, and for which store.
+struct LogFeed {
+  std::string reader{};  ///< No other run of a source has this name.
+  std::string store{};   ///< The origin of a store that keeps the position; otherwise it is empty.
+  std::string file{};    ///< That store's file, if it has one, for messages.
+  bool adopts{false};    ///< Go on even if the log has fed another store, or the position is another database's.
+  std::string seek{};    ///< If it is not empty, go on from this place; seek_log() lists the forms.
+};
+
+/// What the table says of a delayed event now.
+struct RowState {
+  bool is_wanted{true};            ///< The row is still there, and is neither cancelled nor finished.
+  std::optional<Timestamp> due{};  ///< Without a time it is due at once.
 };
 
 /// The connections of one reader. Thread-compatible. Throws StorageError, after which it is only good for destruction.
@@ -42,6 +65,23 @@ class ILogReader {
   [[nodiscard]] virtual LogBatch read(Duration wait, std::size_t most_bytes) = 0;
   /// Says that nothing before this position of a batch is needed again, so that the server may discard it.
   virtual void confirm(const std::string& position) = 0;
+
+  /// May be called before start(), which then throws if the log feeds another store.
+  virtual void introduce(const LogFeed& /*feed*/) {}
+  /// Says that the caller's store has finished all events before this position, so that another store could go on
+  /// from there.
+  virtual void note_delivered(const std::string& /*position*/) {}
+  /// Ends the reading at `position`, of which the part up to `delivered` is finished. Returns the position to be saved
+  /// and confirmed, which may lie further on, with no row in between.
+  [[nodiscard]] virtual std::string sign_off(const std::string& position, const std::string& /*delivered*/) {
+    return position;
+  }
+  /// Returns a state for each reference, or nullopt where the table can't tell.
+  [[nodiscard]] virtual std::vector<std::optional<RowState>> look_up(std::span<const std::string> references) {
+    return std::vector<std::optional<RowState>>(references.size());
+  }
+  /// Deletes these rows from the table, unless they have changed since they were read.
+  virtual void erase(std::span<const std::string> /*references*/) {}
 };
 
 /// Who remembers a reader's position from one run to the next.
@@ -51,11 +91,12 @@ enum class PositionKeeper { caller, log };
 class IChangeLog {
  public:
   struct Settings {
-    std::string name{};       ///< The source's name, which stays the same on another host.
-    std::string shown{};      ///< The URL without secrets.
-    std::size_t in_flight{};  ///< The most rows of a batch.
-    std::size_t buffer{};     ///< The bytes of undelivered events that a store in memory may hold.
-    Duration timeout{};       ///< The longest silence of the server.
+    std::string name{};                      ///< The source's name, which stays the same on another host.
+    std::string shown{};                     ///< The URL without secrets.
+    std::size_t in_flight{};                 ///< The most rows of a batch.
+    std::size_t buffer{};                    ///< The bytes of undelivered events that a store in memory may hold.
+    Duration timeout{};                      ///< The longest silence of the server.
+    std::optional<Duration> delete_after{};  ///< If it is set, rows are deleted so long after their delivery.
   };
 
   virtual ~IChangeLog() = default;
@@ -66,6 +107,10 @@ class IChangeLog {
   [[nodiscard]] virtual std::vector<Finding> diagnose() const = 0;
   /// Removes what readers have left on the server, and returns a name for each such thing.
   [[nodiscard]] virtual std::vector<std::string> remove() const = 0;
+  /// Returns named facts on where the source stands. `position` is that of its store, or empty. Changes nothing.
+  [[nodiscard]] virtual std::vector<std::pair<std::string, std::string>> describe(const std::string& position) const {
+    return {{"position", position}};
+  }
 };
 
 }  // namespace waybill

@@ -29,6 +29,8 @@ struct SourceStatus {
 class IEventSource {
  public:
   virtual ~IEventSource() = default;
+  /// Is called once before run(), and before the service begins to deliver.
+  virtual void prepare() noexcept {}
   /// Takes events in until stop() is called or the source has no more. It waits out what waiting can mend; an
   /// exception ends the whole service, whose run() then throws it.
   virtual void run() = 0;

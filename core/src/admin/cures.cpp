@@ -62,7 +62,7 @@ class CureWriter {
       case dead:
         return for_dead();
       case source_failing:
-        return "check the broker and the source's URL; the source keeps trying";
+        return "do what the source says, or check its URL and its broker or database; it keeps trying";
       case source_lagging:
         return "messages come faster than they are stored: check the store's load, or add a consumer";
       case blocked:

@@ -7,6 +7,7 @@
 #include "admin/holdups.hpp"
 #include "subscriptions/inspection.hpp"
 #include "waybill/detail/route_commands.hpp"
+#include "waybill/detail/source_notes.hpp"
 #include "waybill/detail/with_subscriptions.hpp"
 #include "waybill/detail/wording.hpp"
 
@@ -84,6 +85,7 @@ void add_holdups_of_subscriptions([[maybe_unused]] IEventRepository& store,
 }
 
 void add_problem(const ListedSource& source, Timestamp now, std::vector<Problem>& problems) {
+  if (source.trouble.find(kAnotherReader) != std::string::npos) return;
   Problem problem{Problem::Kind::source_failing, source.name, {}, source.behind_since, source.lag.value_or(0)};
   problem.reason = source.trouble;
   problem.detail = "source " + source.name + " is failing: " + source.trouble;

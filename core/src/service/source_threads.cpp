@@ -14,6 +14,7 @@ SourceThreads::~SourceThreads() {
 
 void SourceThreads::start(const std::function<void()>& on_error) {
   running_ = sources_.size();
+  for (const auto& source : sources_) source->prepare();
   for (const auto& source : sources_)
     threads_.emplace_back([this, &source = *source, on_error] {
       try {

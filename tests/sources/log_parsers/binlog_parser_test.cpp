@@ -285,21 +285,16 @@ TEST_CASE_METHOD(ScriptedBinlog, "binlog: each file says anew whether events hav
   }
 }
 
-TEST_CASE_METHOD(ScriptedBinlog, "binlog: without GTIDs, a file of the same name and another time is another file") {
+TEST_CASE_METHOD(ScriptedBinlog, "binlog: the place has the time at which its file was begun") {
   describe_format(false);
   (void)read();
-  mysql::BinlogPlace place = parser->place();
-  place.has_gtids = GENERATE(false, true);
-  const std::string file = GENERATE("log.000001", "log.000002");
-  const bool is_later = GENERATE(false, true);
-  follow(place, {});
-  rotate(file);
-  seconds += is_later ? 1 : 0;
+  CHECK(parser->place().file_begun == seconds++);
+  rotate("log.000002");
+  (void)read();
+  CHECK(parser->place().file_begun == 0);
   describe_format(false);
-  if (!place.has_gtids && file == place.file && is_later)
-    CHECK_THROWS_AS(read(), mysql::LogGone);
-  else
-    CHECK_NOTHROW(read());
+  (void)read();
+  CHECK(parser->place().file_begun == seconds);
 }
 
 TEST_CASE_METHOD(ScriptedBinlog, "binlog: a reader has caught up at the end that the log had, between transactions") {
@@ -381,26 +376,37 @@ TEST_CASE("binlog: a statement alters, empties or fills the table only if it nam
   const auto check = [](mysql::StatementEffect effect, std::initializer_list<const char*> statements) {
     for (const char* sql : statements) {
       INFO(sql);
-      CHECK(mysql::effect_on({"shop", "outbox"}, "shop", sql) == effect);
+      CHECK(mysql::effect_on({"shop", "outbox"}, "shop", sql).kind == effect);
     }
   };
   check(inserts,
         {"INSERT INTO outbox VALUES (1)", "insert low_priority ignore `shop` . `outbox` SET a = 1",
          "REPLACE DELAYED outbox VALUES (1)", "INSERT HIGH_PRIORITY INTO \"outbox\"(a) VALUES (1)",
          "LOAD DATA INFILE 'orders' REPLACE INTO TABLE outbox", "/* a */ -- b\n# c\n INSERT outbox SET a = 1"});
-  check(empties, {"TRUNCATE outbox", "truncate table shop.outbox", "CREATE OR REPLACE TABLE outbox (a INT)",
-                  "/*!50100 TRUNCATE */ outbox", "/*M!100100 TRUNCATE outbox */"});
-  check(alters, {"ALTER TABLE outbox ADD a INT", "DROP TABLE IF EXISTS orders, outbox", "RENAME TABLE new TO outbox"});
+  check(empties, {"TRUNCATE outbox", "truncate table shop.outbox", "/*!50100 TRUNCATE */ outbox",
+                  "/*M!100100 TRUNCATE outbox */"});
+  check(replaces, {"CREATE OR REPLACE TABLE outbox (a INT)", "DROP TABLE IF EXISTS orders, outbox"});
+  check(moves, {"RENAME TABLE new TO outbox", "ALTER TABLE new RENAME outbox", "ALTER TABLE outbox ADD a INT FIRST",
+                "ALTER TABLE outbox MODIFY a INT AFTER b", "ALTER TABLE outbox CHANGE a b INT",
+                "ALTER TABLE outbox DROP `key`", "ALTER ONLINE TABLE outbox DROP INDEX i, DROP COLUMN a",
+                "ALTER TABLE outbox RENAME COLUMN a TO b"});
+  check(alters,
+        {"ALTER TABLE outbox ADD `first` INT COMMENT 'after'", "ALTER TABLE outbox DROP INDEX i, RENAME KEY a TO b",
+         "CREATE TABLE IF NOT EXISTS outbox (a INT)", "CREATE INDEX i ON outbox (a)", "DROP INDEX i ON outbox",
+         "CREATE TABLE copy LIKE outbox", "ALTER TABLE a ADD b INT REFERENCES outbox (id) FIRST"});
   check(none, {"", "UPDATE outbox SET a = 1", "DELETE FROM outbox", "INSERT INTO orders SELECT * FROM outbox",
                "TRUNCATE other.outbox", "TRUNCATE outbox.orders", "TRUNCATE OUTBOX", "TRUNCATE outbox_2",
                "TRUNCATE outbox$", "TRUNCATE outbox2", "TRUNCATE outbox\u00e9", "TRUNCATE /* outbox */ orders",
                "TRUNCATE orders -- outbox", "INSERT INTO `table` SELECT * FROM outbox", "/* TRUNCATE outbox"});
-  CHECK(mysql::effect_on({"shop", "outbox"}, "shop", "CREATE TABLE copy LIKE outbox") != empties);
-  CHECK(mysql::effect_on({"shop", "outbox"}, "other", "TRUNCATE outbox") == none);
-  CHECK(mysql::effect_on({"shop", "table"}, "other", "TRUNCATE TABLE shop.`table`") == empties);
-  CHECK(mysql::effect_on({"shop", "table"}, "shop", "TRUNCATE TABLE `table`") == empties);
-  CHECK(mysql::effect_on({"Shop", "Outbox", true}, "SHOP", "TRUNCATE OUTBOX") == empties);
-  CHECK(mysql::effect_on({"Shop", "Outbox", true}, "other", "TRUNCATE OUTBOX") == none);
+  const mysql::FollowedTable shards{"shop_*", "outbox_?", false, true};
+  CHECK(mysql::effect_on(shards, "shop_1", "DROP TABLE outbox_1, outbox_10, shop_2.outbox_2, shop.outbox_3").tables ==
+        std::vector<std::string>{"shop_1.outbox_1", "shop_2.outbox_2"});
+  CHECK(mysql::effect_on(shards, "shop_1", "CREATE TABLE outbox_2 LIKE outbox_1").tables.size() == 1);
+  CHECK(mysql::effect_on({"shop", "outbox"}, "other", "TRUNCATE outbox").kind == none);
+  CHECK(mysql::effect_on({"shop", "table"}, "other", "TRUNCATE TABLE shop.`table`").kind == empties);
+  CHECK(mysql::effect_on({"shop", "table"}, "shop", "TRUNCATE TABLE `table`").kind == empties);
+  CHECK(mysql::effect_on({"Shop", "Outbox", true}, "SHOP", "TRUNCATE OUTBOX").kind == empties);
+  CHECK(mysql::effect_on({"Shop", "Outbox", true}, "other", "TRUNCATE OUTBOX").kind == none);
 }
 
 }  // namespace waybill::test::formats

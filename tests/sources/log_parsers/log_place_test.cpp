@@ -1,8 +1,11 @@
 // Sets of GTIDs, the text in which a reader's position is stored, and the times that rows hold.
 
+#include <random>
+
 #include "log/log_position.hpp"
 #include "log/log_times.hpp"
 #include "scripted_binlog.hpp"
+#include "support/seed.hpp"
 
 namespace waybill::test::formats {
 
@@ -57,8 +60,54 @@ TEST_CASE("log: a position that an earlier run has stored is read, and written t
        {"", "existing\n", "altered\n", "column the id\t\tint unsigned\ncolumn b\t COLLATE c\ttext\n"})
     CHECK(logs::LogPosition::parse(lines + "unknown line\n" + more).text() == lines + more);
   CHECK(logs::LogPosition::parse("existing\n").reads_existing);
-  CHECK(logs::LogPosition::parse("altered\n").may_be_altered);
-  CHECK(logs::LogPosition::parse("column a\tb\tc\n").columns.at(0).type == "c");
+  CHECK(logs::LogPosition::parse("altered\n").shapes.at("").may_be_moved);
+  CHECK(logs::LogPosition::parse("column a\tb\tc\n").shapes.at("").columns.at(0).type == "c");
+}
+
+TEST_CASE("log: a position keeps all its facts, and tables that are alike share their lines") {
+  logs::LogPosition position{.reader = "a b", .turn = 2, .store = "s", .written = Timestamp{Duration{3}}};
+  position.has_outlasted = position.is_complete = position.fills_gap = true;
+  position.seen.add({7, UINT64_MAX});
+  const logs::TableShape shape{{{.name = "id", .type = "int", .collation = {}}}};
+  position.shapes = {{"shop.a b", shape}, {"shop.c", shape}, {"shop.d", {shape.columns, true}}};
+  const std::string text = position.text();
+  CHECK_THAT(
+      text,
+      Contains("reader a b\nturn 2\nstore s\nwritten 3\ncomplete\noutlasted\ngap\nseen 7 7:1:ffffffffffffffff\n"));
+  CHECK_THAT(text, Contains("tables =shop.a%20b =shop.c\ncolumn id\t\tint\ntables =shop.d\nextended\ncolumn id"));
+  CHECK(logs::LogPosition::parse(text).text() == text);
+  for (const std::optional<std::string>& value : {std::optional<std::string>{}, {""}, {std::string("% \n\0\xFF", 5)}})
+    CHECK(logs::value_of_word(logs::word_of(value)) == value);
+}
+
+TEST_CASE("log: after a gap each row that was not read is found, with few of those that were") {
+  const std::uint64_t first_cancelled = GENERATE(std::uint64_t{0}, UINT64_MAX);
+  std::mt19937_64 chance(test_seed());
+  std::vector<logs::RowMark> rows;
+  for (std::uint64_t count = 0; count < 100'000; ++count) rows.push_back({1000 + count + chance() % 50, chance()});
+  const std::size_t first_missed = rows.size() - 100;
+  logs::SeenRows seen;
+  for (std::size_t at = 0; at < first_missed; ++at) seen.add(rows[at]);
+  CHECK(seen.text().size() < 1200);
+  std::size_t most_repeated = 1000;
+  SECTION("the table is as it was written") {}
+  SECTION("a commit in the gap has an old key") { rows.back().rank -= 3000, most_repeated = 3000; }
+  SECTION("its key is lower than all") { rows.back().rank = 1; }
+  SECTION("a restore has given a key again") {
+    rows[first_missed - 1] = rows.back() = {rows[first_missed - 1].rank, 1};
+  }
+  logs::SeenRows::Comparison comparison(logs::SeenRows::parse(seen.text()));
+  for (const logs::RowMark& row : rows) comparison.count(row, row.fingerprint < first_cancelled || row.rank % 9 != 0);
+  const auto is_read = [&](logs::RowMark row) { return comparison.may_be_missed(row); };
+  CHECK(std::all_of(rows.end() - 100, rows.end(), is_read));
+  CHECK(static_cast<std::size_t>(std::count_if(rows.begin(), rows.end() - 100, is_read)) <= most_repeated);
+
+  seen = comparison.confirmed();
+  for (const logs::RowMark& row : rows)
+    if (is_read(row)) seen.add(row);
+  logs::SeenRows::Comparison next(seen);
+  for (const logs::RowMark& row : rows) next.count(row, true);
+  CHECK(std::none_of(rows.begin(), rows.end(), [&](logs::RowMark row) { return next.may_be_missed(row); }));
 }
 
 TEST_CASE("log: a time is a count whose magnitude tells its unit, a day, or a time with or without a zone") {

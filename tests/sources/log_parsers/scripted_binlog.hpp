@@ -94,7 +94,7 @@ class ScriptedBinlog : mysql::BinlogParser::Handler {
     if (sent_ == events_.size()) return std::nullopt;
     return events_[sent_++];
   }
-  void take_table_map(std::string_view body) override {
+  void take_table_map(const mysql::TableName& /*name*/, std::string_view body) override {
     images_ = mysql::read_table_map(mysql::ByteReader(body)).images;
   }
   void take_rows(EventType type, std::string_view body, const std::string& name, Timestamp time) override {
@@ -102,9 +102,9 @@ class ScriptedBinlog : mysql::BinlogParser::Handler {
     for (std::vector<std::optional<std::string_view>> values; rows.next(values);)
       note(values.at(0).value().substr(0, values[0]->find(' ')), name, time);
   }
-  void take_statement(mysql::StatementEffect effect, const std::string& name, Timestamp time) override {
+  void take_statement(const mysql::Effect& effect, const std::string& name, Timestamp time) override {
     using enum mysql::StatementEffect;
-    note(effect == alters ? "(alters)" : effect == empties ? "(empties)" : "(inserts)", name, time);
+    note(effect.kind == inserts ? "(inserts)" : effect.kind == empties ? "(empties)" : "(alters)", name, time);
   }
   void note(std::string_view what, const std::string& name, Timestamp time) {
     found_.append(found_.empty() ? "" : " ").append(what);

@@ -23,7 +23,7 @@ constexpr const char* kCheckExamples =
 Zabbix and whatever else runs monitoring plug-ins. A destination that is down or paused is always named; one that is
 down changes the state by --down-warn and --down-crit. The deliveries of subscriptions count as events do.
 A missing, lost or conflicting relay, blocked or unroutable events, a lease of a relay that is gone and a source that
-fails or lags are named, and do not change the state. A scheduled event ages from its due time.
+lags are named, and do not change the state. A source that fails warns. A scheduled event ages from its due time.
 What other programs have done to the table is named too: it is critical where events are held up or lost by it.
 
 Exit status: 0 ok, 1 warning, 2 critical, 3 unknown (the store can't be asked, or wrong usage).
@@ -132,9 +132,13 @@ void measure_problems(std::vector<Problem> problems, Problem::Kind kind, const T
   for (const Problem& one : problems) events += static_cast<std::size_t>(one.events + one.deliveries);
   using enum Problem::Kind;
   const bool counts_events = kind == blocked || kind == stale_lease || kind == no_route;
-  measures.push_back(kind == down || kind == paused
-                         ? measure(name, plugin_text(text), "s", age_of(worst.since.value_or(now), now), limits)
-                         : measure(name, plugin_text(text), "", counts_events ? events : problems.size(), {}));
+  // A source has no `since` in its first two seconds, in which it may still be connecting.
+  const bool warns = kind == source_failing && std::any_of(problems.begin(), problems.end(),
+                                                           [](const Problem& one) { return one.since.has_value(); });
+  measures.push_back(
+      kind == down || kind == paused
+          ? measure(name, plugin_text(text), "s", age_of(worst.since.value_or(now), now), limits)
+          : measure(name, plugin_text(text), "", counts_events ? events : problems.size(), {warns ? 1U : 0U, 0}));
 }
 
 /// All findings count towards a warning, and the errors among them towards critical. The first of the worst is named.

@@ -3,6 +3,7 @@
 #include <CLI/CLI.hpp>
 #include <atomic>
 #include <mutex>
+#include <nlohmann/json.hpp>
 
 #include "config/arguments.hpp"
 #include "config/source_list.hpp"
@@ -37,8 +38,15 @@ struct ConsumeArguments {
   BrokerSourceOptions source{};
   bool reread{false};
   bool remove{false};
+  bool shows_position{false};
+  bool adopts{false};
+  std::string seek{};
 
   [[nodiscard]] std::span<const std::string> urls() const { return {&source.url, source.url.empty() ? 0U : 1U}; }
+  /// Returns the flags that work on a log's position instead of reading it.
+  [[nodiscard]] int position_flags() const {
+    return int{remove} + int{shows_position} + int{adopts} + int{!seek.empty()};
+  }
 };
 
 void print_new_events(std::span<const Event> events) {
@@ -77,6 +85,43 @@ int remove_from_servers(const ConsumeArguments& arguments, const Session& sessio
   return kDone;
 }
 
+void print_position(const ChosenSource& source, const Session& store, IEventRepository& opened) {
+  auto facts = source.log->describe(read_source_place(opened, log_place_name(source.name)).checkpoint);
+  facts.emplace(facts.begin(), "source", source.name);
+  nlohmann::ordered_json object;
+  Table table{{{"SOURCE", 0}, {source.name, 0}}};
+  for (const auto& [name, text] : facts) {
+    object[name] = text;
+    if (name != "source") table.add({name, text});
+  }
+  store.common.json ? print_json_line(object.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace))
+                    : table.print();
+}
+
+/// Shows the position of each log, after changing it if a flag asks for that.
+int work_on_positions(const ConsumeArguments& arguments, const Session& session) {
+  for (Session store : store_sessions(session)) {
+    if (store.common.store.empty()) store.common.store = "memory:";
+    const OpenMode mode = arguments.shows_position ? OpenMode::read_only : OpenMode::read_write;
+    const std::vector<ChosenSource> sources = sources_of(arguments, store);
+    for (const ChosenSource& source : sources) {
+      if (!source.log)
+        throw ConfigError("only the log of a database has such a position; " + source.name + " is a broker");
+      if (!arguments.seek.empty() && sources.size() > 1) throw ConfigError("--seek is for one source; give its URL");
+      const SourceContext context{store.connector(mode), store.log()};
+      if (arguments.adopts) adopt_log(*source.log, context);
+      // A number alone would be read as a time, and is a mistake here.
+      const bool is_time =
+          arguments.seek.find_first_not_of("0123456789") != std::string::npos && check_time(arguments.seek).empty();
+      if (!arguments.seek.empty())
+        seek_log(*source.log, context,
+                 is_time ? format_time(resolve_time(arguments.seek, SystemClock{}.now())) : arguments.seek);
+      print_position(source, store, *store.open(mode));
+    }
+  }
+  return kDone;
+}
+
 int reread(const ConsumeArguments& arguments, const Session& session) {
   std::atomic<bool> stopped{false};
   const StopOnSignals signals{[&](int) { stopped = true; }};
@@ -97,20 +142,22 @@ int reread(const ConsumeArguments& arguments, const Session& session) {
 
 int consume(ConsumeArguments& arguments, Session& session) {
   if (!arguments.source.inbox.empty()) arguments.source.on_new = print_new_events;
-  const bool needs_store = !arguments.remove || !session.common.listed.empty();
+  const bool reads = arguments.position_flags() == 0;
+  const bool needs_store = reads || arguments.adopts || !session.common.listed.empty();
   // A source that belongs to no [[store]] needs a single store, and store_url() throws if there are several.
   if (needs_store && (!arguments.source.url.empty() || !session.common.sources.empty())) (void)session.store_url();
   std::erase_if(session.common.listed, [](const ListedStore& store) { return store.sources.empty(); });
   for (const Session& store : store_sessions(session))
     for (const ChosenSource& source : sources_of(arguments, store)) {
       warn_of_url(store.log(), source.options.url);
-      if (kWithLog && source.log && !arguments.remove && is_memory_store(store.common.store))
+      if (kWithLog && source.log && reads && is_memory_store(store.common.store))
         throw ConfigError("nobody would deliver from memory:; run `waybill relay --from URL --store memory: --to …`");
     }
   if (arguments.reread && arguments.relay.check) throw ConfigError("--check and --reread can't be used together");
-  if (arguments.remove && (arguments.reread || arguments.relay.check))
-    throw ConfigError("--remove can't be used with --check or --reread");
+  if (arguments.position_flags() + int{arguments.reread || arguments.relay.check} > 1)
+    throw ConfigError("--remove, --position, --adopt and --seek can't be used with each other, --check or --reread");
   if (kWithLog && arguments.remove) return remove_from_servers(arguments, session);
+  if (kWithLog && !reads) return work_on_positions(arguments, session);
   if (arguments.reread) return reread(arguments, session);
   arguments.relay.service.maintenance.every = Duration{0};
   arguments.relay.sources = [&arguments](const Session& store) {
@@ -137,9 +184,18 @@ Action define_consume(CLI::App& app, Session& session) {
   app.add_flag(
       "--reread", options->reread,
       "instead of connecting, read this source's messages that were kept as dead again, with the URL's options");
-  if constexpr (kWithLog)
+  if constexpr (kWithLog) {
     refuse_shared_settings(*app.add_flag("--remove", options->remove,
                                          "instead of reading a database's log, drop its slot and forget its position"));
+    refuse_shared_settings(
+        *app.add_flag("--position", options->shows_position, "instead, show where in the log the source is"));
+    refuse_shared_settings(*app.add_flag(
+        "--adopt", options->adopts, "instead, make the log feed this store, though it has fed another or has moved"));
+    refuse_shared_settings(
+        *app.add_option("--seek", options->seek,
+                        "instead, set where the log is read next: GTIDs, FILE:OFFSET, an LSN, a time, end or table")
+             ->type_name("PLACE"));
+  }
   refuse_shared_settings(*app.add_option("--listen", options->relay.listen, kListenHelp)->type_name("ADDRESS"));
   refuse_shared_settings(*app.add_flag("--check", options->relay.check, "only open the store and read the URLs"));
   session.add_otlp_option(app);

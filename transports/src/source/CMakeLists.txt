@@ -14,6 +14,9 @@ endif()
 
 waybill_library(sources SOURCES
   broker_source.cpp
+  delayed_events.cpp
+  delivered_rows.cpp
+  log_consumer.cpp
   log_source.cpp
   message_reader.cpp
   message_sink.cpp

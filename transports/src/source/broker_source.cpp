@@ -23,6 +23,14 @@ class BrokerSource final : public IEventSource {
         sink_(kind_, options_, context_, [this](const StorageError& error) { return wait_for_store(error); }),
         health_(kind_.name, kind_.in_flight, kind_.longest_call) {}
 
+  void prepare() noexcept override {
+    try {
+      if (kind_.prepare) kind_.prepare(sink_);
+    } catch (const std::exception& error) {
+      log_(LogLevel::warning, error.what());
+    }
+  }
+
   void run() override {
     try {
       consume();

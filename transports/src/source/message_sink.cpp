@@ -27,7 +27,7 @@ MessageSink::MessageSink(const SourceKind& kind, const BrokerSourceOptions& opti
       log_(context.log),
       store_(context.store.connect()),
       plain_store_(*store_),
-      consuming_(dynamic_cast<IConsumingStore*>(store_.get())),
+      consuming_(store_->consuming()),
       limits_(store_->store_traits().limits),
       run_(detail::random_hex(24)) {
   if (!is_durable() && (!kind.awaits_delivery || !options.inbox.empty()))

@@ -22,7 +22,8 @@ class MessageSink {
               WaitForStore wait_for_store);
 
   [[nodiscard]] const std::string& source() const noexcept { return kind_.name; }
-  /// Returns false for a store in memory. A message that gives no event is then only logged and counted as dead.
+  /// Returns false for a store that is not known to last. A message that gives no event is then only logged and counted
+  /// as dead.
   [[nodiscard]] bool is_durable() const noexcept { return consuming_ != nullptr; }
   /// Returns the connection without what is wrapped around it.
   [[nodiscard]] IEventRepository& plain_store() const noexcept { return plain_store_; }
@@ -67,7 +68,7 @@ class MessageSink {
   const LogSink log_;
   std::unique_ptr<IEventRepository> store_;
   IEventRepository& plain_store_;
-  IConsumingStore* const consuming_;  ///< The store is the same object as plain_store_, or null.
+  IConsumingStore* const consuming_;  ///< It is that of plain_store_, or null.
   const Limits limits_;
   SourceStatus counts_;
   std::string run_;  ///< The run's random name, with a count, names a message that has no position.

@@ -28,6 +28,8 @@ struct SourceKind {
   std::function<std::unique_ptr<brokers::IConsumer>(MessageSink&, const SourceContext&, std::string reader,
                                                     std::string checkpoint)>
       open{};
+  /// Implements IEventSource::prepare(). The function may be null, and may throw.
+  void (*prepare)(MessageSink&){nullptr};
   /// Saves the consumer's position for IEventSource::finish(). The function may be null, and may throw.
   void (*finish)(brokers::IConsumer&){nullptr};
 };

@@ -11,6 +11,7 @@ namespace {
 constexpr Duration kPurgeEvery = std::chrono::milliseconds{100};
 constexpr Duration kStuckAfter = std::chrono::seconds{10};
 constexpr Duration kLongHoldup = std::chrono::minutes{1};
+constexpr std::size_t kMostUnboundedBatches = 1000;
 
 }  // namespace
 
@@ -23,18 +24,31 @@ void Undelivered::add(LogProgress progress, std::size_t bytes) {
   bytes_ += bytes;
   moved_at_ = steady_time();
   // Ids rise, and an event that is gone already was finished.
-  batches_.push_back({std::move(progress), end_event(true).value_or(Event{}).id, bytes, moved_at_});
+  const std::int64_t last_id = end_event(true).value_or(Event{}).id;
+  if (most_bytes_ == SIZE_MAX && batches_.size() >= kMostUnboundedBatches) {
+    bytes += batches_.back().bytes;
+    batches_.pop_back();
+  }
+  batches_.push_back({std::move(progress), last_id, bytes, moved_at_});
+}
+
+EventFilter Undelivered::holding() const {
+  EventFilter filter;
+  if (!purges_) filter.statuses = {Status::pending, Status::in_progress, Status::failed};
+  return filter;
 }
 
 std::optional<Event> Undelivered::end_event(bool newest) const {
-  std::vector<Event> events = store_.query({}, {.limit = 1, .newest_first = newest, .after_id = {}, .payloads = false});
+  std::vector<Event> events = store_.query(newest ? EventFilter{} : holding(),
+                                           {.limit = 1, .newest_first = newest, .after_id = {}, .payloads = false});
   return events.empty() ? std::nullopt : std::optional(std::move(events.front()));
 }
 
 // The store purges no event that a subscription is owed, so one rule serves routes and subscriptions.
 void Undelivered::purge() {
   purged_at_ = steady_time();
-  if (store_.purge(store_.now() + std::chrono::years{100}, SIZE_MAX) == 0) return;
+  has_gaps_ = has_gaps_ || !purges_;
+  if (!purges_ || store_.purge(store_.now() + std::chrono::years{100}, SIZE_MAX) == 0) return;
   moved_at_ = purged_at_;
   has_gaps_ = true;
   oldest_ = end_event(false);
@@ -67,7 +81,7 @@ void Undelivered::recount() {
   for (Batch& batch : batches_) batch.bytes = 0;
   auto batch = batches_.begin();
   for (Page page{.limit = 500, .after_id = {}, .max_bytes = 1U << 20U}; batch != batches_.end();) {
-    const std::vector<Event> events = store_.query({}, page);
+    const std::vector<Event> events = store_.query(holding(), page);
     if (events.empty()) break;
     page.after_id = events.back().id;
     for (const Event& event : events) {

@@ -16,13 +16,15 @@ struct LogProgress {
   std::uint64_t milestones{0};
 };
 
-/// Knows which batches of a log still have events in the store, and purges those that are finished. Thread-confined.
+/// Knows which batches of a log still have unfinished events in the store. It purges the others from one that is known
+/// to be in memory. Thread-confined.
 class Undelivered {
  public:
   /// About what a store in memory needs for an event, beside its texts.
   static constexpr std::size_t kBytesAroundEvent = 1200;
 
-  Undelivered(IEventRepository& store, std::size_t most_bytes) : store_(store), most_bytes_(most_bytes) {}
+  Undelivered(IEventRepository& store, std::size_t most_bytes)
+      : store_(store), most_bytes_(most_bytes), purges_(store.store_traits().is_in_memory) {}
 
   /// Notes a batch whose events have just been appended.
   void add(LogProgress progress, std::size_t bytes);
@@ -47,11 +49,14 @@ class Undelivered {
   };
 
   [[nodiscard]] std::optional<Event> end_event(bool newest) const;
+  /// Selects the events that hold the position.
+  [[nodiscard]] EventFilter holding() const;
   void purge();
   void recount();
 
   IEventRepository& store_;
   const std::size_t most_bytes_;
+  const bool purges_;
   std::deque<Batch> batches_;
   LogProgress delivered_;
   std::optional<Event> oldest_;

@@ -60,25 +60,27 @@ bool describes(const Definitions& columns, const TableMap& map) {
          std::all_of(visible_end, map.images.end(), is_hidden);
 }
 
-std::vector<std::string> names_of_rows(const TableMap& map, const logs::LogPosition& position,
-                                       const backends::TableFacts& now, const std::vector<std::string>& told) {
-  const Definitions& before = position.columns;
+std::vector<std::string> names_of_rows(const TableMap& map, const logs::TableShape& shape,
+                                       const backends::TableFacts& now, const std::vector<std::string>& told,
+                                       const std::function<bool()>& moves_later) {
+  const Definitions& before = shape.columns;
   const std::size_t count = map.images.size();
   const auto first_names = [&](const Definitions& columns) {
     std::vector<std::string> names(count);
     for (std::size_t at = 0; at < std::min(count, columns.size()); ++at) names[at] = columns[at].name;
     return names;
   };
-  const auto is_exact = [&](const Definitions& columns) { return columns.size() == count && describes(columns, map); };
   if (!map.names.empty()) return map.names;
-  if (is_exact(before) && !(position.may_be_altered && describes(now.columns, map))) return first_names(before);
-  if (is_exact(now.columns)) return first_names(now.columns);
-  if (told.size() == count) return told;
-  // Several ALTERs lie between the rows and now. If all have left the older columns in their places, so had the first.
   const auto stays = [](const logs::Column& a, const logs::Column& b) { return a.name.empty() || a.name == b.name; };
-  const bool has_only_grown = before.size() <= count && count <= now.columns.size() &&
+  const bool is_retyped = shape.may_be_altered && !before.empty() && !before.back().name.empty();
+  if (!shape.may_be_moved && before.size() == count && (is_retyped || describes(before, map)))
+    return first_names(before);
+  const bool fits_now = count <= now.columns.size() || describes(now.columns, map);
+  // However many ALTERs lie between the rows and now, they have left the older columns in their places.
+  const bool has_only_grown = !before.empty() && before.size() <= std::min(count, now.columns.size()) &&
                               std::equal(before.begin(), before.end(), now.columns.begin(), stays);
-  if (has_only_grown || describes(now.columns, map)) return first_names(now.columns);
+  if (fits_now && (has_only_grown || !moves_later())) return first_names(now.columns);
+  if (told.size() == count) return told;
   throw StorageError(ErrorCode::schema,
                      "table '" + now.name +
                          "' was altered more than once behind the rows that come next, and the log does "
@@ -94,15 +96,16 @@ bool holds_bytes(const logs::Column& column) {
   return dialect().may_hold_bytes(column) || agrees({LogType::geometry}, column) || agrees({LogType::vector}, column);
 }
 
-std::vector<logs::Column> columns_of(const TableMap& map, const logs::LogPosition& position,
-                                     const backends::TableFacts& now, const std::vector<std::string>& told) {
+std::vector<logs::Column> columns_of(const TableMap& map, const logs::TableShape& shape,
+                                     const backends::TableFacts& now, const std::vector<std::string>& told,
+                                     const std::function<bool()>& moves_later) {
   backends::TableFacts before;
-  before.columns = position.columns;
+  before.columns = shape.columns;
   Definitions columns;
-  for (const std::string& name : names_of_rows(map, position, now, told)) {
+  for (const std::string& name : names_of_rows(map, shape, now, told, moves_later)) {
     const ColumnImage& image = map.images[columns.size()];
     std::array<const logs::Column*, 2> known{before.column(name), now.column(name)};
-    if (position.may_be_altered) std::swap(known[0], known[1]);
+    if (shape.may_be_altered) std::swap(known[0], known[1]);
     const auto* const found = std::find_if(known.begin(), known.end(),
                                            [&](const auto* one) { return one != nullptr && agrees(image, *one); });
     columns.push_back(found != known.end()

@@ -1,7 +1,6 @@
 #include "mysql/log/binlog_parser.hpp"
 
 #include <algorithm>
-#include <cctype>
 
 #include "common/text_cursor.hpp"
 #include "waybill/detail/hash.hpp"
@@ -20,87 +19,22 @@ bool is_insert(EventType type) {
 
 std::uint64_t savepoint_hash(std::string_view name) { return detail::fnv1a(detail::folded(detail::trim(name, "`\""))); }
 
-bool is_quote(char c) { return c == '`' || c == '"' || c == '\''; }
-
-/// Skips blanks too. The server runs what stands in `/*!50100 ... */`, so of such a comment only the marks are skipped.
-void skip_comments(std::string_view& sql) {
-  const auto skip_past = [&](std::string_view end) {
-    const std::size_t at = sql.find(end);
-    sql.remove_prefix(at == std::string_view::npos ? sql.size() : at + end.size());
-  };
-  for (sql = detail::trim(sql);; sql = detail::trim(sql)) {
-    if (sql.starts_with("/*!") || sql.starts_with("/*M!")) {
-      skip_past("!");
-      sql.remove_prefix(std::min(sql.find_first_not_of("0123456789"), sql.size()));
-    } else if (sql.starts_with("/*") || sql.starts_with("*/")) {
-      skip_past("*/");
-    } else if (sql.starts_with("-- ") || sql.starts_with('#')) {
-      skip_past("\n");
-    } else {
-      return;
-    }
-  }
-}
-
-/// Cuts off the next name, keyword or sign, behind blanks and comments. A quoted name comes without its quotes.
-std::string_view cut_token(std::string_view& sql) {
-  skip_comments(sql);
-  if (sql.empty()) return sql;
-  if (is_quote(sql.front())) {
-    const char quote = sql.front();
-    sql.remove_prefix(1);
-    return detail::cut_word(sql, quote);
-  }
-  const auto is_in_name = [](unsigned char c) { return c >= 0x80 || c == '_' || c == '$' || std::isalnum(c) != 0; };
-  const auto length = static_cast<std::size_t>(std::find_if_not(sql.begin(), sql.end(), is_in_name) - sql.begin());
-  const std::string_view token = sql.substr(0, std::max<std::size_t>(length, 1));
-  sql.remove_prefix(token.size());
-  return token;
-}
-
-bool is_one_of(std::string_view token, std::string_view words) {
-  return !token.empty() && words.find(' ' + detail::folded(token) + ' ') != std::string_view::npos;
-}
-
 }  // namespace
-
-bool FollowedTable::is(std::string_view in_database, std::string_view name) const {
-  if (!ignores_case) return name == table && in_database == database;
-  return detail::folded(name) == detail::folded(table) && detail::folded(in_database) == detail::folded(database);
-}
-
-StatementEffect effect_on(const FollowedTable& table, std::string_view database, std::string_view sql) {
-  const std::string_view verb = cut_token(sql);
-  const bool inserts = is_one_of(verb, " insert replace load ");
-  if (!inserts && !is_one_of(verb, " alter create rename truncate drop ")) return StatementEffect::none;
-  if (is_one_of(verb, " load "))
-    while (!sql.empty() && !is_one_of(cut_token(sql), " into ")) continue;
-  bool is_target = true;
-  for (skip_comments(sql); !sql.empty(); skip_comments(sql)) {
-    std::string_view in_database = database;
-    const bool is_quoted = is_quote(sql.front());
-    std::string_view name = cut_token(sql);
-    if (!is_quoted &&
-        is_one_of(name, " low_priority delayed high_priority ignore into table or replace if not exists "))
-      continue;
-    if (std::string_view rest = sql; cut_token(rest) == ".") {
-      in_database = name;
-      name = cut_token(rest);
-      sql = rest;
-    }
-    const bool is_ours = table.is(in_database, name);
-    if (inserts) return is_ours ? StatementEffect::inserts : StatementEffect::none;
-    if (is_ours)
-      return is_target && is_one_of(verb, " create truncate ") ? StatementEffect::empties : StatementEffect::alters;
-    is_target = false;
-  }
-  return StatementEffect::none;
-}
 
 BinlogParser::BinlogParser(Handler& handler, FollowedTable table, BinlogPlace start, BinlogPlace end)
     : handler_(handler), table_(std::move(table)), place_(std::move(start)), end_(std::move(end)) {
   // The server would say so only with its first heartbeat.
   has_reached_end_ = place_.has_gtids && place_.gtids.text() == end_.gtids.text();
+}
+
+void BinlogParser::aim_at(BinlogPlace end) {
+  end_ = std::move(end);
+  has_reached_end_ = is_at_end();
+}
+
+bool BinlogParser::is_at_end() const {
+  return std::tuple(place_.file.size(), std::string_view(place_.file), offset_) >=
+         std::tuple(end_.file.size(), std::string_view(end_.file), end_.offset);
 }
 
 bool BinlogParser::advance(Duration wait) {
@@ -123,8 +57,6 @@ void BinlogParser::take_from_server(std::string_view event) {
     logs::refuse_message("an event is cut");
   if (header.type == EventType::format) {
     has_checksums_ = event[event.size() - kChecksumBytes - 1] == 1;
-    if (!place_.has_gtids && place_.file_begun != 0 && place_.file_begun != header.seconds)
-      throw LogGone("the binary log " + place_.file + " is another file than before, as after RESET BINARY LOGS");
     place_.file_begun = header.seconds;
   } else if (has_checksums_) {
     event.remove_suffix(kChecksumBytes);
@@ -140,8 +72,7 @@ void BinlogParser::take_from_server(std::string_view event) {
     has_wrapped_ = has_wrapped_ || (open_ && header.end < offset_);
     offset_ = header.end;
   }
-  has_reached_end_ = has_reached_end_ || std::tuple(place_.file.size(), std::string_view(place_.file), offset_) >=
-                                             std::tuple(end_.file.size(), std::string_view(end_.file), end_.offset);
+  has_reached_end_ = has_reached_end_ || is_at_end();
   header.type == EventType::transaction_payload ? void(payload_.emplace(body.rest())) : take(event);
 }
 
@@ -152,7 +83,7 @@ void BinlogParser::take(std::string_view event) {
   ByteReader body(event.substr(EventHeader::kSize));
   if (type == gtid || type == anonymous_gtid || type == tagged_gtid || type == mariadb_gtid) return begin(header, body);
   if (type == incident) {
-    handler_.take_statement(StatementEffect::inserts, "an incident in " + place_.file, {});
+    handler_.take_statement({StatementEffect::inserts}, "an incident in " + place_.file, {});
     if (!open_) place_.offset = offset_;
     if (open_) end_transaction();
   } else if (!open_) {
@@ -161,13 +92,11 @@ void BinlogParser::take(std::string_view event) {
     take_query(type, body);
   } else if (type == table_map) {
     const TableName name = read_table_name(body);
-    if (table_.is(name.database, name.table))
-      table_id_ = name.id;
-    else if (table_id_ == name.id)
-      table_id_.reset();
-    if (table_id_ == name.id) hold(event);
+    if (!table_.is(name.database, name.table)) return void(table_ids_.erase(name.id));
+    table_ids_.insert(name.id);
+    hold(event);
   } else if (is_insert(type)) {
-    if (table_id_ == body.little_endian(6)) hold(event);
+    if (table_ids_.contains(body.little_endian(6))) hold(event);
   } else if (type == xid || type == xa_prepare) {
     const bool is_prepared = type == xa_prepare && body.byte() == 0;  // Otherwise it is XA COMMIT … ONE PHASE.
     if (is_prepared && open_->rows.size() > 0)
@@ -178,6 +107,7 @@ void BinlogParser::take(std::string_view event) {
 
 void BinlogParser::begin(const EventHeader& header, ByteReader body) {
   Transaction& next = open_.emplace(Transaction{});
+  table_ids_.clear();
   next.time = Timestamp{std::chrono::seconds{header.seconds}};
   if (header.type == EventType::tagged_gtid) {
     next.gtid = Gtid::of_tagged(body);
@@ -224,8 +154,8 @@ void BinlogParser::take_query(EventType type, ByteReader body) {
   } else if (words.skip("XA ")) {
     take_xa(words.rest());
   } else {
-    const StatementEffect effect = effect_on(table_, database, sql);
-    if (effect != StatementEffect::none) handler_.take_statement(effect, transaction_name(), open.time);
+    const Effect effect = effect_on(table_, database, sql);
+    if (effect.kind != StatementEffect::none) handler_.take_statement(effect, transaction_name(), open.time);
     if (!open.has_begin) end_transaction();
   }
 }
@@ -255,8 +185,8 @@ void BinlogParser::release_next() {
     const EventType type = EventHeader::of(*event).type;
     ByteReader body(event->substr(EventHeader::kSize));
     if (type != EventType::table_map) return handler_.take_rows(type, body.rest(), transaction_name(), open_->time);
-    (void)read_table_name(body);
-    return handler_.take_table_map(body.rest());
+    const TableName name = read_table_name(body);
+    return handler_.take_table_map(name, body.rest());
   }
   is_releasing_ = false;
   if (!open_->has_ended) return;

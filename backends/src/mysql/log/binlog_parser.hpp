@@ -1,43 +1,21 @@
 #pragma once
-// Finds the committed inserts into one table among the events of a binary log. It has no connection of its own.
+// Finds the committed inserts into the followed tables among the events of a binary log. It has no connection of its
+// own.
 //
 // A transaction in the log has nearly always been committed whole. The exceptions are a prepared XA transaction, and
 // ROLLBACK TO after a change that the server can't undo, so rows are held back until their transaction ends. Only a
 // large one that is neither of these is passed on as it comes.
 
 #include <list>
+#include <set>
 
 #include "mysql/log/binlog_events.hpp"
 #include "mysql/log/binlog_place.hpp"
+#include "mysql/log/binlog_statements.hpp"
 #include "mysql/log/held_events.hpp"
 #include "waybill/time.hpp"
 
 namespace waybill::mysql {
-
-struct FollowedTable {
-  std::string database{};
-  std::string table{};
-  bool ignores_case{false};  ///< The server's lower_case_table_names is set.
-
-  [[nodiscard]] bool is(std::string_view in_database, std::string_view name) const;
-};
-
-enum class StatementEffect {
-  none,
-  alters,   ///< The columns may have changed.
-  empties,  ///< The table is truncated or made anew, so keys may come again.
-  inserts,  ///< Rows are inserted that the log does not show.
-};
-
-/// Tells what a statement means for the table. The log has DDL as text, and so it has the inserts of a session that has
-/// left the row format. `database` is the default one of the statement's session.
-[[nodiscard]] StatementEffect effect_on(const FollowedTable& table, std::string_view database, std::string_view sql);
-
-/// The server no longer has the log at the place that was asked for.
-class LogGone : public StorageError {
- public:
-  explicit LogGone(const std::string& why) : StorageError(ErrorCode::invalid, why) {}
-};
 
 /// Throws StorageError.
 class BinlogParser {
@@ -48,14 +26,16 @@ class BinlogParser {
     /// Returns the server's next event, which is valid until the next call, or nullopt after `wait`.
     virtual std::optional<std::string_view> next_event(Duration wait) = 0;
     /// Takes what read_table_map() reads, before each statement's rows.
-    virtual void take_table_map(std::string_view body) = 0;
+    virtual void take_table_map(const TableName& name, std::string_view body) = 0;
     virtual void take_rows(EventType type, std::string_view body, const std::string& transaction, Timestamp time) = 0;
-    virtual void take_statement(StatementEffect effect, const std::string& transaction, Timestamp time) = 0;
+    virtual void take_statement(const Effect& effect, const std::string& transaction, Timestamp time) = 0;
   };
 
   /// The server was asked for the events from `start` on. `end` is where its log ended then.
   BinlogParser(Handler& handler, FollowedTable table, BinlogPlace start, BinlogPlace end);
 
+  /// Moves the end that has_caught_up() is about.
+  void aim_at(BinlogPlace end);
   /// Handles one event. Returns false if none has come within `wait`.
   bool advance(Duration wait);
   [[nodiscard]] bool is_in_transaction() const noexcept { return open_.has_value(); }
@@ -80,6 +60,7 @@ class BinlogParser {
     BinlogPlace before;
   };
 
+  [[nodiscard]] bool is_at_end() const;
   void take_from_server(std::string_view event);
   void take(std::string_view event);
   void begin(const EventHeader& header, ByteReader body);
@@ -93,13 +74,13 @@ class BinlogParser {
   Handler& handler_;
   const FollowedTable table_;
   BinlogPlace place_;  ///< The place is behind the last transaction that has ended.
-  const BinlogPlace end_;
+  BinlogPlace end_;
   std::uint32_t offset_{0};  ///< The end of the last event in place_.file.
   bool has_wrapped_{false};  ///< The file has grown past the 4 GiB that an offset can name.
   bool has_checksums_{false};
   bool has_reached_end_{false};
   bool is_releasing_{false};
-  std::optional<std::uint64_t> table_id_;
+  std::set<std::uint64_t> table_ids_;  ///< Those of followed tables in the open transaction.
   std::optional<TransactionPayload> payload_;
   std::optional<Transaction> open_;
   std::list<Prepared> prepared_;  ///< The oldest is first. Only those with rows of the table are here.

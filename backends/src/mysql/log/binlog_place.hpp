@@ -27,6 +27,7 @@ class GtidSet {
   [[nodiscard]] std::string encoded() const;
 
   void add(const Gtid& gtid);
+  [[nodiscard]] bool has_source(const std::string& uuid) const { return ranges_.contains(uuid); }
   [[nodiscard]] bool shares_source_with(const GtidSet& other) const;
 
  private:

@@ -1,12 +1,9 @@
 #include "mysql/log/binlog_server.hpp"
 
-#include <filesystem>
 #include <thread>
 
-#include "common/backups.hpp"
 #include "common/text_lists.hpp"
 #include "waybill/detail/hash.hpp"
-#include "waybill/text_file.hpp"
 
 namespace waybill::mysql {
 namespace {
@@ -15,12 +12,10 @@ using logs::requirement;
 
 constexpr const char* kLogVariables = R"(SHOW GLOBAL VARIABLES WHERE Variable_name IN ('log_bin', 'binlog_format',
     'binlog_row_image', 'binlog_row_metadata', 'binlog_expire_logs_seconds', 'gtid_mode', 'server_uuid', 'read_only',
-    'wsrep_on', 'log_slave_updates', 'log_replica_updates', 'lower_case_table_names'))";
-constexpr const char* kCreatePositions = R"(CREATE TABLE IF NOT EXISTS waybill_log_position (
-    slot VARCHAR(64) CHARACTER SET ascii NOT NULL PRIMARY KEY, position MEDIUMTEXT CHARACTER SET utf8mb4 NOT NULL))";
-constexpr std::string_view kReadPosition = "SELECT position FROM waybill_log_position WHERE slot = ?";
-constexpr std::string_view kWritePosition = "REPLACE INTO waybill_log_position VALUES (?, ?)";
-constexpr std::string_view kDeletePosition = "DELETE FROM waybill_log_position WHERE slot = ?";
+    'wsrep_on', 'log_slave_updates', 'log_replica_updates', 'lower_case_table_names', 'server_id', 'hostname', 'port',
+    'group_replication_group_name', 'group_replication_single_primary_mode'))";
+constexpr const char* kMemberState =
+    "SELECT member_state FROM performance_schema.replication_group_members WHERE member_id = @@server_uuid";
 constexpr std::string_view kTakeSlotLock = "SELECT GET_LOCK(?, 1)";
 
 bool has_word(const std::string& list, const std::string& word) {
@@ -30,18 +25,17 @@ bool has_word(const std::string& list, const std::string& word) {
 }  // namespace
 
 BinlogServer::BinlogServer(Connection& connection, const logs::LogOptions& options)
-    : connection_(connection),
-      slot_(options.slot),
-      file_(options.given.text("position_file")),
-      is_mariadb_(is_mariadb(connection.handle())) {
+    : connection_(connection), slot_(options.slot), is_mariadb_(is_mariadb(connection.handle())) {
   for (const std::vector<std::string>& row : ask(kLogVariables)) variables_[row.at(0)] = row.at(1);
 }
 
-BinlogServer::Rows BinlogServer::ask(const std::string& sql) {
+BinlogServer::Rows BinlogServer::ask(const std::string& sql, std::vector<std::string>* names) {
   connection_.execute(sql);
   const std::unique_ptr<MYSQL_RES, decltype(&mysql_free_result)> result(mysql_store_result(connection_.handle()),
                                                                         mysql_free_result);
   if (!result) throw_last_error(connection_.handle(), "");
+  while (const MYSQL_FIELD* field = names != nullptr ? mysql_fetch_field(result.get()) : nullptr)
+    names->emplace_back(field->name);
   Rows rows;
   while (MYSQL_ROW row = mysql_fetch_row(result.get())) {
     rows.emplace_back();
@@ -54,6 +48,73 @@ BinlogServer::Rows BinlogServer::ask(const std::string& sql) {
 std::string BinlogServer::variable(const std::string& name) const {
   const auto found = variables_.find(name);
   return found == variables_.end() ? "" : found->second;
+}
+
+std::string BinlogServer::node() const {
+  return is_mariadb_ ? variable("server_id") + ' ' + variable("hostname") + ':' + variable("port") : "";
+}
+
+bool BinlogServer::has_other_primaries() const {
+  return variable("wsrep_on") == "ON" || (!variable("group_replication_group_name").empty() &&
+                                          variable("group_replication_single_primary_mode") == "OFF");
+}
+
+bool BinlogServer::logs_applied() const {
+  return variable("log_slave_updates") == "ON" || variable("log_replica_updates") == "ON";
+}
+
+// MariaDB wants a further right for the status, and without it tells only whether any replication runs.
+BinlogServer::Replication BinlogServer::replication() try {
+  constexpr unsigned long kRenamedIn = 80022;
+  std::vector<std::string> names;
+  const bool has_old_name = mysql_get_server_version(connection_.handle()) < kRenamedIn;
+  const Rows channels = ask(is_mariadb_    ? "SHOW ALL SLAVES STATUS"
+                            : has_old_name ? "SHOW SLAVE STATUS"
+                                           : "SHOW REPLICA STATUS",
+                            &names);
+  for (const std::vector<std::string>& channel : channels) {
+    int threads = 0;
+    for (std::size_t at = 0; at < names.size(); ++at)
+      if (names[at].ends_with("_Running") && channel[at] == "Yes") ++threads;
+    if (threads == 2) return Replication::running;
+  }
+  return channels.empty() ? Replication::none : Replication::stopped;
+} catch (const ServerError& error) {
+  if (!error.traits().lacks_right) throw;
+  const Rows status = ask("SHOW GLOBAL STATUS LIKE 'Slaves_running'");
+  return status.empty() ? Replication::unknown : status[0].at(1) == "0" ? Replication::none : Replication::running;
+}
+
+BinlogServer::Replication BinlogServer::membership() try {
+  if (variable("wsrep_on") == "ON") return Replication::unknown;  // A node that is cut off refuses all statements.
+  if (variable("group_replication_group_name").empty()) return Replication::none;
+  const Rows state = ask(kMemberState);
+  return state.empty()                ? Replication::unknown
+         : state[0].at(0) == "ONLINE" ? Replication::running
+                                      : Replication::stopped;
+} catch (const ServerError& error) {
+  if (!error.traits().lacks_right) throw;
+  return Replication::unknown;
+}
+
+// A replica that was promoted may keep its stopped channel, but then the events are its own.
+std::string BinlogServer::trouble(const std::string& transaction) {
+  const Replication state = replication();
+  if (state == Replication::running)
+    return logs_applied() ? "" : "the server is a replica, and its log lacks what it gets; follow the primary";
+  if (state == Replication::unknown) return {};
+  if (is_read_only()) {
+    const Replication member = membership();
+    if (member == Replication::running || member == Replication::unknown) return {};
+    return "the server is read-only and does not replicate, so new commits do not reach its log; follow the primary, "
+           "or list all hosts in the URL";
+  }
+  const std::string source = transaction.substr(0, transaction.find(':'));
+  const bool is_own = is_mariadb_ ? source.ends_with('-' + variable("server_id")) : source == uuid();
+  const bool is_gtid = !transaction.empty() && transaction.find('@') == std::string::npos;
+  if (state == Replication::none || is_own || !is_gtid || has_other_primaries()) return {};
+  return "the server's replication has stopped, so new commits do not reach its log; START REPLICA, or if it was "
+         "promoted, RESET REPLICA ALL";
 }
 
 BinlogServer::Rows BinlogServer::log_status() {
@@ -91,8 +152,7 @@ std::vector<Finding> BinlogServer::requirements() {
       setting("log-image", "binlog_row_image", variable("binlog_row_image") == "FULL_NODUP" ? "FULL_NODUP" : "FULL",
               setting_advice("binlog_row_image = 'FULL'") + reconnect),
       rights_finding()};
-  const bool logs_applied = variable("log_slave_updates") == "ON" || variable("log_replica_updates") == "ON";
-  if (!logs_applied && (variable("read_only") != "OFF" || variable("wsrep_on") == "ON"))
+  if (!logs_applied() && (variable("read_only") != "OFF" || variable("wsrep_on") == "ON"))
     findings.push_back(
         requirement(false, "log-replica", "the server's log lacks what it gets from other servers",
                     "put log_slave_updates into its configuration and restart it, or follow the primary"));
@@ -108,19 +168,21 @@ std::vector<Finding> BinlogServer::requirements() {
 
 std::vector<Finding> BinlogServer::advice() {
   std::vector<Finding> findings;
+  if (const std::string seen = trouble({}); !seen.empty())
+    findings.push_back(
+        requirement(false, "log-replica", seen.substr(0, seen.find("; ")), seen.substr(seen.find("; ") + 2)));
   if (variable("binlog_row_metadata") != "FULL")
     findings.push_back(
         {Finding::Level::warning, "log-metadata",
          "the log does not name columns, so a source that is several ALTERs behind may have to be told them",
          setting_advice("binlog_row_metadata = 'FULL'")});
   if (!has_gtids())
-    findings.push_back(
-        {Finding::Level::warning, "log-gtids",
-         "gtid_mode is " + variable("gtid_mode") + ", so the position holds for this server only",
-         "put gtid_mode=ON and enforce_gtid_consistency=ON into the configuration, and restart the server"});
+    findings.push_back({Finding::Level::warning, "log-gtids",
+                        "gtid_mode is " + variable("gtid_mode") + ", so the position holds for this server only",
+                        "while the source runs, SET PERSIST enforce_gtid_consistency = ON, and then gtid_mode = "
+                        "OFF_PERMISSIVE, ON_PERMISSIVE and ON in turn"});
   std::uint64_t bytes = 0;
-  for (const std::vector<std::string>& file : ask("SHOW BINARY LOGS"))
-    bytes += detail::parse_number<std::uint64_t>(file.at(1)).value_or(0);
+  for (const File& file : files()) bytes += file.size;
   const std::chrono::seconds kept{
       detail::parse_number<std::int64_t>(variable("binlog_expire_logs_seconds")).value_or(0)};
   const bool is_short = kept.count() != 0 && kept < std::chrono::days{1};
@@ -131,11 +193,36 @@ std::vector<Finding> BinlogServer::advice() {
   return findings;
 }
 
-BinlogPlace BinlogServer::log_start() {
-  const std::string file = ask("SHOW BINARY LOGS").at(0).at(0);
-  const std::string before =
-      is_mariadb_ ? "SELECT BINLOG_GTID_POS(" + backends::enclosed(file, '\'') + ", 4)" : "SELECT @@global.gtid_purged";
-  return {file, 4, 0, has_gtids(), GtidSet::parse(ask(before).at(0).at(0))};
+std::vector<BinlogServer::File> BinlogServer::files() {
+  std::vector<File> all;
+  for (const std::vector<std::string>& file : ask("SHOW BINARY LOGS"))
+    all.push_back({file.at(0), detail::parse_number<std::uint64_t>(file.at(1)).value_or(0)});
+  if (all.empty()) throw StorageError(ErrorCode::unavailable, "the server lists no binary log");
+  return all;
+}
+
+GtidSet BinlogServer::gtids_before(const std::string& file) {
+  const std::string name = backends::enclosed(file, '\'');
+  if (is_mariadb_) return GtidSet::parse(ask("SELECT BINLOG_GTID_POS(" + name + ", 4)").at(0).at(0));
+  const Rows first = ask("SHOW BINLOG EVENTS IN " + name + " LIMIT 1, 1");
+  // GTIDs that a restore has added to gtid_purged stand in no file.
+  return without(purged() + "," + (first.empty() || first[0].at(2) != "Previous_gtids" ? "" : first[0].at(5)), "");
+}
+
+BinlogServer::Rows BinlogServer::events(const std::string& file, const std::string& offset) {
+  return ask("SHOW BINLOG EVENTS IN " + backends::enclosed(file, '\'') + " FROM " + offset + " LIMIT 10000");
+}
+
+std::string BinlogServer::lacking(const GtidSet& gtids) {
+  if (is_mariadb_) return {};
+  return ask("SELECT GTID_SUBTRACT(" + backends::enclosed(gtids.text(), '\'') + ", @@global.gtid_executed)")
+      .at(0)
+      .at(0);
+}
+
+GtidSet BinlogServer::without(const std::string& gtids, const std::string& others) {
+  const std::string sets = backends::enclosed(gtids, '\'') + ", " + backends::enclosed(others, '\'');
+  return GtidSet::parse(ask("SELECT GTID_SUBTRACT(" + sets + ")").at(0).at(0));
 }
 
 BinlogPlace BinlogServer::log_end() {
@@ -166,45 +253,6 @@ bool BinlogServer::take_lock() {
   connection_.execute("SET wait_timeout = " + std::to_string(logs::kLockIdleLimit.count()));
   const std::string name = "waybill log " + detail::hex_digits(detail::fnv1a(slot_));
   return first_integer(connection_.statements().get(kTakeSlotLock).add(name)) == 1;
-}
-
-std::string BinlogServer::kept_position() {
-  if (!file_.empty()) return std::filesystem::exists(file_) ? read_text_file(file_, "position_file") : "";
-  try {
-    return first_text(connection_.statements().get(kReadPosition).add(slot_)).value_or("");
-  } catch (const ServerError& error) {
-    if (error.number() != kNoSuchTable && !error.traits().lacks_right) throw;
-    return {};
-  }
-}
-
-void BinlogServer::keep_position(const std::string& position) try {
-  if (!file_.empty()) {
-    backends::DraftFile draft({.path = file_, .replace = true});
-    draft.write(position);
-    return draft.publish();
-  }
-  const auto write = [&] { connection_.statements().get(kWritePosition).add(slot_, position).run(); };
-  try {
-    write();
-  } catch (const ServerError& error) {
-    if (error.number() != kNoSuchTable) throw;
-    connection_.execute(kCreatePositions);
-    write();
-  }
-} catch (const ServerError& error) {
-  if (constexpr unsigned kReadOnly = 1290; !error.traits().lacks_right && error.number() != kReadOnly) throw;
-  throw StorageError(
-      error.code(),
-      "the position can't be written to the table waybill_log_position, for want of rights or on a replica; GRANT "
-      "CREATE, SELECT, INSERT, DELETE on it, or name a file with position_file=");
-}
-
-std::string BinlogServer::forget_position() {
-  if (kept_position().empty()) return {};
-  if (!file_.empty()) return std::filesystem::remove(file_) ? "the file " + file_ : "";
-  connection_.statements().get(kDeletePosition).add(slot_).run();
-  return "its row in waybill_log_position";
 }
 
 }  // namespace waybill::mysql

@@ -10,18 +10,42 @@ namespace waybill::mysql {
 /// Reads the server's settings once. Throws StorageError.
 class BinlogServer {
  public:
+  using Rows = std::vector<std::vector<std::string>>;
+  struct File {
+    std::string name;
+    std::uint64_t size;
+  };
+
   BinlogServer(Connection& connection, const logs::LogOptions& options);
 
   /// Returns an empty text for a variable that this server lacks.
   [[nodiscard]] std::string variable(const std::string& name) const;
+  /// These return the texts of LogPosition::server and LogPosition::node.
+  [[nodiscard]] std::string uuid() const { return variable("server_uuid"); }
+  [[nodiscard]] std::string node() const;
   [[nodiscard]] bool has_gtids() const { return is_mariadb_ || variable("gtid_mode") == "ON"; }
+  [[nodiscard]] bool has_other_primaries() const;
+  [[nodiscard]] bool is_read_only() { return connection_.is_read_only(); }
+  [[nodiscard]] bool is_replica() { return replication() == Replication::running; }
   /// Returns what must hold before the log can be followed.
   [[nodiscard]] std::vector<Finding> requirements();
   /// Tells what is good to have, and how much log there is.
   [[nodiscard]] std::vector<Finding> advice();
+  /// Returns why the application's commits do not reach this log, or nothing. `transaction` names the last one that had
+  /// events, if that is known.
+  [[nodiscard]] std::string trouble(const std::string& transaction);
 
-  [[nodiscard]] BinlogPlace log_start();
+  /// There is one at least.
+  [[nodiscard]] std::vector<File> files();
+  [[nodiscard]] GtidSet gtids_before(const std::string& file);
   [[nodiscard]] BinlogPlace log_end();
+  /// Returns some of the events from that offset on, as SHOW BINLOG EVENTS does.
+  [[nodiscard]] Rows events(const std::string& file, const std::string& offset);
+  /// These are for MySQL's sets. On MariaDB nothing is lacking.
+  [[nodiscard]] std::string lacking(const GtidSet& gtids);
+  [[nodiscard]] std::string purged() { return ask("SELECT @@global.gtid_purged").at(0).at(0); }
+  [[nodiscard]] GtidSet without(const std::string& gtids, const std::string& others);
+
   /// Returns false too if this account may not see them.
   [[nodiscard]] bool has_prepared_transactions() { return !prepared().empty(); }
   /// Returns when the transactions that the log has by now are probably visible, and the prepared ones have ended.
@@ -29,24 +53,21 @@ class BinlogServer {
   /// Returns false if another connection has the slot's lock. This one keeps it until it ends.
   [[nodiscard]] bool take_lock();
 
-  /// MySQL has no slots, so a relay without a store keeps its position in a file or in a table of the database.
-  [[nodiscard]] std::string kept_position();
-  void keep_position(const std::string& position);
-  /// Returns a name for the place, or nothing if it had no position.
-  [[nodiscard]] std::string forget_position();
-
  private:
-  using Rows = std::vector<std::vector<std::string>>;
-  /// Runs a statement that can't be prepared. NULL comes as an empty text.
-  [[nodiscard]] Rows ask(const std::string& sql);
+  enum class Replication { unknown, none, stopped, running };
+
+  /// Runs a statement that can't be prepared. NULL comes as an empty text. `names` gets those of the columns.
+  [[nodiscard]] Rows ask(const std::string& sql, std::vector<std::string>* names = nullptr);
   [[nodiscard]] Rows log_status();
   [[nodiscard]] Rows prepared();
+  [[nodiscard]] Replication replication();
+  [[nodiscard]] Replication membership();
+  [[nodiscard]] bool logs_applied() const;
   [[nodiscard]] std::string setting_advice(const std::string& assignment) const;
   [[nodiscard]] Finding rights_finding();
 
   Connection& connection_;
   const std::string slot_;
-  const std::string file_;
   const bool is_mariadb_;
   std::map<std::string, std::string> variables_;
 };

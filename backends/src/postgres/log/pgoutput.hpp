@@ -21,6 +21,18 @@ struct Relation {
   bool operator==(const Relation&) const = default;
 };
 
+struct Begin {
+  std::uint64_t commit;  ///< The place of the transaction's commit in the log.
+  std::int64_t time;     ///< Microseconds since 2000.
+  std::uint32_t xid;
+};
+
+/// Reads a Begin message behind its first byte.
+[[nodiscard]] inline Begin read_begin(logs::ByteReader& message) {
+  return {message.big_endian(8), static_cast<std::int64_t>(message.big_endian(8)),
+          static_cast<std::uint32_t>(message.big_endian(4))};
+}
+
 /// Reads a Relation message behind its first byte.
 [[nodiscard]] inline Relation read_relation(logs::ByteReader& message) {
   Relation relation{.oid = message.big_endian(4)};

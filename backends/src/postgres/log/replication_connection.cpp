@@ -32,6 +32,8 @@ ReplicationConnection::ReplicationConnection(PostgresOptions options)
   if (PQstatus(handle_.get()) != CONNECTION_OK) throw failed_connection(handle_.get());
   PQsetNoticeProcessor(
       handle_.get(), [](void* /*unused*/, const char* /*notice*/) {}, nullptr);
+  // A pooler that ignores the wish for replication fails here, before any setting reaches a session that it shares.
+  run("IDENTIFY_SYSTEM");
   // The stream has values as this session would show them. A server that is busy with other tables' changes speaks up
   // after half of wal_sender_timeout, and a new slot waits for the open transactions as for a lock.
   const std::int64_t limit = timeout_ / std::chrono::milliseconds{1};
@@ -82,6 +84,11 @@ std::vector<std::string> ReplicationConnection::run(const std::string& command) 
       row.emplace_back(PQgetvalue(one.get(), 0, column));
   }
   return row;
+}
+
+void ReplicationConnection::stream(const std::string& slot, const std::string& publication, Lsn from) {
+  run("START_REPLICATION SLOT \"" + slot + "\" LOGICAL " + lsn_text(from) + " (proto_version '1', publication_names " +
+      backends::enclosed(backends::enclosed(publication, '"'), '\'') + ")");
 }
 
 std::optional<std::string_view> ReplicationConnection::next(Duration wait) {

@@ -22,6 +22,8 @@ class ReplicationConnection {
 
   /// Runs a command, and returns its first row. START_REPLICATION returns when the stream has begun.
   std::vector<std::string> run(const std::string& command);
+  /// Begins to stream the transactions whose commits lie at `from` or behind it.
+  void stream(const std::string& slot, const std::string& publication, Lsn from);
   [[nodiscard]] bool is_streaming() const noexcept { return is_streaming_; }
   /// Returns the next message of the stream, which is valid until the next call, or nullopt after `wait`.
   [[nodiscard]] std::optional<std::string_view> next(Duration wait);

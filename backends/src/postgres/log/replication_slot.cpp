@@ -8,34 +8,49 @@ namespace {
 using backends::enclosed;
 using logs::requirement;
 
-constexpr std::int64_t kMuchLog = std::int64_t{1} << 30;
-
+// Columns that not all versions have are read through JSON.
 constexpr std::string_view kSlotState = R"(
-SELECT slot_name = ?, active, wal_status = 'lost', confirmed_flush_lsn::text,
-    plugin = 'pgoutput' AND database = current_database() FROM pg_replication_slots WHERE slot_name IN (?, ?))";
+SELECT /* report */ slot_name = ?, active, wal_status = 'lost' OR to_jsonb(slots) ->> 'invalidation_reason' IS NOT NULL,
+    confirmed_flush_lsn::text, plugin = 'pgoutput' AND database = current_database(), restart_lsn::text,
+    total_txns > 0, to_jsonb(slots) ->> 'failover' = 'true'
+FROM pg_replication_slots AS slots LEFT JOIN pg_stat_replication_slots USING (slot_name) WHERE slot_name IN (?, ?))";
 constexpr std::string_view kPublicationComment =
     "SELECT COALESCE(obj_description(oid, 'pg_publication'), '') FROM pg_publication WHERE pubname = ?";
-constexpr std::string_view kPublishesTable = R"(
-SELECT count(*) FROM pg_publication_tables JOIN pg_publication USING (pubname)
-JOIN pg_namespace ON nspname = schemaname JOIN pg_class ON relnamespace = pg_namespace.oid AND relname = tablename
-WHERE pubname = ? AND pubinsert AND pg_class.oid = to_regclass(?))";
+// The changes of a partitioned table come under its own name only with publish_via_partition_root.
+constexpr std::string_view kCoverage = R"(
+SELECT name, pubinsert AND CASE WHEN NOT puballtables
+        THEN own.oid IN (SELECT relid FROM pg_get_publication_tables(pubname::text))
+        ELSE relpersistence = 'p' AND CASE WHEN pubviaroot THEN NOT relispartition ELSE relkind = 'r' END END,
+    publication.oid::bigint, entry.oid::bigint, relkind = 'p',
+    CASE WHEN age(entry.xmin) < age(publication.xmin) THEN entry.xmin ELSE publication.xmin END::text::bigint
+FROM unnest(string_to_array(?, chr(10))) AS name LEFT JOIN pg_class AS own ON own.oid = to_regclass(name)
+LEFT JOIN pg_publication AS publication ON pubname = ?
+LEFT JOIN pg_publication_rel AS entry ON prpubid = publication.oid AND prrelid = own.oid)";
+constexpr std::string_view kPublicationKind = "SELECT pubinsert, puballtables FROM pg_publication WHERE pubname = ?";
+constexpr std::string_view kPublishedAs = R"(
+SELECT /* report */ pubname::text, to_jsonb(published) ->> 'rowfilter',
+    (SELECT string_agg(name, chr(10)) FROM jsonb_array_elements_text(
+        NULLIF(to_jsonb(published) -> 'attnames', 'null')) AS name)
+FROM pg_publication_tables AS published JOIN pg_namespace ON nspname = schemaname
+JOIN pg_class ON relnamespace = pg_namespace.oid AND relname = tablename WHERE pg_class.oid = to_regclass(?))";
+constexpr std::string_view kOthersPublication = R"(
+SELECT /* report */ pubname::text FROM pg_publication
+WHERE to_regclass(?) IN (SELECT relid FROM pg_get_publication_tables(pubname::text))
+    AND COALESCE(obj_description(oid, 'pg_publication'), '') NOT LIKE 'Waybill follows %')";
 constexpr std::string_view kReplicationSettings = R"(
 SELECT current_setting('wal_level'), quote_ident(current_user),
     rolsuper OR rolreplication OR EXISTS (
         SELECT FROM pg_roles AS other WHERE other.rolname = 'rds_replication' AND pg_has_role(other.oid, 'member')),
-    current_setting('max_replication_slots')::bigint, (SELECT count(*) FROM pg_replication_slots),
-    has_table_privilege(?::text, 'SELECT') FROM pg_roles WHERE rolname = current_user)";
+    current_setting('max_replication_slots')::bigint, (SELECT count(*) FROM pg_replication_slots)
+FROM pg_roles WHERE rolname = current_user)";
+constexpr std::string_view kTableAccess = R"(
+SELECT quote_ident(current_user), has_table_privilege(oid, 'SELECT'), row_security_active(oid), relpersistence = 'p'
+FROM pg_class WHERE oid = to_regclass(?))";
 constexpr std::string_view kMayPublish = R"(
 SELECT pg_has_role(relowner, 'USAGE') AND has_database_privilege(current_database(), 'CREATE')
 FROM pg_class WHERE oid = to_regclass(?))";
 constexpr std::string_view kGeneratedColumns =
     "SELECT attname::text FROM pg_attribute WHERE attrelid = to_regclass(?) AND attgenerated <> ''";
-constexpr std::string_view kHeldLog = R"(
-SELECT slot_name::text, active, wal_status = 'lost', held, pg_size_pretty(held),
-    current_setting('max_slot_wal_keep_size')
-FROM pg_replication_slots, CAST(COALESCE(pg_current_wal_lsn() - restart_lsn, 0) AS bigint) AS held
-WHERE database = current_database() ORDER BY slot_name)";
-constexpr std::string_view kAnyStandbyCounts = "SELECT strpos(current_setting('synchronous_standby_names'), '*')";
 constexpr std::string_view kCreateMarker =
     "SELECT 1 FROM pg_create_physical_replication_slot(?::text::name, false, false)";
 constexpr std::string_view kDropSlot =
@@ -47,7 +62,7 @@ ReplicationSlot::ReplicationSlot(Statements& statements, const logs::LogOptions&
     : statements_(statements),
       name_(options.slot),
       marker_(name_ + "_first"),
-      publication_(options.given.given("publication") ? options.given.text("publication") : name_),
+      publication_(options.publication),
       comment_("Waybill follows this publication with the slot " + name_),
       reads_existing_(options.reads_existing) {}
 
@@ -62,6 +77,9 @@ ReplicationSlot::State ReplicationSlot::state() {
     state.is_active = row->integer(1) != 0;
     state.is_invalidated = row->integer(2) != 0;
     state.confirmed = parse_lsn(row->text(3));
+    state.restart = parse_lsn(row->text(5));
+    state.has_been_read = row->integer(6) != 0;
+    state.fails_over = row->integer(7) != 0;
   }
   const std::optional<std::string> comment = first_text(statements_.get(kPublicationComment).add(publication_));
   state.has_publication = comment.has_value();
@@ -69,92 +87,127 @@ ReplicationSlot::State ReplicationSlot::state() {
   return state;
 }
 
-bool ReplicationSlot::publishes(const logs::LogTable& table) {
-  return first_integer(statements_.get(kPublishesTable).add(publication_, table.quoted_name())) != 0;
+std::string ReplicationSlot::Coverage::text() const {
+  return std::to_string(mark[0]) + ' ' + std::to_string(mark[1]) + ' ' + std::to_string(mark[2]);
+}
+
+// Of several tables one may be dropped, so an entry that is gone means nothing.
+bool ReplicationSlot::Coverage::is_later_than(std::string_view earlier) const {
+  if (earlier.empty()) return false;
+  std::array<std::uint64_t, 3> then{};
+  for (std::uint64_t& one : then) one = detail::parse_number<std::uint64_t>(detail::cut_word(earlier)).value_or(0);
+  return mark[0] != then[0] || mark[1] > then[1] || mark[2] > then[2];
+}
+
+ReplicationSlot::Coverage ReplicationSlot::coverage(logs::LogTables& tables) {
+  std::vector<std::string> names;
+  for (const std::string& name : tables.names())
+    names.push_back(name.empty() ? tables.any().quoted_name() : dialect().quoted_table(name));
+  const std::string list = backends::list_of(names, "\n");
+  Coverage all;
+  for (const Query row(statements_.get(kCoverage).add(list, publication_)); row->next();) {
+    if (row->integer(1) == 0) all.missing.emplace_back(row->text(0));
+    if (row->count(3) >= all.mark[1]) all.since = static_cast<std::uint32_t>(row->count(5));
+    all.mark = {row->count(2), std::max(all.mark[1], row->count(3)), all.mark[2] + row->count(4)};
+  }
+  return all;
 }
 
 // A publication of updates or deletes would make the application's fail on a table without a replica identity.
-std::string ReplicationSlot::publishing_sql(const logs::LogTable& table, bool has_publication) const {
+std::string ReplicationSlot::publishing_sql(const Coverage& coverage, bool has_publication) const {
   const std::string name = enclosed(publication_, '"');
-  if (has_publication) return "ALTER PUBLICATION " + name + " ADD TABLE " + table.quoted_name();
-  return "CREATE PUBLICATION " + name + " FOR TABLE " + table.quoted_name() +
-         " WITH (publish = 'insert, truncate', publish_via_partition_root = true)";
+  const std::string tables = backends::list_of(coverage.missing);
+  if (!has_publication)
+    return "CREATE PUBLICATION " + name + " FOR TABLE " + tables +
+           " WITH (publish = 'insert, truncate', publish_via_partition_root = true)";
+  for (const Query row(statements_.get(kPublicationKind).add(publication_)); row->next();) {
+    if (row->integer(0) == 0) return "ALTER PUBLICATION " + name + " SET (publish = 'insert, truncate')";
+    if (row->integer(1) != 0) return "ALTER PUBLICATION " + name + " SET (publish_via_partition_root = true)";
+  }
+  return "ALTER PUBLICATION " + name + " ADD TABLE " + tables;
 }
 
-void ReplicationSlot::publish(const logs::LogTable& table) {
+void ReplicationSlot::publish(const Coverage& coverage) {
   const std::string comment = "; COMMENT ON PUBLICATION " + enclosed(publication_, '"') + " IS " + literal(comment_);
-  statements_.driver().execute(publishing_sql(table, state().has_publication) + comment, "publish the table");
+  statements_.driver().execute(publishing_sql(coverage, state().has_publication) + comment, "publish the table");
 }
 
-Finding ReplicationSlot::publication_finding(const logs::LogTable& table, const State& now) {
+Finding ReplicationSlot::publication_finding(logs::LogTables& tables, const State& now, bool is_known) {
   const std::string subject = "publication " + publication_;
-  // The slot decodes each change with the catalogue of its time, so a publication that is made now would not help.
-  if (now.has_slot && !now.has_publication)
-    return requirement(false, "log-publication", "slot " + name_ + " is there, but " + subject + " is not",
-                       "name the slot's own with publication=, or begin anew after `waybill consume URL --remove`");
-  if (publishes(table)) return requirement(true, "log-publication", subject + " has the table's inserts", {});
+  // The slot decodes each change with the catalogue of its time, so a new publication would skip what it holds.
+  if (now.has_slot && !now.has_publication && !is_known) {
+    const std::string table = tables.any().quoted_name();
+    if (const auto other = first_text(statements_.get(kOthersPublication).add(table)))
+      return requirement(false, "log-publication", "slot " + name_ + " is there, but " + subject + " is not",
+                         "name the slot's own, as with publication=" + *other +
+                             ", or else as the table's owner: " + publishing_sql(coverage(tables), false));
+  }
+  const Coverage covered = coverage(tables);
+  if (covered.missing.empty()) return requirement(true, "log-publication", subject + " has the table's inserts", {});
+  const auto may_publish = [&](const auto& table) {
+    return first_integer(statements_.get(kMayPublish).add(table)) == 1;
+  };
   const bool can_mend = (!now.has_publication || now.made_publication) &&
-                        first_integer(statements_.get(kMayPublish).add(table.quoted_name())) == 1;
+                        std::all_of(covered.missing.begin(), covered.missing.end(), may_publish);
   return requirement(can_mend, "log-publication",
-                     subject + (now.has_publication ? " lacks the table's inserts" : " is not there") +
+                     subject + (now.has_publication ? " lacks the inserts of " + covered.missing[0] : " is not there") +
                          (can_mend ? " yet; the source sees to that" : ""),
-                     "as the table's owner: " + publishing_sql(table, now.has_publication));
+                     "as the table's owner: " + publishing_sql(covered, now.has_publication));
 }
 
-std::vector<Finding> ReplicationSlot::requirements(const logs::LogTable& table) {
+void ReplicationSlot::add_table_findings(const logs::LogTable& table, std::vector<Finding>& findings) {
+  const std::string name = table.quoted_name();
+  const auto refuse = [&](const char* finding, std::string seen, std::string advice) {
+    findings.push_back(requirement(false, finding, std::move(seen), std::move(advice)));
+  };
+  for (const Query row(statements_.get(kTableAccess).add(name)); row->next();) {
+    const std::string role(row->text(0));
+    if (reads_existing_ && row->integer(1) == 0)
+      refuse("log-rights", role + " may not read the rows that are in the table",
+             "GRANT SELECT ON " + name + " TO " + role);
+    if (row->integer(2) != 0)
+      findings.push_back({Finding::Level::warning, "log-row-security",
+                          "row-level security applies to " + role + ", so the source stops when it must read " + name +
+                              ", and can't see whether a delayed row was deleted",
+                          "ALTER ROLE " + role + " BYPASSRLS"});
+    if (row->integer(3) == 0) refuse("log-table", name + " is not logged", "ALTER TABLE " + name + " SET LOGGED");
+  }
+  for (const std::string& column : backends::texts_of(statements_.get(kGeneratedColumns).add(name)))
+    if (table.uses(column))
+      refuse("log-columns", "column " + column + " is generated, so the log lacks it",
+             "map what it is computed from, as with a path or a constant");
+  const std::string cure = "give the source a publication of the whole table with publication=, or leave that out";
+  for (const Query row(statements_.get(kPublishedAs).add(name)); row->next();) {
+    if (row->text(0) != publication_) continue;
+    if (!row->is_null(1))
+      findings.push_back({Finding::Level::warning, "log-row-filter",
+                          "publication " + publication_ + " has only the rows WHERE " + std::string(row->text(1)),
+                          cure});
+    const std::vector<std::string> listed = backends::split_at(row->text(2), "\n");
+    for (const logs::Column& column : table.facts().columns)
+      if (!listed.empty() && table.uses(column.name) && std::count(listed.begin(), listed.end(), column.name) == 0)
+        refuse("log-column-list", "publication " + publication_ + " lacks the column " + column.name, cure);
+  }
+}
+
+std::vector<Finding> ReplicationSlot::requirements(logs::LogTables& tables, bool is_known) {
   const State now = state();
   std::vector<Finding> findings;
-  for (const Query row(statements_.get(kReplicationSettings).add(table.quoted_name())); row->next();) {
+  for (const Query row(statements_.get(kReplicationSettings)); row->next();) {
     const std::string level(row->text(0));
     const std::string role(row->text(1));
     const bool replicates = row->integer(2) != 0;
-    const std::int64_t needed = row->integer(4) + (now.has_slot ? 0 : now.has_marker ? 1 : 2);
     findings = {requirement(level == "logical", "log-level", "wal_level is " + level,
                             "ALTER SYSTEM SET wal_level = logical, and restart the server"),
                 requirement(replicates, "log-rights", role + (replicates ? " may" : " may not") + " replicate",
                             "ALTER ROLE " + role + " REPLICATION")};
-    if (needed > row->integer(3))
-      findings.push_back(requirement(
-          false, "log-slots", "a new source needs two free replication slots for a moment",
-          "ALTER SYSTEM SET max_replication_slots = " + std::to_string(needed) + ", and restart the server"));
-    if (reads_existing_ && row->integer(5) == 0)
-      findings.push_back(requirement(false, "log-rights", role + " may not read the rows that are in the table",
-                                     "GRANT SELECT ON " + table.quoted_name() + " TO " + role));
+    if (!now.has_slot && row->integer(4) >= row->integer(3))
+      findings.push_back(requirement(false, "log-slots", "a new source needs a free replication slot",
+                                     "ALTER SYSTEM SET max_replication_slots = " + std::to_string(row->integer(4) + 2) +
+                                         ", and restart the server"));
   }
-  for (const Query row(statements_.get(kGeneratedColumns).add(table.quoted_name())); row->next();)
-    if (const std::string column(row->text(0)); table.uses(column))
-      findings.push_back(requirement(false, "log-columns", "column " + column + " is generated, so the log lacks it",
-                                     "map what it is computed from, as with a path or a constant"));
-  findings.push_back(publication_finding(table, now));
-  return findings;
-}
-
-std::vector<Finding> ReplicationSlot::advice() {
-  std::vector<Finding> findings;
-  if (statements_.integer(kAnyStandbyCounts) != 0)
-    findings.push_back({Finding::Level::warning, "log-synchronous",
-                        "synchronous_standby_names has *, so the source may acknowledge commits in a standby's place",
-                        "list the standbys by their names in synchronous_standby_names"});
-  for (const Query row(statements_.get(kHeldLog)); row->next();) {
-    const std::string slot(row->text(0));
-    const bool is_active = row->integer(1) != 0;
-    const std::string seen = "slot " + slot + " holds " + std::string(row->text(4)) + " of log, and " +
-                             (is_active ? "is being read" : "nobody reads it");
-    if (slot != name_ && !is_active && row->integer(2) == 0)
-      findings.push_back({Finding::Level::warning, "log-other-slot", seen,
-                          "if nobody will: SELECT pg_drop_replication_slot('" + slot + "')"});
-    if (slot != name_) continue;
-    if (row->integer(2) != 0)
-      findings.push_back({Finding::Level::error, "log-slot",
-                          "the server has given up slot " + slot + ", and removed its log",
-                          "start the source: it reports the loss, and begins again"});
-    else if (row->integer(3) < kMuchLog)
-      findings.push_back({Finding::Level::ok, "log-slot", seen, {}});
-    else
-      findings.push_back({Finding::Level::warning, "log-slot",
-                          seen + "; max_slot_wal_keep_size is " + std::string(row->text(5)),
-                          "let the source catch up, or drop the slot with `waybill consume URL --remove`"});
-  }
+  for (const std::string& name : tables.names()) add_table_findings(tables.at(name), findings);
+  findings.push_back(publication_finding(tables, now, is_known));
   return findings;
 }
 

@@ -1,13 +1,20 @@
 #pragma once
-// What a source has on a PostgreSQL server: a publication of its table's inserts, a slot, and for a while a marker.
+// What a source has on a PostgreSQL server beside its record: a publication of its tables' inserts, and a slot.
 //
-// The marker is a physical slot that holds no log. While it is there, the rows that were in the table before have not
-// all been read. A relay without a disk has no other place for that fact, short of a table in the database.
+// A relay with no disk and no right to keep a record has one more: a physical slot that holds no log, and is there
+// while the rows that were in the table before have not all been read.
 
 #include "log/log_reader.hpp"
 #include "postgres/log/replication_connection.hpp"
 
 namespace waybill::postgres {
+
+/// From this version on, standbys can have copies of a slot, and pg_upgrade keeps it.
+inline constexpr std::uint64_t kFailoverSlotsFrom = 17;
+
+[[nodiscard]] inline std::uint64_t major_version(const Connection& connection) {
+  return static_cast<std::uint64_t>(PQserverVersion(connection.handle()) / 10000);
+}
 
 /// Reads and changes these through a usual connection. Throws StorageError.
 class ReplicationSlot {
@@ -17,9 +24,23 @@ class ReplicationSlot {
     bool has_marker{false};
     bool is_active{false};
     bool is_invalidated{false};
+    bool has_been_read{false};  ///< The server's statistics, which a crash resets, count transactions for it.
+    bool fails_over{false};
     Lsn confirmed{0};
+    Lsn restart{0};  ///< It lies before `confirmed`, and never before the slot's creation.
     bool has_publication{false};
     bool made_publication{false};  ///< The publication was created for this slot.
+  };
+  /// How the publication has the tables now.
+  struct Coverage {
+    std::vector<std::string> missing{};  ///< The quoted names of those whose inserts it does not have.
+    /// The OID of the publication, the highest one of its entries for the tables, and how many are partitioned.
+    std::array<std::uint64_t, 3> mark{};
+    std::uint32_t since{0};  ///< The last transaction that has changed one of these.
+
+    [[nodiscard]] std::string text() const;
+    /// Returns whether inserts may have gone unpublished since the coverage had that text().
+    [[nodiscard]] bool is_later_than(std::string_view earlier) const;
   };
 
   ReplicationSlot(Statements& statements, const logs::LogOptions& options);
@@ -28,13 +49,11 @@ class ReplicationSlot {
   [[nodiscard]] const std::string& publication() const noexcept { return publication_; }
   /// Throws if the slot of that name serves another database or plugin.
   [[nodiscard]] State state();
-  [[nodiscard]] bool publishes(const logs::LogTable& table);
-  /// Returns what must hold before the log can be followed.
-  [[nodiscard]] std::vector<Finding> requirements(const logs::LogTable& table);
-  /// Tells how much log this slot holds, which other slots hold some without being read, and what else is unwise.
-  [[nodiscard]] std::vector<Finding> advice();
+  [[nodiscard]] Coverage coverage(logs::LogTables& tables);
+  /// Returns what must hold before the log can be followed. `is_known` says that the source has a record.
+  [[nodiscard]] std::vector<Finding> requirements(logs::LogTables& tables, bool is_known);
 
-  void publish(const logs::LogTable& table);
+  void publish(const Coverage& coverage);
   void create_marker();
   void drop_marker();
   void drop_slot();
@@ -42,8 +61,9 @@ class ReplicationSlot {
   std::vector<std::string> remove();
 
  private:
-  [[nodiscard]] std::string publishing_sql(const logs::LogTable& table, bool has_publication) const;
-  [[nodiscard]] Finding publication_finding(const logs::LogTable& table, const State& now);
+  [[nodiscard]] std::string publishing_sql(const Coverage& coverage, bool has_publication) const;
+  [[nodiscard]] Finding publication_finding(logs::LogTables& tables, const State& now, bool is_known);
+  void add_table_findings(const logs::LogTable& table, std::vector<Finding>& findings);
 
   Statements& statements_;
   const std::string name_;

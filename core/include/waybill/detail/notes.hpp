@@ -33,7 +33,8 @@ inline constexpr std::string_view kCommands = "orders";
 inline constexpr std::string_view kOutages = "outages";
 /// The store's name, by `init` or the first relay that needs it. Lost: a receiver takes repetitions for new events.
 inline constexpr std::string_view kOrigin = kOriginNote;
-/// + SOURCE. JSON with a place in a broker's log, by its reader. Lost: a gap in that log may go unnoticed.
+/// + SOURCE. JSON with a place in a broker's log, by its reader. Lost: a gap in that log may go unnoticed. A database's
+/// log has further ones, which source_notes.hpp names.
 inline constexpr std::string_view kSourcePlace = "waybill.source ";
 /// A zone's name, by `init` on MySQL. Lost: all times are read as UTC.
 inline constexpr std::string_view kTimeZone = "time zone";

@@ -28,6 +28,14 @@ void write_source_place(IEventQueries& store, const std::string& source, const S
 /// A source that follows a database's log keeps its position under this name, apart from its SourcePlace.
 [[nodiscard]] inline std::string log_place_name(const std::string& source) { return source + " log"; }
 
+/// It notes under this name that the store has had delayed events, whose rows may change.
+[[nodiscard]] inline std::string log_delays_name(const std::string& source) { return source + " delays"; }
+/// It notes under this name up to which event it has deleted rows.
+[[nodiscard]] inline std::string log_cleaning_name(const std::string& source) { return source + " cleaning"; }
+
+/// A source whose trouble has these words only stands by.
+inline constexpr const char* kAnotherReader = "another relay follows this log";
+
 /// What one source could not get from its broker, in all.
 struct SourceLosses {
   std::string source;

@@ -61,7 +61,7 @@ export const kReasonTexts = {
   cure_down: ["{cure}", "{advice}。运行中的 relay 会持续重试。{command}"],
   cure_paused: ["{cure}", "恢复之后才会投递。{command}"],
   cure_dead: ["{cure}", "问题修复后请重试，不再需要的请取消。{command}"],
-  cure_source_failing: ["{cure}", "请检查消息代理和来源的 URL。来源会持续重试。"],
+  cure_source_failing: ["{cure}", "请按来源的提示处理，或检查其 URL 及消息代理或数据库。来源会持续重试。"],
   cure_source_lagging: ["{cure}", "消息到达的速度超过写入速度。请检查存储负载，或增加消费者。"],
   cure_blocked: ["{cure}", "让该事件立即到期，或将其取消，其后的事件即可继续。{command}"],
   cure_stale_lease: ["{cure}", "租约到期后将由其他 relay 接手；缩短 --lease 可减少此类等待。"],

@@ -31,6 +31,15 @@ struct BrokerSourceOptions {
 /// memory, the position in the log moves only behind events that are delivered, and those are purged at once.
 [[nodiscard]] Source log_source(std::shared_ptr<const IChangeLog> log, BrokerSourceOptions options = {});
 
+/// Makes the log feed the context's store from now on, although it has fed another one or the position is another
+/// database's. No source may follow it meanwhile. A gap is recorded as a loss, and is filled from the table by the next
+/// run. Throws StorageError.
+void adopt_log(const IChangeLog& log, const SourceContext& context);
+/// Sets where the next run begins: at a time of RFC 3339, at `end`, with all rows of the `table`, at PostgreSQL's LSN,
+/// or behind MySQL's GTIDs or `FILE:OFFSET`. No source may follow the log meanwhile. Throws ConfigError and
+/// StorageError.
+void seek_log(const IChangeLog& log, const SourceContext& context, const std::string& place);
+
 struct RereadResult {
   std::size_t read{0};        ///< The messages that now gave their events.
   std::size_t still_dead{0};  ///< The messages that still give none.

@@ -1,0 +1,107 @@
+#include "log/log_position.hpp"
+
+#include "common/text_lists.hpp"
+#include "waybill/url.hpp"
+
+namespace waybill::logs {
+namespace {
+
+/// Calls `visit` with the name and the member of each line. The first five lines are written even if they are empty.
+template <class Position, class Visit>
+void for_each_line(Position& position, Visit visit) {
+  visit("server", position.server), visit("at", position.at), visit("transaction", position.transaction);
+  visit("rows", position.rows), visit("generation", position.generation), visit("existing", position.reads_existing);
+  visit("reader", position.reader), visit("turn", position.turn), visit("store", position.store);
+  visit("store_file", position.store_file), visit("written", position.written), visit("complete", position.is_complete);
+  visit("node", position.node), visit("version", position.version), visit("publication", position.publication);
+  visit("outlasted", position.has_outlasted), visit("committed", position.committed);
+  visit("not_before", position.not_before), visit("gap", position.fills_gap), visit("after", position.after);
+  visit("seen", position.seen), visit("horizon", position.horizon), visit("table", position.table);
+  visit("table_oid", position.table_oid);
+}
+constexpr std::size_t kFirstLines = 5;
+
+/// These return what follows a line's name, and whether the value is other than its default.
+std::pair<std::string, bool> line_rest(const std::string& text) { return {' ' + text, !text.empty()}; }
+std::pair<std::string, bool> line_rest(std::uint64_t number) { return {' ' + std::to_string(number), number != 0}; }
+std::pair<std::string, bool> line_rest(bool is_set) { return {"", is_set}; }
+std::pair<std::string, bool> line_rest(const SeenRows& seen) { return {' ' + seen.text(), !seen.empty()}; }
+std::pair<std::string, bool> line_rest(Timestamp time) {
+  return line_rest(static_cast<std::uint64_t>(time.time_since_epoch().count()));
+}
+
+void read_rest(std::string_view rest, std::string& text) { text = rest; }
+void read_rest(std::string_view rest, std::uint64_t& number) {
+  number = detail::parse_number<std::uint64_t>(rest).value_or(0);
+}
+void read_rest(std::string_view /*rest*/, bool& is_set) { is_set = true; }
+void read_rest(std::string_view rest, SeenRows& seen) { seen = SeenRows::parse(rest); }
+void read_rest(std::string_view rest, Timestamp& time) {
+  time = Timestamp{Duration{std::max<std::int64_t>(0, detail::parse_number<std::int64_t>(rest).value_or(0))}};
+}
+
+std::string lines_of_shape(const TableShape& shape) {
+  std::string lines = shape.may_be_moved ? "altered\n" : shape.may_be_altered ? "extended\n" : "";
+  for (const Column& one : shape.columns)
+    lines.append("column ").append(one.name).append("\t").append(one.collation).append("\t").append(one.type) += '\n';
+  return lines;
+}
+
+void read_shape_line(std::string_view key, std::string_view rest, TableShape& shape) {
+  if (key != "column") {
+    shape.may_be_altered = true;
+    shape.may_be_moved = shape.may_be_moved || key == "altered";
+    return;
+  }
+  Column& column = shape.columns.emplace_back();
+  column.name = detail::cut_word(rest, '\t');
+  column.collation = detail::cut_word(rest, '\t');
+  column.type = rest;
+}
+
+}  // namespace
+
+std::string word_of(std::optional<std::string_view> value) {
+  std::string word = value ? "=" : "-";
+  for (const char c : value.value_or(""))
+    c > ' ' && c < 0x7F && c != '%' ? word += c : word += '%' + backends::hex_digits_of({&c, 1});
+  return word;
+}
+
+std::optional<std::string> value_of_word(std::string_view word) {
+  return word.starts_with('=') ? percent_decode(word.substr(1)) : std::nullopt;
+}
+
+// The shape of a single table has no heading. Several tables are mostly alike, and then share their lines.
+std::string LogPosition::text() const {
+  std::string lines;
+  for_each_line(*this, [&, count = std::size_t{0}](std::string_view name, const auto& member) mutable {
+    const auto [rest, is_set] = line_rest(member);
+    if (count++ < kFirstLines || is_set) lines.append(name).append(rest) += '\n';
+  });
+  std::map<std::string, std::string> names_by_shape;
+  for (const auto& [name, shape] : shapes)
+    name.empty() ? lines += lines_of_shape(shape) : names_by_shape[lines_of_shape(shape)] += ' ' + word_of(name);
+  for (const auto& [shape, names] : names_by_shape)
+    if (!shape.empty()) lines.append("tables").append(names).append("\n").append(shape);
+  return lines;
+}
+
+LogPosition LogPosition::parse(std::string_view lines) {
+  LogPosition position;
+  std::vector<std::string> names{""};
+  while (!lines.empty()) {
+    std::string_view rest = detail::cut_word(lines, '\n');
+    const std::string_view key = detail::cut_word(rest);
+    for_each_line(position, [&](std::string_view name, auto& member) {
+      if (name == key) read_rest(rest, member);
+    });
+    if (key == "tables")
+      for (names.clear(); !rest.empty();) names.push_back(value_of_word(detail::cut_word(rest)).value_or(""));
+    if (key == "column" || key == "altered" || key == "extended")
+      for (const std::string& name : names) read_shape_line(key, rest, position.shapes[name]);
+  }
+  return position;
+}
+
+}  // namespace waybill::logs

@@ -1,0 +1,82 @@
+#include "log/log_tables.hpp"
+
+#include "common/dialect.hpp"
+#include "waybill/routing.hpp"
+
+namespace waybill::logs {
+
+LogTables::LogTables(backends::Statements& statements, const LogOptions& options, LogTable::Server server)
+    : statements_(statements), model_(options.model), server_(server), pattern_(options.given.text("tables")) {
+  if (!pattern_.empty()) schema_ = backends::first_text(statements_.get(server_.own_schema)).value_or("");
+  if (!pattern_.empty() && pattern_.find('.') == std::string::npos) pattern_.insert(0, schema_ + '.');
+  (void)any();
+}
+
+std::vector<std::string> LogTables::names() {
+  if (pattern_.empty()) return {""};
+  std::string like = pattern_.substr(pattern_.find('.') + 1);
+  std::replace(like.begin(), like.end(), '*', '%');
+  std::replace(like.begin(), like.end(), '?', '_');
+  std::vector<std::string> all = backends::texts_of(statements_.get(server_.tables_like).add(like));
+  std::erase_if(all, [&](const std::string& name) {
+    return !glob_match(pattern_, name) || name.ends_with(".waybill_log_position");
+  });
+  if (all.empty()) throw StorageError(ErrorCode::schema, "no table fits tables=" + pattern_);
+  std::sort(all.begin(), all.end());
+  return all;
+}
+
+LogTable& LogTables::at(const std::string& name) {
+  const auto found = tables_.find(name);
+  return found != tables_.end() ? found->second : described(name);
+}
+
+LogTable& LogTables::described(const std::string& name) {
+  std::optional<LogTable> table;
+  try {
+    table.emplace(describe(name));
+  } catch (const StorageError& error) {
+    if (error.code() != ErrorCode::schema) throw;
+    const std::vector<std::string> present = names();
+    if (std::binary_search(present.begin(), present.end(), name)) throw;
+    table.emplace(describe(present.front())).stand_in_for(name);
+  }
+  tables_.erase(name);
+  return tables_.emplace(name, *std::move(table)).first->second;
+}
+
+LogTable LogTables::describe(const std::string& name) {
+  if (name.empty()) return {statements_, model_, server_, {}};
+  const std::string schema = name.substr(0, name.find('.'));
+  if (!server_.schemas_are_databases) return {statements_, model_, server_, {name, name}};
+  return {statements_in(schema), model_, server_, {name, name.substr(schema.size() + 1), schema}};
+}
+
+// The catalogue's queries ask about the current database, and a prepared statement keeps the one that it was made in.
+backends::Statements& LogTables::statements_in(const std::string& database) {
+  if (database == schema_) return statements_;
+  backends::Driver driver = statements_.driver();
+  driver.prepare = [&plain = statements_.driver(), database, own = schema_](const std::string& sql) {
+    const auto use = [&](const std::string& name) {
+      plain.execute("USE " + plain.dialect->quoted(name), "read a table");
+    };
+    use(database);
+    try {
+      std::unique_ptr<backends::Statement> statement = plain.prepare(sql);
+      use(own);
+      return statement;
+    } catch (const StorageError&) {
+      use(own);
+      throw;
+    }
+  };
+  return in_databases_.try_emplace(database, std::move(driver)).first->second;
+}
+
+bool LogTables::exists(const std::string& label) {
+  if (label.find_first_of("*?") != std::string::npos) return true;
+  return backends::tolerating({ErrorCode::denied},
+                              [&] { return !backends::read_facts(statements_, label).columns.empty(); });
+}
+
+}  // namespace waybill::logs

@@ -1,0 +1,42 @@
+#pragma once
+// The tables that one source follows: that of its mapping, or all that fit the pattern of the option `tables`.
+
+#include "log/log_options.hpp"
+#include "log/log_table.hpp"
+
+namespace waybill::logs {
+
+/// A table of a pattern is named SCHEMA.TABLE; a single one has the empty name. Confined to the thread of its
+/// connection. Throws StorageError.
+class LogTables {
+ public:
+  LogTables(backends::Statements& statements, const LogOptions& options, LogTable::Server server);
+
+  /// The pattern has its schema in front. It is empty for a single table.
+  [[nodiscard]] const std::string& pattern() const noexcept { return pattern_; }
+  /// Returns the names that the server has now, in order. Throws `schema` if there is none.
+  [[nodiscard]] std::vector<std::string> names();
+  /// Returns the table as it was last described. One that was dropped is taken to be like the others.
+  [[nodiscard]] LogTable& at(const std::string& name);
+  /// Reads the table's definition again.
+  [[nodiscard]] LogTable& described(const std::string& name);
+  [[nodiscard]] LogTable& any() { return tables_.empty() ? at(names().front()) : tables_.begin()->second; }
+  /// Returns the pattern, or the name of the single table.
+  [[nodiscard]] std::string label() { return pattern_.empty() ? any().facts().name : pattern_; }
+  /// Returns whether a table of this label() is there. A pattern always is.
+  [[nodiscard]] bool exists(const std::string& label);
+
+ private:
+  [[nodiscard]] LogTable describe(const std::string& name);
+  [[nodiscard]] backends::Statements& statements_in(const std::string& database);
+
+  backends::Statements& statements_;
+  const TableModel model_;
+  const LogTable::Server server_;
+  std::string schema_;  ///< That of the connection, if there is a pattern.
+  std::string pattern_;
+  std::map<std::string, backends::Statements> in_databases_;
+  std::map<std::string, LogTable> tables_;
+};
+
+}  // namespace waybill::logs

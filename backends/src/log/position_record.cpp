@@ -1,0 +1,129 @@
+#include "log/position_record.hpp"
+
+#include <filesystem>
+
+#include "common/backups.hpp"
+#include "waybill/text_file.hpp"
+
+namespace waybill::logs {
+namespace {
+
+constexpr std::string_view kReadPositions = "SELECT /* report */ slot, position FROM waybill_log_position";
+constexpr std::string_view kDeletePosition = "DELETE FROM waybill_log_position WHERE slot = ?";
+
+}  // namespace
+
+PositionRecord::PositionRecord(remote::Connection& connection, const LogOptions& options, Sql sql)
+    : connection_(connection),
+      slot_(options.slot),
+      file_(options.given.text("position_file")),
+      publication_(options.publication),
+      sql_(sql) {}
+
+// The catalogue is asked first, since a failed statement would stand in the server's log.
+std::map<std::string, std::string> PositionRecord::rows() {
+  backends::Statements& statements = connection_.statements();
+  std::map<std::string, std::string> all;
+  backends::tolerating({ErrorCode::denied}, [&] {
+    lacks_table_ = !statements.driver().has_table(statements, "waybill_log_position");
+    if (lacks_table_) return;
+    for (const backends::Query row(statements.get(kReadPositions)); row->next();)
+      all.emplace(row->text(0), row->text(1));
+  });
+  return all;
+}
+
+std::optional<LogPosition> PositionRecord::read() {
+  text_.reset();
+  if (!is_in_database() && std::filesystem::exists(file_)) text_ = read_text_file(file_, "position_file");
+  if (is_in_database())
+    if (auto row = rows().extract(slot_)) text_ = std::move(row.mapped());
+  return text_ ? std::optional(LogPosition::parse(*text_)) : std::nullopt;
+}
+
+std::map<std::string, LogPosition> PositionRecord::others() {
+  std::map<std::string, LogPosition> all;
+  for (const auto& [slot, text] : rows())
+    if (slot != slot_) all.emplace(slot, LogPosition::parse(text));
+  return all;
+}
+
+std::string PositionRecord::objection() {
+  if (!is_in_database() || !lacks_table_ || sql_.objection.empty()) return {};
+  return backends::first_text(connection_.statements().get(sql_.objection).add(publication_)).value_or("");
+}
+
+std::string PositionRecord::write(LogPosition position) {
+  position.written = SystemClock{}.now();
+  const std::string text = position.text();
+  if (is_in_database()) {
+    if (std::string refusal = write_row(text); !refusal.empty()) return refusal;
+  } else {
+    backends::DraftFile draft({.path = file_, .replace = true});
+    draft.write(text);
+    draft.publish();
+  }
+  text_ = text;
+  return {};
+}
+
+// A read-only server may let an administrator write, but would then have a transaction that its primary lacks.
+std::string PositionRecord::write_row(const std::string& text) try {
+  constexpr const char* kReadOnly = "the server is read-only";
+  backends::Statements& statements = connection_.statements();
+  if (!text_ && connection_.is_read_only()) return kReadOnly;
+  if (lacks_table_) {
+    if (std::string why = objection(); !why.empty()) return why;
+    statements.driver().execute(std::string(sql_.create), "create the table waybill_log_position");
+    lacks_table_ = false;
+  }
+  const std::size_t changed = text_ ? statements.get(sql_.update).add(text, slot_, *text_).run()
+                                    : statements.get(sql_.insert).add(text, slot_).run();
+  if (changed != 0) return {};
+  if (connection_.is_read_only()) return kReadOnly;
+  throw StorageError(ErrorCode::busy, "another relay has taken over this log with slot=" + slot_);
+} catch (const remote::ServerError& error) {
+  if (error.traits().lacks_right) return "the account lacks the rights";
+  if (error.code() == ErrorCode::unavailable && connection_.is_read_only()) return "the server is read-only";
+  throw;
+}
+
+std::string PositionRecord::forget() {
+  if (!read()) return {};
+  if (!is_in_database()) return std::filesystem::remove(file_) ? "the file " + file_ : "";
+  connection_.statements().get(kDeletePosition).add(slot_).run();
+  return "its row in waybill_log_position";
+}
+
+// It is no warning, since a source works without.
+Finding finding_without_record(const std::string& why) {
+  return {Finding::Level::ok,
+          "log-record",
+          "the table waybill_log_position is not created, since " + why +
+              "; a second store or a slot that is made anew may then go unnoticed (docs/log-position.md)",
+          {}};
+}
+
+std::vector<std::pair<std::string, std::string>> position_facts(
+    PositionRecord& record, const std::string& stored, const std::function<std::string(const std::string&)>& place_of) {
+  const std::optional<LogPosition> recorded = record.read();
+  const LogPosition position = stored.empty() ? recorded.value_or(LogPosition{}) : LogPosition::parse(stored);
+  std::vector<std::pair<std::string, std::string>> facts;
+  facts.emplace_back("position", position.at.empty() ? "none" : place_of(position.at));
+  if (position.committed != Timestamp{}) facts.emplace_back("last_commit", format_time(position.committed));
+  if (position.not_before != Timestamp{}) facts.emplace_back("not_before", format_time(position.not_before));
+  if (!position.at.empty())
+    facts.emplace_back("table_read", !position.reads_existing ? "done"
+                                     : position.fills_gap     ? "filling a gap"
+                                                              : "not finished");
+  if (!recorded) return facts;
+  if (!stored.empty() && !recorded->at.empty()) facts.emplace_back("delivered_to", place_of(recorded->at));
+  facts.emplace_back("store", recorded->store.empty()        ? "memory:"
+                              : recorded->store_file.empty() ? recorded->store
+                                                             : recorded->store + " in " + recorded->store_file);
+  facts.emplace_back("reader", recorded->reader.empty() ? "none" : recorded->reader);
+  if (recorded->written != Timestamp{}) facts.emplace_back("recorded", format_time(recorded->written));
+  return facts;
+}
+
+}  // namespace waybill::logs

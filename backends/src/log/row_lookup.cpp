@@ -1,0 +1,147 @@
+#include "log/row_lookup.hpp"
+
+#include "common/dialect.hpp"
+#include "common/text_lists.hpp"
+
+namespace waybill::logs {
+namespace {
+
+/// A reference has these words: the source, `delayed` or `due`, the row's fingerprint, its table, and its key's parts.
+struct Reference {
+  std::size_t index;  ///< Its place among those that were asked for.
+  std::string_view fingerprint;
+  std::string_view key;
+};
+using References = std::vector<Reference>;
+
+/// Calls `work` for each table that is still there, with a limited number of its references at a time.
+void for_each_table(LogTables& tables, std::span<const std::string> texts,
+                    const std::function<void(LogTable&, References)>& work) {
+  std::map<std::string, References> by_table;
+  for (std::size_t index = 0; index < texts.size(); ++index) {
+    std::string_view words = texts[index];
+    detail::cut_word(words), detail::cut_word(words);
+    const std::string_view fingerprint = detail::cut_word(words);
+    const std::string name = value_of_word(detail::cut_word(words)).value_or("");
+    by_table[name].push_back({index, fingerprint, words});
+  }
+  const std::vector<std::string> present = tables.names();
+  for (auto& [name, references] : by_table) {
+    if (!std::binary_search(present.begin(), present.end(), name)) continue;
+    LogTable table = tables.at(name);
+    const auto has_other_key = [&](const Reference& one) {
+      return detail::split_at(' ', one.key).size() != table.key().size();
+    };
+    std::erase_if(references, has_other_key);
+    backends::in_parts(references, [&](auto part) { work(table, {part.begin(), part.end()}); });
+  }
+}
+
+/// A statement that ends with the condition for some keys, and with `end`.
+class KeyedStatement {
+ public:
+  KeyedStatement(const LogTable& table, const std::string& front, const References& references,
+                 std::string_view end = {}) {
+    const backends::Driver& driver = table.statements().driver();
+    std::vector<std::string> names;
+    std::vector<std::string> places;
+    for (const std::string& name : table.key()) {
+      names.push_back(driver.dialect->quoted(name));
+      places.push_back(table.server().parameter_like(*table.facts().column(name)));
+    }
+    const std::vector<std::string> rows(references.size(), "(" + backends::list_of(places) + ")");
+    statement_ = driver.prepare(front + " WHERE (" + backends::list_of(names) + ") IN (" + backends::list_of(rows) +
+                                ")" + std::string(end));
+    for (Reference one : references)
+      for (const std::string& name : table.key())
+        parameters_.push_back(
+            table.as_parameter(*table.facts().column(name), value_of_word(detail::cut_word(one.key)).value_or("")));
+    for (const std::string& one : parameters_) statement_->add(one);
+  }
+
+  backends::Statement& operator*() const { return *statement_; }
+
+ private:
+  std::vector<std::string> parameters_;
+  std::unique_ptr<backends::Statement> statement_;
+};
+
+struct FoundRow {
+  RowState state;
+  std::string fingerprint;
+};
+
+/// Returns the rows by their keys.
+std::map<std::string, FoundRow, std::less<>> find_rows(LogTable& table, const References& references,
+                                                       std::string_view end = {}) {
+  const std::string condition = table.condition().empty() ? "1 = 1" : table.condition();
+  const LogTable::SortTerm is_event{"CASE WHEN " + condition + " THEN 1 ELSE 0 END", {}};
+  const KeyedStatement statement(table, table.select({&is_event, 1}), references, end);
+  // Mapping a row may take a statement of its own, so all are fetched first.
+  const auto rows = backends::rows_of(*statement, [](const backends::Statement& row) {
+    std::vector<std::optional<std::string>> texts;
+    for (int column = 0; column < row.columns(); ++column) texts.push_back(row.optional_text(column));
+    return texts;
+  });
+  std::map<std::string, FoundRow, std::less<>> found;
+  for (const auto& texts : rows) {
+    const std::vector<Value> values(texts.begin(), texts.end());
+    const MappedRow row = table.row_of(values, std::nullopt, {});
+    found[table.key_words(values)] = {{values.back() == "1", row.due}, detail::hex_digits(row.mark.fingerprint)};
+  }
+  return found;
+}
+
+/// Takes the references that are found out of the list. Returns false if a row has come whose key nobody has asked for,
+/// as when the server compares without regard to case.
+bool take_found(LogTable& table, References& references, std::string_view end,
+                std::vector<std::optional<RowState>>& states) {
+  const auto found = find_rows(table, references, end);
+  std::set<std::string_view> asked;
+  std::erase_if(references, [&](const Reference& one) {
+    const auto row = found.find(one.key);
+    if (row == found.end()) return false;
+    asked.insert(one.key);
+    states[one.index] = row->second.state;
+    return true;
+  });
+  return asked.size() == found.size();
+}
+
+}  // namespace
+
+std::string reference_to(const std::string& source, bool is_delayed, const LogTable& table,
+                         std::span<const Value> values, RowMark mark) {
+  return source + (is_delayed ? LogRow::kDelayed : " due ") + detail::hex_digits(mark.fingerprint) + ' ' +
+         word_of(table.name()) + ' ' + table.key_words(values);
+}
+
+// An event is cancelled if its row is missing, so nothing else may be able to hide the row.
+std::vector<std::optional<RowState>> look_up_rows(LogTables& tables, std::span<const std::string> references) {
+  std::vector<std::optional<RowState>> states(references.size());
+  for_each_table(tables, references, [&](LogTable& table, References missing) {
+    const LogTable::Server& server = table.server();
+    backends::tolerating({ErrorCode::denied}, [&] {
+      if (!take_found(table, missing, {}, states) || missing.empty()) return;
+      if (!server.awaiting_commit.empty() && !take_found(table, missing, server.awaiting_commit, states)) return;
+      const std::string name = table.quoted_name();
+      if (!server.hides_rows.empty() && first_integer(table.statements().get(server.hides_rows).add(name)) != 0) return;
+      for (const Reference& one : missing) states[one.index] = RowState{.is_wanted = false};
+    });
+  });
+  return states;
+}
+
+void erase_rows(LogTables& tables, std::span<const std::string> references) {
+  for_each_table(tables, references, [&](LogTable& table, References some) {
+    const auto found = find_rows(table, some);
+    // A key may have been used again, as after TRUNCATE.
+    std::erase_if(some, [&](const Reference& one) {
+      const auto row = found.find(one.key);
+      return row == found.end() || row->second.fingerprint != one.fingerprint;
+    });
+    if (!some.empty()) (*KeyedStatement(table, "DELETE FROM " + table.quoted_name(), some)).run();
+  });
+}
+
+}  // namespace waybill::logs

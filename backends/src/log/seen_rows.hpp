@@ -1,0 +1,138 @@
+#pragma once
+// A summary of the rows that a source has read, small enough for its position. After a gap in the log it tells which
+// parts of the table may hold rows that were missed. A part is passed over only if it has just the rows that were read.
+
+#include <algorithm>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "waybill/detail/hash.hpp"
+#include "waybill/detail/text.hpp"
+
+namespace waybill::logs {
+
+struct RowMark {
+  std::uint64_t rank{0};  ///< The better it rises with time, the fewer rows are repeated after a gap.
+  std::uint64_t fingerprint{0};
+};
+
+/// Has the number of rows and the sum of their fingerprints for some ranges of ranks. Newer ranges are smaller.
+class SeenRows {
+ public:
+  class Comparison;
+
+  [[nodiscard]] bool empty() const noexcept { return ranges_.empty(); }
+
+  void add(RowMark row) {
+    first_ = empty() ? row.rank : std::min(first_, row.rank);
+    if (empty() || row.rank > ranges_.back().last) {
+      if (empty() || ranges_.back().tally.count >= kLeastRows) begin_range();
+      ranges_.back().last = row.rank;
+    }
+    ranges_[range_of(row.rank)].tally.add(row);
+  }
+
+  [[nodiscard]] std::string text() const {
+    std::string words = std::to_string(first_);
+    for (const auto& [last, tally] : ranges_)
+      words += ' ' + std::to_string(last) + ':' + std::to_string(tally.count) + ':' + detail::hex_digits(tally.sum);
+    return words;
+  }
+
+  /// Returns an empty summary for a text that is none.
+  [[nodiscard]] static SeenRows parse(std::string_view words) {
+    const auto number = [](std::string_view& text, char end, int base = 10) {
+      return detail::parse_number<std::uint64_t>(detail::cut_word(text, end), base).value_or(0);
+    };
+    SeenRows seen;
+    seen.first_ = number(words, ' ');
+    while (!words.empty()) {
+      const Range range{number(words, ':'), {number(words, ':'), number(words, ' ', 16)}};
+      if (!seen.empty() && range.last <= seen.ranges_.back().last) return {};
+      seen.ranges_.push_back(range);
+    }
+    return seen;
+  }
+
+ private:
+  static constexpr std::uint64_t kLeastRows = 128;
+  static constexpr std::size_t kMostRanges = 32;
+
+  struct Tally {
+    std::uint64_t count{0};
+    std::uint64_t sum{0};
+
+    void add(RowMark row) { ++count, sum += row.fingerprint; }
+    bool operator==(const Tally&) const = default;
+  };
+  struct Range {
+    std::uint64_t last{0};  ///< The range begins behind the last rank of the one before.
+    Tally tally{};
+  };
+
+  /// Returns the number of ranges for a rank above them all.
+  [[nodiscard]] std::size_t range_of(std::uint64_t rank) const {
+    const auto is_below = [&](const Range& one) { return one.last < rank; };
+    return static_cast<std::size_t>(std::partition_point(ranges_.begin(), ranges_.end(), is_below) - ranges_.begin());
+  }
+
+  /// Makes room by joining the two neighbours that are smallest in relation to the rows behind them.
+  void begin_range() {
+    if (ranges_.size() >= kMostRanges) {
+      std::pair<double, std::size_t> best{1e300, 0};
+      std::uint64_t behind = kLeastRows;
+      for (std::size_t at = ranges_.size() - 1; at > 0; behind += ranges_[at--].tally.count) {
+        const std::uint64_t both = ranges_[at].tally.count + ranges_[at - 1].tally.count;
+        best = std::min(best, {static_cast<double>(both) / static_cast<double>(behind), at});
+      }
+      const auto earlier = ranges_.begin() + static_cast<std::ptrdiff_t>(best.second - 1);
+      earlier[1].tally.count += earlier->tally.count;
+      earlier[1].tally.sum += earlier->tally.sum;
+      ranges_.erase(earlier);
+    }
+    ranges_.emplace_back();
+  }
+
+  std::uint64_t first_{0};
+  std::vector<Range> ranges_;
+};
+
+/// Is first given every row of the table, and then tells which ones to read.
+class SeenRows::Comparison {
+ public:
+  explicit Comparison(SeenRows seen)
+      : seen_(std::move(seen)), of_events_(seen_.ranges_.size()), of_all_(seen_.ranges_.size()) {}
+
+  /// A row that is no event now may have been one when it was read, so each range is added up both ways.
+  void count(RowMark row, bool is_event) {
+    const std::size_t range = seen_.range_of(row.rank);
+    if (is_older(row) || range == of_all_.size()) return;
+    of_all_[range].add(row);
+    if (is_event) of_events_[range].add(row);
+  }
+
+  /// Returns whether the row ranks before all that were read.
+  [[nodiscard]] bool is_older(RowMark row) const { return seen_.empty() || row.rank < seen_.first_; }
+  [[nodiscard]] bool may_be_missed(RowMark row) const { return is_older(row) || differs(seen_.range_of(row.rank)); }
+
+  /// Returns the summary without the rows of the ranges that are to be read again.
+  [[nodiscard]] SeenRows confirmed() const {
+    SeenRows rest = seen_;
+    for (std::size_t range = 0; range < of_all_.size(); ++range)
+      if (differs(range)) rest.ranges_[range].tally = {};
+    return rest;
+  }
+
+ private:
+  [[nodiscard]] bool differs(std::size_t range) const {
+    if (range == of_all_.size()) return true;
+    return seen_.ranges_[range].tally != of_events_[range] && seen_.ranges_[range].tally != of_all_[range];
+  }
+
+  SeenRows seen_;
+  std::vector<Tally> of_events_;
+  std::vector<Tally> of_all_;
+};
+
+}  // namespace waybill::logs

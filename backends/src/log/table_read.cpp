@@ -1,0 +1,109 @@
+#include "log/table_read.hpp"
+
+#include <sys/socket.h>
+
+#include "common/text_lists.hpp"
+
+namespace waybill::logs {
+
+TableRead::TableRead(Snapshot snapshot, LogTables& tables, LogPosition& position, Choice choice)
+    : snapshot_(std::move(snapshot)),
+      tables_(tables),
+      position_(position),
+      choice_(std::move(choice)),
+      names_(tables.names()),
+      place_(position.after) {
+  if (position_.fills_gap && choice_.condition.empty()) comparison_.emplace(position_.seen);
+  is_comparing_ = comparison_ && !position_.seen.empty();
+}
+
+TableRead::~TableRead() {
+  // The client library would fetch all the remaining rows first.
+  if (may_have_more_) (void)::shutdown(snapshot_.socket, SHUT_RDWR);
+}
+
+bool TableRead::step(const Take& take) {
+  if (at_ == names_.size()) {
+    if (!std::exchange(is_comparing_, false)) return false;
+    position_.seen = comparison_->confirmed();
+    at_ = 0;
+  }
+  if (!rows_) open_table();
+  if (!rows_ || !fetch()) {
+    rows_.reset();
+    ++at_;
+  } else if (is_comparing_) {
+    comparison_->count(table_->row_of(values_, std::nullopt, {}).mark, table_->is_event(values_));
+  } else {
+    pass_on(take);
+  }
+  return true;
+}
+
+// A place has the table, the signature of its order, and the last row's values in that order.
+void TableRead::open_table() {
+  std::string_view after = place_;
+  const std::string last_table = value_of_word(detail::cut_word(after)).value_or("");
+  if (!is_comparing_ && names_[at_] < last_table) return;
+  table_.emplace(tables_.at(names_[at_]));
+  parameters_.clear();
+  std::string sql;
+  if (is_comparing_) {
+    sql = table_->select({});
+  } else {
+    order_ = table_->order();
+    std::vector<std::string> conditions{"1 = 1"};
+    for (const std::string& one : {table_->condition(), choice_.condition})
+      if (!one.empty()) conditions.push_back("(" + one + ")");
+    if (names_[at_] == last_table && !order_.signature.empty() && detail::cut_word(after) == order_.signature)
+      conditions.push_back(condition_after(after));
+    std::vector<std::string> terms;
+    for (const LogTable::SortTerm& term : order_.terms) terms.push_back(term.value);
+    sql = table_->select(order_.terms) + " WHERE " + backends::list_of(conditions, " AND ") + " ORDER BY " +
+          backends::list_of(terms);
+  }
+  statement_ = snapshot_.connection->statements().driver().prepare(sql);
+  for (const std::optional<std::string>& one : parameters_) statement_->add(one);
+  rows_.emplace(statement_->streamed());
+}
+
+// A row comes later if its first term does, or if that is equal and the rest comes later.
+std::string TableRead::condition_after(std::string_view words) {
+  const bool nulls_first = table_->server().sorts_nulls_first;
+  std::string sql;
+  for (const auto& [value, column] : order_.terms) {
+    const std::optional<std::string> last = value_of_word(detail::cut_word(words));
+    if (!last) {
+      sql += "(" + (nulls_first ? value + " IS NOT NULL OR " : "") + value + " IS NULL AND ";
+      continue;
+    }
+    const std::string parameter = table_->server().parameter_like(column);
+    parameters_.insert(parameters_.end(), 2, table_->as_parameter(column, *last));
+    sql += "(" + (column.nullable && !nulls_first ? value + " IS NULL OR " : "");
+    sql.append(value).append(" > ").append(parameter).append(" OR ");
+    sql.append(value).append(" = ").append(parameter).append(" AND ");
+  }
+  return sql + "1 = 0" + std::string(order_.terms.size(), ')');
+}
+
+bool TableRead::fetch() {
+  may_have_more_ = false;  // After an error the library may have closed the socket.
+  may_have_more_ = statement_->next();
+  values_.clear();
+  for (int column = 0; may_have_more_ && column < statement_->columns(); ++column)
+    values_.push_back(statement_->is_null(column) ? Value{} : statement_->text(column));
+  return may_have_more_;
+}
+
+void TableRead::pass_on(const Take& take) {
+  MappedRow row = table_->row_of(values_, std::nullopt, position_.generation);
+  if (comparison_ && (comparison_->is_older(row.mark) ? !choice_.takes_older : !comparison_->may_be_missed(row.mark)))
+    return;
+  if (row.created && *row.created < position_.not_before) return;
+  place_ = word_of(names_[at_]) + ' ' + order_.signature;
+  for (const Value& value : std::span(values_).last(order_.terms.size())) place_ += ' ' + word_of(value);
+  ++taken_;
+  take(*table_, values_, std::move(row));
+}
+
+}  // namespace waybill::logs

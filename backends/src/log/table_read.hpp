@@ -1,0 +1,62 @@
+#pragma once
+// Reads the rows that are in the tables: at the first start all that are unfinished, and after a gap in the log those
+// that may have been missed. The position says how far it has come, so that another reader can go on there.
+
+#include "log/log_tables.hpp"
+#include "remote/remote_connection.hpp"
+
+namespace waybill::logs {
+
+/// Has one query for each table, whose rows are fetched as they are needed. Thread-confined. Throws StorageError.
+class TableRead {
+ public:
+  /// A connection that has begun its transaction, and its socket.
+  struct Snapshot {
+    std::unique_ptr<remote::Connection> connection;
+    int socket;
+  };
+  struct Choice {
+    std::string condition{};  ///< If the server knows which rows lie in the gap, the SQL selects them.
+    bool takes_older{true};   ///< Rows count that rank before all that the source has read.
+  };
+  using Take = std::function<void(LogTable&, std::span<const Value>, MappedRow)>;
+
+  /// It changes `position.seen` as SeenRows::Comparison::confirmed() does.
+  TableRead(Snapshot snapshot, LogTables& tables, LogPosition& position, Choice choice);
+  ~TableRead();
+  TableRead(const TableRead&) = delete;
+  TableRead& operator=(const TableRead&) = delete;
+
+  /// Fetches one row, and passes it on if it is wanted. Returns false at the end.
+  bool step(const Take& take);
+  /// Returns the text for LogPosition::after.
+  [[nodiscard]] const std::string& place() const noexcept { return place_; }
+  /// Says why the rows may not come in the order of their commits, once there have been two, or is empty.
+  [[nodiscard]] std::string doubt() const { return taken_ > 1 ? order_.doubt : ""; }
+
+ private:
+  void open_table();
+  [[nodiscard]] std::string condition_after(std::string_view words);
+  [[nodiscard]] bool fetch();
+  void pass_on(const Take& take);
+
+  const Snapshot snapshot_;
+  LogTables& tables_;
+  LogPosition& position_;
+  const Choice choice_;
+  const std::vector<std::string> names_;
+  std::optional<SeenRows::Comparison> comparison_;
+  bool is_comparing_{false};  ///< The tables are read once more before, for comparison_.
+  std::size_t at_{0};         ///< The place in names_.
+  std::optional<LogTable> table_;
+  LogTable::Order order_;
+  std::vector<std::optional<std::string>> parameters_;
+  std::unique_ptr<backends::Statement> statement_;
+  std::optional<backends::Query> rows_;
+  std::vector<Value> values_;  ///< The table's columns, and behind them the terms of order_.
+  std::string place_;
+  std::uint64_t taken_{0};
+  bool may_have_more_{false};
+};
+
+}  // namespace waybill::logs

@@ -1,0 +1,225 @@
+#include "mysql/log/binlog_history.hpp"
+
+#include <set>
+
+#include "mysql/log/binlog_stream.hpp"
+
+namespace waybill::mysql {
+namespace {
+
+constexpr Duration kEventWait = std::chrono::seconds{1};
+constexpr std::uint32_t kFirstOffset = 4;
+
+/// The number at the end of a file's name may gain a digit.
+bool precedes(const std::string& file, const std::string& other) {
+  return std::pair(file.size(), file) < std::pair(other.size(), other);
+}
+
+std::string stem_of(const std::string& file) { return file.substr(0, file.rfind('.')); }
+
+/// Reads a log without its rows.
+class Skimmer final : BinlogParser::Handler {
+ public:
+  Skimmer(const MysqlOptions& login, const BinlogStart& from, const FollowedTable& table, BinlogPlace end)
+      : stream_(login, from.asked()), parser_(*this, table, from.place, std::move(end)) {}
+
+  /// Returns false at the end.
+  bool advance() {
+    if (!parser_.has_caught_up()) (void)parser_.advance(kEventWait);
+    return !parser_.has_caught_up();
+  }
+  [[nodiscard]] const BinlogPlace& place() const { return parser_.place(); }
+  [[nodiscard]] bool has_seen_move() const noexcept { return has_seen_move_; }
+
+ private:
+  std::optional<std::string_view> next_event(Duration wait) override { return stream_.next(wait); }
+  void take_table_map(const TableName& /*name*/, std::string_view /*body*/) override {}
+  void take_rows(EventType /*type*/, std::string_view /*body*/, const std::string& /*name*/,
+                 Timestamp /*time*/) override {}
+  void take_statement(const Effect& effect, const std::string& /*name*/, Timestamp /*time*/) override {
+    has_seen_move_ = has_seen_move_ || effect.may_move_columns();
+  }
+
+  BinlogStream stream_;
+  BinlogParser parser_;
+  bool has_seen_move_{false};
+};
+
+/// Takes what SHOW BINLOG EVENTS says of an event, as `table_id: 90 (shop.outbox)` or `table_id: 90 flags: …`.
+bool is_insert_into(const FollowedTable& table, std::string_view type, std::string_view info,
+                    std::set<std::string>& ids) {
+  detail::cut_word(info);
+  const std::string id(detail::cut_word(info));
+  if (type != "Table_map") return type.starts_with("Write_rows") && ids.contains(id);
+  std::string_view name = detail::trim(info, "()");
+  const std::string_view database = detail::cut_word(name, '.');
+  table.is(database, name) ? void(ids.insert(id)) : void(ids.erase(id));
+  return false;
+}
+
+}  // namespace
+
+DumpEnd dump_end_of(const ServerError& error) {
+  constexpr unsigned kFatalLogError = 1236;
+  const auto says = [text = std::string_view(error.what())](std::string_view words) {
+    return text.find(words) != std::string_view::npos;
+  };
+  if (error.number() != kFatalLogError) return DumpEnd::other;
+  if (says("anonymous transaction")) return DumpEnd::anonymous;
+  if (says("not in the master's binlog") || says("more GTIDs than")) return DumpEnd::unknown_place;
+  const bool is_gone = says("purged") || says("Could not find first log") || says("position > file size") ||
+                       says("Could not find GTID state");
+  return is_gone ? DumpEnd::purged : DumpEnd::other;
+}
+
+BinlogPlace BinlogStart::asked() const {
+  BinlogPlace wanted = place;
+  wanted.has_gtids = place.has_gtids && !by_file;
+  return wanted;
+}
+
+BinlogHistory::Fit BinlogHistory::fit(const logs::LogPosition& position) {
+  Fit fit{{BinlogPlace::parse(position.at)}};
+  BinlogPlace& place = fit.start.place;
+  place.has_gtids = place.has_gtids && server_.has_gtids();
+  // MariaDB has no UUID, and a position of version 0.2 does not name it at all.
+  const bool is_unnamed = server_.uuid().empty() && position.node.empty();
+  const auto id_in = [](std::string_view node) { return detail::cut_word(node); };
+  const bool has_its_id =
+      position.server == server_.uuid() && (is_unnamed || id_in(position.node) == id_in(server_.node()));
+  fit.is_same_server = position.server == server_.uuid() && position.node == server_.node();
+  if (!has_its_id || place.file.empty()) return fit_by_gtids(position, std::move(fit));
+
+  const std::vector<BinlogServer::File> files = server_.files();
+  const auto file = std::find_if(files.begin(), files.end(), [&](const auto& one) { return one.name == place.file; });
+  if (file != files.end() && file->size >= place.offset &&
+      (place.file_begun == 0 || place.file_begun == begun(file->name)) &&
+      (!place.has_gtids || server_.lacking(place.gtids).empty()))
+    return fit;
+  const bool is_purged = stem_of(place.file) != stem_of(files.front().name) || precedes(place.file, files.front().name);
+  if (place.has_gtids && (is_purged || is_unnamed)) return fit_by_gtids(position, std::move(fit));
+  if (!is_purged) fit.misfit = "its binary log has not what was read, as after a restore or a reset";
+  return fit;
+}
+
+BinlogHistory::Fit BinlogHistory::fit_by_gtids(const logs::LogPosition& position, Fit fit) {
+  GtidSet& gtids = fit.start.place.gtids;
+  fit.start.by_file = false;
+  if (!fit.start.place.has_gtids) {
+    fit.misfit = "it is of another server, and without GTIDs";
+  } else if (position.server != server_.uuid()) {
+    const GtidSet executed = server_.log_end().gtids;
+    if (!gtids.shares_source_with(executed))
+      fit.misfit = "it is of a server that has no transaction in common with this one";
+    if (!fit.misfit.empty()) return fit;
+    fit.is_left_behind = gtids.has_source(position.server) && !executed.has_source(position.server);
+    const std::string lacking = server_.lacking(gtids);
+    fit.lacks_commits = !lacking.empty();
+    // The server that has lost these may give their numbers again.
+    const GtidSet shared = server_.without(gtids.text(), lacking);
+    if (!server_.is_read_only()) gtids = shared;
+    // While the log has a transaction that was read, all that is purged lies before the position.
+    const std::string purged = server_.purged();
+    if (!server_.without(shared.text(), purged).text().empty())
+      gtids = server_.without(gtids.text() + "," + purged, "");
+  }
+  try {
+    if (fit.misfit.empty())
+      for (BinlogStream stream(login_, fit.start.asked()); !stream.next(kEventWait);) continue;
+  } catch (const ServerError& error) {
+    if (dump_end_of(error) == DumpEnd::other) throw;
+    if (dump_end_of(error) == DumpEnd::unknown_place)
+      fit.misfit = "its binary log lacks the transactions that were read";
+  }
+  return fit;
+}
+
+std::uint32_t BinlogHistory::begun(const std::string& file) {
+  for (BinlogStream stream(login_, {file, kFirstOffset});;)
+    if (const auto event = stream.next(kEventWait); event && EventHeader::of(*event).type == EventType::format)
+      return EventHeader::of(*event).seconds;
+}
+
+BinlogPlace BinlogHistory::start_of(const std::string& file) {
+  return {file, kFirstOffset, begun(file), server_.has_gtids(), server_.gtids_before(file)};
+}
+
+BinlogPlace BinlogHistory::dated(BinlogPlace end) {
+  end.file_begun = begun(end.file);
+  return end;
+}
+
+std::optional<BinlogPlace> BinlogHistory::first_file_after(const BinlogPlace& place) {
+  const std::vector<BinlogServer::File> files = server_.files();
+  auto first = files.end();
+  for (; first != files.begin(); --first) {
+    const std::uint32_t time = begun(first[-1].name);
+    if (time < place.file_begun || (time == place.file_begun && first[-1].name == place.file)) break;
+  }
+  return first == files.end() ? std::nullopt : std::optional(start_of(first->name));
+}
+
+BinlogStart BinlogHistory::seek(const std::string& place) {
+  if (place == "end") return {dated(server_.log_end())};
+  const std::vector<BinlogServer::File> files = server_.files();
+  if (const std::optional<Timestamp> time = parse_time(place)) {
+    const auto is_earlier = [&](const auto& file) { return Timestamp{std::chrono::seconds{begun(file.name)}} < *time; };
+    const auto later = std::partition_point(files.begin(), files.end(), is_earlier);
+    if (later != files.begin()) return {start_of(later[-1].name)};
+    throw ConfigError("the binary log begins at " + format_time(Timestamp{std::chrono::seconds{begun(files[0].name)}}) +
+                      "; `--seek table` reads the rows that are in the table");
+  }
+  const std::string name = place.substr(0, place.rfind(':'));
+  if (const auto offset = detail::parse_number<std::uint32_t>(place.substr(place.rfind(':') + 1));
+      offset && name.find('.') != std::string::npos) {
+    const auto file = std::find_if(files.begin(), files.end(), [&](const auto& one) { return one.name == name; });
+    if (file == files.end() || *offset > file->size) throw ConfigError("the server has no binary log at " + place);
+    // Only reading the file tells its GTIDs up to there, and where the transaction at that offset begins.
+    BinlogStart found{start_of(name)};
+    Skimmer skimmer(login_, found, {}, server_.log_end());
+    for (bool has_more = true; has_more && found.place.offset < *offset;) {
+      has_more = skimmer.advance();
+      if (skimmer.place().file != name || skimmer.place().offset > *offset) break;
+      found.place = skimmer.place();
+    }
+    return found;
+  }
+  const GtidSet gtids = GtidSet::parse(detail::folded(place));
+  if (!server_.has_gtids() || gtids.text().empty() ||
+      gtids.text().find_first_not_of("0123456789abcdefghijklmnopqrstuvwxyz_-:,") != std::string::npos)
+    throw ConfigError("'" + place + "' is no place in this log; give " + (server_.has_gtids() ? "GTIDs, " : "") +
+                      "FILE:OFFSET, a time, end or table");
+  const BinlogStart start{{.has_gtids = true, .gtids = gtids}, false};
+  for (BinlogStream stream(login_, start.asked()); !stream.next(kEventWait);) continue;
+  return start;
+}
+
+BinlogPlace BinlogHistory::behind_anonymous(const BinlogPlace& from, const FollowedTable& table) {
+  const BinlogPlace end = server_.log_end();
+  std::set<std::string> ids;
+  for (const BinlogServer::File& file : server_.files()) {
+    if (precedes(file.name, from.file)) continue;
+    for (std::string offset = file.name == from.file ? std::to_string(from.offset) : "4"; !offset.empty();) {
+      const BinlogServer::Rows events = server_.events(file.name, std::exchange(offset, {}));
+      for (const std::vector<std::string>& event : events) {
+        if (event.at(2).starts_with("Gtid"))
+          return {file.name, detail::parse_number<std::uint32_t>(event[1]).value_or(0), begun(file.name), true,
+                  from.gtids};
+        if (is_insert_into(table, event[2], event.at(5), ids))
+          throw StorageError(ErrorCode::schema,
+                             "the log has events without GTIDs, which the server does not send now; SET GLOBAL "
+                             "gtid_mode = ON_PERMISSIVE until the source has caught up, and then ON again");
+        if (event[1] != event[4]) offset = event[4];
+      }
+    }
+  }
+  return dated(end);
+}
+
+bool BinlogHistory::moves_columns(const BinlogStart& from, const FollowedTable& table) {
+  Skimmer skimmer(login_, from, table, server_.log_end());
+  while (skimmer.advance() && !skimmer.has_seen_move()) continue;
+  return skimmer.has_seen_move();
+}
+
+}  // namespace waybill::mysql

@@ -1,0 +1,59 @@
+#pragma once
+// Finds places in a server's binary log, and tells whether a position is one of them. GTIDs alone can't: a server that
+// is restored gives the same ones to other transactions.
+
+#include "mysql/log/binlog_parser.hpp"
+#include "mysql/log/binlog_server.hpp"
+
+namespace waybill::mysql {
+
+/// What a server means by the error with which it ends a dump. It has one number for them all.
+enum class DumpEnd { other, purged, unknown_place, anonymous };
+[[nodiscard]] DumpEnd dump_end_of(const ServerError& error);
+
+/// Where to ask for a log. Only on the server that has written it do the file and the offset count.
+struct BinlogStart {
+  BinlogPlace place{};
+  bool by_file{true};
+
+  /// Returns the place as BinlogStream is to ask for it.
+  [[nodiscard]] BinlogPlace asked() const;
+};
+
+/// Makes short connections of its own. Thread-confined. Throws StorageError.
+class BinlogHistory {
+ public:
+  struct Fit {
+    BinlogStart start{};
+    std::string misfit{};        ///< Says why the position is not of this log, or is empty.
+    bool is_same_server{false};  ///< It is of this very server, whatever has happened to its log.
+    bool lacks_commits{false};   ///< The position has transactions that the server has not.
+    bool is_left_behind{false};  ///< The server has none of those of the server that was followed.
+  };
+
+  BinlogHistory(const MysqlOptions& login, BinlogServer& server) : login_(login), server_(server) {}
+
+  [[nodiscard]] Fit fit(const logs::LogPosition& position);
+  [[nodiscard]] BinlogPlace log_start() { return start_of(server_.files().front().name); }
+  /// Returns the end of the log with the time at which its file was begun.
+  [[nodiscard]] BinlogPlace dated(BinlogPlace end);
+  /// Returns the start of the files that were begun after the one of that place, if there are any.
+  [[nodiscard]] std::optional<BinlogPlace> first_file_after(const BinlogPlace& place);
+  /// Takes a place as seek_log() does. For a time it returns a place before it. Throws ConfigError too.
+  [[nodiscard]] BinlogStart seek(const std::string& place);
+  /// Returns the place behind the transactions without GTIDs that follow `from`, which a server with gtid_mode=ON does
+  /// not send. Throws with advice if they insert into the table.
+  [[nodiscard]] BinlogPlace behind_anonymous(const BinlogPlace& from, const FollowedTable& table);
+  /// Returns whether a statement behind `from` may change the order of the table's columns.
+  [[nodiscard]] bool moves_columns(const BinlogStart& from, const FollowedTable& table);
+
+ private:
+  [[nodiscard]] Fit fit_by_gtids(const logs::LogPosition& position, Fit fit);
+  [[nodiscard]] std::uint32_t begun(const std::string& file);
+  [[nodiscard]] BinlogPlace start_of(const std::string& file);
+
+  const MysqlOptions& login_;
+  BinlogServer& server_;
+};
+
+}  // namespace waybill::mysql

@@ -1,0 +1,180 @@
+#include "mysql/log/mysql_reader.hpp"
+
+#include "common/text_lists.hpp"
+#include "mysql/log/binlog_columns.hpp"
+#include "waybill/detail/hash.hpp"
+
+namespace waybill::mysql {
+namespace {
+
+constexpr std::string_view kToUtf8 = "SELECT CONVERT(CONVERT(UNHEX(?) USING {charset}) USING utf8mb4)";
+
+std::string charset_of(const logs::Column& column) {
+  const std::string name = column.collation.substr(column.collation.rfind(' ') + 1);
+  return name.substr(0, name.find('_'));
+}
+
+std::string converted_parameter(const logs::Column& column) {
+  if (!column.collation.empty()) return "CONVERT(? USING " + charset_of(column) + ")" + column.collation;
+  if (backends::holds_integers(column) || column.type.starts_with("bit")) return "CAST(? AS DECIMAL(65))";
+  if (column.type.starts_with("decimal")) return "CAST(? AS " + column.type.substr(0, column.type.find(' ')) + ")";
+  return holds_bytes(column) ? "CAST(? AS BINARY)" : "CAST(? AS CHAR)";
+}
+
+// Accounts of version 0.2 have no right to UPDATE the table.
+constexpr logs::PositionRecord::Sql kRecordSql{
+    .create =
+        "CREATE TABLE IF NOT EXISTS waybill_log_position (slot VARCHAR(64) CHARACTER SET ascii NOT NULL "
+        "PRIMARY KEY, position MEDIUMTEXT CHARACTER SET utf8mb4 NOT NULL)",
+    .insert = "INSERT IGNORE INTO waybill_log_position (position, slot) VALUES (?, ?)",
+    .update =
+        "REPLACE INTO waybill_log_position (position, slot) SELECT ?, slot FROM waybill_log_position "
+        "WHERE slot = ? AND position = ? AND CONCAT(@@read_only) IN ('0', 'OFF')",
+    .objection = {}};
+
+}  // namespace
+
+const logs::LogReader::Server& log_server() {
+  static constexpr logs::LogReader::Server kServer{
+      {.utc_type = "timestamp",
+       .parameter_like = converted_parameter,
+       .holds_bytes = holds_bytes,
+       .own_schema = "SELECT DATABASE()",
+       .tables_like = "SELECT CONCAT(table_schema, '.', table_name) FROM information_schema.tables "
+                      "WHERE table_type IN ('BASE TABLE', 'SYSTEM VERSIONED') AND table_name LIKE ? AND "
+                      "table_schema NOT IN ('mysql', 'performance_schema', 'sys')",
+       .schemas_are_databases = true,
+       .sorts_nulls_first = true,
+       .awaiting_commit = " LOCK IN SHARE MODE"},
+      kRecordSql};
+  return kServer;
+}
+
+Recoder::Recoder(Statements& statements, const logs::Column& column)
+    : statements_(&statements), charset_(charset_of(column)) {
+  const bool has_labels = column.type.starts_with("enum") || column.type.starts_with("set");
+  if (charset_.starts_with("utf8") || charset_ == "ascii" || has_labels) charset_.clear();
+  keeps_ascii_ = !charset_.starts_with("utf") && charset_ != "ucs2" && charset_ != "swe7";
+}
+
+std::string_view Recoder::utf8(std::string_view text) {
+  const auto is_ascii = [](unsigned char c) { return c < 0x80; };
+  if (charset_.empty() || (keeps_ascii_ && std::all_of(text.begin(), text.end(), is_ascii))) return text;
+  const std::string digits = backends::hex_digits_of(text);
+  const auto form = static_cast<std::size_t>(detail::fnv1a(charset_));
+  Statement& convert = statements_->get(kToUtf8, nullptr, {{"charset", charset_}}, form);
+  return text_ = first_text(convert.add(digits)).value_or(std::string(text));
+}
+
+std::vector<std::optional<RowState>> MysqlReader::look_up(std::span<const std::string> references) {
+  return is_behind_ ? ILogReader::look_up(references) : LogReader::look_up(references);
+}
+
+FollowedTable MysqlReader::followed() {
+  const bool ignores_case = server_.variable("lower_case_table_names") != "0";
+  std::string_view pattern = tables_.pattern();
+  if (pattern.empty()) return {login_.database, tables_.label(), ignores_case, false, position_.table};
+  const std::string database(detail::cut_word(pattern, '.'));
+  return {database, std::string(pattern), ignores_case, true};
+}
+
+void MysqlReader::open_stream() {
+  by_id_.clear();
+  decoders_.clear();
+  parser_.emplace(static_cast<Handler&>(*this), followed(), start_.place, server_.log_end());
+  stream_.emplace(login_, start_.asked());
+}
+
+BinlogStart MysqlReader::reached() const { return parser_ ? BinlogStart{parser_->place(), start_.by_file} : start_; }
+
+bool MysqlReader::advance(Duration wait) try { return parser_->advance(wait); } catch (const ServerError& error) {
+  const DumpEnd end = dump_end_of(error);
+  if (end != DumpEnd::purged && end != DumpEnd::anonymous) throw;
+  const BinlogPlace place = reached().place;
+  parser_.reset();
+  stream_.reset();
+  forget_order_of_columns();
+  if (end == DumpEnd::anonymous) {
+    start_ = {history_.behind_anonymous(place, followed())};
+    open_stream();
+    return true;
+  }
+  begin_again("the server no longer has its binary log from " + place.file + " on, as after a purge or a reset");
+  start_ = {history_.log_start()};
+  if (position_.reads_existing) open_snapshot();
+  return true;
+}
+
+void MysqlReader::take_table_map(const TableName& logged, std::string_view body) {
+  const std::string name =
+      tables_.pattern().empty() ? "" : std::string(logged.database) + '.' + std::string(logged.table);
+  Decoder& decoder = decoders_[name];
+  // A table gets a new id whenever the server opens it again.
+  if (by_id_.size() > 2 * decoders_.size() + 100)
+    std::erase_if(by_id_, [&](const auto& one) { return one.second == &decoder; });
+  by_id_[logged.id] = &decoder;
+  logs::TableShape& shape = position_.shapes[name];
+  if (body == decoder.map && !shape.may_be_altered) return;
+  logs::LogTable& table = tables_.described(name);
+  TableMap map = read_table_map(ByteReader(body));
+  FollowedTable alone = followed();
+  if (!name.empty()) alone = {std::string(logged.database), std::string(logged.table), alone.ignores_case};
+  const auto moves_later = [&] { return history_.moves_columns(reached(), alone); };
+  shape = {columns_of(map, shape, table.facts(), backends::split_at(options_.given.text("columns"), ","), moves_later)};
+  table.bind(shape.columns);
+  decoder = {name, std::string(body), std::move(map.images)};
+  const JsonBlanks blanks = options_.model.layout == "debezium" ? JsonBlanks::none : JsonBlanks::as_select;
+  for (const logs::Column& column : shape.columns) {
+    decoder.formats.emplace_back(decoder.images[decoder.formats.size()], column.type, blanks);
+    decoder.recoders.emplace_back(connection_->statements(), column);
+  }
+}
+
+void MysqlReader::take_rows(EventType type, std::string_view body, const std::string& transaction, Timestamp time) {
+  begin_rows(transaction, time);
+  Decoder& decoder = *by_id_.at(ByteReader(body).little_endian(6));
+  logs::LogTable& table = tables_.at(decoder.name);
+  RowImages rows(type, body, decoder.images);
+  std::string flaw;
+  for (std::size_t at = 0; at < decoder.images.size(); ++at)
+    if (table.needs(at) && !rows.has(at))
+      flaw = "the log lacks the column " + position_.shapes[decoder.name].columns[at].name +
+             ", as its writer's binlog_row_image is not FULL";
+  while (rows.next(values_)) {
+    for (std::size_t at = 0; at < values_.size(); ++at)
+      if (values_[at] && table.needs(at))
+        values_[at] = decoder.recoders[at].utf8(decoder.formats[at].text(*values_[at]));
+    add_row(table, values_, flaw);
+  }
+}
+
+void MysqlReader::take_statement(const Effect& effect, const std::string& transaction, Timestamp time) {
+  if (effect.kind == StatementEffect::inserts)
+    return report_loss("the log lacks the rows of " + transaction + ", as when a session's binlog_format is not ROW");
+  const bool is_single = tables_.pattern().empty();
+  // The position must not pass the table's rename, since its rows have another name from there on.
+  if (is_single && effect.may_move_columns()) (void)tables_.described("");
+  for (const std::string& name : is_single ? std::vector<std::string>{""} : effect.tables) {
+    logs::TableShape& shape = position_.shapes[name];
+    shape.may_be_altered = true;
+    shape.may_be_moved = shape.may_be_moved || effect.may_move_columns();
+    if (!is_single && effect.kind == StatementEffect::replaces)
+      position_.shapes.erase(name), decoders_[name].map.clear();
+  }
+  if (effect.kind == StatementEffect::empties) note_truncation(time);
+  if (effect.kind == StatementEffect::replaces) renumber(time);
+}
+
+// If the log expired with nothing in it but the record, that would look like a gap. Only a store can be ahead of it.
+bool MysqlReader::aim_at_end() {
+  if (keeper_ == PositionKeeper::log || !keeps_record_) return false;
+  parser_->aim_at(server_.log_end());
+  return true;
+}
+
+bool MysqlReader::note_place() {
+  position_.at = reached().place.text();
+  return parser_ && parser_->has_caught_up();
+}
+
+}  // namespace waybill::mysql

@@ -1,0 +1,80 @@
+#pragma once
+// Follows the inserts into tables in the binary log of MySQL or MariaDB. mysql_start.cpp finds the place at which to
+// go on, and mysql_reader.cpp reads from there.
+
+#include "mysql/log/binlog_history.hpp"
+#include "mysql/log/binlog_stream.hpp"
+
+namespace waybill::mysql {
+
+[[nodiscard]] const logs::LogReader::Server& log_server();
+
+/// Turns the texts of one column into UTF-8. The server does that, since it alone knows its character sets exactly.
+class Recoder {
+ public:
+  Recoder(Statements& statements, const logs::Column& column);
+  /// The result is valid until the next call.
+  std::string_view utf8(std::string_view text);
+
+ private:
+  Statements* statements_;
+  std::string charset_;  ///< The name is empty if the texts need no change.
+  bool keeps_ascii_{true};
+  std::string text_;
+};
+
+class MysqlReader final : public logs::LogReader, BinlogParser::Handler {
+ public:
+  /// The login has one host, so that all connections go to one server.
+  MysqlReader(MysqlOptions login, const logs::LogOptions& options, PositionKeeper keeper);
+
+  std::vector<std::optional<RowState>> look_up(std::span<const std::string> references) override;
+
+ private:
+  /// How to read a table's rows.
+  struct Decoder {
+    std::string name{};  ///< As LogTables has it.
+    std::string map{};   ///< The table map that the members below are made for.
+    std::vector<ColumnImage> images{};
+    std::vector<ValueFormat> formats{};
+    std::vector<Recoder> recoders{};
+  };
+
+  void locate() override;
+  void follow_position();
+  void leave_other_history(const BinlogHistory::Fit& fit);
+  void begin_at_end();
+  void forget_order_of_columns();
+  void require_no_rival_elsewhere() const;
+  void open_snapshot(std::unique_ptr<Connection> rows = nullptr);
+  void note_trouble();
+  void check() override;
+
+  void open_stream() override;
+  bool advance(Duration wait) override;
+  std::optional<std::string_view> next_event(Duration wait) override { return stream_->next(wait); }
+  void take_table_map(const TableName& name, std::string_view body) override;
+  void take_rows(EventType type, std::string_view body, const std::string& transaction, Timestamp time) override;
+  void take_statement(const Effect& effect, const std::string& transaction, Timestamp time) override;
+  [[nodiscard]] bool is_in_transaction() const override { return parser_->is_in_transaction(); }
+  bool note_place() override;
+  bool aim_at_end() override;
+  /// Returns the place that the parser has reached.
+  [[nodiscard]] BinlogStart reached() const;
+  [[nodiscard]] FollowedTable followed();
+
+  const MysqlOptions login_;
+  BinlogServer server_;
+  BinlogHistory history_{login_, server_};
+  const bool was_read_only_;
+  bool is_behind_{false};  ///< The server is a replica that lacks some of what was read.
+  BinlogStart start_;
+  std::optional<BinlogStream> stream_;
+  std::optional<BinlogParser> parser_;
+  std::map<std::string, Decoder> decoders_;
+  std::map<std::uint64_t, Decoder*> by_id_;  ///< By the ids of the last table maps.
+  std::vector<logs::Value> values_;
+  Duration recorded_at_{steady_time()};
+};
+
+}  // namespace waybill::mysql

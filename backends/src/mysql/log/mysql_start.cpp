@@ -1,0 +1,152 @@
+// Where a reader of a binary log goes on, and whether it is on the right server.
+
+#include "mysql/log/mysql_reader.hpp"
+
+namespace waybill::mysql {
+namespace {
+
+/// A lock holds on one node only. Where several take writes, the reader renews its record instead.
+constexpr Duration kRenewEvery = std::chrono::seconds{5};
+constexpr Duration kLongestSilence = std::chrono::seconds{30};
+constexpr const char* kFormerPrimary =
+    "it has nothing from the server that was followed last, so it may be a former primary";
+
+}  // namespace
+
+MysqlReader::MysqlReader(MysqlOptions login, const logs::LogOptions& options, PositionKeeper keeper)
+    : LogReader(std::make_unique<Connection>(login), options, keeper, log_server()),
+      login_(std::move(login)),
+      server_(static_cast<Connection&>(*connection_), options_),
+      was_read_only_(server_.is_read_only()) {
+  logs::require_no_error(server_.requirements());
+  if (!server_.take_lock()) refuse_rival();
+}
+
+void MysqlReader::locate() {
+  require_no_rival_elsewhere();
+  bool begins_at_end = false;
+  if (!feed_.seek.empty() && feed_.seek != "table") {
+    start_ = history_.seek(feed_.seek);
+    position_.transaction.clear();
+    position_.shapes.clear();
+    // MariaDB logs whole seconds.
+    if (server_.uuid().empty()) position_.not_before = std::chrono::floor<std::chrono::seconds>(position_.not_before);
+  } else {
+    if (!position_.at.empty()) follow_position();
+    begins_at_end = position_.at.empty();
+  }
+  position_.server = server_.uuid();
+  position_.node = server_.node();
+  // A replica that takes writes would get a transaction that its primary lacks, and a store needs no record.
+  const bool spares_replica = keeper_ == PositionKeeper::caller && record_.is_in_database() && server_.is_replica();
+  const std::string refusal = claim(spares_replica ? "the server is a replica" : "");
+  if (!refusal.empty() && keeper_ == PositionKeeper::log) refuse_without_record(refusal);
+  note_trouble();
+  if (begins_at_end) return begin_at_end();
+  if (position_.reads_existing) open_snapshot();
+}
+
+void MysqlReader::require_no_rival_elsewhere() const {
+  if (server_.has_other_primaries() && recorded_ && !recorded_->reader.empty() && recorded_->reader != feed_.reader &&
+      SystemClock{}.now() - recorded_->written < kLongestSilence)
+    refuse_rival();
+}
+
+/// Clears `position_.at` if the reader is to begin at the end of the log.
+void MysqlReader::follow_position() {
+  const BinlogHistory::Fit fit = history_.fit(position_);
+  if (!fit.misfit.empty()) return leave_other_history(fit);
+  if (fit.is_left_behind && !was_read_only_ && !feed_.adopts) refuse_other_server(kFormerPrimary);
+  start_ = fit.start;
+  is_behind_ = fit.lacks_commits && was_read_only_;
+  if (!fit.lacks_commits || is_behind_) return;
+  note_divergence();
+  warn("the database has lost commits that were read, as by a restore or a failover");
+}
+
+// A record that was restored with the database is of its history, so nothing is missed from there.
+void MysqlReader::leave_other_history(const BinlogHistory::Fit& fit) {
+  if (!fit.is_same_server && !is_same_database()) refuse_other_server(fit.misfit);
+  // MariaDB's GTIDs do not tell a former primary, but its record is from the time when it was followed.
+  if (!fit.is_same_server && !feed_.adopts && recorded_ && !recorded_->node.empty() &&
+      recorded_->node == server_.node())
+    refuse_other_server(kFormerPrimary);
+  if (recorded_ && !recorded_->at.empty() && !is_from_record_)
+    if (const BinlogHistory::Fit earlier = history_.fit(*recorded_); earlier.misfit.empty()) {
+      position_ = *recorded_;
+      start_ = earlier.start;
+      note_divergence();
+      return warn(
+          "the database has lost commits that were read, as by a restore or a failover; the source goes on "
+          "from the position that the database has recorded");
+    }
+  note_divergence();
+  begin_again("the position does not fit the server: " + fit.misfit);
+  const std::optional<BinlogPlace> unread =
+      fit.is_same_server ? history_.first_file_after(fit.start.place) : std::nullopt;
+  if (!unread) return position_.at.clear();
+  start_ = {*unread};
+  forget_order_of_columns();
+}
+
+void MysqlReader::forget_order_of_columns() {
+  for (auto& [name, shape] : position_.shapes) shape.may_be_altered = shape.may_be_moved = true;
+}
+
+// While the tables are locked, each of their rows is either in the snapshot or behind the end of the log. Without the
+// lock some are in both. Writers wait behind a lock that waits, so it is given up after a second, and not tried where
+// a prepared transaction would make each start fail anew.
+void MysqlReader::begin_at_end() {
+  std::string locks;
+  position_.shapes.clear();
+  for (const std::string& name : tables_.names()) {
+    position_.shapes[name] = {tables_.at(name).facts().columns};
+    locks += (locks.empty() ? "LOCK TABLES " : ", ") + tables_.at(name).quoted_name() + " READ";
+  }
+  std::optional<Connection> locker;
+  try {
+    if (position_.reads_existing && !server_.has_prepared_transactions()) {
+      locker.emplace(login_).execute("SET autocommit = 0, lock_wait_timeout = 1, innodb_lock_wait_timeout = 1");
+      auto rows = std::make_unique<Connection>(login_);
+      locker->execute(locks);
+      const BinlogPlace end = server_.log_end();
+      open_snapshot(std::move(rows));
+      locker.reset();
+      start_ = {history_.dated(end)};
+      return;
+    }
+  } catch (const ServerError& error) {
+    if (!error.traits().lacks_right && error.code() != ErrorCode::busy) throw;
+  }
+  locker.reset();
+  start_ = {history_.dated(server_.log_end())};
+  if (!position_.reads_existing) return;
+  server_.await_logged_transactions();
+  open_snapshot();
+}
+
+void MysqlReader::open_snapshot(std::unique_ptr<Connection> rows) {
+  if (!rows) rows = std::make_unique<Connection>(login_);
+  // MySQL sorts rows with their JSON, and fails on one that does not fit the buffer, which it fills as needed.
+  if (!is_mariadb(rows->handle())) rows->execute("SET sort_buffer_size = 67108864, max_execution_time = 0");
+  rows->execute("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ");
+  rows->execute("START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY");
+  const int socket = rows->handle()->net.fd;
+  read_table({std::move(rows), socket});
+}
+
+void MysqlReader::note_trouble() { trouble_ = server_.trouble(position_.transaction); }
+
+void MysqlReader::check() {
+  // The URL may lead to another server by now.
+  if (server_.is_read_only() != was_read_only_)
+    throw StorageError(ErrorCode::unavailable,
+                       std::string("the server has ") + (was_read_only_ ? "been promoted" : "become read-only"));
+  note_trouble();
+  if (is_behind_) is_behind_ = !server_.lacking(start_.place.gtids).empty();
+  if (!server_.has_other_primaries() || !recorded_ || steady_time() - recorded_at_ < kRenewEvery) return;
+  keep_record(*recorded_);
+  recorded_at_ = steady_time();
+}
+
+}  // namespace waybill::mysql

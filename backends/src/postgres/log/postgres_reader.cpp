@@ -1,0 +1,227 @@
+#include "postgres/log/postgres_reader.hpp"
+
+#include <thread>
+
+#include "postgres/postgres_binary.hpp"
+#include "waybill/routing.hpp"
+
+namespace waybill::postgres {
+namespace {
+
+using logs::ByteReader;
+
+constexpr std::uint64_t kFirstUsersOid = 16384;
+constexpr std::array<std::pair<std::uint64_t, std::string_view>, 7> kBuiltInTypes{{{16, "bool"},
+                                                                                   {17, "bytea"},
+                                                                                   {20, "bigint"},
+                                                                                   {21, "smallint"},
+                                                                                   {23, "integer"},
+                                                                                   {1042, "bpchar"},
+                                                                                   {1184, "timestamptz"}}};
+constexpr std::size_t kMostSamples = 100;
+
+// A transaction that is visible may not have been flushed yet, so its commit is only known to lie before what is
+// inserted into the log.
+constexpr std::string_view kSample = R"(
+SELECT pg_snapshot_xmin(pg_current_snapshot())::text::bigint,
+    CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_insert_lsn() END::text,
+    pg_is_in_recovery() AND NOT EXISTS (SELECT FROM pg_stat_wal_receiver))";
+constexpr std::string_view kEndOfLog =
+    "SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_flush_lsn() END::text";
+constexpr std::string_view kSnapshot = "SELECT pg_current_snapshot()::text";
+
+bool precedes(std::uint32_t xid, std::uint32_t other) { return static_cast<std::int32_t>(xid - other) < 0; }
+
+/// A snapshot is `XMIN:XMAX:XID,XID`, with the transactions between the two that still run.
+bool has_ended(std::uint32_t xid, std::string_view snapshot) {
+  const auto next = [&](char end) {
+    return static_cast<std::uint32_t>(detail::parse_number<std::uint64_t>(detail::cut_word(snapshot, end)).value_or(0));
+  };
+  next(':');
+  if (!precedes(xid, next(':'))) return false;
+  while (!snapshot.empty())
+    if (next(',') == xid) return false;
+  return true;
+}
+
+}  // namespace
+
+Lsn end_of_log(Connection& connection) {
+  return parse_lsn(first_text(connection.statements().get(kEndOfLog)).value_or(""));
+}
+
+void PostgresReader::open_stream() {
+  if (stream_->is_streaming()) return;
+  end_ = parse_lsn(stream_->run("IDENTIFY_SYSTEM").at(2));
+  stream_->stream(slot_.name(), slot_.publication(), at_);
+}
+
+// A status that confirms nothing still lets the server shut down, which waits for all that it has sent to arrive.
+bool PostgresReader::advance(Duration wait) try {
+  if (has_unpublished_ && at_ >= end_ && !is_in_transaction_) return fill_unpublished(false), true;
+  if (steady_time() - asked_at_ >= options_.settings.timeout / 8) {
+    stream_->send_status(received_, 0, true);
+    asked_at_ = steady_time();
+  }
+  const std::optional<std::string_view> bytes = stream_->next(std::min(wait, options_.settings.timeout / 4));
+  if (bytes) take_message(*bytes);
+  return bytes.has_value();
+} catch (const ServerError& error) {
+  // Before version 18, the slot can't pass a change from a time at which the publication was not there.
+  const bool lacks_publication = std::string_view(error.what()).find("[42704]") != std::string_view::npos;
+  if (!lacks_publication || stream_->is_streaming() || session().is_read_only()) throw;
+  coverage_ = slot_.coverage(tables_);
+  if (!coverage_.missing.empty()) throw;
+  fill_unpublished(true);
+  return true;
+}
+
+void PostgresReader::take_message(std::string_view bytes) {
+  ByteReader message(bytes);
+  const std::uint8_t kind = message.byte();
+  const Lsn sent = message.big_endian(8);
+  received_ = std::max(received_, sent);
+  if (kind == 'w') {
+    message.bytes(16);
+    take_change(message);
+  } else if (kind == 'k') {
+    if (!is_in_transaction_) at_ = std::max(at_, sent);
+    message.bytes(8);
+    if (message.byte() != 0) stream_->send_status(received_, 0, false);
+  }
+}
+
+void PostgresReader::take_change(ByteReader& message) {
+  const std::uint8_t kind = message.byte();
+  if (kind == 'B') {
+    begun_ = read_begin(message);
+    if (has_unpublished_ && !precedes(begun_.xid, coverage_.since)) return fill_unpublished(false);
+    begin_rows(lsn_text(begun_.commit), kServerEpoch + Duration{begun_.time});
+    is_in_transaction_ = true;
+  } else if (kind == 'C') {
+    message.bytes(9);
+    at_ = std::max(at_, message.big_endian(8));
+    is_in_transaction_ = false;
+  } else if (kind == 'R') {
+    take_relation(read_relation(message));
+  } else if (kind == 'I') {
+    if (const auto found = relations_.find(message.big_endian(4)); found != relations_.end())
+      take_insert(found->second, message);
+  } else if (kind == 'T') {
+    for (message.bytes(5); !message.empty();)
+      if (relations_.contains(message.big_endian(4))) note_truncation(kServerEpoch + Duration{begun_.time});
+  }
+}
+
+// A single table is the relation that has last had its name: it is followed through a rename, until another one takes
+// its place.
+void PostgresReader::take_relation(Relation relation) {
+  const bool is_single = tables_.pattern().empty();
+  if (is_single ? relation.name != wanted_.name && relation.oid != position_.table_oid
+                : !glob_match(tables_.pattern(), relation.name) || relation.name.ends_with(".waybill_log_position")) {
+    relations_.erase(relation.oid);
+    return;
+  }
+  if (const auto known = relations_.find(relation.oid); known != relations_.end() && known->second.relation == relation)
+    return;
+  if (is_single) {
+    relations_.clear();
+    position_.table_oid = relation.oid;
+  }
+  Followed followed{relation, is_single ? "" : relation.name};
+  logs::LogTable& table = tables_.described(followed.name);
+  for (const auto& [name, oid] : relation.columns) {
+    const logs::Column* now = oid >= kFirstUsersOid ? table.facts().column(name) : nullptr;
+    std::string type = now != nullptr ? now->type : "text";
+    for (const auto& [known, known_name] : kBuiltInTypes)
+      if (known == oid) type = known_name;
+    followed.columns.push_back({.name = name, .type = std::move(type), .collation = {}});
+  }
+  table.bind(followed.columns);
+  std::erase_if(relations_, [&](const auto& one) { return one.second.name == followed.name; });
+  relations_.insert_or_assign(relation.oid, std::move(followed));
+}
+
+void PostgresReader::take_insert(Followed& followed, ByteReader& message) {
+  read_new_tuple(message, values_);
+  if (values_.size() != followed.columns.size()) logs::refuse_message("a row has other columns than its table");
+  logs::LogTable& table = tables_.at(followed.name);
+  rooms_.resize(values_.size());
+  for (std::size_t at = 0; at < values_.size(); ++at)
+    if (values_[at] && table.needs(at)) values_[at] = plain_value(*values_[at], followed.columns[at].type, rooms_[at]);
+  if (add_row(table, values_) && (awaited_.empty() || awaited_.back() != begun_.xid)) awaited_.push_back(begun_.xid);
+}
+
+void PostgresReader::fill_unpublished(bool skips_log) {
+  connect_for_log(stream_, login_, session().is_pooled());
+  if (skips_log) at_ = std::max(at_, ServerIdentity::of(*stream_).end);
+  await_open_transactions();
+  has_unpublished_ = is_in_transaction_ = false;
+  relations_.clear();
+  samples_.clear();
+  position_.publication = coverage_.text();
+  begin_again("table '" + tables_.label() + "' was not in its publication for a while, as after one was made anew");
+  take_sample();
+  if (position_.reads_existing) open_snapshot({});
+}
+
+bool PostgresReader::note_place() {
+  position_.at = lsn_text(at_);
+  for (; !position_.reads_existing && !samples_.empty() && samples_.front().end <= at_; samples_.pop_front())
+    position_.horizon = samples_.front().horizon;
+  return at_ >= end_ && !has_unpublished_;
+}
+
+// A sample counts only if the table is still published after it.
+void PostgresReader::check() {
+  take_sample();
+  const ReplicationSlot::Coverage now = slot_.coverage(tables_);
+  if (now.missing.empty() && !now.is_later_than(coverage_.text())) return;
+  samples_.clear();
+  throw StorageError(ErrorCode::schema, "table '" + tables_.label() + "' is no longer in its publication as it was");
+}
+
+void PostgresReader::take_sample() {
+  for (const Query row(connection_->statements().get(kSample)); row->next();) {
+    if (samples_.size() >= kMostSamples) samples_.pop_back();
+    if (!has_unpublished_) samples_.push_back({row->count(0), parse_lsn(row->text(1))});
+    trouble_ = row->integer(2) == 0 ? "" : "the server is a standby that receives no log; follow the primary";
+  }
+}
+
+void PostgresReader::release(const logs::LogPosition& safe) {
+  const Lsn lsn = parse_lsn(safe.at);
+  // A position from before a gap says nothing of the slot as it is now.
+  if (safe.reads_existing || position_.reads_existing || safe.node != position_.node || lsn < first_) return;
+  if (std::exchange(has_marker_, false)) slot_.drop_marker();
+  open_stream();
+  stream_->send_status(received_, lsn, false);
+  // With synchronous_standby_names = '*', commits may wait for any reader whose last status confirms something.
+  stream_->send_status(received_, 0, false);
+  if (!has_signed_off_ || !recorded_ || !recorded_->is_complete) return;
+  // The slot has passed the record. If its beginning has too, the next reader would take it for a new one.
+  stream_.reset();
+  if (slot_.state().restart <= parse_lsn(recorded_->at)) return;
+  logs::LogPosition record = *recorded_;
+  record.at = safe.at;
+  keep_record(std::move(record));
+}
+
+bool PostgresReader::aim_at_end() {
+  end_ = end_of_log(session());
+  return !has_unpublished_;
+}
+
+// A commit is in the log before its rows are visible, and long before if it waits for a standby.
+void PostgresReader::await_commits() {
+  const Duration until = steady_time() + options_.settings.timeout;
+  for (;; std::this_thread::sleep_for(std::chrono::milliseconds{2})) {
+    const std::string snapshot = first_text(connection_->statements().get(kSnapshot)).value_or("");
+    std::erase_if(awaited_, [&](std::uint32_t xid) { return has_ended(xid, snapshot); });
+    if (awaited_.empty()) return;
+    if (steady_time() >= until)
+      throw StorageError(ErrorCode::busy, "the commit of a delayed event has not ended; it may wait for a standby");
+  }
+}
+
+}  // namespace waybill::postgres

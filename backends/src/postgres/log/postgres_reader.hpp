@@ -1,0 +1,87 @@
+#pragma once
+// Follows the inserts into tables by logical replication. postgres_start.cpp finds the place at which to go on, and
+// postgres_reader.cpp reads from there.
+
+#include <deque>
+
+#include "postgres/log/pgoutput.hpp"
+#include "postgres/log/wal_history.hpp"
+
+namespace waybill::postgres {
+
+class PostgresReader final : public logs::LogReader {
+ public:
+  PostgresReader(PostgresOptions login, const logs::LogOptions& options, PositionKeeper keeper);
+
+ private:
+  /// A table as the log has last described it.
+  struct Followed {
+    Relation relation;
+    std::string name;  ///< As LogTables has it.
+    std::vector<logs::Column> columns{};
+  };
+  /// Once the stream has reached `end`, it has had all transactions below `horizon`.
+  struct Sample {
+    std::uint64_t horizon;
+    Lsn end;
+  };
+
+  void locate() override;
+  /// These return why rows may be missing between the position and what the slot will send, or nothing.
+  [[nodiscard]] std::string follow_position(const ReplicationSlot::State& state);
+  [[nodiscard]] std::string follow_into_other_cluster(const ReplicationSlot::State& state);
+  [[nodiscard]] std::string gap_before_slot(const ReplicationSlot::State& state, const SharedHistory& history) const;
+  [[nodiscard]] std::string begin_without_position(const ReplicationSlot::State& state);
+  void seek(const ReplicationSlot::State& state);
+  void claim_with_marker(const ReplicationSlot::State& state);
+  [[nodiscard]] bool publish();
+  [[nodiscard]] std::string create_slot();
+  void open_snapshot(const std::string& name);
+  void await_open_transactions();
+
+  void open_stream() override;
+  bool advance(Duration wait) override;
+  void take_message(std::string_view bytes);
+  void take_change(logs::ByteReader& message);
+  void take_relation(Relation relation);
+  void take_insert(Followed& followed, logs::ByteReader& message);
+  void fill_unpublished(bool skips_log);
+  [[nodiscard]] bool is_in_transaction() const override { return is_in_transaction_; }
+  bool note_place() override;
+  void check() override;
+  void take_sample();
+  void release(const logs::LogPosition& safe) override;
+  bool aim_at_end() override;
+  void await_commits() override;
+  [[nodiscard]] Connection& session() const { return static_cast<Connection&>(*connection_); }
+
+  const PostgresOptions login_;
+  ReplicationSlot slot_;
+  std::optional<ReplicationConnection> stream_;
+  ServerIdentity server_{};
+  Relation wanted_;  ///< The single table as it is now, without columns.
+  ReplicationSlot::Coverage coverage_;
+  /// The table was out of the publication for a while. What lies before that is read first, and then the table.
+  bool has_unpublished_{false};
+  std::map<std::uint64_t, Followed> relations_;
+  std::vector<logs::Value> values_;
+  std::vector<std::string> rooms_;
+  std::deque<Sample> samples_;
+  std::vector<std::uint32_t> awaited_;  ///< The transactions of delayed rows that may not be visible yet.
+  Lsn at_{0};
+  Lsn first_{0};  ///< The slot was here when this reader started.
+  Lsn end_{0};    ///< The end of the log when the stream began.
+  Lsn received_{0};
+  Begin begun_{};
+  Duration asked_at_{};
+  bool is_in_transaction_{false};
+  bool has_marker_{false};
+};
+
+/// Returns false if another session has the lock that makes it the slot's reader.
+[[nodiscard]] bool take_reader_lock(Connection& connection, const std::string& slot);
+[[nodiscard]] Lsn end_of_log(Connection& connection);
+/// Throws with advice unless the server takes a connection for replication. A pooler may not pass one on.
+void connect_for_log(std::optional<ReplicationConnection>& stream, const PostgresOptions& login, bool is_pooled);
+
+}  // namespace waybill::postgres

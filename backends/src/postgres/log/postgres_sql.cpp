@@ -1,0 +1,72 @@
+#include "postgres/log/postgres_sql.hpp"
+
+#include "postgres/postgres_dialect.hpp"
+
+namespace waybill::postgres {
+namespace {
+
+/// A row has the low 32 bits of its transaction's id. It is taken to be the newest id that has them.
+constexpr const char* kWriterOfRow =
+    "((SELECT pg_snapshot_xmax(pg_current_snapshot())::text::bigint) - "
+    "((SELECT pg_snapshot_xmax(pg_current_snapshot())::text::bigint) - t.xmin::text::bigint & 4294967295))";
+/// The field of cmin is reused when the row is locked or deleted. Such a row must not move before others.
+constexpr const char* kStatementOfRow = "CASE WHEN t.xmax::text = '0' THEN t.cmin::text::bigint ELSE 4294967296 END";
+constexpr std::string_view kFilesOfTable = R"(
+SELECT concat(pg_relation_filenode(own), ' ', (SELECT sum(pg_relation_filenode(relid)::bigint)
+    FROM pg_partition_tree(own))) FROM to_regclass(?) AS own)";
+
+std::string cast_parameter(const logs::Column& column) {
+  return "CAST(CAST(? AS text) AS " + column.definition + ")" + column.collation;
+}
+
+// A row's place in its file changes when the table is written anew.
+logs::LogTable::Order order_of_writing(const logs::LogTable& table) {
+  const auto of_type = [](const char* type) {
+    return logs::Column{.name = {}, .type = type, .collation = {}, .nullable = false, .definition = type};
+  };
+  const std::string name = table.quoted_name();
+  return {{{kWriterOfRow, of_type("bigint")}, {kStatementOfRow, of_type("bigint")}, {"t.ctid", of_type("tid")}},
+          first_text(table.statements().get(kFilesOfTable).add(name)).value_or("")};
+}
+
+// Every role may read the table, so that no dump fails on it. A row whose written_in is still its xmin has come with
+// the files of the cluster that wrote it, and not from a dump.
+constexpr logs::PositionRecord::Sql kRecordSql{
+    .create =
+        "CREATE TABLE IF NOT EXISTS waybill_log_position (slot text PRIMARY KEY, position text NOT NULL, "
+        "written_in text NOT NULL); GRANT SELECT ON waybill_log_position TO PUBLIC",
+    .insert =
+        "INSERT INTO waybill_log_position (position, slot, written_in) "
+        "VALUES (?, ?, pg_current_xact_id()::xid::text) ON CONFLICT DO NOTHING",
+    .update =
+        "UPDATE waybill_log_position SET position = ?, written_in = pg_current_xact_id()::xid::text "
+        "WHERE slot = ? AND position = ?",
+    // A subscriber stops at the first change of a table that it lacks.
+    .objection = R"(
+SELECT /* report */ reason FROM (
+    SELECT 'the account lacks the rights' AS reason WHERE has_schema_privilege(current_schema(), 'CREATE') IS NOT TRUE
+    UNION ALL SELECT 'publication ' || pubname || ' would pass a new table on to subscribers that lack it'
+    FROM pg_publication WHERE pubname <> ? AND (puballtables OR
+        NOT EXISTS (SELECT FROM pg_publication_rel WHERE prpubid = pg_publication.oid) AND
+        EXISTS (SELECT FROM pg_get_publication_tables(pubname::text)))) AS reasons)"};
+
+}  // namespace
+
+const logs::LogReader::Server& log_server() {
+  static constexpr logs::LogReader::Server kServer{
+      {.utc_type = "timestamptz",
+       .parameter_like = cast_parameter,
+       .holds_bytes = [](const logs::Column& column) { return dialect().may_hold_bytes(column); },
+       .own_schema = "SELECT current_schema()::text",
+       .tables_like = "SELECT /* report */ nspname || '.' || relname FROM pg_class JOIN pg_namespace "
+                      "ON pg_namespace.oid = relnamespace "
+                      "WHERE relkind IN ('r', 'p') AND NOT relispartition AND relpersistence <> 't' AND relname LIKE ?",
+       .hides_rows = "SELECT row_security_active(to_regclass(?))",
+       .order_of_writing = order_of_writing},
+      kRecordSql};
+  return kServer;
+}
+
+std::string written_from(std::uint64_t xid) { return kWriterOfRow + (" >= " + std::to_string(xid)); }
+
+}  // namespace waybill::postgres

@@ -1,0 +1,12 @@
+#pragma once
+// What the shared parts of a log's reader need to know of PostgreSQL.
+
+#include "log/log_reader.hpp"
+
+namespace waybill::postgres {
+
+[[nodiscard]] const logs::LogReader::Server& log_server();
+/// Returns the condition that a row was written by a transaction with this id or a higher one.
+[[nodiscard]] std::string written_from(std::uint64_t xid);
+
+}  // namespace waybill::postgres

@@ -1,0 +1,260 @@
+// Where a reader of PostgreSQL's log goes on, and what it first makes on the server.
+
+#include <thread>
+
+#include "postgres/log/postgres_reader.hpp"
+#include "postgres/log/postgres_sql.hpp"
+
+namespace waybill::postgres {
+namespace {
+
+constexpr std::string_view kReaderLock = "SELECT pg_try_advisory_lock(1463899469, hashtext(?))";
+constexpr std::string_view kRelationName = R"(
+SELECT pg_class.oid::bigint, nspname || '.' || relname
+FROM pg_class JOIN pg_namespace ON pg_namespace.oid = relnamespace WHERE pg_class.oid = to_regclass(?))";
+constexpr std::string_view kRecordCameWithFiles =
+    "SELECT xmin::text = written_in FROM waybill_log_position WHERE slot = ?";
+constexpr std::string_view kNewTransaction = "SELECT pg_current_xact_id()::text::bigint";
+constexpr std::string_view kOldestTransaction = "SELECT pg_snapshot_xmin(pg_current_snapshot())::text::bigint";
+
+}  // namespace
+
+// A lock or a setting would stay in a session that the pooler gives to the application next. There the slot and the
+// record keep two readers apart.
+bool take_reader_lock(Connection& connection, const std::string& slot) {
+  return connection.is_pooled() || first_integer(connection.statements().get(kReaderLock).add(slot)) == 1;
+}
+
+void connect_for_log(std::optional<ReplicationConnection>& stream, const PostgresOptions& login, bool is_pooled) try {
+  stream.reset();
+  stream.emplace(login);
+} catch (const ServerError& error) {
+  if (!is_pooled) throw;
+  throw StorageError(ErrorCode::schema, std::string("the URL leads to a pooler, which does not pass on replication; "
+                                                    "give the source the server's own host and port (") +
+                                            error.what() + ")");
+}
+
+// The record's commit waits for no standby: one that lacks it only repeats a little.
+PostgresReader::PostgresReader(PostgresOptions login, const logs::LogOptions& options, PositionKeeper keeper)
+    : LogReader(std::make_unique<Connection>(login), options, keeper, log_server()),
+      login_(std::move(login)),
+      slot_(connection_->statements(), options_) {
+  Statements& statements = connection_->statements();
+  if (!session().is_pooled())
+    statements.driver().execute("SET synchronous_commit = local; SET idle_session_timeout = '" +
+                                    std::to_string(logs::kLockIdleLimit.count()) + "s'",
+                                "begin a session");
+  logs::require_no_error(slot_.requirements(tables_, record_.read().has_value()));
+  if (!take_reader_lock(session(), slot_.name())) refuse_rival();
+  connect_for_log(stream_, login_, session().is_pooled());
+  server_ = ServerIdentity::of(*stream_);
+  if (first_text(statements.get(kServerStart)) != server_.started)
+    throw StorageError(ErrorCode::unavailable, "the URL has led to two servers, as during a failover");
+  const std::string table = tables_.any().quoted_name();
+  for (const Query row(statements.get(kRelationName).add(table)); row->next();)
+    wanted_ = {row->count(0), std::string(row->text(1))};
+}
+
+void PostgresReader::locate() {
+  const ReplicationSlot::State state = slot_.state();
+  if (state.is_active) refuse_rival();
+  const bool is_new = !state.has_slot || state.is_invalidated;
+  const bool is_sought = !feed_.seek.empty() && feed_.seek != "table";
+  const bool has_run = !position_.at.empty() && !is_sought;
+  // A relay without a disk that has kept no record has only its slot.
+  const bool goes_on =
+      has_run || (!recorded_ && !is_sought && !state.has_marker && (state.has_been_read || state.made_publication));
+  end_ = server_.end;
+  std::string gap;
+  is_sought ? seek(state) : void(gap = has_run ? follow_position(state) : begin_without_position(state));
+  if (position_.node != server_.started && !position_.node.empty()) position_.has_outlasted = gap.empty();
+  if (!gap.empty()) begin_again(gap);
+  position_.server = server_.text();
+  position_.node = server_.started;
+  position_.version = major_version(session());
+  claim_with_marker(state);
+
+  if (state.is_invalidated) slot_.drop_slot();
+  const bool was_unpublished = publish() && !is_new;
+  has_unpublished_ = was_unpublished && goes_on && gap.empty();
+  if (was_unpublished && !has_unpublished_) {
+    // A slot that is older than its publication fails on what lies between them.
+    if (!goes_on) at_ = std::max(at_, end_ = ServerIdentity::of(*stream_).end);
+    await_open_transactions();
+  }
+  position_.publication = has_unpublished_ ? "0" : coverage_.text();
+  if (position_.table_oid == 0 && tables_.pattern().empty()) position_.table_oid = wanted_.oid;
+  check();
+  first_ = state.confirmed;
+  at_ = std::max(at_, first_);
+  const std::string snapshot = is_new ? create_slot() : "";
+  if (!is_new && !state.fails_over && position_.version >= kFailoverSlotsFrom && !session().is_read_only())
+    stream_->run("ALTER_REPLICATION_SLOT \"" + slot_.name() + "\" (FAILOVER true)");
+  if (position_.reads_existing) open_snapshot(snapshot);
+}
+
+std::string PostgresReader::follow_position(const ReplicationSlot::State& state) {
+  if (position_.node != server_.started && !position_.node.empty()) {
+    // Ids of transactions are given again after a restore. Those of the record are right if it was restored too.
+    const bool has_own_record =
+        recorded_ && record_.is_in_database() &&
+        first_integer(connection_->statements().get(kRecordCameWithFiles).add(slot_.name())) == 1;
+    if (recorded_ && !has_own_record) recorded_->horizon = recorded_->version = 0;
+    position_.horizon = recorded_ ? std::min(position_.horizon, recorded_->horizon) : 0;
+  }
+  if (!position_.server.starts_with(server_.cluster + " ")) return follow_into_other_cluster(state);
+  if (timeline_of(position_) > server_.timeline && !feed_.adopts)
+    refuse_other_server("it is of a later timeline, so this may be a former primary");
+  const SharedHistory history = shared_history(position_, login_, server_, slot_);
+  at_ = history.resume;
+  // A record that is in this database was written on its history.
+  if (recorded_ && record_.is_in_database() && recorded_->server == server_.text())
+    at_ = std::max(at_, std::min(parse_lsn(recorded_->at), parse_lsn(position_.at)));
+  if (history.has_diverged) {
+    note_divergence();
+    warn("the database has lost commits that were read, as by a restore or a failover");
+  }
+  return gap_before_slot(state, history);
+}
+
+// pg_upgrade takes a slot along only if it has been read to its end.
+std::string PostgresReader::follow_into_other_cluster(const ReplicationSlot::State& state) {
+  if (!is_same_database()) refuse_other_server("it is of another cluster");
+  const std::uint64_t earlier = recorded_ ? recorded_->version : 0;
+  position_.transaction.clear();
+  position_.publication.clear();
+  if (earlier == 0) {
+    note_divergence();
+    position_.horizon = position_.table_oid = 0;
+  }
+  if (state.has_slot && !state.is_invalidated && earlier >= kFailoverSlotsFrom && earlier < major_version(session()))
+    return {};
+  return "the database is in another cluster now, as after an upgrade or a restore from a dump";
+}
+
+std::string PostgresReader::gap_before_slot(const ReplicationSlot::State& state, const SharedHistory& history) const {
+  const std::string slot = "slot " + slot_.name();
+  if (state.is_invalidated)
+    return "the server gave up " + slot + " and removed its log, as past max_slot_wal_keep_size";
+  if (!state.has_slot) return slot + " is gone, as after a failover or pg_drop_replication_slot()";
+  const Lsn known = std::max(history.known, at_);
+  if (!is_from_record_ && keeper_ == PositionKeeper::caller && !history.has_diverged)
+    return state.confirmed <= known
+               ? ""
+               : slot + " is ahead of the store's position, as after a restore of the store, or if it was made anew";
+  if (is_from_record_ && !position_.store.empty() && !position_.is_complete && state.confirmed > known)
+    return "the store that was fed before had not delivered all that it had read";
+  // Without a record, a slot that is further may be the work of another relay.
+  const bool can_tell = recorded_ || history.has_diverged;
+  return can_tell && state.restart > known ? slot + " begins behind the position, as if it was made anew" : "";
+}
+
+// Without a record, only the slot can tell whether somebody has read the table.
+std::string PostgresReader::begin_without_position(const ReplicationSlot::State& state) {
+  if (recorded_ || state.has_marker || !feed_.seek.empty()) return {};
+  if (state.is_invalidated || (!state.has_slot && state.made_publication)) return gap_before_slot(state, {});
+  if (!state.has_slot || !(state.has_been_read || state.made_publication)) return {};
+  if (position_.reads_existing && !(state.made_publication && keeper_ == PositionKeeper::log))
+    warn("slot " + slot_.name() + " has been read before, so the source goes on from it, and does not read the rows " +
+         "that are in the table; `waybill consume URL --seek table` has it do that");
+  position_.reads_existing = false;
+  return {};
+}
+
+void PostgresReader::seek(const ReplicationSlot::State& state) {
+  const std::string& place = feed_.seek;
+  if (const std::optional<Timestamp> time = parse_time(place)) {
+    const bool is_in_log =
+        *time >= SystemClock{}.now() || (position_.committed != Timestamp{} && *time > position_.committed);
+    if (!is_in_log && !tables_.any().has_create_time())
+      throw ConfigError("a slot can't go back, and the table has no create_time to find the rows since " + place +
+                        "; `--seek table` reads them all");
+    position_.reads_existing = !is_in_log;
+    if (is_in_log && position_.server == server_.text()) at_ = std::min(parse_lsn(position_.at), end_);
+  } else {
+    at_ = place == "end" ? end_ : parse_lsn(place);
+    if (at_ == 0 || (place != "end" && place.find('/') == std::string::npos))
+      throw ConfigError("'" + place + "' is no place in this log; give an LSN such as 0/16B3748, a time, end or table");
+    if (at_ > end_) throw ConfigError("the log ends at " + lsn_text(end_));
+    if (place != "end" && (!state.has_slot || state.is_invalidated || at_ < state.confirmed))
+      throw ConfigError("a slot can't go back, and " + slot_.name() +
+                        (state.confirmed == 0 ? " is not there" : " is at " + lsn_text(state.confirmed)) +
+                        "; a time or `table` reads earlier rows from the table");
+  }
+  position_.transaction.clear();
+  position_.publication.clear();
+}
+
+void PostgresReader::claim_with_marker(const ReplicationSlot::State& state) {
+  const std::string refusal = claim();
+  has_marker_ = state.has_marker;
+  if (refusal.empty() || keeper_ == PositionKeeper::caller) return;
+  // A record that stays as it is would set the next reader back.
+  if (recorded_) refuse_without_record(refusal);
+  const bool is_others = state.has_slot && !state.is_invalidated && !state.has_marker && position_.at.empty();
+  if (position_.reads_existing && is_others && feed_.seek.empty()) {
+    position_.reads_existing = false;
+    warn(
+        "the rows that are in the table are not read, as no record says whether they have been: it can't be kept "
+        "in waybill_log_position, since " +
+        refusal + "; name a file with position_file=, or use `--seek table`");
+  }
+  if (position_.reads_existing && !std::exchange(has_marker_, true)) slot_.create_marker();
+}
+
+/// Returns whether inserts may have gone unpublished since the position.
+bool PostgresReader::publish() {
+  coverage_ = slot_.coverage(tables_);
+  if (coverage_.missing.empty()) return coverage_.is_later_than(position_.publication);
+  slot_.publish(coverage_);
+  coverage_ = slot_.coverage(tables_);
+  return true;
+}
+
+/// Returns the name of a snapshot that shows just what was committed before the slot's first transaction.
+std::string PostgresReader::create_slot() try {
+  const bool exports = position_.reads_existing;
+  std::string options = exports ? "EXPORT_SNAPSHOT" : "NOEXPORT_SNAPSHOT";
+  if (position_.version >= kFailoverSlotsFrom && !session().is_read_only())
+    options = std::string("(FAILOVER true, SNAPSHOT '") + (exports ? "export" : "nothing") + "')";
+  const auto made = stream_->run("CREATE_REPLICATION_SLOT \"" + slot_.name() + "\" LOGICAL pgoutput " + options);
+  first_ = at_ = parse_lsn(made.at(1));
+  return made.at(2);
+} catch (const ServerError& error) {
+  if (!error.traits().lock_timeout) throw;
+  throw StorageError(error.code(), "a new slot must wait for all open transactions, and one outlasts timeout=");
+}
+
+/// Without a name, the snapshot is of this moment, and the stream has the rows since the position too.
+void PostgresReader::open_snapshot(const std::string& name) {
+  auto connection = std::make_unique<Connection>(login_);
+  connection->pipeline().begin("REPEATABLE READ, READ ONLY");
+  if (!name.empty()) connection->pipeline().execute("SET TRANSACTION SNAPSHOT " + literal(name));
+  // Without row_security, a policy that hides rows is an error instead of a loss.
+  connection->pipeline().execute("SET LOCAL statement_timeout = 0; SET LOCAL row_security = off");
+  const int socket = PQsocket(connection->handle());
+  // All rows of a table that has been copied look new.
+  const bool is_copy =
+      position_.table_oid != 0 && position_.table_oid != wanted_.oid && tables_.any().has_rising_ranks();
+  const bool knows_gap = position_.fills_gap && position_.horizon != 0 && !is_copy;
+  read_table({std::move(connection), socket}, knows_gap ? written_from(position_.horizon) : "");
+  if (position_.fills_gap && tables_.pattern().empty()) position_.table_oid = wanted_.oid;
+  if (is_copy) position_.horizon = 0;
+  stream_->run("IDENTIFY_SYSTEM");  // Any command ends the transaction that has exported the snapshot.
+}
+
+// What they have inserted is not in the log, and must therefore be in the snapshot.
+void PostgresReader::await_open_transactions() {
+  if (session().is_read_only()) return;
+  const std::int64_t newest = connection_->statements().integer(kNewTransaction);
+  const Duration until = steady_time() + options_.settings.timeout * 4 / 5;
+  while (connection_->statements().integer(kOldestTransaction) < newest) {
+    if (steady_time() >= until)
+      throw StorageError(ErrorCode::busy,
+                         "a new publication must wait for all open transactions, and one outlasts timeout=");
+    std::this_thread::sleep_for(std::chrono::milliseconds{20});
+  }
+}
+
+}  // namespace waybill::postgres

@@ -1,0 +1,91 @@
+#include "postgres/log/slot_advice.hpp"
+
+namespace waybill::postgres {
+namespace {
+
+constexpr std::int64_t kMuchLog = std::int64_t{1} << 30;
+
+constexpr std::string_view kHeldLog = R"(
+SELECT slot_name::text, active, wal_status = 'lost', held, pg_size_pretty(held),
+    current_setting('max_slot_wal_keep_size')
+FROM pg_replication_slots, CAST(COALESCE(CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn()
+    ELSE pg_current_wal_lsn() END - restart_lsn, 0) AS bigint) AS held
+WHERE database = current_database() ORDER BY slot_name)";
+constexpr std::string_view kAnyStandbyCounts = "SELECT strpos(current_setting('synchronous_standby_names'), '*')";
+// Every role sees the names of other sessions' applications, and their databases. A standby's sender has none.
+constexpr std::string_view kTopology = R"(
+SELECT /* report */ EXISTS (SELECT FROM pg_stat_activity WHERE application_name LIKE 'Patroni%'),
+    (SELECT count(*) FROM pg_stat_replication JOIN pg_stat_activity AS sender USING (pid) WHERE sender.datid IS NULL),
+    COALESCE(current_setting('synchronized_standby_slots', true), ''), current_database()::text)";
+
+void add_held_log(Statements& statements, const std::string& name, std::vector<Finding>& findings) {
+  for (const Query row(statements.get(kHeldLog)); row->next();) {
+    const std::string slot(row->text(0));
+    const bool is_active = row->integer(1) != 0;
+    const std::string seen = "slot " + slot + " holds " + std::string(row->text(4)) + " of log, and " +
+                             (is_active ? "is being read" : "nobody reads it");
+    if (slot != name && !is_active && row->integer(2) == 0)
+      findings.push_back({Finding::Level::warning, "log-other-slot", seen,
+                          "if nobody will: SELECT pg_drop_replication_slot('" + slot + "')"});
+    if (slot != name) continue;
+    if (row->integer(2) != 0)
+      findings.push_back({Finding::Level::error, "log-slot",
+                          "the server has given up slot " + slot + ", and removed its log",
+                          "start the source: it reports the loss, and begins again"});
+    else if (row->integer(3) < kMuchLog)
+      findings.push_back({Finding::Level::ok, "log-slot", seen, {}});
+    else
+      findings.push_back({Finding::Level::warning, "log-slot",
+                          seen + "; max_slot_wal_keep_size is " + std::string(row->text(5)),
+                          "let the source catch up, or drop the slot with `waybill consume URL --remove`"});
+  }
+}
+
+// Patroni's settings can't be seen from SQL, so only a slot that it has kept shows that it was told.
+Finding patroni_finding(const std::string& slot, std::string_view database, bool has_outlasted) {
+  if (has_outlasted)
+    return {
+        Finding::Level::ok, "log-failover", "Patroni has kept slot " + slot + " through a restart or a failover", {}};
+  return {Finding::Level::warning, "log-failover",
+          "Patroni manages this server, and drops slot " + slot + " at a restart or a failover unless it is permanent",
+          "patronictl edit-config --set slots." + slot + ".type=logical --set slots." + slot +
+              ".plugin=pgoutput --set slots." + slot + ".database=" + std::string(database)};
+}
+
+Finding standby_finding(const std::string& slot, bool can_fail_over, std::string_view awaited) {
+  if (!can_fail_over)
+    return {Finding::Level::warning, "log-failover",
+            "a standby of this version gets no copy of slot " + slot + ", so a failover leaves a gap in the log",
+            "keep rows in the table until they are delivered, so that it fills the gap; or use PostgreSQL 17, or "
+            "Patroni's permanent slots"};
+  if (!awaited.empty())
+    return {Finding::Level::ok,
+            "log-failover",
+            "slot " + slot + " is a failover slot, and waits for " + std::string(awaited),
+            {}};
+  return {Finding::Level::warning, "log-failover",
+          "slot " + slot + " is a failover slot, but no standby is named that must keep up with it",
+          "on the standby set sync_replication_slots and hot_standby_feedback, a primary_slot_name, and a dbname in "
+          "primary_conninfo; here list that slot in synchronized_standby_slots"};
+}
+
+}  // namespace
+
+std::vector<Finding> slot_advice(Connection& connection, ReplicationSlot& slot, bool has_outlasted) {
+  Statements& statements = connection.statements();
+  std::vector<Finding> findings;
+  if (statements.integer(kAnyStandbyCounts) != 0)
+    findings.push_back({Finding::Level::warning, "log-synchronous",
+                        "synchronous_standby_names has *, so the source may acknowledge commits in a standby's place",
+                        "list the standbys by their names in synchronous_standby_names"});
+  add_held_log(statements, slot.name(), findings);
+  for (const Query row(statements.get(kTopology)); row->next();) {
+    if (row->integer(0) != 0)
+      findings.push_back(patroni_finding(slot.name(), row->text(3), has_outlasted));
+    else if (row->integer(1) != 0)
+      findings.push_back(standby_finding(slot.name(), major_version(connection) >= kFailoverSlotsFrom, row->text(2)));
+  }
+  return findings;
+}
+
+}  // namespace waybill::postgres

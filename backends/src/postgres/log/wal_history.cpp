@@ -1,0 +1,72 @@
+#include "postgres/log/wal_history.hpp"
+
+#include "postgres/log/pgoutput.hpp"
+#include "postgres/postgres_binary.hpp"
+
+namespace waybill::postgres {
+namespace {
+
+/// Returns where the server's history has left that timeline, or 0 if it has never been on it.
+Lsn end_of_timeline(std::uint64_t timeline, const PostgresOptions& login, const ServerIdentity& server) {
+  if (timeline > server.timeline) return 0;
+  const std::string history =
+      ReplicationConnection(login).run("TIMELINE_HISTORY " + std::to_string(server.timeline)).at(1);
+  for (std::string_view line : detail::split_at('\n', history))
+    if (detail::cut_word(line, '\t') == std::to_string(timeline)) return parse_lsn(detail::cut_word(line, '\t'));
+  return 0;
+}
+
+/// Returns whether the log has the position's last transaction, with its time. The slot must not have passed it.
+bool has_last_transaction(const logs::LogPosition& position, const PostgresOptions& login, ReplicationSlot& slot) {
+  const Lsn commit = parse_lsn(position.transaction);
+  ReplicationConnection connection(login);
+  connection.stream(slot.name(), slot.publication(), commit);
+  for (;;) {
+    const std::optional<std::string_view> bytes = connection.next(std::chrono::milliseconds{200});
+    if (!bytes) {
+      connection.send_status(0, 0, true);
+      continue;
+    }
+    logs::ByteReader message(*bytes);
+    const std::uint8_t kind = message.byte();
+    if (message.big_endian(8) > commit && kind == 'k') return false;
+    if (kind != 'w') continue;
+    message.bytes(16);
+    if (message.byte() != 'B') return false;
+    const Begin begin = read_begin(message);
+    return begin.commit == commit && kServerEpoch + Duration{begin.time} == position.committed;
+  }
+}
+
+}  // namespace
+
+ServerIdentity ServerIdentity::of(ReplicationConnection& connection) {
+  const std::vector<std::string> system = connection.run("IDENTIFY_SYSTEM");
+  return {system.at(0), detail::parse_number<std::uint64_t>(system.at(1)).value_or(0), parse_lsn(system.at(2)),
+          connection.run(kServerStart).at(0)};
+}
+
+std::uint64_t timeline_of(const logs::LogPosition& position) {
+  return detail::parse_number<std::uint64_t>(position.server.substr(position.server.rfind(' ') + 1)).value_or(0);
+}
+
+SharedHistory shared_history(const logs::LogPosition& position, const PostgresOptions& login,
+                             const ServerIdentity& server, ReplicationSlot& slot) {
+  const Lsn at = parse_lsn(position.at);
+  const Lsn last = parse_lsn(position.transaction);
+  if (timeline_of(position) != server.timeline) {
+    const Lsn fork = end_of_timeline(timeline_of(position), login, server);
+    return {std::min(at, fork), std::min(at, fork), last != 0 && fork <= last};
+  }
+  // A position of version 0.2 does not say since when its server had run.
+  const bool has_run_since = position.node == server.started || position.node.empty();
+  if (has_run_since && at <= server.end) return {at, at};
+  // A copy of the disk has the same timeline, and its log may have grown past the position again.
+  if (last >= server.end) return {0, 0, true};
+  const ReplicationSlot::State state = slot.state();
+  if (!state.has_slot || state.is_invalidated || last < state.confirmed || position.committed == Timestamp{})
+    return {at, 0};
+  return has_last_transaction(position, login, slot) ? SharedHistory{at, last} : SharedHistory{0, 0, true};
+}
+
+}  // namespace waybill::postgres

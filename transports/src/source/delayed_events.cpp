@@ -1,0 +1,127 @@
+#include "source/delayed_events.hpp"
+
+#include <map>
+#include <utility>
+
+#include "waybill/detail/long_texts.hpp"
+#include "waybill/detail/source_notes.hpp"
+
+namespace waybill::input {
+namespace {
+
+constexpr std::size_t kPage = 250;
+constexpr std::size_t kMostImminent = 1000;
+constexpr Duration kImminent = std::chrono::seconds{2};
+/// It is longer than the pause between two tries to connect.
+constexpr Duration kHeldFor = std::chrono::seconds{45};
+
+}  // namespace
+
+DelayedEvents::DelayedEvents(IEventRepository& store, const std::string& source)
+    : store_(store), note_(log_delays_name(source)), prefix_(source + LogRow::kDelayed) {
+  refresh();
+}
+
+void DelayedEvents::refresh() { is_in_use_ = is_in_use_ || !read_source_place(store_, note_).checkpoint.empty(); }
+
+void DelayedEvents::notice(std::span<const LogRow> rows) {
+  for (const LogRow& row : rows)
+    for (const auto& [name, text] : row.fields) {
+      if (is_in_use_) return;
+      if (name != LogRow::kReference || !text.starts_with(prefix_)) continue;
+      write_source_place(store_, note_, {"yes"});
+      is_in_use_ = true;
+    }
+}
+
+bool DelayedEvents::is_time() {
+  if (!is_in_use_ || steady_time() - looked_at_ < kLookEvery) return false;
+  looked_at_ = steady_time();
+  return true;
+}
+
+void DelayedEvents::follow(const LookUp& look_up) {
+  if (!is_in_use_ || (has_followed_ && !is_time())) return;
+  const Timestamp now = store_.now();
+  if (!has_followed_) for_all_due_before(now + 2 * kHeldFor, [&](const Events& some) { compare(some, look_up); });
+  has_followed_ = true;
+  Events imminent = delayed(store_.sample_backlog(kMostImminent), now + kImminent);
+  compare(imminent, look_up);
+  Events others = delayed(next_page(swept_), Timestamp::max());
+  std::erase_if(others, [&](const Event& one) {
+    return *one.next_retry_time < now + kImminent && imminent.size() < kMostImminent;
+  });
+  compare(others, look_up);
+}
+
+void DelayedEvents::hold() {
+  if (!is_in_use_ || (!std::exchange(has_followed_, false) && steady_time() - looked_at_ < kHeldFor / 4)) return;
+  const Timestamp now = store_.now();
+  for_all_due_before(now + kHeldFor / 2, [&](const Events& some) {
+    std::vector<const Event*> events;
+    for (const Event& event : some) events.push_back(&event);
+    change(events, now + kHeldFor);
+  });
+  looked_at_ = steady_time();
+}
+
+// `waybill send` makes an event due at the time of that change, and the operator has the last word.
+DelayedEvents::Events DelayedEvents::delayed(Events events, Timestamp until) const {
+  std::erase_if(events, [&](const Event& one) {
+    return one.publish_status != Status::pending || one.version != 0 || !one.next_retry_time ||
+           *one.next_retry_time >= until || *one.next_retry_time == one.update_time ||
+           !detail::row_header(one).starts_with(prefix_);
+  });
+  return events;
+}
+
+DelayedEvents::Events DelayedEvents::next_page(std::optional<std::int64_t>& after) {
+  EventFilter pending;
+  pending.statuses = {Status::pending};
+  Events events = store_.query(pending, {.limit = kPage, .after_id = after, .payloads = false});
+  after = events.size() < kPage ? std::nullopt : std::optional(events.back().id);
+  return events;
+}
+
+void DelayedEvents::for_all_due_before(Timestamp until, const std::function<void(const Events&)>& work) {
+  std::optional<std::int64_t> after;
+  do work(delayed(next_page(after), until));
+  while (after);
+}
+
+void DelayedEvents::compare(const Events& events, const LookUp& look_up) {
+  if (events.empty()) return;
+  std::vector<std::string> references;
+  for (const Event& event : events) references.push_back(detail::row_header(event));
+  const std::vector<std::optional<RowState>> states = look_up(references);
+  const Timestamp now = store_.now();
+  std::map<std::optional<Timestamp>, std::vector<const Event*>> changes;
+  for (std::size_t at = 0; at < events.size(); ++at) {
+    if (!states[at]) continue;
+    const Timestamp stored = *events[at].next_retry_time;
+    const Timestamp due = std::max(states[at]->due.value_or(now), now);
+    if (!states[at]->is_wanted)
+      changes[std::nullopt].push_back(&events[at]);
+    else if (due != std::max(stored, now))
+      changes[due].push_back(&events[at]);
+  }
+  for (const auto& [due, some] : changes) change(some, due);
+}
+
+/// Without a time, the events are cancelled.
+void DelayedEvents::change(const std::vector<const Event*>& events, std::optional<Timestamp> due) {
+  const bool takes_ids = store_.consuming() != nullptr || store_.store_traits().is_in_memory;
+  for (std::span rest(events); !rest.empty();) {
+    const auto part = rest.first(takes_ids ? std::min(kPage, rest.size()) : 1);
+    EventFilter filter;
+    filter.statuses = {Status::pending};
+    filter.ids.emplace();
+    for (const Event* event : part) filter.ids->push_back(event->id);
+    if (!takes_ids) filter.event_no = part.front()->event_no;
+    (void)(due ? store_.set_due_time(filter, *due, part.size())
+               : store_.cancel(filter, "its row was cancelled, finished or deleted before it was due", part.size()));
+    rest = rest.subspan(part.size());
+  }
+}
+
+}  // namespace waybill::input
