@@ -16,16 +16,17 @@ from contextlib import ExitStack
 from pathlib import Path
 
 from allowances import allowance_for
+from following import FollowedLife
 from hosts import ON_SERVERS, PATIENCE, Replicating, find_servers
 from life import Life
 from parts import PARTS
 from steps import STEPS
 
-Case = namedtuple("Case", "store table step")
-CASES = [Case(store, table, name) for name, step in STEPS.items() for store in step.stores.split()
-         for table in step.tables.split()]
-EXPLANATION = """A case is a store, a table and a step; --list prints them.
-It starts the servers that it needs, unless WAYBILL_TEST_MYSQL and WAYBILL_TEST_POSTGRES have their URLs.
+Case = namedtuple("Case", "store table step way")
+CASES = [Case(store, table, name, way) for name, step in STEPS.items() for store in step.stores.split()
+         for table in step.tables.split() for way in ("poll", "log") if (store, way) != ("sqlite", "log")]
+EXPLANATION = """A case is a store, a table, a step and a way, which is poll or log; --list prints them.
+It starts the servers that it needs. Those that it polls may be given in WAYBILL_TEST_MYSQL and WAYBILL_TEST_POSTGRES.
 Exit status: 0 all cases passed; 1 one failed, and its folder is kept; 2 wrong usage.
 
 Examples:
@@ -49,7 +50,7 @@ def arguments():
     add = parser.add_argument
     add("--waybill", default=os.environ.get("WAYBILL_COMMAND"), metavar="PATH",
         help="the command to run; without it tools/trial builds one (default: $WAYBILL_COMMAND)")
-    add("--only", metavar="VALUES", help="run the cases with these stores, tables and steps, separated by commas")
+    add("--only", metavar="VALUES", help="run the cases with these stores, tables, steps and ways, separated by commas")
     add("--part", choices=PARTS, help="run the cases that ctest or tools/versions-trial runs")
     add("--list", action="store_true", help="print the cases and run none")
     add("--jobs", type=int, default=4, metavar="N", help="cases at a time (default: 4)")
@@ -62,10 +63,11 @@ def arguments():
         parser.error("--jobs and --patience have to be more than 0")
     values = set(options.only.split(",") if options.only else [])
     if unknown := values.difference(*CASES):
-        parser.error(f"--only: no store, table or step is called {', '.join(sorted(unknown))}; see --list")
+        parser.error(f"--only: no store, table, step or way is called {', '.join(sorted(unknown))}; see --list")
     cases = CASES
     if options.part:
-        cases = [case for line in PARTS[options.part] for case in chosen(CASES, set(line.split(",")))]
+        lines = [set(line.split(",")) for line in PARTS[options.part]]
+        cases = [case for line in lines for case in chosen(CASES, line if "log" in line else line | {"poll"})]
     options.cases = chosen(cases, values)
     if not options.cases:
         parser.error("no case has these values; see --list")
@@ -80,7 +82,8 @@ def run_case(case, options, folder, server, replicating):
     """Returns the verdict, and the lines that explain it."""
     for name, has_waybill in (("without", False), ("with", True)):
         (folder / name).mkdir(parents=True)
-        life = Life(case, STEPS[case.step], allowance_for(case), options, folder / name, has_waybill)
+        way, allowance = (FollowedLife, None) if case.way == "log" else (Life, allowance_for(case))
+        life = way(case, STEPS[case.step], allowance, options, folder / name, has_waybill)
         try:
             life.live(server, replicating)
         except Exception as error:
@@ -93,7 +96,8 @@ def run_case(case, options, folder, server, replicating):
 def run_all(options, folder):
     verdicts = Counter()
     with ExitStack() as stack:
-        servers = find_servers(options, folder, stack)
+        polled = argparse.Namespace(**vars(options) | {"cases": [case for case in options.cases if case.way == "poll"]})
+        servers = find_servers(polled, folder, stack)
         replicating = {kind: Replicating(kind, stack.enter_context(ExitStack())) for kind in ON_SERVERS}
         pool = ThreadPoolExecutor(options.jobs)
         stack.callback(pool.shutdown, cancel_futures=True)

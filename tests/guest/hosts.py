@@ -99,33 +99,41 @@ def tool(*words, stdin=""):
 
 
 class Replicating:
-    """Private servers of one kind, started on first use, since the shared ones keep no log for replicas.
+    """Private servers of one kind, started on first use, since the shared ones keep no log for replicas or sources.
 
-    PostgreSQL replicates between two databases of one server. One case at a time has the servers.
+    PostgreSQL replicates between two databases of one server. One case at a time has the servers that replicate.
     """
 
     def __init__(self, kind, stack):
         self.kind, self.stack, self.lock = kind, stack, threading.Lock()
-        self.source = self.replica = self.log = None
+        self.source = self.replica = self.log = self.followed = None
+        self.starting = threading.Lock()
 
     def start(self, *options):
         folder = new_folder(self.stack)
         url = start_server(self.kind, folder, self.stack, *options)
-        self.log = folder / self.kind / "log"
         if self.kind != "postgres":
             kind_of(url)
-        return url
+        return url, folder / self.kind / "log"
+
+    def with_log(self):
+        """The URL of a server that all cases share whose relays follow a log."""
+        with self.starting:
+            self.followed = self.followed or self.start(*testkit.LOG_OPTIONS[self.kind])[0]
+            return self.followed
 
     @contextmanager
     def taken(self):
         with self.lock:
-            if self.kind == "postgres":
-                self.source = self.replica = self.source or self.start("--wal_level=logical",
-                                                                       "--wal_retrieve_retry_interval=100ms")
-            else:
-                self.source = self.source or self.start("--server-id=1", "--log-bin=binlog", "--binlog-format=ROW",
-                                                        "--sync-binlog=0")
-                self.replica = self.replica or self.start("--server-id=2", "--relay-log=relay")
+            if self.kind == "postgres" and not self.source:
+                self.source, self.log = self.start("--wal_level=logical", "--wal_retrieve_retry_interval=100ms")
+                self.replica = self.source
+            elif self.kind != "postgres":
+                binlog = "--log-bin=binlog", "--binlog-format=ROW", "--sync-binlog=0"
+                self.source = self.source or self.start("--server-id=1", *binlog)[0]
+                if not self.replica:
+                    self.replica, self.log = self.start("--server-id=2", "--relay-log=relay", *binlog,
+                                                        "--log-slave-updates")
                 self.follow()
             yield self
 

@@ -21,6 +21,8 @@ def compare_objects(life):
     if not life.has_waybill:
         return
     new, listed = life.objects() - life.objects_before, listed_objects(life)
+    if life.case.way == "log":
+        listed = (set() if life.layout.mapping else listed) | {("table", "waybill_log_position")}
     created = {(kind, re.sub(r"_[0-9a-f]{8}$", "_HASH", name)) for kind, name, table in new
                if kind not in ("index", "sequence") or ("table", table) not in listed}
     assert created == listed, f"{PAGE.name} lacks {sorted(created - listed)}, and also has {sorted(listed - created)}"
@@ -32,6 +34,8 @@ def remove_waybill(life):
         return
     life.await_events()
     life.relay.stop()
+    if life.case.way == "log":
+        life.retire()
     [query] = re.findall(rf"```{BLOCKS[life.dialect]}\n(.*?)```", PAGE.read_text().split("## Removing")[1], re.DOTALL)
     for (statement,) in life.admin(query):
         life.admin(statement)

@@ -19,6 +19,9 @@ PARTS = {
         "postgres,no-status,payload-to-json,rename-schema,create-again,empty-search-path,switch-over,replicated-rows",
         "postgres,no-status-filter,serializable,writer-with-few-rights,dump-archive",
         "postgres,status,widen-text-key,payload-to-bytes,row-security-everywhere",
+        "log,no-status,swap,rename-table,removal",
+        "log,mariadb,status,rename-mapped,create-again,add-column",
+        "log,postgres,status,rebuild,rename-schema,switch-over",
     ],
     # tools/versions-trial
     "versions": [

@@ -18,7 +18,7 @@ foreach(kind postgres mariadb mysql9)
   if(kind STREQUAL "postgres")
     set(own slot)
   endif()
-  foreach(name contract mapping ${own})
+  foreach(name contract mapping position rows ${own})
     waybill_log_test(${name} ${kind} ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py)
   endforeach()
 endforeach()
@@ -32,6 +32,8 @@ function(waybill_quick_log_test kind)
     mapping_test.Mapping.test_columns_that_are_added_retyped_and_dropped_while_the_source_is_away
     mapping_test.Mapping.test_key_that_comes_again_after_truncate_is_another_event
     mapping_test.Mapping.test_paths_constants_filter_status_and_a_key_of_two_columns
+    position_test.Position.test_another_store_is_refused_until_it_adopts_the_log
+    rows_test.Rows.test_delayed_row_that_changes_while_no_relay_runs
     ${ARGN})
   # With a WORKING_DIRECTORY instead, ctest would not give the test its folder's label.
   set_property(TEST log.quick.${kind} APPEND PROPERTY ENVIRONMENT PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR})
@@ -57,3 +59,11 @@ waybill_quick_log_test(mariadb
 
 waybill_log_test(trial mysql9 ${CMAKE_CURRENT_SOURCE_DIR}/trial.py mysql9 --events 6000 --relay-kills 3 --server-kills 1
   --seed 1)
+
+# `tools/trial admin` runs all steps on all servers.
+function(waybill_admin_test kind steps)
+  waybill_log_test(admin ${kind} ${CMAKE_CURRENT_SOURCE_DIR}/admin/trial.py --jobs 3 --only ${kind},${steps})
+endfunction()
+waybill_admin_test(postgres failover,restore-from-disk,slot-made-anew,publication-made-anew,lost-store,pooled-url)
+waybill_admin_test(mariadb switchover,restore-from-disk,two-relays)
+waybill_admin_test(mysql9 gtids-turned-on-by-a-restart,replica-with-a-purged-transaction-of-its-own)

@@ -149,6 +149,23 @@ class Binlog(Case):
         self.assertIn("columns=", self.said)
         self.assertEqual(self.drained(columns="first,id,aggregatetype,aggregateid,type,payload"), [0, 1])
 
+    def test_statement_that_moves_no_column_is_no_reason_to_take_the_order_of_today(self):
+        self.drain()
+        self.sql.each("CREATE TABLE IF NOT EXISTS outboxevent (n integer)",
+                      "CREATE INDEX by_type ON outboxevent (type)")
+        self.insert([1])
+        move = "ALTER TABLE outboxevent MODIFY aggregateid varchar(255) NOT NULL AFTER "
+        self.sql(move + "type")
+        self.insert([2])
+        self.assertEqual([(one["aggregate_id"], one["event_type"]) for one in self.drain()],
+                         [("1", "Paid"), ("2", "Paid")])
+        for number, column in (3, "id"), (4, "aggregatetype"):
+            self.sql(move + column)
+            self.insert([number])
+        self.sql(move + "id")
+        self.assertEqual(self.drained(status=1), [])
+        self.assertIn("columns=", self.said)
+
     def test_names_in_the_log_serve_any_number_of_alters(self):
         self.set_globally("binlog_row_metadata", "FULL")
         self.drain()

@@ -89,10 +89,10 @@ class Case(unittest.TestCase):
     def drained(self, store=FILE, **how):
         return [event["event_payload"]["n"] for event in self.drain(store, **how)]
 
-    def start(self, *words):
+    def start(self, *words, program=WAYBILL, stdout=subprocess.DEVNULL):
         with (self.folder / "log").open("a") as log:
-            process = subprocess.Popen([WAYBILL, *map(str, words)], cwd=self.folder, stdin=subprocess.DEVNULL,
-                                       stdout=subprocess.DEVNULL, stderr=log)
+            process = subprocess.Popen([program, *map(str, words)], cwd=self.folder, stdin=subprocess.DEVNULL,
+                                       stdout=stdout, stderr=log)
         self.stack.callback(process.wait)
         self.stack.callback(process.kill)
         return process

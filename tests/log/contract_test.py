@@ -72,6 +72,7 @@ class Source(Case):
         self.insert([300])
         self.sql("DELETE FROM outboxevent WHERE id = 'E00300'")
         self.assertEqual(sorted(self.drained()), list(range(301)))
+        self.assertIn("seen before 0", self.said)
 
     def test_kill_right_after_the_first_read_does_not_repeat_it(self):
         self.insert([1])
@@ -157,6 +158,7 @@ class Source(Case):
         self.wait_for_log("consuming")
         self.start_relay(FILE)
         self.wait_for_log("another relay follows this log")
+        self.wait(lambda: "source" not in self.waybill("check", "--store", FILE, status=None).stdout)
         self.assertIn("stop it first", self.waybill("consume", self.url(), "--remove", status=1).stderr)
         self.insert([1])
         self.wait_for([1])
@@ -179,12 +181,13 @@ class Source(Case):
         if KIND == "postgres":  # The servers of the tests are copies of one cluster.
             with sqlite3.connect(self.folder / "events.db") as file:
                 file.execute("UPDATE waybill_note SET value = replace(value, 'server ', 'server 1')")
+            self.sql("DROP TABLE waybill_log_position")
         else:
             self.use(new_server(self.stack, "--server-id=9").start())
         self.drain(status=1)
         self.assertIn("does not fit this server", self.said)
-        self.waybill("consume", self.url(), "--store", FILE, "--remove")
         self.insert([2])
+        self.waybill("consume", self.url(), "--store", FILE, "--adopt")
         self.assertEqual(self.drained(), [2])
 
 
@@ -250,6 +253,19 @@ class StraightThrough(Case):
         self.wait_for(range(300))
         self.stop(relay)
         self.assertEqual(sorted(self.arrived), list(range(300)))
+
+    def test_first_read_goes_on_where_it_was_after_a_pause_and_after_a_stop(self):
+        self.insert(range(200), note="x" * 9000)
+        limit = [60]
+        relay = self.start_relay(MEMORY, answer=lambda n: 200 if n < limit[0] else 503, buffer="64KiB", in_flight=5)
+        self.wait_for_log("the buffer is full")
+        limit[0] = 120
+        self.wait_for(range(118))
+        self.stop(relay)
+        rest = self.drained(MEMORY)
+        self.assertEqual(len(self.arrived), len(set(self.arrived)))
+        self.assertEqual({*self.arrived, *rest}, set(range(200)))
+        self.assertLess(len(self.arrived) + len(rest), 215)
 
     def test_listed_store_in_memory_delivers_and_shows_its_source_in_the_metrics(self):
         (self.folder / "waybill.toml").write_text(

@@ -13,9 +13,10 @@ class Slot(Case):
     def test_removing_the_source_leaves_nothing(self):
         self.insert(range(30))
         self.waybill("consume", self.url(in_flight=5), "--store", FILE, "--count", 5)
-        self.assertEqual(len(self.slots()), 2)
+        self.assertEqual(len(self.slots()), 1)
         self.waybill("consume", self.url(), "--store", FILE, "--remove")
         self.assertEqual((self.slots(), self.sql("SELECT * FROM pg_publication")), ([], []))
+        self.assertEqual(self.sql("SELECT * FROM waybill_log_position"), [])
         self.assertEqual(len(self.drained()), 30)
         self.assertNotIn("may be lost", self.said)
         self.assertEqual(len(self.slots()), 1)
@@ -80,9 +81,91 @@ class Slot(Case):
         self.assertIn("pg_drop_replication_slot('debezium')", self.doctor(1)["log-other-slot"]["advice"])
         self.drain(slot="debezium", status=1)
         self.assertIn("publication=", self.said)
-        self.assertEqual(self.drained(slot="debezium", publication="dbz_publication"), [2])
+        self.assertEqual(self.drained(slot="debezium", publication="dbz_publication", existing="skip"), [2])
         self.waybill("consume", self.url(slot="debezium", publication="dbz_publication"), "--remove")
         self.assertEqual((self.slots(), self.sql("SELECT pubname FROM pg_publication")), ([], [("dbz_publication",)]))
+
+    def test_slot_of_somebody_else_begins_with_the_table_unless_it_has_been_read(self):
+        self.insert([1])
+        for slot in "fresh", "used":
+            self.sql.each(f"CREATE PUBLICATION {slot} FOR TABLE outboxevent",
+                          f"SELECT pg_create_logical_replication_slot('{slot}', 'pgoutput')")
+        self.insert([2])
+        self.sql("SELECT FROM pg_logical_slot_get_binary_changes('used', NULL, NULL, 'proto_version', '1', "
+                 "'publication_names', 'used')")
+        self.insert([3])
+        self.assertEqual(self.drained(MEMORY, slot="fresh"), [1, 2, 3])
+        self.assertEqual(self.drained(MEMORY, slot="used"), [3])
+        self.assertIn("--seek table", self.said)
+
+    def test_slot_without_a_record_whose_table_was_made_anew_has_a_gap(self):
+        self.drain(MEMORY)
+        self.sql("DROP TABLE outboxevent, waybill_log_position")
+        self.create_outbox()
+        self.insert([1])
+        self.assertEqual(self.drained(MEMORY), [1])
+        self.assertIn("may be lost", self.said)
+
+    def test_role_that_may_keep_no_record_marks_its_first_read_with_a_slot(self):
+        role = self.database
+        self.sql.each(f"CREATE ROLE {role} LOGIN REPLICATION", f"GRANT SELECT ON outboxevent TO {role}",
+                      "REVOKE CREATE ON SCHEMA public FROM PUBLIC", "CREATE PUBLICATION own FOR TABLE outboxevent")
+        self.insert(range(3), note="x" * 3000)
+        self.drain(MEMORY + "?max_payload=2000", status=1, login=role, slot="own")
+        self.assertEqual(sorted(self.slots()), ["own", "own_first"])
+        self.assertEqual(self.drained(MEMORY, login=role, slot="own"), [0, 1, 2])
+        self.assertEqual((self.slots(), self.drained(MEMORY, login=role, slot="own")), (["own"], []))
+        self.assertIn("lacks the rights", self.doctor(0, login=role, slot="own")["log-record"]["detail"])
+
+    def test_no_table_is_created_that_another_publication_would_pass_on(self):
+        self.sql("CREATE PUBLICATION everything FOR ALL TABLES")
+        self.insert([1])
+        self.assertEqual(self.drained(), [1])
+        self.assertEqual(self.sql("SELECT to_regclass('waybill_log_position')"), [(None,)])
+        self.assertIn("publication everything", self.doctor(0)["log-record"]["detail"])
+
+    def test_existing_rows_with_random_keys_come_as_they_were_written(self):
+        self.sql("ALTER TABLE outboxevent ALTER id SET DEFAULT gen_random_uuid()")
+        for first in range(0, 30, 3):
+            self.sql("BEGIN; " + "".join("INSERT INTO outboxevent (aggregatetype, aggregateid, type, payload) VALUES "
+                                         f"('Order', '1', 'Paid', '{{\"n\": {n}}}'); " for n in range(first, first + 3))
+                     + "COMMIT")
+        for _ in range(3):
+            self.waybill("consume", self.url(in_flight=4), "--store", FILE, "--count", 4)
+        self.assertEqual(self.drained(), list(range(30)))
+        self.assertRegex(self.said, "(?s)may not be the order of their commits.*seen before 0")
+
+    def test_table_that_is_swapped_or_partitioned_under_a_publication_of_all_tables(self):
+        self.sql("CREATE PUBLICATION everything FOR ALL TABLES")
+        self.drain(MEMORY, publication="everything")
+        self.insert([1])
+        self.sql.each("CREATE TABLE fresh (LIKE outboxevent INCLUDING ALL)",
+                      "INSERT INTO fresh SELECT * FROM outboxevent",
+                      "ALTER TABLE outboxevent RENAME TO old", "ALTER TABLE fresh RENAME TO outboxevent")
+        self.insert([2])
+        self.sql("INSERT INTO old SELECT * FROM outboxevent WHERE id = 'E00002'")
+        self.insert([3])
+        self.assertEqual(self.drained(MEMORY, publication="everything"), [1, 2, 3])
+        self.sql.each("DROP TABLE outboxevent",
+                      "CREATE TABLE outboxevent (LIKE old INCLUDING ALL) PARTITION BY LIST (id)",
+                      "CREATE TABLE rest PARTITION OF outboxevent DEFAULT")
+        self.insert([4])
+        self.drain(MEMORY, publication="everything", status=1)
+        self.sql(self.doctor(2, publication="everything")["log-publication"]["advice"].partition(": ")[2])
+        self.insert([5])
+        self.assertEqual(self.drained(MEMORY, publication="everything"), [4, 5])
+        self.assertIn("may be lost", self.said)
+
+    def test_doctor_names_what_keeps_rows_or_columns_out_of_the_log(self):
+        role = self.database
+        self.sql.each("CREATE PUBLICATION part FOR TABLE outboxevent (id, aggregatetype, aggregateid, payload) "
+                      "WHERE (id <> 'x')", f"CREATE ROLE {role} LOGIN REPLICATION",
+                      "ALTER TABLE outboxevent ENABLE ROW LEVEL SECURITY", f"GRANT SELECT ON outboxevent TO {role}")
+        findings = self.doctor(2, publication="part", login=role)
+        self.assertIn("lacks the column type", findings["log-column-list"]["detail"])
+        self.assertLessEqual({"log-row-filter", "log-row-security"}, findings.keys())
+        self.sql.each("DROP PUBLICATION part", "ALTER TABLE outboxevent SET UNLOGGED")
+        self.assertIn("SET LOGGED", self.doctor(2)["log-table"]["advice"])
 
     def test_prepared_transaction_counts_at_its_commit(self):
         self.drain()

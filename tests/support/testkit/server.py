@@ -148,20 +148,29 @@ class MysqlServer(Server):
         return self.sql(f"SHOW GLOBAL STATUS LIKE '{name}'")[0][1]
 
     def follow(self, primary):
-        """Makes a running MySQL 9 a replica by GTIDs, which also outlasts a restart of the primary."""
-        self.sql(f"CHANGE REPLICATION SOURCE TO SOURCE_HOST = '127.0.0.1', SOURCE_PORT = {urlsplit(primary.url).port}, "
-                 "SOURCE_USER = 'waybill', SOURCE_PASSWORD = 'waybill', SOURCE_SSL = 1, SOURCE_AUTO_POSITION = 1, "
-                 "SOURCE_CONNECT_RETRY = 1, SOURCE_RETRY_COUNT = 0", "START REPLICA")
+        """Makes a running server a replica by GTIDs, which also outlasts a restart of the primary."""
+        settings = {"HOST": "'127.0.0.1'", "PORT": urlsplit(primary.url).port, "USER": "'waybill'",
+                    "PASSWORD": "'waybill'", "SSL": 1, "CONNECT_RETRY": 1}
+        verb, word, own = (("MASTER", "MASTER", {"USE_GTID": "current_pos"}) if self.kind == "mariadb" else
+                           ("REPLICATION SOURCE", "SOURCE", {"AUTO_POSITION": 1, "RETRY_COUNT": 0}))
+        self.sql(f"CHANGE {verb} TO " + ", ".join(f"{word}_{key} = {value}" for key, value in (settings | own).items()),
+                 "START REPLICA")
         return self
+
+    def transactions(self):
+        """The GTIDs that it has executed."""
+        return self.sql(f"SELECT @@global.{'gtid_binlog_pos' if self.kind == 'mariadb' else 'gtid_executed'}")[0][0]
 
     def promote(self, transactions=None):
         """Stops following once it has applied this set of GTIDs, or else all that it has received."""
+        is_mariadb = self.kind == "mariadb"
+        has_applied = "SELECT MASTER_GTID_WAIT(%s, 0) = 0" if is_mariadb else "SELECT GTID_SUBSET(%s, @@gtid_executed)"
         with self.session() as sql:
             if transactions is None:
                 [row] = sql.each("STOP REPLICA IO_THREAD", "SHOW REPLICA STATUS")
-                transactions = row[[column[0] for column in sql.cursor.description].index("Retrieved_Gtid_Set")]
-            eventually(lambda: sql("SELECT GTID_SUBSET(%s, @@gtid_executed)", transactions)[0][0],
-                       "the replica to catch up", seconds=2 * PATIENCE)
+                names = [column[0] for column in sql.cursor.description]
+                transactions = row[names.index("Gtid_IO_Pos" if is_mariadb else "Retrieved_Gtid_Set")]
+            eventually(lambda: sql(has_applied, transactions)[0][0], "the replica to catch up", seconds=2 * PATIENCE)
             sql.each("STOP REPLICA", "RESET REPLICA ALL")
 
 
@@ -182,8 +191,9 @@ def _url_of_socket(folder):
 
 
 def url_of_primary(*servers):
-    """The URL that finds whichever of these PostgreSQL servers takes writes."""
-    return changed(servers[0].url, hosts=[server.host for server in servers], target_session_attrs="read-write")
+    """The URL that finds whichever of these servers takes writes. MySQL's is for waybill only."""
+    options = {"target_session_attrs": "read-write"} if servers[0].kind == "postgres" else {}
+    return changed(servers[0].url, hosts=[server.host for server in servers], **options)
 
 
 @functools.cache

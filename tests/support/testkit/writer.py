@@ -50,15 +50,16 @@ class PutLane:
 
 
 class Writer:
-    """Writes the events below `allowed`, which a trial raises as it goes on.
+    """Writes the events from `first` on that are below `allowed`, which a trial raises as it goes on.
 
     Each lane is a thread. Of k lanes, lane i has the numbers n with n % k == i, so no aggregate may be in two of them.
     A lane sends each batch to the next of the URLs. A batch that fails, or may have, is noted in `errors` and repeated.
     """
 
-    def __init__(self, stack, urls, lanes, allowed=0):
-        self.allowed, self.errors = allowed, []
-        self._next, self._has_ended, self._failure = list(range(len(lanes))), False, None
+    def __init__(self, stack, urls, lanes, allowed=0, first=0):
+        assert first % len(lanes) == 0, "a lane would have another's numbers"
+        self.allowed, self.errors = max(allowed, first), []
+        self._next, self._has_ended, self._failure = list(range(first, first + len(lanes))), False, None
         for index, lane in enumerate(lanes):
             thread = threading.Thread(target=self._work, args=(index, lane, urls[index:] + urls[:index]), daemon=True)
             thread.start()

@@ -1,0 +1,200 @@
+"""What becomes of a row after its insert: the application changes a delayed one, and the source deletes a delivered
+one if it is asked to."""
+
+import json
+import time
+import unittest
+
+from case import FILE, MEMORY, Case, new_server, only_on
+from testkit import postgres_program
+
+MAPPING = """name = "jobs"\nstatus = {pending = "NEW", succeeded = "DONE", cancelled = "OFF"}
+    columns = {event_no = "number", aggregate_id = "owner", event_payload = "body", publish_status = "state", \
+    next_retry_time = "due", deleted = "gone"}"""
+FAR = 86400
+# Each has the seconds until its event is due, what is done to the row before, and whether the event is sent.
+HISTORIES = {
+    "untouched": (0, [], True),
+    "cancelled": (0, ["UPDATE jobs SET state = 'OFF'"], False),
+    "finished": (0, ["UPDATE jobs SET state = 'DONE'"], False),
+    "hidden": (0, ["UPDATE jobs SET gone = 1"], False),
+    "deleted": (0, ["DELETE FROM jobs"], False),
+    "postponed": (0, [f"UPDATE jobs SET due = due + {FAR}"], False),
+    "postponed_a_little": (0, ["UPDATE jobs SET due = due + 1"], True),
+    "advanced": (FAR, [f"UPDATE jobs SET due = due - {FAR}"], True),
+    "undelayed": (FAR, ["UPDATE jobs SET due = NULL"], True),
+    "given_up": (FAR, ["DELETE FROM jobs"], False),
+}
+SENT = {name for name, (*_, is_sent) in HISTORIES.items() if is_sent} | {"behind_given_up"}
+
+
+class Rows(Case):
+    def setUp(self):
+        super().setUp()
+        self.create_jobs()
+
+    def create_jobs(self):
+        self.sql(f"CREATE TABLE jobs (id {self.server.serial} PRIMARY KEY, number varchar(40) UNIQUE, "
+                 "owner varchar(40), body text, state varchar(9) DEFAULT 'NEW', due bigint, gone integer DEFAULT 0)")
+
+    def source(self, store, **options):
+        name = store[:6] + ".toml"
+        (self.folder / name).write_text(f'[[source]]\nurl = "{self.url(table=None, slot=store[:6], **options)}"\n'
+                                        f"[source.table]\n{MAPPING}")
+        return "--config", name, "--sources"
+
+    def add(self, number, due, owner=None):
+        self.sql("INSERT INTO jobs (number, owner, body, due) VALUES (%s, %s, '1', %s)", number, owner or number, due)
+
+    def write_histories(self, seconds):
+        """Returns the time at which all that is to be sent is due."""
+        due = int(time.time()) + seconds
+        for name, (delay, *_) in HISTORIES.items():
+            self.add(name, due + delay)
+        self.add("behind_given_up", None, owner="given_up")
+        return due + 1
+
+    def change_rows(self):
+        for name, (_, statements, _) in HISTORIES.items():
+            for statement in statements:
+                self.sql(f"{statement} WHERE number = '{name}'")
+
+    def polled(self):
+        (self.folder / "table.toml").write_text("[table]\n" + MAPPING)
+        self.waybill("init", "--store", self.url(table=None), "--config", "table.toml")
+        return self.drain(self.url(table=None), "--config", "table.toml")
+
+    def assert_same(self, events, polled):
+        def content(some):
+            return sorted((one["event_no"], one["event_headers"], one["event_payload"]) for one in some)
+        self.assertEqual(content(events), content(polled))
+        self.assertEqual({one["event_no"] for one in events}, SENT)
+
+    def test_delayed_row_that_changes_while_no_relay_runs(self):
+        """The file has stored the events before, and the relay without one has not read them."""
+        for store in FILE, MEMORY:
+            self.drain(store, *self.source(store))
+        due = self.write_histories(3)
+        self.waybill("consume", *self.source(FILE)[:2], "--store", FILE, "--drain")
+        self.change_rows()
+        time.sleep(max(0, due + 0.1 - time.time()))
+        followed = [self.drain(store, *self.source(store)) for store in (FILE, MEMORY)]
+        polled = self.polled()
+        for events in followed:
+            self.assert_same(events, polled)
+        self.assertIn("its row was cancelled", self.waybill("show", "--store", FILE, "deleted").stdout)
+
+    def start_printing(self, store, **options):
+        file = self.folder / (store[:6] + ".ndjson")
+        with file.open("w") as output:
+            relay = self.start("relay", *self.source(store, **options), "--store", store, "--order", "aggregate",
+                               "--to", "stdout:?format=event", stdout=output)
+        return relay, lambda: [json.loads(line) for line in file.read_text().split("\n")[:-1]]
+
+    def test_delayed_row_that_changes_beside_the_relays(self):
+        relays = [self.start_printing(store) for store in (FILE, MEMORY)]
+        self.wait_for_log("consuming", times=2)
+        self.write_histories(FAR)
+        self.add("read", None)
+        self.wait(lambda: all(arrived() for _, arrived in relays))
+        self.change_rows()
+        self.sql(f"UPDATE jobs SET due = due - {FAR} + 2")
+        self.wait(lambda: all(len(arrived()) > len(SENT) for _, arrived in relays))
+        self.sql("DELETE FROM jobs WHERE number = 'read'")
+        for relay, _ in relays:
+            self.stop(relay)
+        polled = self.polled()
+        for _, arrived in relays:
+            self.assert_same(arrived()[1:], polled)
+
+    def test_relay_that_takes_over_follows_the_delayed_events_of_the_one_before(self):
+        first, _ = self.start_printing(FILE)
+        self.wait_for_log("consuming")
+        self.start_printing(FILE)
+        self.wait_for_log("another relay follows")
+        self.add("late", int(time.time()) + FAR)
+        self.wait(lambda: self.stats()["by_status"]["pending"] == 1)
+        self.stop(first)
+        self.sql("DELETE FROM jobs")
+        self.wait(lambda: self.stats()["by_status"]["cancelled"] == 1)
+
+    def test_delayed_event_waits_while_its_row_is_out_of_reach_unless_the_operator_sends_it(self):
+        self.use(new_server(self.stack).start())
+        self.create_jobs()
+        due = int(time.time()) + 4
+        for number in "cancelled", "kept", "sent":
+            self.add(number, due)
+        self.waybill("consume", *self.source(FILE)[:2], "--store", FILE, "--drain")
+        self.sql("DELETE FROM jobs WHERE number = 'cancelled'")
+        self.server.stop()
+        time.sleep(max(0, due + 0.1 - time.time()))
+        _, arrived = self.start_printing(FILE)
+        self.wait_for_log("trying again")
+        self.waybill("send", "--store", FILE, "sent")
+        self.wait(arrived)
+        self.server.start()
+        self.wait(lambda: self.stats()["by_status"]["pending"] == 0 and len(arrived()) >= 2)
+        self.assertEqual([event["event_no"] for event in arrived()], ["sent", "kept"])
+
+    @only_on("postgres")
+    def test_delayed_row_whose_commit_waits_for_a_standby_is_not_taken_for_deleted(self):
+        self.use(new_server(self.stack, "--synchronous-standby-names=absent", "--synchronous-commit=local").start())
+        self.create_jobs()
+        self.start_printing(FILE, timeout="2s")
+        self.wait_for_log("consuming")
+        writer = self.start_psql(f"SET synchronous_commit = on; INSERT INTO jobs (number, body, due) "
+                                 f"VALUES ('slow', '1', {int(time.time()) + FAR})")
+        self.wait_for_log("may wait for a standby")
+        self.sql("SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'")
+        writer.wait()
+        self.wait(lambda: self.stats()["by_status"]["pending"] == 1)
+
+    def start_psql(self, statement):
+        return self.start(self.url(table=None), "--command", statement, program=postgres_program("psql"))
+
+    @only_on("mariadb", "mysql9")
+    def test_writer_in_the_servers_zone_is_named(self):
+        self.waybill("init", "--store", self.url(table=None))
+        for number in "existing", "logged":
+            self.sql("INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, event_source, "
+                     "publish_channel, event_payload, create_time) VALUES (%s, 'O', '7', 'P', 's', 'MQ', '1', NOW())",
+                     number)
+            self.drain(table=None)
+            self.assertIn("add time_zone=+03:00", self.said)
+        self.drain(MEMORY, table=None, slot="told", time_zone="%2B03:00")
+        self.assertNotIn("warning", self.said)
+
+    def left(self):
+        return [number for (number,) in self.sql("SELECT number FROM jobs ORDER BY id")]
+
+    def test_rows_are_deleted_after_their_delivery_where_that_is_asked_for(self):
+        self.add("existing", None)
+        self.add("delayed", int(time.time()) + FAR)
+        self.drain(FILE, *self.source(FILE, delete_after="1h"))
+        self.add("logged", None)
+        self.waybill("consume", *self.source(FILE, delete_after="0s")[:2], "--store", FILE, "--drain")
+        self.assertEqual(self.left(), ["delayed", "logged"])
+        delivered = self.drain(FILE, *self.source(FILE, delete_after="0s"))
+        self.assertEqual([one["event_headers"] for one in delivered], [None])
+        self.assertEqual(self.left(), ["delayed"])
+        self.sql("UPDATE jobs SET due = NULL")
+        self.drain(FILE, *self.source(FILE, delete_after="1h"))
+        self.assertEqual(self.left(), ["delayed"])
+        self.drain(FILE, *self.source(FILE, delete_after="0s"))
+        self.assertEqual(self.left(), [])
+
+    def test_straight_through_a_row_is_deleted_as_the_position_passes_it_and_no_later_row_with_its_key(self):
+        self.drain(MEMORY, *self.source(MEMORY, delete_after="1s"), status=2)
+        self.add("existing", None)
+        self.drain(MEMORY, *self.source(MEMORY, delete_after="0s"))
+        self.add("first", None)
+        self.add("logged", None)
+        [(key,)] = self.sql("SELECT id FROM jobs WHERE number = 'first'")
+        self.sql.each(f"DELETE FROM jobs WHERE id = {key}",
+                      f"INSERT INTO jobs (id, number, body, state) VALUES ({key}, 'second', '1', 'DONE')")
+        self.assertEqual(len(self.drain(MEMORY, *self.source(MEMORY, delete_after="0s"))), 2)
+        self.assertEqual(self.left(), ["second"])
+
+
+if __name__ == "__main__":
+    unittest.main()
