@@ -3,6 +3,7 @@
 import unittest
 
 from case import FILE, KIND, MEMORY, Case, new_server, only_on
+from testkit import VirtualAddress, changed, eventually
 
 IS_MARIADB = KIND == "mariadb"
 
@@ -214,6 +215,26 @@ class Binlog(Case):
         self.assertEqual(self.sql("SHOW TABLES"), [("outboxevent",)])
         self.waybill("consume", self.url(position_file="position", **login), "--store", FILE, "--remove")
         self.assertFalse((self.folder / "position").exists())
+
+    def test_position_that_was_found_by_gtids_is_not_taken_for_a_place_in_that_servers_files(self):
+        primary = new_server(self.stack).start()
+        replica = new_server(self.stack, "--server-id=2", "--log-slave-updates").start().follow(primary)
+        replica.sql("SET GLOBAL read_only = ON")
+        self.use(primary)
+        address = VirtualAddress(self.folder / "address")
+        address.move_to(primary)
+        url = changed(address.socket_url, database=self.database, table="debezium")
+        self.sql.each(*["FLUSH LOCAL BINARY LOGS"] * 3)
+        for number in 1, 2:
+            self.insert([number])
+            self.assertEqual(len(self.drain(FILE, "--from", url)), 1)
+        eventually(lambda: replica.transactions() == primary.transactions(), "the replica to catch up")
+        address.move_to(replica)
+        for _ in range(3):
+            said = self.waybill("consume", url, "--store", FILE, "--drain").stderr
+            self.assertIn("consumed 0 events, dropped as seen before 0", said)
+            self.assertNotIn("may be lost", said)
+            self.assertNotIn(":4)", self.waybill("consume", url, "--store", FILE, "--position").stdout)
 
 
 if __name__ == "__main__":

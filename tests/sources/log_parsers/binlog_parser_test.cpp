@@ -285,6 +285,16 @@ TEST_CASE_METHOD(ScriptedBinlog, "binlog: each file says anew whether events hav
   }
 }
 
+TEST_CASE_METHOD(ScriptedBinlog, "binlog: a place that was asked for by GTIDs has no offset until a transaction ends") {
+  follow({.has_gtids = true, .gtids = mysql::GtidSet::parse("0-5-1")}, {"log.000009", 4});
+  rotate("log.000002");
+  CHECK(read().empty());
+  CHECK(parser->place().offset == 0);
+  commit_row(2, "a");
+  CHECK(read() == "a");
+  CHECK(parser->place().offset == offset);
+}
+
 TEST_CASE_METHOD(ScriptedBinlog, "binlog: the place has the time at which its file was begun") {
   describe_format(false);
   (void)read();

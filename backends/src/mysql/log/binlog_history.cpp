@@ -88,7 +88,7 @@ BinlogHistory::Fit BinlogHistory::fit(const logs::LogPosition& position) {
   const bool has_its_id =
       position.server == server_.uuid() && (is_unnamed || id_in(position.node) == id_in(server_.node()));
   fit.is_same_server = position.server == server_.uuid() && position.node == server_.node();
-  if (!has_its_id || place.file.empty()) return fit_by_gtids(position, std::move(fit));
+  if (!has_its_id || place.offset == 0) return fit_by_gtids(position, std::move(fit));
 
   const std::vector<BinlogServer::File> files = server_.files();
   const auto file = std::find_if(files.begin(), files.end(), [&](const auto& one) { return one.name == place.file; });
@@ -105,6 +105,7 @@ BinlogHistory::Fit BinlogHistory::fit(const logs::LogPosition& position) {
 BinlogHistory::Fit BinlogHistory::fit_by_gtids(const logs::LogPosition& position, Fit fit) {
   GtidSet& gtids = fit.start.place.gtids;
   fit.start.by_file = false;
+  fit.start.place.offset = 0;  // It may be of another server's file.
   if (!fit.start.place.has_gtids) {
     fit.misfit = "it is of another server, and without GTIDs";
   } else if (position.server != server_.uuid()) {

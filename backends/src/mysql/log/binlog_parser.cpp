@@ -64,7 +64,9 @@ void BinlogParser::take_from_server(std::string_view event) {
   ByteReader body(event.substr(EventHeader::kSize));
   if (header.type == EventType::rotate) {
     open_.reset();  // A crash may have left the file with half a transaction.
-    place_.offset = offset_ = static_cast<std::uint32_t>(body.little_endian(8));
+    offset_ = static_cast<std::uint32_t>(body.little_endian(8));
+    // Asked by GTIDs, the server begins at the start of a file, and passes over what has been read.
+    if (place_.offset != 0) place_.offset = offset_;
     if (place_.file != body.rest()) place_.file_begun = 0;
     place_.file = body.rest();
     has_wrapped_ = false;

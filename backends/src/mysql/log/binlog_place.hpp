@@ -37,7 +37,7 @@ class GtidSet {
 
 struct BinlogPlace {
   std::string file{};
-  std::uint32_t offset{0};
+  std::uint32_t offset{0};      ///< It is 0 while only the GTIDs tell the place.
   std::uint32_t file_begun{0};  ///< The time tells the file from a later one of its name; it is 0 if it is not known.
   bool has_gtids{false};        ///< The last transaction had a GTID, so `gtids` stands for this place.
   GtidSet gtids{};

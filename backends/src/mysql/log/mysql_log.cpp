@@ -10,7 +10,7 @@ namespace {
 std::string place_in_words(const BinlogPlace& place) {
   const std::string in_file = place.file + ':' + std::to_string(place.offset);
   if (!place.has_gtids || place.gtids.text().empty()) return in_file;
-  return place.gtids.text() + (place.file.empty() ? "" : " (" + in_file + ")");
+  return place.gtids.text() + (place.offset == 0 ? "" : " (" + in_file + ")");
 }
 
 class MysqlLog final : public logs::ServerLog<MysqlReader, MysqlOptions> {
