@@ -25,11 +25,11 @@ void DeliveredRows::erase_first(std::uint64_t count, const Erase& erase) {
 }
 
 bool DeliveredRows::erase_finished(const Erase& erase) {
-  constexpr std::size_t kPage = 1000;
+  constexpr std::size_t kEventsAtOnce = 1000;
   if (!begun_at_) done_ = detail::parse_number<std::int64_t>(read_source_place(store_, note_).checkpoint);
   if (!begun_at_ || steady_time() - *begun_at_ >= std::chrono::hours{1}) after_ = done_, begun_at_ = steady_time();
   const Timestamp before = store_.now() - age_;
-  const std::vector<Event> events = store_.query({}, {.limit = kPage, .after_id = after_, .payloads = false});
+  const std::vector<Event> events = store_.query({}, {.limit = kEventsAtOnce, .after_id = after_, .payloads = false});
   std::vector<std::string> some;
   std::optional<std::int64_t> after = after_;
   std::optional<std::int64_t> done = done_;
@@ -47,7 +47,7 @@ bool DeliveredRows::erase_finished(const Erase& erase) {
   if (done != done_) write_source_place(store_, note_, {std::to_string(*done)});
   done_ = done;
   after_ = after;
-  return events.size() == kPage && after == events.back().id;
+  return events.size() == kEventsAtOnce && after == events.back().id;
 }
 
 }  // namespace waybill::input
