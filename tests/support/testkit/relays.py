@@ -1,5 +1,8 @@
 """The relays of a trial, as processes that can be killed and started again."""
 
+import os
+import select
+import socket
 import subprocess
 from pathlib import Path
 
@@ -28,9 +31,10 @@ class Relays:
     def start(self, store, *flags, order="aggregate", to="stdout:?format=payload", log="relays.log"):
         self._launch([WAYBILL, "relay", "--store", store, "--to", to, "--order", order, *flags], self.folder / log)
 
-    def _launch(self, words, log):
+    def _launch(self, words, log, **environment):
         with log.open("ab") as errors:
-            process = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=self._output, stderr=errors)
+            process = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=self._output, stderr=errors,
+                                       env={**os.environ, **environment})
         self.processes.append(process)
         self._logs[process] = log
 
@@ -44,10 +48,17 @@ class Relays:
             self.kill(process)
 
     def restart(self, process):
-        """Kills it, and starts it again at once."""
+        """Kills it, starts it again at once, and waits until it is ready.
+
+        A relay outlasts the loss of its database only from then on: a start without the database fails.
+        """
         self._check_running()
         self.kill(process)
-        self._launch(process.args, self._logs[process])
+        with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
+            manager.bind("")  # the kernel chooses an abstract address
+            self._launch(process.args, self._logs[process], NOTIFY_SOCKET="@" + manager.getsockname()[1:].decode())
+            self.wait_until("a relay's start", lambda: select.select([manager], [], [], 0)[0])
+            assert manager.recv(100) == b"READY=1"
 
     def stop(self):
         """Ends all by SIGTERM, and returns their exit statuses. The judge then has all that they delivered."""
