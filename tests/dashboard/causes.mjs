@@ -78,6 +78,22 @@ async function searchByKeys(page) {
   assert.equal(readFileSync(await file.path(), "utf8"), waybill("list", ["--json", "--reason-like", "gh-3? has"]));
 }
 
+async function changeFilterAndTap(page) {
+  await page.evaluate(() => (location.hash = "#/events?status=dead"));
+  await see(page, ".events tr", "GH-");
+  await page.getByRole("button", { name: /^Cancel all/ }).evaluate((button) => {
+    const field = document.querySelector("#filter-search");
+    field.value = "ISSUE gh-3? has";
+    field.dispatchEvent(new Event("change", { bubbles: true }));
+    button.click();
+  });
+  await page.waitForFunction(() => document.querySelectorAll(".events tbody tr").length === 4);
+  assert.equal(await page.locator("dialog").count(), 0);
+  await page.getByRole("button", { name: /^Cancel all/ }).click();
+  await see(page, "dialog", /search: ISSUE gh-3\? has.*Cancel 4 events/s);
+  await page.keyboard.press("Escape");
+}
+
 async function steerRoute(page, hook) {
   const press = (name) => page.getByRole("button", { name, exact: true }).click();
   await page.getByRole("link", { name: "Relays" }).click();
@@ -121,6 +137,7 @@ export async function badMorning(context) {
   try {
     await context.test("why are 420 events dead? one look, two clicks", () => oneLookTwoClicks(page, hook));
     await context.test("keys search, move and choose, and the list is exported", () => searchByKeys(page));
+    await context.test("a dialog is never about the filter before, and names its own", () => changeFilterAndTap(page));
     await context.test("a route is tested, paused and resumed, and leads to its events", () => steerRoute(page, hook));
   } finally {
     await hook.stop();

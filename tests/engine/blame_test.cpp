@@ -160,6 +160,75 @@ TEST_CASE_METHOD(Blaming, "an event that a gateway refuses lets others pass, and
   CHECK(get("bad").retry_count == 1);
 }
 
+TEST_CASE_METHOD(Blaming, "an event whose refusal never counts is put off, and then costs the others nothing") {
+  const EndpointFields endpoint{.topic = GENERATE(false, true)};
+  bool refuses_all = false;
+  int refusals = 0;
+  destination->answer = [&](std::span<const Event> events) {
+    return answer_each(events, [&](const Event& event) {
+      const bool is_refused = event.event_no == "bad" || refuses_all;
+      refusals += is_refused ? 1 : 0;
+      Outcome outcome = is_refused ? Outcome::unavailable("HTTP 401") : Outcome::delivered();
+      outcome.in_doubt = is_refused && events.size() == 1;
+      outcome.never_counts = is_refused;
+      outcome.endpoint = endpoint;
+      return outcome;
+    });
+  };
+  append({"bad"});
+  Relay routes = make_relay();
+  run_for(routes, 2s);
+  append({"good"});  // Until another event is taken, the refusal may be an outage.
+  run_for(routes, 1min);
+  CHECK(get("good").publish_status == Status::succeeded);
+  for (int at = 0; at < 100; ++at) {
+    append({("later" + std::to_string(at)).c_str()});
+    run_for(routes, 500ms);
+    REQUIRE(get("later" + std::to_string(at)).publish_status == Status::succeeded);
+    run_for(routes, 30s);
+  }
+  CHECK(refusals < 25);
+
+  refuses_all = true;
+  append_many(20, "outage");
+  refusals = 0;
+  run_for(routes, 10min);
+  CHECK(refusals < 60);
+  destination->answer = nullptr;
+  run_for(routes, 6min);
+  CHECK(count(Status::succeeded) == 122);
+  CHECK(most_attempts_but("") == 0);
+}
+
+TEST_CASE("a destination is failing from the third different event that fails until the next delivery") {
+  Timestamp now = kEarliestSetClock;
+  Gate gate;
+  const auto report = [&](std::vector<std::int64_t> ids, std::vector<Outcome> outcomes) {
+    std::vector<Event> events(ids.size());
+    for (std::size_t at = 0; at < ids.size(); ++at) events[at].id = ids[at];
+    Gate::Pass pass = gate.admit(100, now += 1min);
+    return gate.report(pass, events, outcomes, now).attempts;
+  };
+  using enum Gate::Attempts;
+  const Outcome failed = Outcome::retry("HTTP 500");
+  CHECK_FALSE(gate.state().success_percent);
+  CHECK(report({1}, {Outcome::delivered()}) == as_before);
+  CHECK(report({2, 3, 4, 5}, {Outcome::delivered(), failed, failed, failed}) == first_failure);
+  CHECK(gate.state().success_percent == 40U);
+  CHECK(report({3, 4}, {failed, failed}) == as_before);
+  const Timestamp begun = now;
+  CHECK(report({3, 4, 6}, {failed, failed, Outcome::not_attempted("")}) == as_before);
+  CHECK(report({6}, {Outcome::unavailable("refused")}) == as_before);
+  CHECK(report({6}, {Outcome::rejected("HTTP 400")}) == failing);
+  CHECK(report({7}, {failed}) == as_before);
+  CHECK(gate.state().failing_since == begun);
+  CHECK(report({3}, {Outcome::delivered()}) == recovered);
+  CHECK_FALSE(gate.state().failing_since);
+  CHECK(report(std::vector<std::int64_t>(99), std::vector(99, Outcome::delivered())) == as_before);
+  CHECK(gate.state().success_percent == 100U);
+  CHECK(report({8}, {failed}) == first_failure);
+}
+
 TEST_CASE_METHOD(Blaming, "what one endpoint takes is no proof against an event that another refuses") {
   append(make_event("bad", "orders"));
   refuse({"bad"}, {.topic = true});

@@ -187,9 +187,9 @@ TEST_CASE_METHOD(ManyEndpoints, "a run of deaths at one endpoint is warned of, b
     append_for("wrong", 1);
     append_for("good", 1);
     run_for(relay, 0s);
-    REQUIRE(log.size() == (round < 9 ? 0U : 1U));
+    REQUIRE(log.size() == (round < 9 ? 1U : 2U));  // The first failure is logged too.
   }
-  CHECK(log.front() == "*: 5 events in a row are dead at topic=wrong (400)");
+  CHECK(log.back() == "*: 5 events in a row are dead at topic=wrong (400)");
 }
 
 }  // namespace

@@ -21,24 +21,29 @@ std::size_t send(Gate& gate, Timestamp now, const Outcome& outcome = Outcome::de
   return events;
 }
 
+DestinationState succeeding(unsigned percent, DestinationState state) {
+  state.success_percent = percent;
+  return state;
+}
+
 TEST_CASE("a gate lets all through, and says what is known of its destination") {
   Gate gate;
   CHECK(send(gate, kNow) == 100);
   CHECK(gate.next_time(kNow) == kNow);
-  CHECK(gate.state() == DestinationState{});
+  CHECK(gate.state() == succeeding(100, {}));
   Gate::Pass pass = gate.admit(5, kNow);
   CHECK(gate.report(pass, all(5, Outcome::unavailable("refused")), kNow) == News::down);
-  CHECK(gate.state() == DestinationState{kNow, kNow + 1s, "refused", kNow});
+  CHECK(gate.state() == succeeding(100, {kNow, kNow + 1s, "refused", kNow}));
   CHECK(gate.next_time(kNow) == kNow + 1s);
   CHECK(send(gate, kNow + 999ms) == 0);
 
   pass = gate.admit(5, kNow + 1s);
   CHECK(gate.report(pass, all(1, Outcome::unavailable("time-out")), kNow + 2s) == News::down);
-  CHECK(gate.state() == DestinationState{kNow, kNow + 4s, "time-out", kNow + 2s});
+  CHECK(gate.state() == succeeding(100, {kNow, kNow + 4s, "time-out", kNow + 2s}));
   pass = gate.admit(5, kNow + 4s);
   CHECK(gate.report(pass, all(1, Outcome::delivered()), kNow + 4s) == News::back);
   // What was wrong can still be read when it is over.
-  CHECK(gate.state() == DestinationState{std::nullopt, std::nullopt, "time-out", kNow + 2s});
+  CHECK(gate.state() == succeeding(100, {std::nullopt, std::nullopt, "time-out", kNow + 2s}));
 }
 
 TEST_CASE("an event's own failure is a last error, too, and no outage") {
@@ -46,7 +51,7 @@ TEST_CASE("an event's own failure is a last error, too, and no outage") {
   CHECK(send(gate, kNow, Outcome::rejected("400")) == 100);
   CHECK(send(gate, kNow + 1s, Outcome::retry("500")) == 100);
   CHECK(send(gate, kNow + 2s, Outcome::not_attempted("no time")) == 100);
-  CHECK(gate.state() == DestinationState{std::nullopt, std::nullopt, "500", kNow + 1s});
+  CHECK(gate.state() == succeeding(0, {std::nullopt, std::nullopt, "500", kNow + 1s}));
 }
 
 TEST_CASE("after an outage one worker tries the destination for all, with more events each time") {

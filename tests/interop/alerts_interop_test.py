@@ -14,8 +14,9 @@ from world import WAYBILL, Receiver, World, event, eventually, free_port, stop
 MINUTES = 70  # The slowest of these alerts, that of a pause, takes an hour.
 PENDING = 'waybill_events{status="pending"}'
 ROUTE = {"up": "waybill_destination_up", "paused": "waybill_destination_paused", "dead": "waybill_dead_events",
-         "owed": "waybill_backlog_events"}
+         "owed": "waybill_backlog_events", "failing": "waybill_destination_failing"}
 SUBSCRIPTION = {"up": "waybill_subscription_up", "paused": "waybill_subscription_paused",
+                "failing": "waybill_subscription_failing",
                 "dead": 'waybill_subscription_deliveries{subscription="billing",state="dead"}',
                 "owed": 'waybill_subscription_deliveries{subscription="billing",state="waiting"}'}
 
@@ -110,6 +111,12 @@ def destination_story(story, names):
         world.waybill(*pause)
         story.expect_of_each("paused", ["DestinationPaused"], port, {names["paused"]: 1})
         world.waybill(*resume)
+        hook.status = 500
+        world.put([event(number) for number in (11, 12, 13)])
+        story.expect_of_each("failing", ["DestinationFailing"], port, {names["paused"]: 0, names["failing"]: 1})
+        hook.status = 200
+        world.waybill("retry", "--status", "failed")
+        story.expect_of_each("mended", [], port, {**well, names["failing"]: 0})
         hook.status = 400
         world.put([event(2)])
         story.expect_of_each("dead", ["DeadEvents"], port, {names["paused"]: 0, names["dead"]: 1})

@@ -12,7 +12,7 @@ endfunction()
 # Connections that break are where a sanitizer has most to find.
 set(subjects silence failover)
 if(NOT WAYBILL_SANITIZE)
-  list(APPEND subjects access connecting maintenance order pooler roles round_trip)
+  list(APPEND subjects access connecting encoding maintenance order pooler roles round_trip)
   if(WAYBILL_WITH_BENCH)
     list(APPEND subjects bench)
   endif()

@@ -6,6 +6,7 @@ import unittest
 from contextlib import closing
 
 from server import WAYBILL, Receiver, Reply, free_port
+from testkit import run
 from world import World, event, eventually
 
 STORE = "sqlite:events.db"
@@ -67,7 +68,7 @@ class Waiting(unittest.TestCase):
         eventually(lambda: "are blocked; the first waits behind E0" in self.log())
         eventually(lambda: 'held_up_events{reason="blocked"} 253' in self.world.ask("GET", "/metrics").text)
         page = self.world.get("destination", route="*")
-        self.assertEqual([one["kind"] for one in page["reasons"]], ["blocked"])
+        self.assertEqual([one["kind"] for one in page["reasons"]], ["failing", "blocked"])
         self.assertEqual([(one["cause"], one["events"]) for one in page["causes"]], [("false ended with status 1", 5)])
         self.assertEqual(page["attempts"][0]["event_no"], "E4")
 
@@ -229,6 +230,25 @@ class Settings(unittest.TestCase):
         self.assertEqual(sent, "Bearer a${B}-d-${TOKEN}")
         self.assertIn("a.toml:4: the variable UNSET_ONE is not set", self.deliver(route % "${UNSET_ONE}", 2)[0])
         self.assertIn("a.toml:4: a variable is written", self.deliver(route % "${TOKEN", 2)[0])
+
+    def test_a_variable_is_needed_only_by_the_verbs_that_use_its_setting(self):
+        (self.world.folder / "a.toml").write_text(
+            'expand-env = true\nowner = "${UNSET_ONE}"\n[serve]\ntokens = "${UNSET_ONE}"\n'
+            '[list]\ntopic = "${UNSET_ONE}"\n'
+            '[[route]]\nto = "${UNSET_ONE}"\n[[subscription]]\nname = "a"\nto = "${UNSET_ONE}"\n'
+            '[[source]]\nurl = "${UNSET_ONE}"\n')
+        for words in ["check"], ["stats"], ["who"], ["retry", "--all"]:
+            self.world.waybill(*words, "--config", "a.toml")
+        for verb in "list", "relay", "consume":
+            self.assertIn("UNSET_ONE is not set", self.world.waybill(verb, "--config", "a.toml", status=2).stderr)
+
+    def test_a_relay_says_that_it_leaves_the_sources_of_its_file_alone(self):
+        log = self.deliver('[[route]]\nto = "URL"\n[[source]]\nurl = "nats://127.0.0.1:1/orders"\n')[0]
+        self.assertIn("does not read the sources of 'a.toml'; add --sources", log)
+
+    def test_check_refuses_a_store_in_memory(self):
+        said = run(WAYBILL, "check", "--store", "memory:", status=3).stdout
+        self.assertIn("belongs to one process", said)
 
     def test_waits_may_be_a_list_and_mistakes_have_their_own_cause(self):
         waits = 'retry = ["1s", "5s"]\n'

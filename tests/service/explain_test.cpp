@@ -108,7 +108,7 @@ TEST_CASE_METHOD(Explaining, "of a long backlog only the front is looked at, wit
   const StoreCounts counts = count_store(*store);
   calls.reset_counts();
   const Problem blocked = read_health(*store, counts).problems.at(0);
-  CHECK_THAT(blocked.detail, Contains("at least 100 events"));
+  CHECK_THAT(blocked.detail, Contains("at least 120 events"));
   CHECK(calls.count("query") <= 51);
 }
 

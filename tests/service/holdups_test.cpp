@@ -271,6 +271,44 @@ TEST_CASE_METHOD(HeldUp, "a count of blocked events says when it is only that of
   CHECK(front.detail.starts_with(front.events == 1001 ? "1001 events" : "at least"));
 }
 
+TEST_CASE_METHOD(HeldUp, "blocked events are found beside any backlog of other aggregates") {
+  routes[0].ordering = routes[1].ordering = Ordering::aggregate;
+  attempt(make_event("head", "A"), GENERATE(Command::reject, Command::fail), "HTTP 422");
+  const int others = GENERATE(60, 1100);
+  for (int at = 0; at < others; ++at) append(mail_event(std::to_string(at)));
+  for (const char* number : {"x", "y"}) append(make_event(number, "A"));
+  const std::vector<Problem> blocked = problems(Problem::Kind::blocked);
+  REQUIRE(blocked.size() == 1);
+  CHECK(blocked[0].events == 2);
+  CHECK(blocked[0].event_no == "head");
+  CHECK(blocked[0].is_sampled == (others > 1000));
+}
+
+TEST_CASE_METHOD(HeldUp, "a destination is failing in each view, also after a restart, until an event is delivered") {
+  list({{"relay-a"}});
+  append_numbered({"e1"});
+  routes[0].destination = {.down_since = {},
+                           .next_try = {},
+                           .last_error = "HTTP 500",
+                           .last_error_time = kNow,
+                           .failing_since = kNow - 2min};
+  routes[0].destination.success_percent = 0;
+  record();
+  const auto stored = [&] { return read_health(*plain, count_store(*plain)); };
+  CHECK(stored().routes.at(0).status == DestinationHealth::Status::failing);
+  CHECK(stored().problems.at(0).detail == "order.*=billing is failing for 2m: HTTP 500");
+  CHECK_THAT(cure_for(stored().problems.at(0)), Contains("`waybill retry --status failed --route 'order.*'`"));
+  CHECK(kinds("e1") == "failing");
+
+  routes[0].destination = {};
+  record();
+  CHECK(status_text(stored().routes.at(0)).starts_with("failing since"));
+  routes[0].destination.success_percent = 25;
+  record();
+  CHECK(stored().problems.empty());
+  CHECK(status_text(stored().routes.at(0)) == "up, 25% of attempts succeed");
+}
+
 TEST_CASE_METHOD(HeldUp, "a subscription is held up by a holder that seems to be gone") {
   subscribe("audit");
   append_numbered({"e1", "e2"});

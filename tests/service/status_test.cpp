@@ -64,10 +64,14 @@ TEST_CASE_METHOD(ServiceFixture, "neither deliveries nor news of a source make a
   start_and_settle(service);
   append_numbered({"e1"});
   REQUIRE(eventually([&] { return status_of("e1") == Status::succeeded; }));
+  REQUIRE(eventually([&] { return calls.count("read routes") == 2; }));
+  append_numbered({"e2"});
+  REQUIRE(eventually([&] { return status_of("e2") == Status::succeeded; }));
   const int signed_before = calls.count("write relays");
   REQUIRE(eventually([&] { return calls.count("write relays") > signed_before; }));
   stop_and_wait(service);
-  CHECK(calls.count("read routes") == 2);  // One is for the start, and one for the end.
+  // One is for the start, one for the first share of successes, and one for the end.
+  CHECK(calls.count("read routes") == 3);
 }
 
 TEST_CASE("throttled work runs when it is wanted and has rested, and needs no timer otherwise") {

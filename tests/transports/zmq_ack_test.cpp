@@ -124,8 +124,11 @@ TEST_CASE("a subscriber that is too slow for the batch's time, but goes on, cost
   AckBed bed({"a"});
   Member a(bed.url(), "a", [](const ReceivedEvent&) { std::this_thread::sleep_for(Duration{brief_patience()} / 100); });
   bed.wait_for_members();
-  const std::vector<Outcome::Kind> all = kinds(bed.transport->deliver(sample_events(200), brief_patience()));
+  const std::vector<Event> events = sample_events(300);
+  const std::vector<Outcome::Kind> all = kinds(bed.transport->deliver(events, brief_patience()));
   CHECK(std::set(all.begin(), all.end()) == std::set{kDelivered, kNotAttempted});
+  // It spends the whole of the next batch's time on what it was sent before.
+  CHECK(kinds(bed.transport->deliver(std::span(events).last(1), brief_patience())) == std::vector{kNotAttempted});
 }
 
 TEST_CASE("a subscriber says when nobody answers, or its name is not wanted") {

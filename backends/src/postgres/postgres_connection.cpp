@@ -58,9 +58,15 @@ PGconn* connect_to(const PostgresOptions& options) {
   steps.accept();
   PGconn* connection = PQconnectdbParams(keys.data(), values.data(), 1);
   // libpq measures connect_timeout by the wall clock, so a step forward ends the wait for a server that is well.
-  if (PQstatus(connection) == CONNECTION_OK || !read_clock().has_stepped_forward()) return connection;
-  PQfinish(connection);
-  return PQconnectdbParams(keys.data(), values.data(), 1);
+  if (PQstatus(connection) != CONNECTION_OK && read_clock().has_stepped_forward()) {
+    PQfinish(connection);
+    connection = PQconnectdbParams(keys.data(), values.data(), 1);
+  }
+  // Such a database keeps any bytes. Asked for UTF8, it would fail each query that meets one row which is not.
+  if (const char* encoding = PQparameterStatus(connection, "server_encoding");
+      encoding != nullptr && std::string_view(encoding) == "SQL_ASCII")
+    (void)PQsetClientEncoding(connection, encoding);
+  return connection;
 }
 
 Connection::Connection(const PostgresOptions& options)

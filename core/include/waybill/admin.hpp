@@ -26,7 +26,7 @@ struct Search {
   std::string subscription{};
   bool routes_only{false};  ///< If true, the deliveries of subscriptions are left out, even by group_failures().
   /// If true, a search for dead events finds the dead deliveries of all subscriptions too, and a change by number
-  /// includes the event's dead deliveries.
+  /// includes the event's dead deliveries. A retry then covers all failed deliveries, dead or not.
   bool with_deliveries{false};
 
   /// Returns whether all `tests` accept the event.
@@ -132,7 +132,7 @@ struct ChangeResult {
   /// The list has each number that was not changed, and why.
   std::vector<std::pair<std::string, std::string>> refused{};
   std::size_t deliveries{0};  ///< So many of the changed are deliveries that Search::with_deliveries has added.
-  std::size_t left_out{0};    ///< So many dead deliveries match too, but Search::with_deliveries is off.
+  std::size_t left_out{0};    ///< So many deliveries match too, but Search::with_deliveries is off.
 };
 /// Makes failed events or deliveries, dead or not, due now with all their attempts.
 ChangeResult retry_events(IEventRepository& store, const ChangeRequest& request);

@@ -33,6 +33,10 @@ struct DestinationState {
   std::optional<Timestamp> last_error_time;
   std::size_t endpoints_paused{0};
   std::vector<PausedEndpoint> endpoints{};  ///< Only the first 20 paused endpoints are listed.
+  /// The time is set once three different events have failed or been rejected, until the next delivery.
+  std::optional<Timestamp> failing_since{};
+  /// So many percent of the last 100 attempts were deliveries. It is 0 only if none was, and empty before the first.
+  std::optional<unsigned> success_percent{};
   bool operator==(const DestinationState&) const = default;
 };
 

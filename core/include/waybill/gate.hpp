@@ -48,9 +48,13 @@ class Gate {
   };
   /// What a report changed.
   enum class News { none, down, back };
+  /// What a report changed about the attempts that count: the first of the last 100 has failed, the destination has
+  /// become failing (DestinationState::failing_since), or it has ceased to be.
+  enum class Attempts { as_before, first_failure, failing, recovered };
   struct Report {
     News destination{News::none};
     EndpointBreakers::News endpoints;
+    Attempts attempts{Attempts::as_before};
   };
 
   /// What the batches so far say about the destination as a whole, for an OutageWatch.

@@ -47,6 +47,7 @@ struct DestinationHealth {
   /// The last one that applies is the destination's status.
   enum class Status {
     up,
+    failing,  ///< It can be reached, but the last three or more events have failed, and none was delivered since.
     /// No relay is seen that would deliver to it. A RelayService is seen while it runs. A relay on a device, a short
     /// drain and a RelayRunner are seen only while they hold leases or work through a backlog.
     no_relay,
@@ -86,6 +87,7 @@ struct Problem {
     no_route,        ///< No route takes the events.
     table,           ///< Another program's changes or rows keep events from being delivered properly.
     lost,            ///< Events or messages were dropped or lost lately.
+    failing,         ///< A destination can be reached, but takes no events.
     not_due,         ///< The event is scheduled, or waits for its next attempt.
     behind,          ///< An earlier event of its aggregate has to go first, and is due.
     in_progress,     ///< A relay is delivering the event.

@@ -153,6 +153,9 @@ struct SubscriptionStats {
   std::optional<Timestamp> last_error_time{};
   std::string served_by{};         ///< The name of the relay that is delivering now, if any.
   std::optional<Outage> outage{};  ///< The outage is set while `pause_after` keeps the subscription paused.
+  // These two are as in DestinationState.
+  std::optional<Timestamp> failing_since{};
+  std::optional<unsigned> success_percent{};
 };
 
 }  // namespace waybill

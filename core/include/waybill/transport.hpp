@@ -36,6 +36,9 @@ struct Outcome {
   /// With `unavailable`: the event was alone, and may be one that the destination can't take. The relay then probes
   /// with others too, and counts an attempt if those arrive while this one keeps failing.
   bool in_doubt{false};
+  /// With `unavailable`: the refusal may be of this event alone, but must never cost it an attempt. If others arrive
+  /// while it is refused, the relay puts it off instead of pausing the destination.
+  bool never_counts{false};
 
   [[nodiscard]] static Outcome delivered() { return {Kind::delivered, {}, {}}; }
   [[nodiscard]] static Outcome retry(std::string why, std::optional<Duration> after = {}) {

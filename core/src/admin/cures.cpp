@@ -57,6 +57,11 @@ class CureWriter {
         return kCureForConflict;
       case down:
         return for_outage();
+      case failing:
+        return std::string{cure_for(problem_.reason)} + "; then " +
+               command("retry", destination_.is_subscription ? "--status failed --subscription " + key_
+                                                             : "--status failed --route " + key_) +
+               " tries the events at once";
       case paused:
         return resume() + " lets it deliver again";
       case dead:

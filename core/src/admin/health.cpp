@@ -114,15 +114,15 @@ void add_conflicts(const std::vector<ListedRelay>& relays, std::vector<Problem>&
 }  // namespace
 
 std::string_view to_string(DestinationStatus status) noexcept {
-  constexpr std::array kNames{"up", "no_relay", "down", "paused"};
+  constexpr std::array kNames{"up", "failing", "no_relay", "down", "paused"};
   return kNames[static_cast<std::size_t>(status)];
 }
 
 std::string_view to_string(Problem::Kind kind) noexcept {
   constexpr std::array kNames{"no_relay",       "relay_lost",     "down",           "paused",  "dead",
                               "source_failing", "source_lagging", "relay_conflict", "blocked", "stale_lease",
-                              "no_route",       "table",          "lost",           "not_due", "behind",
-                              "in_progress",    "partition",      "rate",           "queued"};
+                              "no_route",       "table",          "lost",           "failing", "not_due",
+                              "behind",         "in_progress",    "partition",      "rate",    "queued"};
   static_assert(kNames.size() == static_cast<std::size_t>(Problem::Kind::queued) + 1);
   return kNames[static_cast<std::size_t>(kind)];
 }
@@ -130,7 +130,10 @@ std::string_view to_string(Problem::Kind kind) noexcept {
 std::string status_text(const DestinationHealth& destination) {
   if (destination.paused) return pause_text(*destination.paused);
   if (destination.state.down_since) return "down since " + format_short(*destination.state.down_since);
-  return destination.status == DestinationStatus::up ? "up" : "no relay seen";
+  if (destination.status == DestinationStatus::no_relay) return "no relay seen";
+  if (destination.state.failing_since) return "failing since " + format_short(*destination.state.failing_since);
+  const unsigned percent = destination.state.success_percent.value_or(100);
+  return percent == 100 ? "up" : "up, " + std::to_string(percent) + "% of attempts succeed";
 }
 
 DestinationHealth destination_of(const SubscriptionStats& one) {
@@ -138,6 +141,8 @@ DestinationHealth destination_of(const SubscriptionStats& one) {
   DestinationHealth destination{true, subscription.name, subscription.name};
   destination.backlog = one.waiting + one.retrying;
   destination.state = {one.down_since, {}, one.last_error, one.last_error_time};
+  destination.state.failing_since = one.failing_since;
+  destination.state.success_percent = one.success_percent;
   if (const auto& pause = subscription.paused)
     destination.paused = Pause{*pause};
   else if (one.outage)

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 #include <map>
+#include <utility>
 
 #include "queries.hpp"
 #include "subscriptions/inspection.hpp"
@@ -21,6 +22,10 @@ constexpr std::size_t kPredecessorsRead = 20;
 constexpr std::size_t kMostAggregatesAsked = 50;
 
 std::string title_of(const DestinationHealth& one) { return (one.is_subscription ? "subscription " : "") + one.name; }
+
+bool waits_for_dead(const RouteState& route) {
+  return route.ordering == Ordering::aggregate && route.dead_head == DeadHead::block;
+}
 
 /// Counts an event towards the first problem of its kind, destination and holder, or makes it that problem.
 void tally(Problem one, const DestinationHealth& destination, std::vector<Problem>& problems) {
@@ -213,42 +218,85 @@ Explanation Situation::explain_order(const Event& predecessor) const {
   return order;
 }
 
-void Situation::add_holdups(std::span<const DestinationHealth> destinations, std::vector<Problem>& problems) {
-  // Dead events are not in the sample, so the store is asked about some aggregates if it may have one.
-  std::optional<bool> may_have_dead;
-  const auto has_failed = [&] {
-    const auto is_failed = [](const Event& one) { return one.publish_status == Status::failed; };
-    EventFilter failed;
-    failed.statuses = {Status::failed};
-    return std::any_of(sample().begin(), sample().end(), is_failed) ||
-           !store_.query(failed, {1, false, {}, false}).empty();
-  };
-  std::map<std::pair<std::string_view, std::string_view>, std::optional<Event>> blockers;
-  std::size_t asked = 0;
-  std::vector<Problem> found;
+// Dead events are not in the sample. To list them a store reads all events that are retried, so where those are many,
+// it is asked about some aggregates instead.
+std::vector<Event> Situation::dead_heads(bool& may_lack_some) {
+  if (sample().empty() || std::none_of(routes_.begin(), routes_.end(), waits_for_dead)) return {};
+  const auto is_failed = [](const Event& one) { return one.publish_status == Status::failed; };
+  const auto retried = static_cast<std::size_t>(std::count_if(sample().begin(), sample().end(), is_failed));
+  EventFilter filter;
+  filter.statuses = {Status::failed};
+  filter.dead = true;
+  const bool are_many_retried = sample().size() >= kBacklogSampled && retried > kBacklogSampled / 2;
+  std::vector<Event> dead;
+  if (!are_many_retried) dead = store_.query(filter, {kBacklogSampled, false, {}, false});
+  may_lack_some = are_many_retried || dead.size() == kBacklogSampled;
+  std::size_t asks = may_lack_some ? kMostAggregatesAsked : 0;
   for (const Event& event : sample()) {
     const RouteState* route = route_of(event);
-    const auto [known, is_first] = blockers.try_emplace({event.aggregate_type, event.aggregate_id});
-    std::optional<Event>& blocker = known->second;
-    if (!blocker && blocks(event)) blocker = event;
-    if (route == nullptr || blocks(event)) continue;
-    std::optional<Explanation> holdup;
-    if (event.publish_status == Status::in_progress) {
-      if (event.lock_until > now_) holdup = explain_lease(event);  // Any relay takes back one that has run out.
-    } else {
-      if (is_first && route->ordering == Ordering::aggregate && route->dead_head == DeadHead::block) {
-        if (!may_have_dead) may_have_dead = has_failed();
-        if (*may_have_dead && asked++ < kMostAggregatesAsked) blocker = predecessor_of(event, *route);
-      }
-      const bool is_blocked = route->ordering == Ordering::aggregate && blocker && blocks(*blocker);
-      holdup = is_blocked ? explain_order(*blocker) : explain_partition(event, *route);
-    }
-    if (holdup && is_fault(holdup->kind))
-      tally(*std::move(holdup), destinations[static_cast<std::size_t>(route - routes_.data())], found);
+    if (asks == 0 || route == nullptr || !waits_for_dead(*route) || !is_claimable(event, now_)) continue;
+    --asks;
+    if (std::optional<Event> head = predecessor_of(event, *route); head && is_dead(*head))
+      dead.push_back(*std::move(head));
   }
+  return dead;
+}
+
+std::vector<Event> Situation::blocked_behind(const Event& head) {
+  EventFilter filter = unfinished_events();
+  filter.aggregate_type = head.aggregate_type;
+  filter.aggregate_id = head.aggregate_id;
+  std::vector<Event> events = store_.query(filter, {kPredecessorsRead, false, head.id, false});
+  std::erase_if(events, [&](const Event& one) {
+    const RouteState* route = route_of(one);
+    return route == nullptr || !is_claimable(one, now_) ||
+           (is_dead(head) ? !waits_for_dead(*route) : route->ordering != Ordering::aggregate);
+  });
+  return events;
+}
+
+void Situation::add_holdups(std::span<const DestinationHealth> destinations, std::vector<Problem>& problems) {
+  struct Aggregate {
+    const Event* dead{nullptr};     ///< Its first dead event.
+    const Event* waiting{nullptr};  ///< Its first event in the sample that waits for a time.
+    bool is_counted{false};
+  };
+  std::map<std::pair<std::string_view, std::string_view>, Aggregate> aggregates;
+  bool may_lack_dead = false;
+  const std::vector<Event> dead = dead_heads(may_lack_dead);
+  for (const Event& one : dead) aggregates.try_emplace({one.aggregate_type, one.aggregate_id}, Aggregate{&one});
+  std::vector<Problem> found;
+  const auto count = [&](const Event& event, std::optional<Explanation> holdup) {
+    if (!holdup || !is_fault(holdup->kind)) return;
+    tally(*std::move(holdup), destinations[static_cast<std::size_t>(route_of(event) - routes_.data())], found);
+  };
+  for (const Event& event : sample()) {
+    const RouteState* route = route_of(event);
+    Aggregate& its = aggregates[{event.aggregate_type, event.aggregate_id}];
+    if (its.waiting == nullptr && blocks(event)) its.waiting = &event;
+    if (route == nullptr || blocks(event)) continue;
+    if (event.publish_status == Status::in_progress) {
+      if (event.lock_until > now_) count(event, explain_lease(event));  // Any relay takes back one that has run out.
+      continue;
+    }
+    const bool is_behind_dead = its.dead != nullptr && its.dead->id < event.id && waits_for_dead(*route);
+    const Event* head = is_behind_dead ? its.dead : route->ordering == Ordering::aggregate ? its.waiting : nullptr;
+    its.is_counted = its.is_counted || head != nullptr;
+    count(event, head != nullptr ? explain_order(*head) : explain_partition(event, *route));
+  }
+  // A large backlog may fill the sample, so the store is asked what follows some of the events that have failed.
+  const bool is_full = sample().size() >= kBacklogSampled;
+  const auto keeps_order = [](const RouteState& route) { return route.ordering == Ordering::aggregate; };
+  std::size_t asks = is_full && std::any_of(routes_.begin(), routes_.end(), keeps_order) ? kMostAggregatesAsked : 0;
+  for (const std::vector<Event>* heads : {&dead, &sample()})
+    for (const Event& head : *heads) {
+      if (asks == 0 || head.publish_status != Status::failed || !blocks(head)) continue;
+      if (std::exchange(aggregates[{head.aggregate_type, head.aggregate_id}].is_counted, true)) continue;
+      --asks;
+      for (const Event& event : blocked_behind(head)) count(event, explain_order(head));
+    }
   for (Problem& problem : found) {
-    problem.is_sampled =
-        sample().size() >= kBacklogSampled || (problem.kind == Kind::blocked && asked > kMostAggregatesAsked);
+    problem.is_sampled = is_full || (problem.kind == Kind::blocked && may_lack_dead);
     speak_of_all(problem, problem.destination.value_or(DestinationHealth{}));
     problems.push_back(std::move(problem));
   }
@@ -270,6 +318,7 @@ void Situation::add_holdups(const subscribed::Condition& subscription, const Des
 }
 
 DestinationHealth with_status(DestinationHealth one) {
+  if (one.state.failing_since) one.status = DestinationHealth::Status::failing;
   if (one.state.down_since) one.status = DestinationHealth::Status::down;
   if (one.paused) one.status = DestinationHealth::Status::paused;
   return one;
@@ -289,12 +338,16 @@ DestinationHealth destination_of(RouteState route, std::uint64_t backlog, Timest
 // A destination that Waybill has paused for being down counts as down, so that `pause_after` silences no check.
 std::optional<Problem> outage_of(const DestinationHealth& one, Timestamp now) {
   const DestinationState& state = one.state;
-  if (!one.paused && !state.down_since && state.endpoints.empty()) return std::nullopt;
+  const bool is_reached = !one.paused && !state.down_since && state.endpoints.empty();
+  if (is_reached && !state.failing_since) return std::nullopt;
   Problem problem{Kind::down, one.name, one, state.down_since};
   (one.is_subscription ? problem.deliveries : problem.events) = one.backlog;
   problem.reason = state.last_error;
   problem.until = state.next_try;
-  if (one.paused && one.paused->down_since) {
+  if (is_reached) {
+    problem.kind = Kind::failing;
+    problem.since = state.failing_since;
+  } else if (one.paused && one.paused->down_since) {
     problem.since = one.paused->down_since;
   } else if (one.paused) {
     problem.kind = Kind::paused;
@@ -310,10 +363,10 @@ std::optional<Problem> outage_of(const DestinationHealth& one, Timestamp now) {
     problem.reason = first.error;
     problem.until = first.next_try;
   }
-  problem.detail =
-      (one.is_subscription ? "subscription " : "") + problem.name + " is " +
-      (one.paused ? pause_text(*one.paused)
-                  : "down for " + format_age(age_of(problem.since.value_or(now), now)) + ": " + problem.reason);
+  problem.detail = (one.is_subscription ? "subscription " : "") + problem.name + " is " +
+                   (one.paused ? pause_text(*one.paused)
+                               : std::string{to_string(problem.kind)} + " for " +
+                                     format_age(age_of(problem.since.value_or(now), now)) + ": " + problem.reason);
   return problem;
 }
 

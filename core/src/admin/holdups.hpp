@@ -60,6 +60,10 @@ class Situation {
   [[nodiscard]] bool is_abandoned(const ListedRelay* holder, const Lease& lease) const;
   [[nodiscard]] bool is_progress(std::optional<Timestamp> delivered, Timestamp waits_since) const;
   [[nodiscard]] bool blocks(const Event& predecessor) const;
+  /// Returns the first dead events, if any event may wait for them, and tells if there may be more.
+  [[nodiscard]] std::vector<Event> dead_heads(bool& may_lack_some);
+  /// Returns the first events that could go if this one of their aggregate did not block them.
+  [[nodiscard]] std::vector<Event> blocked_behind(const Event& head);
   [[nodiscard]] const std::vector<PartitionLease::Holder>& partition_holders(const RouteState& route);
 
   IEventRepository& store_;
@@ -70,11 +74,11 @@ class Situation {
   std::map<const RouteState*, std::vector<PartitionLease::Holder>> partitions_;
 };
 
-/// Gives a route or a subscription the status `down` or `paused` if its state says so.
+/// Gives a route or a subscription the status `failing`, `down` or `paused` if its state says so.
 [[nodiscard]] DestinationHealth with_status(DestinationHealth one);
 /// Describes a route without asking who serves it, so the status is never `no_relay`.
 [[nodiscard]] DestinationHealth destination_of(RouteState route, std::uint64_t backlog, Timestamp now);
-/// Returns the problem `down` or `paused`, if the destination or one of its endpoints is so.
+/// Returns the problem `failing`, `down` or `paused`, if the destination or one of its endpoints is so.
 [[nodiscard]] std::optional<Problem> outage_of(const DestinationHealth& one, Timestamp now);
 /// Returns the explanation `rate`, if the destination has a rate that its backlog exceeds, or is for one event.
 [[nodiscard]] std::optional<Explanation> rate_of(const DestinationHealth& one, bool is_for_event);

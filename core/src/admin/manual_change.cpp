@@ -167,11 +167,13 @@ class ManualChange {
   ChangeResult result_;
 };
 
-/// Changes the events, and then the dead deliveries that the request covers. Those that it leaves out are counted.
+/// Changes the events, and then the deliveries that the request covers: any failed one for a retry, and otherwise the
+/// dead ones. Those that it leaves out are counted.
 ChangeResult change_with_deliveries(IEventRepository& store, Change change, const ChangeRequest& request) {
   ChangeResult result = ManualChange{store, change, request}.run();
   const bool by_number = !request.numbers.empty();
-  if (by_number ? !request.search.with_deliveries : request.search.filter.dead != true) return result;
+  const bool retries = change == Change::retry;
+  if (by_number ? !request.search.with_deliveries : !retries && request.search.filter.dead != true) return result;
   ChangeRequest part = request;
   part.numbers.clear();
   part.dry_run = request.dry_run || !request.search.with_deliveries;
@@ -186,7 +188,7 @@ ChangeResult change_with_deliveries(IEventRepository& store, Change change, cons
   for (const std::string& name : failing_subscriptions(store, request.search)) {
     if (by_number) part.search = {};
     part.search.subscription = name;
-    part.search.filter.dead = true;
+    if (!retries) part.search.filter.dead = true;
     if (!by_number) change_part();
     for (const std::string& number : request.numbers) {
       part.search.filter.event_no = number;

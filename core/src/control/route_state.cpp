@@ -5,15 +5,23 @@
 
 #include "ascii.hpp"
 #include "control/json_note.hpp"
+#include "relay/recent_attempts.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/detail/route_commands.hpp"
 
 namespace waybill {
 namespace {
 
+std::optional<unsigned> percent_in(const nlohmann::json& entry) {
+  if (!entry.contains("success_percent")) return std::nullopt;
+  return static_cast<unsigned>(count_at(entry, "success_percent"));
+}
+
 RouteState route_in(const nlohmann::json& entry) {
   DestinationState state{time_at(entry, "down_since"), time_at(entry, "next_try"), text_at(entry, "error"),
                          time_at(entry, "error_time"), static_cast<std::size_t>(count_at(entry, "endpoints_paused"))};
+  state.failing_since = time_at(entry, "failing_since");
+  state.success_percent = percent_in(entry);
   for (const nlohmann::json& one : member_at(entry, "endpoints"))
     state.endpoints.push_back({text_at(one, "endpoint"), time_at(one, "since").value_or(Timestamp{}),
                                time_at(one, "next_try").value_or(Timestamp{}), text_at(one, "last_error")});
@@ -32,6 +40,13 @@ nlohmann::json route_entry(const RouteState& route, std::uint64_t relay, const n
     state.last_error = text_at(old, "error");  // The last error outlasts a restart.
     state.last_error_time = time_at(old, "error_time");
   }
+  // The latest news comes first.
+  const auto latest = std::find_if(before.begin(), before.end(),
+                                   [&](const nlohmann::json& old) { return text_at(old, "name") == route.name; });
+  if (latest != before.end()) {
+    state.failing_since = failing_since(state, time_at(*latest, "failing_since"));
+    if (!state.success_percent) state.success_percent = percent_in(*latest);
+  }
   nlohmann::json entry = json_object(
       {{"pattern", route.pattern.to_string()},
        {"name", route.name},
@@ -42,6 +57,8 @@ nlohmann::json route_entry(const RouteState& route, std::uint64_t relay, const n
        {"rate", route.rate, !route.rate.empty()},
        {"error_time", state.last_error_time, state.last_error_time.has_value()},
        {"down_since", state.down_since, state.down_since.has_value()},
+       {"failing_since", state.failing_since, state.failing_since.has_value()},
+       {"success_percent", std::uint64_t{state.success_percent.value_or(0)}, state.success_percent.has_value()},
        {"next_try", state.next_try, state.next_try.has_value()},
        {"longest_pause", format_duration(route.longest_pause), state.down_since || state.endpoints_paused > 0},
        {"endpoints_paused", state.endpoints_paused},

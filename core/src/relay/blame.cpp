@@ -10,6 +10,8 @@ constexpr std::size_t kMostRemembered = 10'000;
 constexpr int kMostPatience = 1000;
 /// A batch that fails sooner was refused, whatever its size.
 constexpr Duration kSlowFailure = std::chrono::milliseconds{200};
+constexpr Duration kFirstPutOff = std::chrono::seconds{2};
+constexpr Duration kLongestPutOff = std::chrono::minutes{5};
 
 bool has_any(std::span<const Outcome> outcomes, Outcome::Kind kind) {
   return std::any_of(outcomes.begin(), outcomes.end(), [&](const Outcome& one) { return one.kind == kind; });
@@ -31,24 +33,44 @@ void DoubtfulFailures::note_delivery(const Event& event, const Outcome& outcome)
   if (endpoint.failed.empty()) endpoints_.erase(found);
 }
 
-std::vector<std::size_t> DoubtfulFailures::judge(std::span<const Event> events, std::span<Outcome> outcomes) {
-  std::vector<std::size_t> stepping_back;
+// An event that was put off stays so while nothing else is refused: an idle endpoint is no reason to pause it.
+std::optional<Duration> DoubtfulFailures::put_off(const Event& event, const Outcome& outcome) {
+  const auto endpoint = endpoints_.find(Endpoint::of(outcome.endpoint, event));
+  if (!outcome.never_counts || endpoint == endpoints_.end()) return std::nullopt;
+  AtEndpoint& at = endpoint->second;
+  const auto known = at.failed.find(event.id);
+  if (known == at.failed.end()) return std::nullopt;
+  Failure& failure = known->second;
+  const bool is_witnessed = std::exchange(failure.deliveries, at.deliveries) < at.deliveries;
+  if (!is_witnessed && (failure.put_off == Duration{0} || at.last != 0)) return std::nullopt;
+  failure.put_off = std::clamp(2 * failure.put_off, kFirstPutOff, kLongestPutOff);
+  return std::max(failure.put_off, outcome.retry_after.value_or(Duration{0}));
+}
+
+std::vector<DoubtfulFailures::StepBack> DoubtfulFailures::judge(std::span<const Event> events,
+                                                                std::span<Outcome> outcomes) {
+  std::vector<StepBack> stepping_back;
   for (std::size_t at = 0; at < events.size(); ++at) {
     Outcome& outcome = outcomes[at];
     if (outcome.kind == Outcome::Kind::delivered && !endpoints_.empty()) note_delivery(events[at], outcome);
-    if (outcome.kind != Outcome::Kind::unavailable || !outcome.in_doubt) continue;
+    if (outcome.kind != Outcome::Kind::unavailable) continue;
+    if (const std::optional<Duration> wait = put_off(events[at], outcome)) {
+      outcome = Outcome::not_attempted(std::move(outcome.reason));
+      stepping_back.push_back({at, wait});
+    }
+    if (!outcome.in_doubt) continue;
     if (remembered_ == kMostRemembered) *this = {};
     AtEndpoint& endpoint = endpoints_[Endpoint::of(outcome.endpoint, events[at])];
-    const auto [failure, is_first] = endpoint.failed.try_emplace(events[at].id, endpoint.deliveries);
+    const auto [failure, is_first] = endpoint.failed.try_emplace(events[at].id, Failure{endpoint.deliveries});
     if (is_first) ++remembered_;
     endpoint.in_a_row = std::exchange(endpoint.last, events[at].id) == events[at].id ? endpoint.in_a_row + 1 : 1;
-    if (std::exchange(failure->second, endpoint.deliveries) < endpoint.deliveries) {
+    if (std::exchange(failure->second.deliveries, endpoint.deliveries) < endpoint.deliveries) {
       outcome.kind = Outcome::Kind::retry;
       outcome.maybe_all = false;
     } else if (endpoint.in_a_row >= endpoint.patience) {
       endpoint.in_a_row = 0;
       endpoint.patience = std::min(2 * endpoint.patience, kMostPatience);
-      stepping_back.push_back(at);
+      stepping_back.push_back({at});
     }
   }
   return stepping_back;

@@ -4,6 +4,7 @@
 
 #include <limits>
 #include <map>
+#include <optional>
 #include <span>
 #include <vector>
 
@@ -20,23 +21,34 @@ inline constexpr std::string_view kLeaseExpired = "lease expired";
 
 /// Judges the events that have failed alone in a way that an outage would explain as well. Thread-compatible.
 ///
-/// Such an event is charged if its endpoint has taken another one since it last failed so. Otherwise it steps back now
-/// and then, so that the next probe is another event.
+/// Such an event is charged if its endpoint has taken another one since it last failed so, or is put off if the failure
+/// never counts. Otherwise it steps back now and then, so that the next probe is another event.
 class DoubtfulFailures {
  public:
-  /// Turns the outcomes that are the events' fault into retries. Returns the indexes of the events that must step back.
-  [[nodiscard]] std::vector<std::size_t> judge(std::span<const Event> events, std::span<Outcome> outcomes);
+  struct StepBack {
+    std::size_t event{0};            ///< Its index in the batch.
+    std::optional<Duration> wait{};  ///< It is set if the event is put off, and otherwise the next probe decides.
+  };
+
+  /// Turns the outcomes that are the events' fault into retries, or into `not_attempted` if they never count.
+  [[nodiscard]] std::vector<StepBack> judge(std::span<const Event> events, std::span<Outcome> outcomes);
 
  private:
   static constexpr int kFirstPatience = 3;
+  struct Failure {
+    std::uint64_t deliveries{0};  ///< The endpoint had taken so many when the event last failed.
+    Duration put_off{0};          ///< The event was last put off for so long.
+  };
   struct AtEndpoint {
     std::uint64_t deliveries{0};
-    std::map<std::int64_t, std::uint64_t> failed{};  ///< By event, the number of deliveries when it last failed.
+    std::map<std::int64_t, Failure> failed{};  ///< The key is the event's id.
     std::int64_t last{0};
     int in_a_row{0};               ///< So often the last event has failed.
     int patience{kFirstPatience};  ///< At so many it steps back. It doubles, since each step back is a write.
   };
 
+  /// Returns for how long to put off an event that was refused before, if its endpoint has taken another one since.
+  [[nodiscard]] std::optional<Duration> put_off(const Event& event, const Outcome& outcome);
   void note_delivery(const Event& event, const Outcome& outcome);
 
   std::map<Endpoint, AtEndpoint> endpoints_;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "relay/batch_scheduler.hpp"
+#include "utf8.hpp"
 #include "waybill/detail/long_texts.hpp"
 #include "waybill/in_order.hpp"
 
@@ -241,7 +242,7 @@ std::size_t Dispatcher::deliver_route(std::size_t at, std::span<const Event> eve
   const Timestamp now = read_clock();
   const Attempted attempted{at, now, std::max(Duration{0}, now - started), pass.endpoints().get()};
   telemetry_.observe("delivery_seconds", {route.name}, {&attempted.took, 1});
-  const std::vector<std::size_t> stepping_back = experience_[at].doubts.judge(admitted, outcomes);
+  const auto stepping_back = experience_[at].doubts.judge(admitted, outcomes);
   experience_[at].limit.learn(outcomes, attempted.took, options_.claim.limit);
   log_report(route, route.gate->report(pass, admitted, outcomes, now));
   outcomes.resize(events.size(), Outcome::not_attempted("waits until its destination takes more"));
@@ -249,11 +250,14 @@ std::size_t Dispatcher::deliver_route(std::size_t at, std::span<const Event> eve
   if (done.observer) done.observer(events, outcomes, now, attempted.took);
   const std::size_t first = done.settlements.size();
   for (std::size_t event = 0; event < events.size(); ++event) keep(attempted, events[event], outcomes[event], done);
-  for (const std::size_t event : stepping_back) {
+  for (const auto& [event, wait] : stepping_back) {
     // The event is due again when the next probe has had the time to find another.
     const Timestamp probe = route.gate->next_time_for(events[event], now);
     std::optional<Timestamp>& due = done.settlements[first + event].next_retry_time;
-    due = std::max(due.value_or(now), probe + std::min(probe - now, kLongestStepBack));
+    due = wait ? now + *wait : std::max(due.value_or(now), probe + std::min(probe - now, kLongestStepBack));
+    if (wait)
+      log(LogLevel::warning, route.name + " takes other events, but not " + utf8::for_message(events[event].event_no) +
+                                 ": " + outcomes[event].reason + "; next try at " + format_time(*due));
   }
   return scheduler.blocked();
 }
@@ -292,6 +296,12 @@ void Dispatcher::measure(const Route& route, std::span<const Event> events, std:
 
 void Dispatcher::log_report(const Route& route, const Gate::Report& report) const {
   const Gate::News news = report.destination;
+  if (report.attempts == Gate::Attempts::recovered)
+    log(LogLevel::info, route.name + " takes events again");
+  else if (report.attempts != Gate::Attempts::as_before)
+    log(LogLevel::warning,
+        route.name + (report.attempts == Gate::Attempts::failing ? " is failing: " : " did not take an event: ") +
+            route.gate->state().last_error);
   // Any answer closes the breaker, but only a delivery ends the pause of an outage, which is then logged.
   if (news == Gate::News::back && route.gate->probe_interval() == Duration{0})
     log(LogLevel::info, route.name + " is available again");

@@ -2,13 +2,14 @@
 
 #include <algorithm>
 
+#include "relay/recent_attempts.hpp"
+
 namespace waybill {
 namespace {
 
 constexpr Duration kLongestTrial = std::chrono::minutes{1};  // a worker that hangs must not keep the others out
 constexpr Duration kTrialLook = std::chrono::milliseconds{100};
 constexpr Duration kWorkersDiffer = std::chrono::seconds{1};
-constexpr std::size_t kFailedEventsOfAnOutage = 3;
 /// Claims of one event take turns among new, delayed and failed ones, so one of these comes to the next suspect.
 constexpr unsigned kSinglePasses = 4;
 
@@ -27,6 +28,7 @@ struct Gate::Shared {
   unsigned single_passes{0};
   Timestamp latest{};
   DestinationState state;
+  RecentAttempts attempts;
   Tally tally;
   std::vector<std::int64_t> failed_events;  ///< The first few different ones since the last success.
   std::optional<Timestamp> tried_in_vain;   ///< From then a probe interval counts.
@@ -114,6 +116,7 @@ Gate::Report Gate::report(Pass& pass, std::span<const Event> events, std::span<c
   }
   if (down_for || report.endpoints.answered) report.destination = conclude(pass, down_for, now);
   add_to_tally(down_for.has_value(), events, outcomes, now);
+  report.attempts = shared_->attempts.add(events, outcomes, now, shared_->state);
   return report;
 }
 

@@ -44,7 +44,8 @@ StoreStatus StoreSupervisor::status() const {
     const Gate& gate = *plan_.gates[status.routes.size()];
     const DestinationState state = gate.state();
     status.routes.push_back({route.name(), route.pattern, !state.down_since && !gate.is_down(), gate.is_paused(),
-                             gate.probe_interval() > Duration{0}, state.endpoints_paused});
+                             gate.probe_interval() > Duration{0}, state.endpoints_paused,
+                             state.failing_since.has_value()});
   }
   const std::lock_guard lock(mutex_);
   if (service_) {

@@ -19,7 +19,9 @@ SubscriptionStats uncounted_stats(const Definition& definition, const Progress& 
           .down_since = progress.down_since,
           .last_error = progress.error,
           .last_error_time = progress.error_time,
-          .served_by = progress.is_leased(now) ? progress.owner : std::string{}};
+          .served_by = progress.is_leased(now) ? progress.owner : std::string{},
+          .failing_since = progress.failing_since,
+          .success_percent = progress.success_percent};
 }
 
 void add_outage(const std::vector<Outage>& paused, SubscriptionStats& one) {

@@ -134,6 +134,8 @@ void progress_members(Member& member, Record& progress) {
   member("lost", progress.lost);
   member("last_delivery", progress.last_delivery);
   member("down_since", progress.down_since);
+  member("failing_since", progress.failing_since);
+  member("success_percent", progress.success_percent);
   member("error_time", progress.error_time);
   member("error", progress.error);
   member("arrived", progress.history[0].lines);

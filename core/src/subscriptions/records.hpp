@@ -87,6 +87,8 @@ struct Progress {
   std::uint64_t lost{0};
   std::optional<Timestamp> last_delivery{};
   std::optional<Timestamp> down_since{};
+  std::optional<Timestamp> failing_since{};
+  std::optional<unsigned> success_percent{};
   std::optional<Timestamp> error_time{};
   std::string error{};
   std::array<HistoryRing, kHistoryRings> history{};  ///< The first has the successes, the second all other attempts.

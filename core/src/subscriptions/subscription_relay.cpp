@@ -8,6 +8,7 @@
 #include "fan_out.hpp"
 #include "pacing.hpp"
 #include "queue.hpp"
+#include "relay/recent_attempts.hpp"
 #include "relay/running.hpp"
 #include "scans.hpp"
 #include "waybill/subscriptions.hpp"
@@ -295,6 +296,8 @@ void SubscriptionRelay::Impl::settle(Transaction& txn, const Batch& batch, Excha
   if (is_ahead(batch.claim.time, txn.now)) periodic_at_ = Duration::min();
   const DestinationState state = batch.dispatcher->routes().front().gate->state();
   progress.down_since = state.down_since && progress.down_since ? progress.down_since : state.down_since;
+  progress.failing_since = failing_since(state, progress.failing_since);
+  if (state.success_percent) progress.success_percent = state.success_percent;
   if (state.last_error_time <= progress.error_time) return;
   progress.error = clip_reason(state.last_error);
   progress.error_time = state.last_error_time;

@@ -77,6 +77,19 @@ groups:
           action: Look after the destination; `waybill stats` has its last error.
           runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybilldestinationdown
 
+      - alert: WaybillDestinationFailing
+        # One that is down as well has the alert above.
+        expr: >-
+          max without (instance) (waybill_destination_failing * waybill_destination_up
+          or label_replace(waybill_subscription_failing * waybill_subscription_up,
+          "route", "subscription:$1", "subscription", "(.*)")) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.route }} answers, but takes no events"
+          action: Look after the destination before the events run out of attempts; `waybill stats` has its last error.
+          runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybilldestinationfailing
+
       - alert: WaybillEndpointsDown
         # A route with placeholders in its URL counts as up while any of its addresses accepts events.
         expr: >-

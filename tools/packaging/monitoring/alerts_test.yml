@@ -100,6 +100,23 @@ tests:
               action: "Look after the destination; `waybill stats` has its last error."
               runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybilldestinationdown
 
+  - name: a destination that fails every event, and then goes down
+    interval: 1m
+    input_series:
+      - { series: 'waybill_destination_failing{instance="a",route="hook"}', values: 0x5 1x30 }
+      - { series: 'waybill_destination_up{instance="a",route="hook"}', values: 1x20 0x15 }
+    alert_rule_test:
+      - { eval_time: 9m, alertname: WaybillDestinationFailing }
+      - eval_time: 15m
+        alertname: WaybillDestinationFailing
+        exp_alerts:
+          - exp_labels: { severity: warning, route: hook }
+            exp_annotations:
+              summary: "hook answers, but takes no events"
+              action: "Look after the destination before the events run out of attempts; `waybill stats` has its last error."
+              runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybilldestinationfailing
+      - { eval_time: 25m, alertname: WaybillDestinationFailing }
+
   - name: a route and a subscription that stay down, and come back
     interval: 1m
     input_series:

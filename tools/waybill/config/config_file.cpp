@@ -3,6 +3,7 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cctype>
+#include <functional>
 #include <map>
 #include <sstream>
 
@@ -53,9 +54,10 @@ bool is_store_name(std::string_view name) {
 
 class ConfigFile {
  public:
-  ConfigFile(std::string path, std::span<const VerbNames> known, std::vector<std::string>& warnings)
+  ConfigFile(std::string path, std::span<const VerbNames> known, const IsNeeded& is_needed,
+             std::vector<std::string>& warnings)
       : path_(std::move(path)), known_(known), root_(parse_toml(read_settings(path_, "--config"), path_)) {
-    expand_variables(root_, path_, warnings);
+    expand_variables(root_, path_, is_needed, warnings);
   }
 
   void check_names() const;
@@ -383,6 +385,18 @@ std::vector<ListedStore> ConfigFile::read_stores() const {
   return stores;
 }
 
+/// An operator's shell lacks the service's secrets. A verb that only names routes falls back on those in the store.
+bool needs_key(const Verb& verb, const CLI::App& app, std::string_view section, std::string_view key) {
+  const bool delivers = verb.name == "relay" || verb.name == "serve";
+  const bool is_of_store = section.empty() || section == kStoreSection;
+  if (!is_of_store && section != verb.name && section != verb.also_table) return false;
+  if (section == verb.name) return true;
+  if (key == kRouteSection || key == kSubscriptionSection || key == "to") return delivers;
+  if (key == kSourceSection) return delivers || verb.name == "consume" || verb.name == "init" || verb.name == "doctor";
+  return key == kTableSection || section == kStoreSection ||
+         app.get_option_no_throw("--" + std::string{key}) != nullptr;
+}
+
 }  // namespace
 
 std::vector<std::string> option_names(const CLI::App& app) {
@@ -395,7 +409,7 @@ std::vector<std::string> option_names(const CLI::App& app) {
 
 void apply_config(const std::string& path, const Verb& verb, std::span<const VerbNames> known, CLI::App& app,
                   CommonOptions& common) {
-  const ConfigFile file{path, known, common.warnings};
+  const ConfigFile file{path, known, std::bind_front(needs_key, std::cref(verb), std::cref(app)), common.warnings};
   file.check_names();
   const CLI::Option* to = app.get_option_no_throw("--to");
   const bool to_given = to != nullptr && to->count() > 0;

@@ -12,6 +12,10 @@ namespace {
 
 constexpr std::string_view kExpandKey = "expand-env";
 
+struct UnsetVariable : ConfigError {
+  using ConfigError::ConfigError;
+};
+
 struct VariableReference {
   std::string name;
   std::optional<std::string> fallback;
@@ -48,8 +52,8 @@ std::string expanded(std::string_view text, const std::string& place) {
     } else if (reference->fallback) {
       result += *reference->fallback;
     } else {
-      throw ConfigError(place + ": the variable " + reference->name + " is not set or is empty; set it, or write ${" +
-                        reference->name + ":-default}");
+      throw UnsetVariable(place + ": the variable " + reference->name + " is not set or is empty; set it, or write ${" +
+                          reference->name + ":-default}");
     }
   }
   return result.append(text);
@@ -67,15 +71,39 @@ void for_each_text(toml::node& root, const std::function<void(toml::value<std::s
   }
 }
 
+std::string place_in(const std::string& path, const toml::node& node) {
+  return path + ":" + std::to_string(node.source().begin.line);
+}
+
+void expand_section(toml::table& table, std::string_view name, const std::string& path, const IsNeeded& is_needed) {
+  std::vector<std::string> unusable;
+  for (auto&& [key, node] : table) {
+    if (name.empty() && node.is_table() && key != "table") {
+      expand_section(*node.as_table(), key.str(), path, is_needed);
+    } else if (name.empty() && key == "store" && node.is_array_of_tables()) {
+      for (toml::node& store : *node.as_array()) expand_section(*store.as_table(), key.str(), path, is_needed);
+    } else {
+      try {
+        for_each_text(node, [&](auto& text) { text.get() = expanded(text.get(), place_in(path, text)); });
+      } catch (const UnsetVariable&) {
+        if (is_needed(name, key.str())) throw;
+        unusable.emplace_back(key.str());
+      }
+    }
+  }
+  for (const std::string& key : unusable) table.erase(key);
+}
+
 }  // namespace
 
-void expand_variables(toml::table& root, const std::string& path, std::vector<std::string>& warnings) {
-  const auto place_of = [&](const toml::node& node) { return path + ":" + std::to_string(node.source().begin.line); };
+void expand_variables(toml::table& root, const std::string& path, const IsNeeded& is_needed,
+                      std::vector<std::string>& warnings) {
+  const auto place_of = [&](const toml::node& node) { return place_in(path, node); };
   if (const toml::node* choice = root.get(kExpandKey)) {
     const std::optional<bool> expands = choice->value_exact<bool>();
     if (!expands) throw ConfigError(place_of(*choice) + ": expand-env is true or false, without quotes");
     root.erase(kExpandKey);
-    if (*expands) for_each_text(root, [&](auto& text) { text.get() = expanded(text.get(), place_of(text)); });
+    if (*expands) expand_section(root, "", path, is_needed);
     return;
   }
   // The name is not repeated, because the text may be a password.

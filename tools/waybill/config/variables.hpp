@@ -1,6 +1,7 @@
 #pragma once
 // `${NAME}` in the texts of a configuration file.
 
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -8,9 +9,14 @@
 
 namespace waybill::cli {
 
+/// Takes a key with the name of its section: that of a verb, `store` for a [[store]], or none at the top level.
+using IsNeeded = std::function<bool(std::string_view section, std::string_view key)>;
+
 /// If the file says `expand-env = true`, replaces each `${NAME}` and `${NAME:-default}` in its texts by the
 /// environment's value, and `$${` by `${`. If it says nothing, the texts stay, and the first `${NAME}` gets a warning.
-/// Removes that key. Throws ConfigError, with `path` and the line, for a variable that is not set.
-void expand_variables(toml::table& root, const std::string& path, std::vector<std::string>& warnings);
+/// Removes that key. Throws ConfigError, with `path` and the line, for a variable that is not set, unless the verb has
+/// no need of the key whose value has it; then that key is removed too.
+void expand_variables(toml::table& root, const std::string& path, const IsNeeded& is_needed,
+                      std::vector<std::string>& warnings);
 
 }  // namespace waybill::cli

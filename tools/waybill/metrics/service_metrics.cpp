@@ -19,7 +19,8 @@ std::vector<RouteStatus> stored_routes(const Figures& figures) {
   for (const RouteState& route : figures.routes) {
     const bool stays_down = route.paused && route.paused->down_since;
     routes.push_back({route.name, route.pattern, !route.destination.down_since && !stays_down,
-                      route.paused && !stays_down, stays_down, route.destination.endpoints_paused});
+                      route.paused && !stays_down, stays_down, route.destination.endpoints_paused,
+                      route.destination.failing_since.has_value()});
   }
   return routes;
 }
@@ -45,6 +46,8 @@ void write_routes(const std::vector<RouteStatus>& routes, const Figures* figures
   };
   gauge("waybill_destination_up", &RouteStatus::up, Combine::least,
         "It is 0 while a route's destination is down, and otherwise 1.");
+  gauge("waybill_destination_failing", &RouteStatus::failing, Combine::most,
+        "It is 1 once three different events have failed at a route, until the next is delivered.");
   gauge("waybill_destination_paused", &RouteStatus::paused, Combine::most,
         "It is 1 while an operator has paused a route.");
   gauge("waybill_destination_auto_paused", &RouteStatus::auto_paused, Combine::most,

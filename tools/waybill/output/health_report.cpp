@@ -15,20 +15,22 @@ using nlohmann::ordered_json;
 
 ordered_json route_health_json(const DestinationHealth& route) {
   const DestinationState& state = route.state;
-  ordered_json object =
-      json_object({{"route", route.name},
-                   {"backlog", route.backlog},
-                   {"destination", state.down_since ? "down" : "up"},
-                   {"since", state.down_since},
-                   {"next_try", state.next_try},
-                   {"last_error", state.last_error_time ? ordered_json(state.last_error) : ordered_json()},
-                   {"last_error_time", state.last_error_time},
-                   {"pattern", route.key},
-                   {"paused", pause_json(route.paused)},
-                   {"advice", state.down_since ? ordered_json(cure_for(state.last_error)) : ordered_json()},
-                   {"status", to_string(route.status)},
-                   {"label", route.label, !route.label.empty()},
-                   {"rate", route.rate, !route.rate.empty()}});
+  ordered_json object = json_object(
+      {{"route", route.name},
+       {"backlog", route.backlog},
+       {"destination", state.down_since ? "down" : "up"},
+       {"since", state.down_since},
+       {"next_try", state.next_try},
+       {"last_error", state.last_error_time ? ordered_json(state.last_error) : ordered_json()},
+       {"last_error_time", state.last_error_time},
+       {"pattern", route.key},
+       {"paused", pause_json(route.paused)},
+       {"advice", state.down_since ? ordered_json(cure_for(state.last_error)) : ordered_json()},
+       {"status", to_string(route.status)},
+       {"failing_since", state.failing_since, state.failing_since.has_value()},
+       {"success_percent", std::uint64_t{state.success_percent.value_or(0)}, state.success_percent.has_value()},
+       {"label", route.label, !route.label.empty()},
+       {"rate", route.rate, !route.rate.empty()}});
   if (state.endpoints_paused == 0) return object;
   set_members(object, {{"endpoints_paused", state.endpoints_paused}});
   for (const PausedEndpoint& one : state.endpoints)
@@ -67,7 +69,7 @@ ordered_json problem_json(const Problem& problem) {
   if (const auto& one = problem.destination)
     set_members(object, {{one->is_subscription ? "subscription" : "pattern", one->key},
                          {"label", one->label, !one->label.empty()}});
-  const bool is_down = problem.kind == Problem::Kind::down;
+  const bool is_down = problem.kind == Problem::Kind::down || problem.kind == Problem::Kind::failing;
   const std::string cure = cure_for(problem);
   set_members(object, {{"until", problem.until, problem.until.has_value()},
                        {"event_no", problem.event_no, !problem.event_no.empty()},

@@ -30,6 +30,8 @@ Reported reported_figures(const SubscriptionStats& one, Timestamp now) {
           {"lost", one.lost},
           {"last_delivery", time_or_null(one.last_delivery)},
           {"down_since", time_or_null(one.down_since)},
+          {"failing_since", time_or_null(one.failing_since)},
+          {"success_percent", one.success_percent ? Reported(*one.success_percent) : Reported()},
           {"last_error", reported_text(one.last_error)},
           {"last_error_time", time_or_null(one.last_error_time)},
           {"served_by", reported_text(one.served_by)}};

@@ -20,8 +20,8 @@ namespace {
 
 constexpr const char* kCheckExamples =
     R"(A value at or above its threshold warns or is critical; 0 switches a threshold off. Works with Nagios, Icinga,
-Zabbix and whatever else runs monitoring plug-ins. A destination that is down or paused is always named; one that is
-down changes the state by --down-warn and --down-crit. The deliveries of subscriptions count as events do.
+Zabbix and whatever else runs monitoring plug-ins. A destination that is down, failing or paused is always named; the
+first two change the state by --down-warn and --down-crit. The deliveries of subscriptions count as events do.
 A missing, lost or conflicting relay, blocked or unroutable events, a lease of a relay that is gone and a source that
 lags are named, and do not change the state. A source that fails warns. A scheduled event ages from its due time.
 What other programs have done to the table is named too: it is critical where events are held up or lost by it.
@@ -136,7 +136,7 @@ void measure_problems(std::vector<Problem> problems, Problem::Kind kind, const T
   const bool warns = kind == source_failing && std::any_of(problems.begin(), problems.end(),
                                                            [](const Problem& one) { return one.since.has_value(); });
   measures.push_back(
-      kind == down || kind == paused
+      kind == down || kind == failing || kind == paused
           ? measure(name, plugin_text(text), "s", age_of(worst.since.value_or(now), now), limits)
           : measure(name, plugin_text(text), "", counts_events ? events : problems.size(), {warns ? 1U : 0U, 0}));
 }
@@ -235,6 +235,8 @@ void print_json(const std::vector<Measure>& measures, const std::vector<Problem>
 
 int run(const CheckOptions& options, const Session& session) {
   const auto store = session.open(OpenMode::read_only);
+  if (store->store_traits().is_in_memory)
+    throw ConfigError("a store in memory belongs to one process, so this one is empty; watch that relay's --listen");
   const std::vector<Finding> findings = writer_findings(*store);
   std::vector<Measure> measures;
   std::vector<Problem> problems;
@@ -254,9 +256,10 @@ int run(const CheckOptions& options, const Session& session) {
   measure_table(findings, options.table, measures);
   using enum Problem::Kind;
   const Timestamp now = store->now();
-  for (const Problem::Kind kind : {down, paused, blocked, stale_lease, no_route, no_relay, relay_lost, relay_conflict,
-                                   source_failing, source_lagging})
-    measure_problems(problems, kind, kind == down ? options.down : Thresholds<Duration>{}, now, session, measures);
+  for (const Problem::Kind kind : {down, failing, paused, blocked, stale_lease, no_route, no_relay, relay_lost,
+                                   relay_conflict, source_failing, source_lagging})
+    measure_problems(problems, kind, kind == down || kind == failing ? options.down : Thresholds<Duration>{}, now,
+                     session, measures);
   State state = State::ok;
   for (const Measure& m : measures) state = std::max(state, m.state);
   session.common.json ? print_json(measures, problems, findings, state, session) : print_plugin_line(measures, state);
@@ -275,7 +278,8 @@ Action define_check(CLI::App& app, Session& session) {
   add_count(app, "--dead-crit", options->dead.crit, "critical from here on");
   add_count(app, "--ahead-warn", options->ahead.warn,
             "leases and retry times that began in the future: warning from here on");
-  add_duration(app, "--down-warn", options->down.warn, "how long a destination has been down: warning from here on");
+  add_duration(app, "--down-warn", options->down.warn,
+               "how long a destination has been down or failing: warning from here on");
   add_duration(app, "--down-crit", options->down.crit, "critical from here on");
   add_count(app, "--table-warn", options->table.warn, "findings about the table's writers: warning from here on");
   add_count(app, "--table-crit", options->table.crit, "those of them that hold up events: critical from here on");

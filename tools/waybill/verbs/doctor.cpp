@@ -119,7 +119,7 @@ class Examination {
     });
     guarded({"destination"}, strict, [&] {
       if (unread) std::rethrow_exception(unread);
-      add_problems(health.problems, "destination", {down, paused}, "none is noted as down or paused", strict);
+      add_problems(health.problems, "destination", {down, failing, paused}, "none is noted as down or paused", strict);
       add_problems(health.problems, "relays", {no_relay, relay_lost, relay_conflict},
                    counted(health.relays, "relay") + " listed as running", strict);
       add_problems(health.problems, "held-up", {blocked, stale_lease}, "", strict);

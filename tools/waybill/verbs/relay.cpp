@@ -80,6 +80,11 @@ struct SourceArguments {
   bool of_file{false};
 };
 
+bool has_sources(const CommonOptions& common) {
+  return !common.sources.empty() || std::any_of(common.listed.begin(), common.listed.end(),
+                                                [](const ListedStore& store) { return !store.sources.empty(); });
+}
+
 void add_sources(const SourceArguments& given, RelayArguments& arguments, Session& session) {
   CommonOptions& common = session.common;
   if (!given.of_file) common.sources.clear();
@@ -89,9 +94,7 @@ void add_sources(const SourceArguments& given, RelayArguments& arguments, Sessio
   for (const ConfiguredSource& source : common.sources) warn_of_url(session.log(), source.url);
   // A source that belongs to no [[store]] needs a single store, and store_url() throws if there are several.
   if (!common.sources.empty()) (void)session.store_url();
-  const auto has_none = [](const ListedStore& store) { return store.sources.empty(); };
-  if (common.sources.empty() && std::all_of(common.listed.begin(), common.listed.end(), has_none))
-    throw ConfigError("--sources: there is no [[source]] section in --config");
+  if (!has_sources(common)) throw ConfigError("--sources: there is no [[source]] section in --config");
   // Without a name, each connection would get a database of its own.
   const auto name_memory = [](std::string& url, const std::string& name) {
     if (url == "memory:" || url.starts_with("memory:?")) url.insert(url.find(':') + 1, name);
@@ -192,6 +195,9 @@ Action define_relay(CLI::App& app, Session& session) {
   session.add_otlp_option(app);
   app.footer(kRelayExamples);
   return [arguments, sources, &session] {
+    if (!sources->of_file && has_sources(session.common))
+      session.log()(LogLevel::warning, "this relay does not read the sources of '" + session.common.config +
+                                           "'; add --sources, unless `waybill consume` reads them");
     if (sources->of_file || !sources->urls.empty()) add_sources(*sources, *arguments, session);
     return run_relay(*arguments, session);
   };

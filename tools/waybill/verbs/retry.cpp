@@ -18,7 +18,7 @@ namespace {
 
 constexpr const char* kRetryExamples =
     R"(Failed events, dead or not, go back to pending: due now, with a fresh budget. With a filter and without numbers
-every failed event that matches. A number, and --status dead, cover the dead deliveries of subscriptions too.
+every failed event that matches. The failed deliveries of subscriptions count too, unless --deliveries exclude.
 
 Exit status: 1 when one of the numbers is not there or not failed.
 

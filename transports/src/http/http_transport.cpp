@@ -265,6 +265,8 @@ Verdict HttpTransport::verdict_of(Batch& batch, const Ended& ended) const {
       break;
     case Blames::endpoint:
       address.closed = true;
+      verdict.outcome.never_counts = true;
+      verdict.outcome.in_doubt = address.events == 1;
       break;
     case Blames::host:
       batch.failures = kEnough;

@@ -59,6 +59,7 @@ AckResult AckServer::deliver(std::vector<AckItem> items, std::int64_t first_sequ
     result.lacked_time = result.lacked_time || (taken > before && left < budget / 2) || is_delivery_interrupted();
     if (left <= Duration{0} || is_delivery_interrupted()) break;
   }
+  result.lacked_time = result.lacked_time || batch_->caught_up_at > deadline - budget / 2;
   result.away = who_is_away();
   for (std::size_t index = 0; index < batch_->items.size(); ++index) result.delivered.push_back(is_delivered(index));
   for (const auto& [name, peer] : peers_) {
@@ -165,6 +166,9 @@ void AckServer::on_ack(const std::string& identity, const AckMessage& ack) {
   if (peer == peers_.end() || !batch_ || ack.epoch != epoch_) return;
   peer->second.heard = SteadyClock::now();
   peer->second.moved_at = peer->second.heard;
+  if (ack.upto > peer->second.acknowledged && ack.upto < batch_->first_sequence)
+    batch_->caught_up_at = peer->second.heard;
+  peer->second.acknowledged = std::max(peer->second.acknowledged, ack.upto);
   const auto size = static_cast<std::int64_t>(batch_->items.size());
   const std::int64_t from = std::max(ack.from - batch_->first_sequence, std::int64_t{0});
   const std::int64_t upto = std::min(ack.upto - batch_->first_sequence, size - 1);

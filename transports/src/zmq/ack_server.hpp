@@ -58,12 +58,15 @@ class AckServer {
     std::vector<State> states{};          ///< of the batch
     std::size_t next{0};                  ///< the first item that was not acknowledged when it last came back,
     int returns{0};                       ///< … so many times without getting past it
+    std::int64_t acknowledged{0};         ///< the highest sequence
     std::optional<UnsentBytes> unsent{};  ///< of its connection
   };
   struct Batch {
     std::vector<AckItem> items;
     std::int64_t first_sequence{0};
     SteadyClock::time_point started{};
+    /// When a subscriber last got further with earlier batches, which it has to work through before this one.
+    SteadyClock::time_point caught_up_at{};
   };
 
   void run();

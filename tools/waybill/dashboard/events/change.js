@@ -33,7 +33,7 @@ async function bound(verb, answer, subscription) {
   const { by_status: now, subscriptions = [] } = await ask("stats");
   const its = subscriptions.find(({ name }) => name === subscription)?.figures;
   if (its) return its.retrying + its.dead + (verb === "cancel" ? its.waiting : 0);
-  const deliveries = subscriptions.reduce((sum, { figures }) => sum + figures.dead, 0);
+  const deliveries = subscriptions.reduce((sum, { figures }) => sum + figures.dead + figures.retrying, 0);
   return now.failed + deliveries + (verb === "retry" ? 0 : now.pending);
 }
 
@@ -48,6 +48,12 @@ async function change(verb, target, most, told) {
 }
 
 const names = (numbers) => [...numbers.slice(0, kNamed), ...(numbers.length > kNamed ? ["…"] : [])].join(", ");
+
+const conditions = (filter = {}) =>
+  Object.entries(filter)
+    .filter(([name]) => !["subscription", "deliveries"].includes(name))
+    .map(([name, value]) => `${name}: ${value}`)
+    .join(", ");
 
 function questionOf(verb, answer) {
   const { changed, more, refused, left_out } = answer;
@@ -70,7 +76,7 @@ export function confirmChange(verb, target, done, group) {
   const question = h("p", { id: "question", role: "status" }, t("counting"));
   const reason = h("input", { id: "reason", maxlength: 200, autocomplete: "off" });
   const go = h("button", { class: isFinal ? "danger" : "primary", disabled: true }, t(`${verb}_title`));
-  const about = target.event_no ? names(target.event_no) : group?.name;
+  const about = target.event_no ? names(target.event_no) : (group?.name ?? conditions(target.filter));
   const subscription = target.subscription ?? target.filter?.subscription;
   const content = [
     question,
@@ -80,6 +86,8 @@ export function confirmChange(verb, target, done, group) {
     isFinal && !subscription && [h("label", { for: "reason" }, t("reason_why")), reason],
   ];
   const { back, fail } = openDialog(t(`${verb}_title`), content, go, submit);
+  // A tap on a button also leaves a field of the filter, and then the question would be about the list before.
+  addEventListener("hashchange", () => back.click(), { once: true });
   let most = 0;
 
   async function submit() {

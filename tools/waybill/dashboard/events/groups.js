@@ -36,7 +36,8 @@ function groupTable({ page, values, filter, done }) {
   };
   const retry = (/** @type {Group} */ one) => {
     const about = { name: named(one.reason), count: one.count };
-    const onclick = () => confirmChange("retry", { filter: { ...filter, ...chosen(one) } }, done, about);
+    const own = one.subscription ? {} : { deliveries: "exclude" };
+    const onclick = () => confirmChange("retry", { filter: { ...filter, ...chosen(one), ...own } }, done, about);
     return h(
       "button",
       { type: "button", onclick, "data-key": `retry ${one.group}` },

@@ -16,7 +16,7 @@ import { amount, count, t } from "./texts.js";
 const kTrend = 60_000; // ms that the backlog's trend is taken over
 const kMinutes = 10_000; // ms between two looks at the timeline
 const kDays = 60_000;
-const kStuck = ["no_relay", "down", "paused", "blocked", "stale_lease", "no_route"];
+const kStuck = ["no_relay", "down", "failing", "paused", "blocked", "stale_lease", "no_route"];
 
 /** Adds up a number over all subscriptions. */
 const ofSubscriptions = ({ subscriptions = [] }, read) =>

@@ -14,7 +14,8 @@ import { count, t } from "./texts.js";
  * @typedef {{since: string, by: string, reason: string, down_since?: string}} Pause
  * @typedef {{route: string, pattern: string, backlog: number, status: string, destination: string, since: ?string,
  *   next_try: ?string, last_error: ?string, last_error_time: ?string, advice: ?string, endpoints_paused?: number,
- *   paused: ?Pause, subscription?: string}} Route A subscription has its name in place of a route and a pattern.
+ *   failing_since?: string, success_percent?: number, paused: ?Pause, subscription?: string}} Route A subscription has
+ *   its name in place of a route and a pattern.
  * @typedef {{pattern?: string, subscription?: string}} Named
  * @typedef {(text: string) => void} Done
  */
@@ -29,9 +30,11 @@ const note = (/** @type {unknown[]} */ ...children) => h("div", { class: "faint"
 
 /**
  * Shows the status of a route or a subscription. A pause with `down_since` is Waybill's own, and ends by itself.
- * @param {{status: string, paused: ?Pause, since: ?string, next_try?: ?string, endpoints_paused?: number}} destination
+ * @param {{status: string, paused: ?Pause, since: ?string, next_try?: ?string, endpoints_paused?: number,
+ *   failing_since?: ?string, success_percent?: ?number}} destination
  */
-export function destinationState({ status, paused, since, next_try, endpoints_paused }) {
+export function destinationState(destination) {
+  const { status, paused, since, next_try, endpoints_paused, failing_since, success_percent } = destination;
   if (paused) {
     const why = paused.down_since
       ? [h("div", {}, badge("down"), " ", lasting(paused.down_since)), note(t("paused_while_down"))]
@@ -41,7 +44,8 @@ export function destinationState({ status, paused, since, next_try, endpoints_pa
   return [
     badge(status),
     " ",
-    since && lasting(since),
+    since ? lasting(since) : status === "failing" && failing_since && lasting(failing_since),
+    !since && typeof success_percent === "number" && note(t("success_percent", { n: success_percent })),
     next_try && note(t("next_try"), " ", relative(next_try)),
     endpoints_paused && note(t("endpoints_down", { n: endpoints_paused })),
   ];

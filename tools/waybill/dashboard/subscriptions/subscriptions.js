@@ -13,7 +13,8 @@ import { count, t } from "./texts.js";
 
 /**
  * @typedef {{waiting: number, retrying: number, dead: number, oldest_age_s: ?number, delivered: number,
- *   expired: number, lost: number, down_since: ?string, last_error: ?string, last_error_time: ?string}} Figures
+ *   expired: number, lost: number, down_since: ?string, last_error: ?string, last_error_time: ?string,
+ *   failing_since: ?string, success_percent: ?number}} Figures
  * @typedef {{name: string, to: string, configured: boolean, signed: boolean, figures: ?Figures, status?: string,
  *   paused: ?import("./routes.js").Pause} & Record<string, unknown>} Subscription
  * @typedef {(text: string) => void} Done
@@ -34,8 +35,9 @@ function wanted(/** @type {Subscription} */ subscription) {
 function state(/** @type {Subscription} */ { paused, figures, status }) {
   if (!figures && !paused) return "–";
   const since = figures?.down_since ?? null;
+  const reached = status === "no_relay" ? status : figures?.failing_since ? "failing" : "up";
   return [
-    ...destinationState({ status: since ? "down" : status === "no_relay" ? status : "up", paused, since }),
+    ...destinationState({ ...figures, status: since ? "down" : reached, paused, since }),
     figures?.last_error_time && note(relative(figures.last_error_time), ": ", figures.last_error),
   ];
 }

@@ -1,0 +1,95 @@
+"""A receiver that can be reached, but refuses all events or just one, as the command and the relay's log show it."""
+
+import json
+import unittest
+
+from server import WAYBILL, Receiver, Reply
+from world import World, event, eventually
+
+STORE = "sqlite:events.db"
+
+
+class Failing(unittest.TestCase):
+    def setUp(self):
+        self.world = World()
+        self.addCleanup(self.world.close)
+
+    def say(self, *words, status=0):
+        return self.world.waybill(*words, status=status).stdout
+
+    def relay(self, *words):
+        with open(self.world.folder / "log", "a") as log:
+            return self.world.start(WAYBILL, "relay", "--store", STORE, "--poll", "50ms", *words, stderr=log)
+
+    def log(self):
+        return (self.world.folder / "log").read_text()
+
+    def fail_and_recover(self, receiver, words, destination):
+        """`destination` picks the route or the subscription from `stats --json`."""
+        def state():
+            found = destination(json.loads(self.say("stats", "--json")))
+            return found and (found[0]["status"], found[0].get("figures", found[0]).get("success_percent"))
+
+        receiver.status, receiver.text = 500, "pool exhausted"
+        relay = self.relay("--retry", "1h", *words)
+        self.world.put([event(1)])
+        eventually(lambda: state() == ("up", 0), state)
+        self.assertIn("did not take an event: HTTP 500", self.log())
+        self.world.put([event(2), event(3)])
+        eventually(lambda: state() == ("failing", 0), state)
+        self.assertIn("is failing: HTTP 500: pool exhausted", self.log())
+        self.assertRegex(self.say("check"), "is failing for .*pool exhausted -> .*retry .*--status failed")
+        eventually(lambda: "WAYBILL WARNING" in self.say("check", "--down-warn", "1s", status=None))
+        self.assertIn("is failing for", self.say("doctor", "--strict", status=1))
+        self.assertIn("is failing for", self.say("show", "E2"))
+
+        relay.terminate()
+        relay.wait()
+        self.relay("--retry", "1h", *words)
+        eventually(lambda: state() == ("failing", 0), state)
+        receiver.status = 204
+        self.assertRegex(self.say("retry", "--all"), "^3 (events|deliveries) requeued")
+        eventually(lambda: state() == ("up", 100), state)
+        self.assertNotIn("failing", self.say("check"))
+
+    def test_a_route_that_takes_nothing_is_failing(self):
+        with Receiver() as receiver:
+            self.fail_and_recover(receiver, ("--to", receiver.url), lambda stats: stats["routes"])
+
+    def test_a_subscription_that_takes_nothing_is_failing(self):
+        with Receiver() as receiver:
+            self.say("subscriptions", "add", "crm", "--to", receiver.url + "/", "--retry", "1h")
+            self.fail_and_recover(receiver, ("--allow-destination", receiver.url + "/*"),
+                                  lambda stats: stats["subscriptions"])
+
+    def test_retry_takes_deliveries_that_are_not_dead_yet_unless_told_otherwise(self):
+        self.say("subscriptions", "add", "crm", "--to", "exec:false", "--retry", "1h")
+        self.world.put([event(1), event(2)])
+        self.say("relay", "--allow-destination", "exec:false", "--drain")
+        for words, said in ((["--all"], "2 deliveries"), (["--status", "failed"], "2 deliveries"),
+                            (["E1"], "1 delivery"), (["--status", "dead"], "0 events"),
+                            (["--all", "--deliveries", "exclude"], "0 events")):
+            self.assertEqual(self.say("retry", "--dry-run", *words), f"{said} would be requeued\n")
+
+    def test_one_event_whose_status_pauses_the_receiver_holds_up_no_other(self):
+        def answer(request):
+            is_bad = request.headers["ce-id"] == "E" + request.path[1:]
+            return Reply(int(request.path[1:]), headers={"Location": "/"}) if is_bad else 204
+
+        statuses = 301, 401, 404, 410, 429
+        with Receiver(answer) as receiver:
+            (self.world.folder / "a.toml").write_text("".join(
+                f'[[route]]\nmatch = "t{status}"\nto = "{receiver.url}/{status}?gone_pause=1s&wait_on=404"\n'
+                'breaker = "200ms"\n' for status in statuses))
+            self.relay("--config", "a.toml")
+            self.world.put([event(status, topic=f"t{status}") for status in statuses])
+            eventually(lambda: len({request.path for request in receiver.requests}) == len(statuses))
+            self.world.put([event(1000 * n + status, topic=f"t{status}") for n in (1, 2, 3) for status in statuses])
+            eventually(lambda: len(self.world.lines("list", "--status", "succeeded")) == 3 * len(statuses), self.log)
+            for status in statuses:
+                eventually(lambda n=status: f"takes other events, but not E{n}: HTTP {n}" in self.log(), self.log)
+            self.assertEqual({one["retry_count"] for one in self.world.lines("list")}, {0})
+
+
+if __name__ == "__main__":
+    unittest.main()
