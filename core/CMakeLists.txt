@@ -12,7 +12,8 @@ waybill_sources_in(waybill_core src/relay batch_scheduler blame breaker death_ru
   stop_on_signals)
 waybill_sources_in(waybill_core src/admin activity cause counts cures explain_event failure_groups health holdups losses
   manual_change search)
-waybill_sources_in(waybill_core src/control json_note relay_list route_commands route_history route_state source_notes)
+waybill_sources_in(waybill_core src/control json_note known_sources relay_list route_commands route_history route_state
+  source_notes)
 waybill_sources_in(waybill_core src/service background_maintenance periodic_task predecessors relay_service
   route_share shared_destination source_threads status_writer store_plan store_service store_supervisor)
 waybill_sources_in(waybill_core src/subscriptions deliveries expiry fan_out fan_out_record history inspection queue records

@@ -37,6 +37,16 @@ std::string format_short(Timestamp time) {
   return text;
 }
 
+std::string format_size(std::uint64_t bytes) {
+  const char* unit = " B";
+  for (const char* larger : {" kB", " MB", " GB", " TB"}) {
+    if (bytes < 10'000) break;
+    bytes /= 1000;
+    unit = larger;
+  }
+  return std::to_string(bytes) + unit;
+}
+
 std::string counted(std::uint64_t count, std::string_view noun) {
   return std::to_string(count) + " " + std::string{noun} + (count == 1 ? "" : "s");
 }

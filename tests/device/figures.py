@@ -12,7 +12,7 @@ KINDS = ("stdout", "zmq+pub", "zmq+ack")
 
 
 def of_device():
-    yield "program, MB", os.path.getsize(WAYBILL) / MB, 2
+    yield "program, MB", os.path.getsize(WAYBILL) / MB, 2.1
     with contextlib.ExitStack() as stack:
         relays = idle_relays(stack, KINDS)
         time.sleep(3)

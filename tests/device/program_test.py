@@ -15,7 +15,7 @@ from pathlib import Path
 
 from rig import MB, PATIENCE, WAYBILL, Rig, eventually, idle_relays, memory
 
-LARGEST = 2 * MB
+LARGEST = 2.1 * MB
 
 
 class DeviceProgram(unittest.TestCase):

@@ -273,8 +273,8 @@ class Monitoring(Watched):
 
     @staticmethod
     def labels_in(pages):
-        """The labels of each series' name. A broker that is down reports no number of waiting messages."""
-        found = {"waybill_source_lag_messages": {"source": None}}
+        """The labels of each series' name. A broker that is down reports no waiting messages, and has no log."""
+        found = {f"waybill_source_{name}": {"source": None} for name in ("lag_messages", "lag_bytes", "held_bytes")}
         for name, labels, _ in samples("".join(pages.values())):
             found.setdefault(name, {}).update(labels)
         return found

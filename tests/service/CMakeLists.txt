@@ -17,6 +17,7 @@ waybill_test(service QUICK LIBS waybill::backends SOURCES
   retention_test.cpp
   search_test.cpp
   service_fixture.cpp
+  source_state_test.cpp
   status_test.cpp
   succession_test.cpp
   text_test.cpp

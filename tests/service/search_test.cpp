@@ -30,6 +30,16 @@ class Searching : public WatchedStore {
 
 }  // namespace
 
+TEST_CASE_METHOD(Searching, "a search looks into the payloads of the newest 10,000 events that its filter leaves") {
+  std::vector<NewEvent> events = make_events("e", 10'001);
+  for (const std::size_t at : {0U, 1U, 10'000U}) events[at].event_payload = R"({"customer":"Ada Lovelace"})";
+  events[0].topic = "old";
+  (void)plain->append(events);
+  CHECK(found({{"in_payload", "ada lo"}}) == Numbers{"e2", "e10001"});
+  CHECK(found({{"in_payload", "ada lo"}, {"topic", "old"}}) == Numbers{"e1"});
+  CHECK(found({{"in_payload", "babbage"}}).empty());
+}
+
 TEST_CASE_METHOD(Searching, "a condition that is wrong is refused, and never finds all events or none") {
   record_routes({"order.*"});
   const std::pair<Parameters, const char*> refusals[] = {

@@ -19,6 +19,7 @@ add_executable(waybill_command
   daemon/listen_check.cpp
   daemon/reload.cpp
   main.cpp
+  output/check_report.cpp
   output/daily.cpp
   output/health_report.cpp
   output/json_text.cpp
@@ -76,6 +77,8 @@ if(WAYBILL_WITH_SERVE)
     api/read.cpp
     api/service.cpp
     api/survey.cpp
+    relay/check_page.cpp
+    relay/relay_dashboard.cpp
     relay/relay_monitor.cpp
     verbs/serve.cpp)
   target_compile_definitions(waybill_command PRIVATE WAYBILL_WITH_SERVE=1)
@@ -160,7 +163,7 @@ target_link_libraries(waybill_command PRIVATE
   CLI11::CLI11 tomlplusplus::tomlplusplus spdlog::spdlog_header_only nlohmann_json::nlohmann_json)
 # All verbs are cold: they leave the work for each event to the libraries, and CLI11 takes long to optimise.
 waybill_cold_sources(waybill_command config/ daemon/ relay/ store/ subscriptions verbs/ main.cpp session.cpp
-  "api/(audit|control|operate|pages|survey)" "output/(daily|health_report|route_json)")
+  "api/(audit|control|operate|pages|survey)" "output/(check_report|daily|health_report|route_json)")
 # As options they stand before the command's own objects, so that the optimised copies of inline functions are kept.
 foreach(library IN ITEMS core backends transports)
   target_link_options(waybill_command PRIVATE "$<$<CONFIG:Release>:$<TARGET_OBJECTS:waybill_${library}_hot>>")

@@ -186,6 +186,10 @@ LogBatch LogReader::read(Duration wait, std::size_t most_bytes) {
     checked_at_ = steady_time();
     has_unchecked_rows_ = false;
   }
+  if (!looked_at_ || steady_time() - *looked_at_ >= kCheckEvery) {
+    server_time_ = look_at_end();
+    looked_at_ = steady_time();
+  }
   Duration until = steady_time() + wait;
   while (!batch_.is_milestone && batch_.rows.size() < options_.settings.in_flight && batch_bytes_ < most_bytes) {
     const Duration now = steady_time();
@@ -208,9 +212,18 @@ LogBatch LogReader::read(Duration wait, std::size_t most_bytes) {
     position_.table = tables_.label();
   }
   batch_.trouble = trouble_;
+  batch_.lag = measure_lag();
   batch_.position = returned_ = position_.text();
   batch_bytes_ = 0;
   return std::exchange(batch_, {});
+}
+
+LogLag LogReader::measure_lag() {
+  LogLag measured = lag();
+  measured.is_behind = measured.is_behind || table_read_.has_value();
+  if (const Timestamp commit = last_commit(); commit != Timestamp{} && !table_read_)
+    measured.age = std::max(Duration{0}, server_time_ + (steady_time() - looked_at_.value_or(Duration{})) - commit);
+  return measured;
 }
 
 void LogReader::read_table(TableRead::Snapshot snapshot, std::string gap_condition) {

@@ -42,6 +42,12 @@ class LogReader : public ILogReader {
   virtual bool note_place() = 0;
   /// Runs a statement on connection_, which keeps the lock alive. Throws if the log no longer shows the table.
   virtual void check() = 0;
+  /// Asks the server where its log ends now. Returns the server's time.
+  virtual Timestamp look_at_end() = 0;
+  /// Compares the stream's place with that end, without asking the server. LogLag::age is left to the caller.
+  [[nodiscard]] virtual LogLag lag() const = 0;
+  /// Returns the time of the last commit that the stream has brought, or the epoch if there was none.
+  [[nodiscard]] virtual Timestamp last_commit() const = 0;
   /// Lets the server discard its log before this position.
   virtual void release(const LogPosition& /*safe*/) {}
   /// Returns whether a reader that signs off is to read on to the end of the log. If so, that end is what note_place()
@@ -94,6 +100,7 @@ class LogReader : public ILogReader {
   void require_no_earlier_slot();
   void follow_other_table();
   void read_table_row();
+  [[nodiscard]] LogLag measure_lag();
   bool push(LogTable& table, std::span<const Value> values, MappedRow row, Timestamp written);
   void check_zone(LogTable& table, const MappedRow& row, std::optional<Timestamp> committed);
   void follow_delayed_rows();
@@ -111,6 +118,8 @@ class LogReader : public ILogReader {
   Timestamp committed_{};
   std::uint64_t ordinal_{0};  ///< The number of the last row within its transaction.
   Duration checked_at_{steady_time()};
+  std::optional<Duration> looked_at_;  ///< When look_at_end() was last called,
+  Timestamp server_time_{};            ///< and what it returned.
   bool has_unchecked_rows_{false};
   bool is_streaming_{false};
   bool has_warned_of_zone_{false};

@@ -3,6 +3,7 @@
 // waybill/backends/log.hpp opens one, and waybill/transports/sources.hpp makes a source of it.
 
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <span>
@@ -30,6 +31,14 @@ struct LogRow {
   std::string place{};  ///< The text is the same whenever the row is read, and no other row has it.
 };
 
+/// How far a reader is from the end of the log, as it was a few seconds ago.
+struct LogLag {
+  bool is_behind{false};
+  std::optional<Duration> age{};              ///< The age of the last commit that was read, by the server's clock.
+  std::optional<std::uint64_t> bytes{};       ///< So much log is unread, with the changes of other tables.
+  std::optional<std::uint64_t> held_bytes{};  ///< So much log the server keeps for this reader.
+};
+
 struct LogBatch {
   std::vector<LogRow> rows{};           ///< The rows are in the order of their commits.
   std::string position{};               ///< A reader that starts here goes on behind these rows.
@@ -38,6 +47,7 @@ struct LogBatch {
   bool is_milestone{false};             ///< The position is to be saved before more is read, as the first one is.
   std::vector<std::string> warnings{};  ///< Each is a sentence for the source's log.
   std::string trouble{};                ///< Says why new commits do not reach this server's log, or is empty.
+  std::optional<LogLag> lag{};          ///< The lag behind these rows is not set if the reader can't measure it.
 };
 
 /// Who reads, and for which store.

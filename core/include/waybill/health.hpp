@@ -1,6 +1,6 @@
 #pragma once
-// How a store's routes and subscriptions are doing, and what is stuck. `waybill stats`, `check`, `doctor` and the
-// dashboard all show this. It is read from what relays have recorded, so no destination is contacted.
+// How a store's sources, routes and subscriptions are doing, and what is stuck. `waybill stats`, `check`, `doctor` and
+// the dashboard all show this. It is read from what relays have recorded, so no destination is contacted.
 
 #include <cstdint>
 #include <functional>
@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "waybill/detail/route_state.hpp"
+#include "waybill/source_state.hpp"
 #include "waybill/subscription.hpp"
 
 namespace waybill {
@@ -80,7 +81,7 @@ struct Problem {
     paused,          ///< An operator has paused a destination.
     dead,            ///< Events, or the deliveries of one subscription, are not tried again by themselves.
     source_failing,  ///< A source takes nothing, or nothing from a part of its messages.
-    source_lagging,  ///< A source has not caught up for a minute or more.
+    source_lagging,  ///< A source is behind by a minute or more.
     relay_conflict,  ///< A write-once relay and another one can take the same events, and do not share partitions.
     blocked,         ///< Events wait behind one of their aggregate that is dead, or waits for a time.
     stale_lease,     ///< A relay that seems to be gone holds events, their partition or a subscription, `until` then.
@@ -88,6 +89,7 @@ struct Problem {
     table,           ///< Another program's changes or rows keep events from being delivered properly.
     lost,            ///< Events or messages were dropped or lost lately.
     failing,         ///< A destination can be reached, but takes no events.
+    source_unread,   ///< Nobody has read a source of the store for a minute or more.
     not_due,         ///< The event is scheduled, or waits for its next attempt.
     behind,          ///< An earlier event of its aggregate has to go first, and is due.
     in_progress,     ///< A relay is delivering the event.
@@ -123,12 +125,18 @@ struct StoreHealth {
   std::size_t relays{0};                           ///< So many are listed as running.
   std::vector<Problem> problems{};                 ///< The list is empty if nothing is stuck.
   std::vector<Explanation> waits{};                ///< Destinations wait for these reasons too, which are no faults.
+  std::vector<SourceState> sources{};
 };
 
 /// Reads the present state of destinations, relays and sources, which costs little in a store of any size. `routes`
 /// replaces the routes that the relays have recorded, unless it is empty. Throws StorageError.
 [[nodiscard]] StoreHealth read_health(IEventRepository& store, const StoreCounts& counts,
                                       std::vector<RouteState> routes = {});
+/// Does the same, and expects the sources of these names to be read, beside those that the store remembers.
+[[nodiscard]] StoreHealth read_health(IEventRepository& store, const StoreCounts& counts,
+                                      std::vector<RouteState> routes, std::span<const std::string> sources);
+/// Describes a source that is unread, lagging or failing, however briefly. read_health() includes the faults.
+[[nodiscard]] Problem problem_of(const SourceState& source, Timestamp now);
 
 /// Returns why events wait for one of the health's destinations, the faults first.
 [[nodiscard]] std::vector<Explanation> explain_destination(const StoreHealth& health,

@@ -16,13 +16,15 @@ namespace waybill {
 struct SourceStatus {
   std::string name{};     ///< Its name in logs, metrics and `waybill who`.
   std::string trouble{};  ///< Why it takes nothing, or nothing from a part of its messages. Empty while all is well.
-  std::optional<std::uint64_t> lag{};  ///< The messages that wait for it, where the broker tells that.
-  Duration behind_for{0};              ///< The time since it last had taken all that there was; 0 while it keeps up.
-  std::uint64_t taken{0};              ///< New events.
-  std::uint64_t repeated{0};           ///< Events that were dropped because they had come before.
-  std::uint64_t dead{0};               ///< Messages that gave no event, and are kept as dead events.
-  std::uint64_t lost{0};               ///< Messages that the broker discarded before they were taken.
-  std::uint64_t uncounted_losses{0};   ///< Losses for which the broker gave no number of messages.
+  std::optional<std::uint64_t> lag{};         ///< The messages that wait for it, where the broker tells that.
+  Duration behind_for{0};                     ///< What has come in this time may be unread; 0 while it keeps up.
+  std::uint64_t taken{0};                     ///< New events.
+  std::uint64_t repeated{0};                  ///< Events that were dropped because they had come before.
+  std::uint64_t dead{0};                      ///< Messages that gave no event, and are kept as dead events.
+  std::uint64_t lost{0};                      ///< Messages that the broker discarded before they were taken.
+  std::uint64_t uncounted_losses{0};          ///< Losses for which the broker gave no number of messages.
+  std::optional<std::uint64_t> lag_bytes{};   ///< The bytes of a database's log that it has not read yet.
+  std::optional<std::uint64_t> held_bytes{};  ///< The bytes of log that PostgreSQL keeps for its slot.
 };
 
 /// One run of a source. run() is called once; stop() and status() may be called from any thread at any time.

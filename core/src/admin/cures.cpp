@@ -70,6 +70,9 @@ class CureWriter {
         return "do what the source says, or check its URL and its broker or database; it keeps trying";
       case source_lagging:
         return "messages come faster than they are stored: check the store's load, or add a consumer";
+      case source_unread:
+        return "start the relay or `waybill consume` that reads it; " +
+               command("consume", "--forget " + shell_word(problem_.name)) + " if it is no longer in use";
       case blocked:
         return send_now() + " makes that event due now, `waybill cancel` gives it up; then the others follow";
       case stale_lease:

@@ -5,9 +5,9 @@
 #include <functional>
 
 #include "admin/holdups.hpp"
+#include "control/known_sources.hpp"
 #include "subscriptions/inspection.hpp"
 #include "waybill/detail/route_commands.hpp"
-#include "waybill/detail/source_notes.hpp"
 #include "waybill/detail/with_subscriptions.hpp"
 #include "waybill/detail/wording.hpp"
 
@@ -16,7 +16,6 @@ namespace {
 
 using DestinationStatus = DestinationHealth::Status;
 
-constexpr Duration kLongLag = std::chrono::minutes{1};  // A source falls behind for a moment with every burst.
 constexpr Duration kLossesTold = std::chrono::hours{24};
 
 /// Returns false if the whole backlog waits for a later time, so that a relay would leave it too.
@@ -84,21 +83,6 @@ void add_holdups_of_subscriptions([[maybe_unused]] IEventRepository& store,
         if (one.name == condition.stats.subscription.name) situation.add_holdups(condition, one, health.problems);
 }
 
-void add_problem(const ListedSource& source, Timestamp now, std::vector<Problem>& problems) {
-  if (source.trouble.find(kAnotherReader) != std::string::npos) return;
-  Problem problem{Problem::Kind::source_failing, source.name, {}, source.behind_since, source.lag.value_or(0)};
-  problem.reason = source.trouble;
-  problem.detail = "source " + source.name + " is failing: " + source.trouble;
-  if (source.trouble.empty()) {
-    const Duration lasts = age_of(source.behind_since.value_or(now), now);
-    if (lasts < kLongLag) return;
-    problem.kind = Problem::Kind::source_lagging;
-    problem.detail = "source " + source.name + " is lagging for " + format_age(lasts) +
-                     (source.lag ? ", by " + counted(*source.lag, "message") : "");
-  }
-  problems.push_back(std::move(problem));
-}
-
 /// A relay is named with the first one that it conflicts with, so that the list does not grow with the pairs.
 void add_conflicts(const std::vector<ListedRelay>& relays, std::vector<Problem>& problems) {
   for (auto late = relays.begin(); late != relays.end(); ++late)
@@ -119,10 +103,10 @@ std::string_view to_string(DestinationStatus status) noexcept {
 }
 
 std::string_view to_string(Problem::Kind kind) noexcept {
-  constexpr std::array kNames{"no_relay",       "relay_lost",     "down",           "paused",  "dead",
-                              "source_failing", "source_lagging", "relay_conflict", "blocked", "stale_lease",
-                              "no_route",       "table",          "lost",           "failing", "not_due",
-                              "behind",         "in_progress",    "partition",      "rate",    "queued"};
+  constexpr std::array kNames{
+      "no_relay",       "relay_lost", "down",        "paused",      "dead",      "source_failing", "source_lagging",
+      "relay_conflict", "blocked",    "stale_lease", "no_route",    "table",     "lost",           "failing",
+      "source_unread",  "not_due",    "behind",      "in_progress", "partition", "rate",           "queued"};
   static_assert(kNames.size() == static_cast<std::size_t>(Problem::Kind::queued) + 1);
   return kNames[static_cast<std::size_t>(kind)];
 }
@@ -165,7 +149,21 @@ std::vector<Problem> dead_problems(const StoreCounts& counts) {
   return problems;
 }
 
+Problem problem_of(const SourceState& source, Timestamp now) {
+  Problem problem{Problem::Kind::source_lagging, source.name, {}, source.since, source.lag.value_or(0)};
+  if (source.status == SourceState::Status::failing) problem.kind = Problem::Kind::source_failing;
+  if (source.status == SourceState::Status::unread) problem.kind = Problem::Kind::source_unread;
+  problem.reason = source.trouble;
+  problem.detail = "source " + source.name + " is " + status_text(source, now);
+  return problem;
+}
+
 StoreHealth read_health(IEventRepository& store, const StoreCounts& counts, std::vector<RouteState> routes) {
+  return read_health(store, counts, std::move(routes), {});
+}
+
+StoreHealth read_health(IEventRepository& store, const StoreCounts& counts, std::vector<RouteState> routes,
+                        std::span<const std::string> sources) {
   admin::Situation situation(store, std::move(routes));
   const Timestamp now = situation.now();
   StoreHealth health;
@@ -194,11 +192,11 @@ StoreHealth read_health(IEventRepository& store, const StoreCounts& counts, std:
   add_holdups_of_subscriptions(store, situation, health);
   if (health.unroutable > 0U) health.problems.push_back(admin::unroutable_problem(backlog.back(), counts.is_sampled));
   for (Problem& problem : dead_problems(counts)) health.problems.push_back(std::move(problem));
-  for (const ListedRelay& relay : situation.relays()) {
-    if (!relay.running) continue;
+  for (const ListedRelay& relay : situation.relays())
     if (relay.delivers()) ++health.relays;
-    for (const ListedSource& source : relay.sources) add_problem(source, now, health.problems);
-  }
+  health.sources = read_sources(store, situation.relays(), sources);
+  for (const SourceState& source : health.sources)
+    if (source.is_fault(now)) health.problems.push_back(problem_of(source, now));
   for (const Finding& finding : counts.findings) health.problems.push_back(admin::table_problem(finding));
   for (Problem& loss : recent_losses(store, counts, kLossesTold)) health.problems.push_back(std::move(loss));
   return health;

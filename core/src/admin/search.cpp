@@ -19,7 +19,9 @@ namespace {
 using Input = SearchTerm::Input;
 
 constexpr std::size_t kMostSearched = 1'000'000;  // No request and no snapshot may last long.
-constexpr std::size_t kLongestPattern = 4000;     // No failure reason has more bytes.
+constexpr std::size_t kMostPayloads = 10'000;
+constexpr std::size_t kMostPayloadBytes = std::size_t{64} << 20U;
+constexpr std::size_t kLongestPattern = 4000;  // No failure reason has more bytes.
 
 /// Matches a text against any of several globs, ignoring the case of ASCII letters.
 class Patterns {
@@ -142,6 +144,32 @@ void search_deliveries(const Input& in) {
   (word == "include" ? in.search.with_deliveries : in.search.routes_only) = true;
 }
 
+void add_ids_with_payload(IEventRepository& store, const Search& search, Patterns& like, std::set<std::int64_t>& ids) {
+  Page page{.limit = 500, .newest_first = true, .after_id = {}, .max_bytes = kMostPayloadBytes / 16};
+  for (std::size_t count = 0, bytes = 0; count < kMostPayloads && bytes < kMostPayloadBytes;) {
+    page.limit = std::min(page.limit, kMostPayloads - count);
+    const std::vector<Event> events = query_search(store, search, page);
+    for (const Event& event : events) {
+      bytes += event.event_payload.size();
+      if (like(event.event_payload)) ids.insert(event.id);
+    }
+    if (!is_full(page, events)) return;
+    count += events.size();
+    page.after_id = events.back().id;
+  }
+}
+
+/// No index helps with payloads, so only the newest events that the store's filter leaves are read.
+void search_payloads(const Input& in) {
+  Patterns like(in.text, true);
+  std::set<std::int64_t> ids;
+  add_ids_with_payload(in.store, in.search, like, ids);
+  if (in.search.filter.dead == true || !in.search.filter.statuses.empty())
+    for (const std::string& name : failing_subscriptions(in.store, in.search))
+      add_ids_with_payload(in.store, {in.search.filter, {}, name}, like, ids);
+  in.search.tests.emplace_back([ids = std::move(ids)](const Glance& event) { return ids.contains(event.id); });
+}
+
 // Terms are applied in this order, and some rely on those before them.
 constexpr auto kSearchTerms = std::to_array<SearchTerm>({
     {"status", "--status", "STATUS:{pending,in_progress,succeeded,failed,cancelled,dead,due,expired,waiting}",
@@ -159,7 +187,7 @@ constexpr auto kSearchTerms = std::to_array<SearchTerm>({
     {"subscription", "--subscription", "NAME", "its deliveries, with their own status, failures and reason",
      [](const Input& in) { in.search.set_subscription(in.store, in.text); }},
     {"deliveries", "--deliveries", "include|exclude",
-     "whether the status dead covers the deliveries of subscriptions; by default it does, except for cancel",
+     "whether the status dead, and retry, cover the deliveries of subscriptions; by default they do, except for cancel",
      search_deliveries},
     {"search", "--search", "TEXT", "anywhere in number, type, aggregate, destination, trace id or reason",
      search_anywhere},
@@ -182,6 +210,8 @@ constexpr auto kSearchTerms = std::to_array<SearchTerm>({
      time_bound<&EventFilter::created_from>},
     {"created_until", "--until", "TIME", "created before", time_bound<&EventFilter::created_until>},
     {"min_retry_count", "--min-retries", "N", "failed at least so many times", search_retries},
+    {"in_payload", "--in-payload", "TEXT",
+     "anywhere in the payload; looks at the newest 10,000 events, and 64 MiB at most", search_payloads},
 });
 
 FoundEvents find_in_one(IEventRepository& store, const Search& search, const Page& page) {

@@ -85,10 +85,13 @@ ListedRelay relay_in(const nlohmann::json& entry, const std::string& file, Times
                     .started = time_at(entry, "started").value_or(Timestamp{})};
   for (const nlohmann::json& route : member_at(entry, "routes"))
     relay.routes.push_back({text_at(route, "route"), text_at(route, "pattern"), count_at(route, "workers")});
-  for (const nlohmann::json& source : member_at(entry, "sources"))
-    relay.sources.push_back({text_at(source, "source"), text_at(source, "trouble"),
-                             source.contains("lag") ? std::optional{count_at(source, "lag")} : std::nullopt,
-                             time_at(source, "behind_since")});
+  for (const nlohmann::json& source : member_at(entry, "sources")) {
+    const auto number = [&](const char* key) {
+      return source.contains(key) ? std::optional{count_at(source, key)} : std::nullopt;
+    };
+    relay.sources.push_back({text_at(source, "source"), text_at(source, "trouble"), number("lag"),
+                             time_at(source, "behind_since"), number("lag_bytes"), number("held_bytes")});
+  }
   relay.serves_subscriptions = !entry.contains("routes_only");
   relay.write_once = entry.contains("write_once");
   const std::optional<Timestamp> renewed = time_at(entry, "renewed");
@@ -119,6 +122,8 @@ nlohmann::json relay_entry(const ListedRelay& relay) {
     push_object(entry["sources"], {{"source", source.name},
                                    {"trouble", source.trouble},
                                    {"lag", source.lag, source.lag.has_value()},
+                                   {"lag_bytes", source.lag_bytes, source.lag_bytes.has_value()},
+                                   {"held_bytes", source.held_bytes, source.held_bytes.has_value()},
                                    {"behind_since", source.behind_since, source.behind_since.has_value()}});
   return entry;
 }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "admin/holdups.hpp"
+#include "control/known_sources.hpp"
 #include "waybill/write_once.hpp"
 
 namespace waybill {
@@ -13,12 +14,16 @@ namespace {
 std::string_view kind_of_error(std::string_view error) { return error.substr(0, error.find_first_of(":(")); }
 
 std::vector<ListedSource> listed_sources(const std::vector<SourceStatus>& sources, IEventRepository& store) {
-  std::vector<ListedSource> listed;
-  for (const SourceStatus& source : sources) {
-    listed.push_back({source.name, source.trouble, source.lag});
-    if (source.behind_for > Duration{0}) listed.back().behind_since = store.now() - source.behind_for;
-  }
-  return listed;
+  std::vector<ListedSource> all;
+  all.reserve(sources.size());
+  for (const SourceStatus& source : sources)
+    all.push_back(listed(source, source.behind_for > Duration{0} ? store.now() : Timestamp{}));
+  return all;
+}
+
+/// PostgreSQL frees its log by files of 16 MB, so a smaller change is not worth a write.
+bool holds_other_log(const SourceStatus& one, const SourceStatus& other) {
+  return one.held_bytes.value_or(0) >> 24U != other.held_bytes.value_or(0) >> 24U;
 }
 
 }  // namespace
@@ -40,7 +45,7 @@ void StatusWriter::open(IEventRepository& store) noexcept {
 std::optional<Duration> StatusWriter::look(IEventRepository& store, bool woken) noexcept {
   if (woken)
     for (ThrottledTask* task : {&states_, &counting_, &unroutable_, &others_, &holdup_search_}) task->want();
-  watch_sources();
+  watch_sources(store);
   sign(store);
   note_states(store);
   warn_unroutable(store);
@@ -64,7 +69,12 @@ void StatusWriter::close(IEventRepository& store) noexcept {
   note_states(store);
   warn_unroutable(store);
   note_history(store);
-  attempt(signing_, [&] { parts_.registration.leave(store); });
+  attempt(signing_, [&] {
+    // In this order no view finds a source unread without knowing since when.
+    if (!parts_.spares_flash && !parts_.plan.served.sources.empty())
+      remember_sources(store, parts_.sources.status(), true);
+    parts_.registration.leave(store);
+  });
 }
 
 void StatusWriter::attempt(ThrottledTask& task, const std::function<void()>& work) noexcept {
@@ -83,21 +93,24 @@ void StatusWriter::sign(IEventRepository& store) noexcept {
   if (parts_.spares_flash && !parts_.registration.writes_once()) return;
   attempt(signing_, [&] {
     signed_ = parts_.sources.status();
-    if (!parts_.registration.sign(store, listed_sources(signed_, store))) return;
-    noted_.clear();  // Other relays keep only the routes of those that are listed.
-    states_.want();
+    if (parts_.registration.sign(store, listed_sources(signed_, store))) {
+      noted_.clear();  // Other relays keep only the routes of those that are listed.
+      states_.want();
+    }
+    if (!parts_.spares_flash && !signed_.empty()) remember_sources(store, signed_, false);
   });
   if (parts_.registration.must_renew()) signing_.want();
 }
 
-// Trouble is written down at once. A lag that only changes its size waits for the next renewal.
-void StatusWriter::watch_sources() noexcept {
+// Trouble is written down at once. A lag waits for the next renewal, except in memory, where a write costs nothing.
+void StatusWriter::watch_sources(IEventRepository& store) noexcept {
   attempt(sources_, [&] {
     const std::vector<SourceStatus> sources = parts_.sources.status();
     for (std::size_t at = 0; at < signed_.size(); ++at) {
       const bool is_behind = sources[at].behind_for > Duration{0};
       if (sources[at].trouble != signed_[at].trouble) signing_.want_in(Duration{0});
-      if (is_behind || signed_[at].behind_for > Duration{0}) signing_.want();
+      if (!is_behind && signed_[at].behind_for == Duration{0} && !holds_other_log(sources[at], signed_[at])) continue;
+      store.store_traits().is_in_memory ? signing_.want_in(Duration{0}) : signing_.want();
     }
   });
   if (!parts_.plan.served.sources.empty()) sources_.want();

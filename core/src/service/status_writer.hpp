@@ -41,7 +41,7 @@ class StatusWriter {
  private:
   void attempt(ThrottledTask& task, const std::function<void()>& work) noexcept;
   void sign(IEventRepository& store) noexcept;
-  void watch_sources() noexcept;
+  void watch_sources(IEventRepository& store) noexcept;
   void note_states(IEventRepository& store) noexcept;
   [[nodiscard]] bool is_news(const RouteState& route, const DestinationState& noted) const;
   void note_history(IEventRepository& store) noexcept;

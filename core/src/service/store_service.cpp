@@ -4,6 +4,7 @@
 
 #include "relay/running.hpp"
 #include "service/predecessors.hpp"
+#include "waybill/detail/source_notes.hpp"
 #include "waybill/detail/wording.hpp"
 #include "waybill/owner.hpp"
 
@@ -181,7 +182,7 @@ void StoreService::describe(StoreStatus& status) const {
     status.total = runner_->total();
     return;
   }
-  const auto is_well = [](const SourceStatus& source) { return source.trouble.empty(); };
+  const auto is_well = [](const SourceStatus& source) { return source.trouble.empty() || stands_by(source.trouble); };
   if (std::none_of(status.sources.begin(), status.sources.end(), is_well)) status.problem = status.sources[0].trouble;
 }
 

@@ -275,17 +275,19 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The source {{ $labels.source }} is down"
-          action: "`waybill who` says whether its consumer runs, and gives the last error."
+          action: "`waybill stats` says whether anybody reads it, and gives the last error."
           runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillsourcedown
 
       - alert: WaybillSourceLagging
-        # The value begins at 0 again whenever the source has caught up, which may happen between two scrapes.
-        expr: max without (instance) (waybill_source_lag_seconds > 0 unless resets(waybill_source_lag_seconds[5m]) > 0)
+        # A small lag counts only if it never falls, since a source may catch up between two scrapes.
+        expr: >-
+          max without (instance) (waybill_source_lag_seconds > 300
+          or (waybill_source_lag_seconds > 0 unless resets(waybill_source_lag_seconds[5m]) > 0))
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "The source {{ $labels.source }} has been behind for {{ $value | humanizeDuration }}"
-          action: "`waybill who` shows how many messages wait, and any error."
+          summary: "The source {{ $labels.source }} is behind by {{ $value | humanizeDuration }}"
+          action: "`waybill stats` shows how much waits, and any error."
           runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillsourcelagging
 
       - alert: WaybillSourceLostMessages

@@ -370,10 +370,10 @@ tests:
               action: "`waybill check` names the lost events and the damaged file."
               runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillstoresalvaged
 
-  - name: a source that stays behind, and one that is behind at each scrape but catches up in between
+  - name: a source that stays behind though its lag goes up and down, and one that is a little behind at each scrape
     interval: 1m
     input_series:
-      - { series: 'waybill_source_lag_seconds{instance="a",source="slow"}', values: 0x10 60+60x20 }
+      - { series: 'waybill_source_lag_seconds{instance="a",source="slow"}', values: 0x10 60+60x6 400 600 500 700 720x10 }
       - { series: 'waybill_source_lag_seconds{instance="a",source="busy"}', values: 1+1x3 1+1x3 1+1x3 1+1x3 1+1x3 1+1x3 }
     alert_rule_test:
       - { eval_time: 20m, alertname: WaybillSourceLagging }
@@ -382,8 +382,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, source: slow }
             exp_annotations:
-              summary: "The source slow has been behind for 12m 0s"
-              action: "`waybill who` shows how many messages wait, and any error."
+              summary: "The source slow is behind by 12m 0s"
+              action: "`waybill stats` shows how much waits, and any error."
               runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillsourcelagging
 
   - name: a consumer that is gone, and one that has moved to another address
@@ -401,7 +401,7 @@ tests:
           - exp_labels: { severity: warning, source: gone }
             exp_annotations:
               summary: "The source gone is down"
-              action: "`waybill who` says whether its consumer runs, and gives the last error."
+              action: "`waybill stats` says whether anybody reads it, and gives the last error."
               runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillsourcedown
 
   - name: a route of which some addresses are down

@@ -13,6 +13,7 @@
 #include "server/access.hpp"
 #include "server/http_server.hpp"
 #include "server/store_pool.hpp"
+#include "session.hpp"
 #include "waybill/appender.hpp"
 #include "waybill/transports/confined.hpp"
 
@@ -27,7 +28,7 @@ using server::Role;
 /// What the endpoints work with. Thread-safe, all of it.
 struct Context {
   server::StorePool& stores;  ///< read and write
-  Appender& appender;         ///< one transaction for many requests
+  Appender* appender;         ///< one transaction for many requests; null where nobody has the role ingest
   server::StoreFigures& figures;
   bool payloads{true};   ///< false: event_payload and event_headers are not shown
   Audit& audit;          ///< is told each operation by hand
@@ -35,7 +36,13 @@ struct Context {
   std::size_t max_body;  ///< bytes, also of a body that is unpacked
   const TransportRegistry& transports;
   const AllowedDestinations& destinations;  ///< of subscriptions that are saved or tested here
+  std::string store;                        ///< its name for people, without secrets
 };
+
+/// Returns the value for Context::table.
+[[nodiscard]] std::string table_of(const Session& session);
+/// Returns the value for Context::store.
+[[nodiscard]] std::string store_title(const Session& session);
 
 /// One request that found its endpoint.
 struct Call {

@@ -252,7 +252,7 @@ std::shared_ptr<Intake> take(const Context& context, const HttpRequest& request,
     intake->answers = std::move(answers);
     written();
   };
-  return context.appender.try_submit(std::move(events), std::move(keep)) ? intake : nullptr;
+  return context.appender->try_submit(std::move(events), std::move(keep)) ? intake : nullptr;
 }
 
 bool is_stored(const Result& result) {

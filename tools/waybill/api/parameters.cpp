@@ -66,6 +66,8 @@ Search read_search(const Fields& parameters, const Context& context) {
   for (const SearchTerm& term : search_terms())
     for (const auto& one : parameters)
       if (one.first == term.parameter) terms.push_back(one);
+  // Matches would tell a hidden payload, letter by letter.
+  if (!context.payloads && read_text(parameters, "in_payload")) refuse("in_payload", "this server hides payloads");
   return context.stores.use([&](IEventRepository& store) {
     return make_search(store, terms, {false, read_search_time});
   });

@@ -253,6 +253,7 @@ HttpResponse session(const Context& context, const Call& call) {
       {"roles", std::move(roles)},
       {"manages", kWithSubscriptions ? Json(call.caller.may(Role::manage)) : Json{}},
       {"payloads", context.payloads},
+      {"store", context.store},
       {"table", context.table.empty() ? Json{} : Json(context.table)},
       {"version",
        WAYBILL_VERSION}}.dump(-1, ' ', false, Json::error_handler_t::replace));

@@ -112,6 +112,23 @@ HttpResponse answer_of(const Work& work) {
 
 }  // namespace
 
+std::string table_of(const Session& session) {
+  const Url store = session.store_url();
+  const std::string* given = store.option("table");
+  if (session.common.table) return {};
+  if (given == nullptr) return "biz_outbox_event";
+  return *given == "biz_message_event" ? *given : std::string{};
+}
+
+std::string store_title(const Session& session) {
+  if (!session.common.listed_as.empty()) return session.common.listed_as;
+  Url store = session.store_url();
+  store.user.clear();
+  store.password.reset();
+  std::erase_if(store.query, [](const auto& option) { return option.first != "table"; });
+  return store.to_string();
+}
+
 HttpResponse json_response(std::string body, unsigned status) {
   return {status, std::move(body) + "\n", "application/json", {{"Cache-Control", "no-store"}}};
 }

@@ -65,6 +65,18 @@ std::vector<ChosenSource> chosen_sources(const Session& store, std::span<const s
   return all;
 }
 
+std::vector<std::string> expected_sources(const Session& store) {
+  std::vector<std::string> names;
+  for (const ConfiguredSource& one : store.common.sources) {
+    try {
+      if (one.url.find("${") == std::string::npos) names.push_back(choose_source(one, {}).name);
+    } catch (const ConfigError&) {
+      continue;  // The relay says what is wrong with it.
+    }
+  }
+  return names;
+}
+
 std::vector<Source> sources_to_run(const Session& store, std::span<const std::string> urls,
                                    const BrokerSourceOptions& options) {
   std::vector<Source> sources;

@@ -34,6 +34,9 @@ struct ChosenSource {
 /// Returns ChosenSource::source() for each of chosen_sources().
 [[nodiscard]] std::vector<Source> sources_to_run(const Session& store, std::span<const std::string> urls,
                                                  const BrokerSourceOptions& options = {});
+/// Returns the names of the store's [[source]]s, which its health expects to be read. One whose URL can't be understood
+/// here, as when a variable is not set, is left out.
+[[nodiscard]] std::vector<std::string> expected_sources(const Session& store);
 /// Returns whether the URL is that of a database with a log, even if this build can't follow it.
 [[nodiscard]] bool names_log(std::string_view url);
 

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <functional>
 
+#include "waybill/detail/wording.hpp"
+
 namespace waybill::server {
 namespace {
 
@@ -25,18 +27,16 @@ std::vector<RouteStatus> stored_routes(const Figures& figures) {
   return routes;
 }
 
-/// Adds the sources of other processes. One whose process has crashed is down, unless another process reads it too.
-void add_stored_sources(const std::vector<ListedRelay>& relays, Timestamp now, std::vector<SourceStatus>& sources) {
-  for (const bool running : {true, false}) {
-    const auto known = static_cast<std::ptrdiff_t>(sources.size());
-    for (const ListedRelay& relay : relays)
-      for (const ListedSource& source : relay.sources) {
-        const auto is_it = [&](const SourceStatus& one) { return one.name == source.name; };
-        if (relay.running != running || std::any_of(sources.begin(), sources.begin() + known, is_it)) continue;
-        sources.push_back({source.name, running ? source.trouble : "its process has ended", source.lag,
-                           std::max(Duration{0}, now - source.behind_since.value_or(now))});
-      }
-  }
+/// Describes this process's sources as they are now, and those of other processes as the store has them.
+std::vector<SourceState> all_sources(const std::vector<SourceStatus>& own, const Figures* figures, Timestamp now) {
+  std::vector<SourceState> sources;
+  sources.reserve(own.size());
+  for (const SourceStatus& one : own) sources.push_back(state_of(one, now));
+  if (figures == nullptr) return sources;
+  for (const SourceState& stored : figures->sources)
+    if (std::none_of(own.begin(), own.end(), [&](const SourceStatus& one) { return one.name == stored.name; }))
+      sources.push_back(stored);
+  return sources;
 }
 
 void write_routes(const std::vector<RouteStatus>& routes, const Figures* figures, MetricsPage& page) {
@@ -63,19 +63,33 @@ void write_routes(const std::vector<RouteStatus>& routes, const Figures* figures
       .sample(static_cast<double>(counts.back()));
 }
 
-void write_source_states(const std::vector<SourceStatus>& sources, MetricsPage& page) {
+void write_source_states(const std::vector<SourceState>& sources, Timestamp now, MetricsPage& page) {
   if (sources.empty()) return;
+  using enum SourceState::Status;
   page.metric("waybill_source_up", kGauge,
-              "It is 0 while a source can't read all or part of its messages, or after its process has crashed.",
+              "It is 0 while a source can't read all or part of its messages, or when nobody reads it.",
               Combine::least);
-  write_each(page, sources, "source", [](const SourceStatus& source) { return source.trouble.empty(); });
+  write_each(page, sources, "source",
+             [&](const SourceState& one) { return one.status == lagging || !one.is_fault(now); });
+  page.metric("waybill_source_standby", kGauge, "It is 1 while a source waits for the relay that follows its log.",
+              Combine::least);
+  write_each(page, sources, "source", [](const SourceState& one) { return one.status == standby; });
   page.metric("waybill_source_lag_seconds", kGauge,
-              "A source has been behind its broker for this long. It is 0 while the source keeps up.", Combine::most);
-  write_each(page, sources, "source", [](const SourceStatus& source) { return in_seconds(source.behind_for); });
-  page.metric("waybill_source_lag_messages", kGauge,
-              "This many messages wait for a source, if its broker reports that.", Combine::most);
-  for (const SourceStatus& source : sources)
-    if (source.lag) page.sample(static_cast<double>(*source.lag), {{"source", source.name}});
+              "What has come in this time may be unread. It is 0 while the source keeps up.", Combine::most);
+  write_each(page, sources, "source",
+             [&](const SourceState& one) { return in_seconds(age_of(one.since.value_or(now), now)); });
+  const auto if_known = [&](std::string_view name, std::optional<std::uint64_t> SourceState::*member,
+                            std::string_view help) {
+    page.metric(name, kGauge, help, Combine::most);
+    for (const SourceState& source : sources)
+      if (const auto& value = source.*member) page.sample(static_cast<double>(*value), {{"source", source.name}});
+  };
+  if_known("waybill_source_lag_messages", &SourceState::lag,
+           "This many messages wait for a source, if its broker reports that.");
+  if_known("waybill_source_lag_bytes", &SourceState::lag_bytes,
+           "A source has this much of its database's log still to read.");
+  if_known("waybill_source_held_bytes", &SourceState::held_bytes,
+           "PostgreSQL keeps this much log for a source's slot.");
 }
 
 void write_source_counters(const std::vector<SourceStatus>& sources, MetricsPage& page) {
@@ -107,14 +121,13 @@ void write_own_relay(const StoreStatus& own, const Figures* figures, MetricsPage
 void write_services(const StoreStatus& own, const Figures* figures, MetricsPage& page) {
   write_own_relay(own, figures, page);
   write_routes(own.routes.empty() && figures != nullptr ? stored_routes(*figures) : own.routes, figures, page);
-  std::vector<SourceStatus> sources = own.sources;
   if (figures != nullptr && figures->relays) {
     const std::vector<ListedRelay>& relays = *figures->relays;
     page.metric("waybill_relays_running", kGauge, "The store lists this many running relays, as `waybill who` does.")
         .sample(static_cast<double>(std::count_if(relays.begin(), relays.end(), std::mem_fn(&ListedRelay::delivers))));
-    add_stored_sources(relays, figures->time, sources);
   }
-  write_source_states(sources, page);
+  const Timestamp now = figures != nullptr ? figures->time : Timestamp{};
+  write_source_states(all_sources(own.sources, figures, now), now, page);
   write_source_counters(own.sources, page);
 }
 

@@ -44,7 +44,9 @@ void read_services(IEventRepository& store, Figures& figures) {
   try {
     figures.routes = saved_routes(store).value_or(std::vector<RouteState>{});
     figures.relays = listed_relays(store);
-    figures.problems = read_health(store, figures, figures.routes).problems;
+    StoreHealth health = read_health(store, figures, figures.routes);
+    figures.problems = std::move(health.problems);
+    figures.sources = std::move(health.sources);
   } catch (const StorageError& error) {
     if (error.code() != ErrorCode::denied) throw;
   }

@@ -25,6 +25,7 @@ struct Figures : StoreCounts {
   std::vector<SourceLosses> losses{};
   std::vector<RouteState> routes{};
   std::vector<Problem> problems{};
+  std::vector<SourceState> sources{};
   std::optional<std::vector<ListedRelay>> relays{};  ///< The list is not set for an account that may read only events.
 };
 

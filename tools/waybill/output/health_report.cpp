@@ -40,7 +40,13 @@ ordered_json route_health_json(const DestinationHealth& route) {
 }
 
 std::string advice_for(const Problem& problem, const Session& session) {
-  return cure_for(problem, [&](std::string_view verb) { return command_for(session, verb); });
+  std::string cure = cure_for(problem, [&](std::string_view verb) { return command_for(session, verb); });
+  // No command reaches a store in the memory of another process, so the advice ends before the first.
+  if (const std::size_t command = cure.find(" --store memory:"); command != std::string::npos) {
+    const std::size_t end = cure.rfind("; ", command);
+    cure.resize(end == std::string::npos ? 0 : end);
+  }
+  return cure;
 }
 
 std::string details_of(const std::vector<Explanation>& reasons) {
@@ -121,6 +127,14 @@ ordered_json stats_json(const StoreCounts& counts, const StoreHealth& health, co
         json_object({{"lost", salvages->lost}, {"last_time", salvages->last}, {"last_report", salvages->report}});
   object["routes"] = ordered_json::array();
   for (const DestinationHealth& route : health.routes) object["routes"].push_back(route_health_json(route));
+  for (const SourceState& one : health.sources)
+    push_object(object["sources"], {{"source", one.name},
+                                    {"status", to_string(one.status)},
+                                    {"since", one.since},
+                                    {"trouble", one.trouble},
+                                    {"lag", one.lag},
+                                    {"lag_bytes", one.lag_bytes},
+                                    {"held_bytes", one.held_bytes}});
   for (const SourceLosses& one : losses)
     push_object(object["source_losses"], {{"source", one.source},
                                           {"messages", one.messages},

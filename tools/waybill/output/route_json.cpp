@@ -17,7 +17,10 @@ ordered_json relay_json(const ListedRelay& relay, const RelayList& list) {
     push_object(sources, {{"source", source.name},
                           {"trouble", source.trouble},
                           {"lag", source.lag},
-                          {"behind_since", source.behind_since}});
+                          {"behind_since", source.behind_since},
+                          {"status", to_string(state_of(source).status)},
+                          {"lag_bytes", source.lag_bytes},
+                          {"held_bytes", source.held_bytes}});
   return json_object({{"owner", relay.owner},
                       {"host", relay.host},
                       {"pid", relay.pid},

@@ -7,6 +7,10 @@
 #include "waybill/transports/trial.hpp"
 #include "waybill/writer_findings.hpp"
 
+#ifdef WAYBILL_WITH_SERVE
+#include "relay/relay_dashboard.hpp"
+#endif
+
 namespace waybill::cli {
 namespace {
 
@@ -40,6 +44,9 @@ void try_destinations(const RelayArguments& arguments, std::span<const Session> 
 void check_relay(const Session& session, const RelayArguments& arguments, std::span<const Session> stores) {
   ListenCheck places{arguments.verb, session.log()};
   if (!arguments.listen.empty()) places.address(server::ListenAddress::parse(arguments.listen));
+#ifdef WAYBILL_WITH_SERVE
+  (void)access_to_dashboard(arguments);
+#endif
   rehearse_relay(arguments, stores);
   std::vector<const Session*> with_tables;
   std::size_t away = 0;

@@ -128,7 +128,7 @@ class StoreConnector {
 /// Returns the exit status, or ends the process where a destructor would wait for work that hangs.
 int attend(RelayService& service, const RelayArguments& arguments, const WatchedService& watched,
            const Session& session, Observer& observer, Daemon& daemon) {
-  RelayWatch watch{watched, arguments.listen, observer};
+  RelayWatch watch{watched, arguments, observer};
   service.open(arguments.drain ? RelayService::Until::drained : RelayService::Until::stopped);
   watch.begin();
   ServiceReport report;

@@ -10,7 +10,7 @@
 
 namespace waybill::cli {
 
-constexpr const char* kListenHelp = "serve /metrics, /livez and /readyz there: a port of 127.0.0.1, or HOST:PORT";
+constexpr const char* kListenHelp = "serve metrics, health checks and a dashboard: a port of 127.0.0.1, or HOST:PORT";
 
 struct RelayArguments {
   std::string verb{"relay"};
@@ -21,6 +21,7 @@ struct RelayArguments {
   std::string dead_head{"block"};
   std::string retry{RetryPolicy{}.to_string()};
   std::string listen{};
+  std::string listen_tokens{};
   std::vector<std::string> allowed{};  ///< The globs of --allow-destination.
   /// The function returns the sources of a store, and is empty if none are to run.
   std::function<std::vector<Source>(const Session&)> sources{};

@@ -26,20 +26,26 @@ std::optional<server::Access> access_to_metrics(const std::string& listen) {
 
 }  // namespace
 
-RelayMonitor::RelayMonitor(const WatchedService& watched, const std::string& listen)
-    : watched_(watched), pages_({[this](MetricsPage& page) { write(page); }, {}}, access_to_metrics(listen)) {
+RelayMonitor::RelayMonitor(const WatchedService& watched, const RelayArguments& arguments)
+    : watched_(watched), pages_({[this](MetricsPage& page) { write(page); }, {}}, access_to_metrics(arguments.listen)) {
   for (const Session& store : watched.stores)
     figures_.push_back(std::make_unique<server::StoreFigures>([&store] { return store.open(OpenMode::read_only); },
                                                               store_file(store.store_url()), store.log()));
-  if (listen.empty()) return;
+  if (arguments.listen.empty()) return;
+  if (watched.stores.size() == 1)
+    dashboard_ = std::make_unique<RelayDashboard>(watched.stores[0], *figures_[0], arguments);
   server_.emplace(
-      server_options(listen),
-      [this](const HttpRequest& request) {
-        if (request.path == "/readyz" && (request.method == "GET" || request.method == "HEAD")) return readiness();
-        return pages_.answer(request).value_or(HttpResponse{404, "there are /metrics, /livez and /readyz\n"});
-      },
+      server_options(arguments.listen), [this](const HttpRequest& request) { return answer(request); },
       watched.options.log);
   watched.options.log(LogLevel::info, "metrics and health on port " + std::to_string(server_->port()));
+}
+
+HttpResponse RelayMonitor::answer(const HttpRequest& request) const {
+  if (request.path == "/readyz" && (request.method == "GET" || request.method == "HEAD")) return readiness();
+  if (std::optional<HttpResponse> page = pages_.answer(request)) return *std::move(page);
+  if (!dashboard_)
+    return {404, "a relay with several stores has /metrics, /livez and /readyz; check each store itself\n"};
+  return dashboard_->answer(request).value_or(HttpResponse{404, "there are /, /check, /metrics, /livez and /readyz\n"});
 }
 
 // The service is ready while any store is. Otherwise one unavailable store would get the relay restarted, which holds

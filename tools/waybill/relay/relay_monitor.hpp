@@ -8,26 +8,30 @@
 
 #include "metrics/store_figures.hpp"
 #include "metrics/watch_pages.hpp"
+#include "relay/relay_dashboard.hpp"
 #include "relay/relay_watch.hpp"
 #include "server/http_server.hpp"
 
 namespace waybill::cli {
 
 /// While it lives, it answers /metrics, /livez (the process runs) and /readyz (503 while the service does its work on
-/// no store). With an empty `listen` it only writes metrics when asked. Thread-safe.
+/// no store), and for a single store /check and the dashboard. Without --listen it only writes metrics when asked.
+/// Thread-safe.
 class RelayMonitor {
  public:
   /// Throws ConfigError.
-  RelayMonitor(const WatchedService& watched, const std::string& listen);
+  RelayMonitor(const WatchedService& watched, const RelayArguments& arguments);
 
   void write(server::MetricsPage& page) const;
 
  private:
+  [[nodiscard]] server::HttpResponse answer(const server::HttpRequest& request) const;
   [[nodiscard]] server::HttpResponse readiness() const;
 
   const WatchedService watched_;
   std::vector<std::unique_ptr<server::StoreFigures>> figures_;  ///< There is one for each store.
   server::WatchPages pages_;
+  std::unique_ptr<RelayDashboard> dashboard_;
   std::optional<server::HttpServer> server_;  ///< The server comes last, so that it ends first.
 };
 

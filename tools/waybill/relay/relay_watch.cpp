@@ -27,10 +27,11 @@ void prepare_watch(ServiceOptions& options, [[maybe_unused]] const RelayArgument
 #endif
 }
 
-RelayWatch::RelayWatch(const WatchedService& watched, [[maybe_unused]] const std::string& listen, Observer& observer)
+RelayWatch::RelayWatch(const WatchedService& watched, [[maybe_unused]] const RelayArguments& arguments,
+                       Observer& observer)
     : watched_(watched), observer_(observer) {
 #ifdef WAYBILL_WITH_SERVE
-  if (watched.options.stores.front().telemetry) monitor_ = std::make_shared<RelayMonitor>(watched, listen);
+  if (watched.options.stores.front().telemetry) monitor_ = std::make_shared<RelayMonitor>(watched, arguments);
 #endif
 }
 

@@ -29,8 +29,8 @@ void prepare_watch(ServiceOptions& options, const RelayArguments& arguments, Obs
 /// Thread-confined. Make it after the Daemon, which keeps signals from threads. All that it is given must outlive it.
 class RelayWatch {
  public:
-  /// Listens if `listen` is not empty. Throws ConfigError.
-  RelayWatch(const WatchedService& watched, const std::string& listen, Observer& observer);
+  /// Listens if the arguments ask for that. Throws ConfigError.
+  RelayWatch(const WatchedService& watched, const RelayArguments& arguments, Observer& observer);
 
   /// Exports, and feeds the watchdog, until end().
   void begin();

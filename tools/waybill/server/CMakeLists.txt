@@ -23,6 +23,7 @@ if(WAYBILL_WITH_SERVE)
     access.cpp
     connection_limiter.cpp
     eviction.cpp
+    http_get.cpp
     http_server.cpp
     sockets.cpp
     spool.cpp

@@ -133,6 +133,14 @@ Access Access::from_text(const std::string& text, const std::string& path) {
   return access;
 }
 
+Access Access::only_reading() const {
+  Access limited = *this;
+  limited.local_.roles = {Role::read};
+  for (Token& token : limited.tokens_)
+    token.caller.roles = token.caller.may(Role::read) ? std::set{Role::read} : std::set<Role>{};
+  return limited;
+}
+
 std::variant<Caller, HttpResponse> Access::check(const HttpRequest& request, Role needed) const {
   if (tokens_.empty()) {
     if (const char* cause = foreign_cause(request))
@@ -140,7 +148,8 @@ std::variant<Caller, HttpResponse> Access::check(const HttpRequest& request, Rol
                             std::string{cause} +
                                 ", which a server without tokens refuses; start it with --tokens FILE, or set up the "
                                 "proxy as the manual does in serve.md, 'Behind a reverse proxy'");
-    return Caller{"local", {kRoles.begin(), kRoles.end()}};
+    if (local_.may(needed)) return local_;
+    return error_response(403, "wrong_role", "this server only shows; it changes nothing");
   }
   // A proxy that asks for a password needs the Authorization header for itself.
   const std::string_view own = request.header("Waybill-Token");

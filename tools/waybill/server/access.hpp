@@ -47,6 +47,9 @@ class Access {
   [[nodiscard]] static Access from_text(const std::string& text, const std::string& path);
   [[nodiscard]] static Access from_file(const std::string& path);
 
+  /// Returns an Access whose callers may read at most.
+  [[nodiscard]] Access only_reading() const;
+
   /// Returns the caller, or the answer that refuses it: 401 without a known token, 403 without the role.
   [[nodiscard]] std::variant<Caller, HttpResponse> check(const HttpRequest& request, Role needed) const;
   [[nodiscard]] bool needs_token() const noexcept { return !tokens_.empty(); }
@@ -58,6 +61,7 @@ class Access {
     Caller caller;
   };
   std::vector<Token> tokens_;
+  Caller local_{"local", {kRoles.begin(), kRoles.end()}};  ///< Who asks where there are no tokens.
 };
 
 /// {"error": {"code": …, "message": …}}

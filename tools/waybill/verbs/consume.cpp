@@ -14,6 +14,8 @@
 #include "verb.hpp"
 #include "waybill/codec.hpp"
 #include "waybill/detail/source_notes.hpp"
+#include "waybill/redaction.hpp"
+#include "waybill/source_state.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -41,6 +43,7 @@ struct ConsumeArguments {
   bool shows_position{false};
   bool adopts{false};
   std::string seek{};
+  std::string forgotten{};
 
   [[nodiscard]] std::span<const std::string> urls() const { return {&source.url, source.url.empty() ? 0U : 1U}; }
   /// Returns the flags that work on a log's position instead of reading it.
@@ -77,11 +80,22 @@ int remove_from_servers(const ConsumeArguments& arguments, const Session& sessio
     for (const ChosenSource& source : sources_of(arguments, store)) {
       if (!source.log) throw ConfigError("--remove is for the log of a database; " + source.name + " is a broker");
       std::vector<std::string> removed = source.log->remove();
-      if (!store.common.store.empty() && forget_log_position(*store.open(OpenMode::read_write), source.name))
-        removed.emplace_back("the position in the store");
+      if (!store.common.store.empty()) {
+        const std::unique_ptr<IEventRepository> opened = store.open(OpenMode::read_write);
+        if (forget_log_position(*opened, source.name)) removed.emplace_back("the position in the store");
+        forget_source(*opened, source.name);
+      }
       for (const std::string& what : removed) store.tell(store.common.log_prefix + source.name + ": removed " + what);
       if (removed.empty()) store.tell(store.common.log_prefix + source.name + ": there was nothing to remove");
     }
+  return kDone;
+}
+
+int forget(const std::string& name, const Session& session) {
+  const std::unique_ptr<IEventRepository> store = session.open(OpenMode::read_write);
+  if (!forget_source(*store, name))
+    throw ConfigError("the store remembers no source '" + redact_url(name) + "'; `waybill stats` has the names");
+  session.tell("forgot the source " + name + "; its broker or database still keeps what it has not read");
   return kDone;
 }
 
@@ -141,6 +155,7 @@ int reread(const ConsumeArguments& arguments, const Session& session) {
 }
 
 int consume(ConsumeArguments& arguments, Session& session) {
+  if (!arguments.forgotten.empty()) return forget(arguments.forgotten, session);
   if (!arguments.source.inbox.empty()) arguments.source.on_new = print_new_events;
   const bool reads = arguments.position_flags() == 0;
   const bool needs_store = reads || arguments.adopts || !session.common.listed.empty();
@@ -184,6 +199,9 @@ Action define_consume(CLI::App& app, Session& session) {
   app.add_flag(
       "--reread", options->reread,
       "instead of connecting, read this source's messages that were kept as dead again, with the URL's options");
+  refuse_shared_settings(*app.add_option("--forget", options->forgotten,
+                                         "instead, stop expecting that a source is read; `stats` has the names")
+                              ->type_name("NAME"));
   if constexpr (kWithLog) {
     refuse_shared_settings(*app.add_flag("--remove", options->remove,
                                          "instead of reading a database's log, drop its slot and forget its position"));

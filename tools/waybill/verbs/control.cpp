@@ -13,6 +13,7 @@
 #include "output/route_json.hpp"
 #include "output/text.hpp"
 #include "session.hpp"
+#include "waybill/detail/source_notes.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -98,9 +99,10 @@ Action define_command(CLI::App& app, Session& session, DestinationCommand::Kind 
 }
 
 std::string source_state(const ListedSource& source) {
-  if (!source.trouble.empty()) return source.trouble;
+  if (!source.trouble.empty()) return (stands_by(source.trouble) ? "stands by: " : "") + source.trouble;
   if (!source.behind_since) return "keeps up";
-  return (source.lag ? counted(*source.lag, "message") + " " : "") + "behind since " +
+  return (source.lag ? counted(*source.lag, "message") + " " : "") +
+         (source.lag_bytes ? format_size(*source.lag_bytes) + " " : "") + "behind since " +
          format_short(*source.behind_since);
 }
 

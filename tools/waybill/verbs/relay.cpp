@@ -176,6 +176,9 @@ void add_timing_options(CLI::App& app, RelayArguments& arguments) {
                "for deliveries under way when told to stop", {Duration{0}, kHour});
   add_maintenance_options(app, arguments.service.maintenance);
   app.add_option("--listen", arguments.listen, kListenHelp)->type_name("ADDRESS");
+  app.add_option("--listen-tokens", arguments.listen_tokens,
+                 "who may see that dashboard, as for `serve`; other machines need this")
+      ->type_name("FILE");
   app.add_option("--owner", arguments.service.owner, "this relay's name in the lease; default host:pid:random")
       ->type_name("NAME");
 }

@@ -82,14 +82,6 @@ void warn_of_open_secrets(const ServeArguments& arguments, const server::ListenA
                                "; use --certificate and --key, or listen on 127.0.0.1 behind a proxy that speaks TLS");
 }
 
-/// Returns the value for api::Context::table.
-std::string table_of(const Url& store, const Session& session) {
-  const std::string* given = store.option("table");
-  if (session.common.table) return {};
-  if (given == nullptr) return "biz_outbox_event";
-  return *given == "biz_message_event" ? *given : std::string{};
-}
-
 /// Returns an empty text if the store answers, else only the kind of error, since callers need no token to see it.
 std::string problem_of(server::StorePool& stores, const server::Traffic& traffic) {
   if (const auto code = traffic.refusal()) return "the store: " + std::string{to_string(*code)};
@@ -150,8 +142,8 @@ void serve(const ServeArguments& arguments, const Session& session, Daemon& daem
   const auto exporting = observer->start(write);
   const server::WatchPages pages{{write, [&] { return problem_of(stores, traffic); }}, access};
   const LogSink log = session.log();
-  const api::Service service{{stores, appender, figures, !arguments.hide_payloads, audit, table_of(url, session),
-                              arguments.max_body, session.transports, destinations},
+  const api::Service service{{stores, &appender, figures, !arguments.hide_payloads, audit, api::table_of(session),
+                              arguments.max_body, session.transports, destinations, api::store_title(session)},
                              std::move(access)};
   const auto answer = [&](const server::HttpRequest& request) {
     const auto page = pages.answer(request);

@@ -6,6 +6,7 @@
 
 #include "config/arguments.hpp"
 #include "config/route_arguments.hpp"
+#include "config/source_list.hpp"
 #include "output/daily.hpp"
 #include "output/health_report.hpp"
 #include "output/text.hpp"
@@ -81,6 +82,15 @@ void print_routes(const std::vector<DestinationHealth>& routes) {
   table.print();
 }
 
+void print_sources(const std::vector<SourceState>& sources, Timestamp now) {
+  if (sources.empty()) return;
+  print_line("");
+  Table table{{{"SOURCE", 80}, {"LOG HELD", 0, true}, {"STATE", 80}}};
+  for (const SourceState& one : sources)
+    table.add({one.name, one.held_bytes ? format_size(*one.held_bytes) : "", status_text(one, now)});
+  table.print();
+}
+
 void print_events(const StoreCounts& counts, std::optional<std::uint64_t> unroutable) {
   const Stats& stats = counts.stats;
   Table table{{{"", 0}, {"EVENTS", 0, true}, {"", 0}}};
@@ -130,13 +140,15 @@ void print_stats(const StatsOptions& options, const Session& session) {
   std::vector<Finding> findings = log_findings(*store, session);
   StoreCounts counts = count_store(*store, request);
   counts.findings = std::move(findings);
-  StoreHealth health = read_health(*store, counts, routes_to_count(options, session, *store));
+  StoreHealth health =
+      read_health(*store, counts, routes_to_count(options, session, *store), expected_sources(session));
   const std::vector<SourceLosses> losses = read_losses(*store);
   if (session.common.json) {
     print_json_line(stats_json(counts, health, losses).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
     return;
   }
   print_events(counts, health.unroutable);
+  print_sources(health.sources, now);
   print_routes(health.routes);
   if constexpr (kWithSubscriptions) print_subscription_counts(counts, health);
   // The tables have shown what is down or paused, the log the findings, and all losses of sources follow.

@@ -93,6 +93,8 @@ class BrokerSource final : public IEventSource {
       warn(trouble);
     else if (!messages.empty() || consumer_->ready())
       announce();
+    else if (const std::optional<LogLag> measured = measured_lag())
+      health_.catch_up(*measured);
     const auto now = Clock::now();
     if (!messages.empty() || !was_ready) quiet_since_ = now;
     if (options_.count != 0 && sink_.counts().taken >= options_.count) return false;
@@ -194,8 +196,13 @@ class BrokerSource final : public IEventSource {
     if (health_.report(trouble, consumer_ ? consumer_->lag() : std::nullopt)) log_(LogLevel::warning, trouble);
   }
 
+  [[nodiscard]] std::optional<LogLag> measured_lag() const {
+    return kind_.measured_lag != nullptr ? kind_.measured_lag(*consumer_) : std::nullopt;
+  }
+
   void announce() {
-    if (health_.report("", consumer_->lag())) log_(LogLevel::info, "consuming " + kind_.shown);
+    const bool has_recovered = health_.report("", consumer_->lag(), measured_lag());
+    if (!std::exchange(is_announced_, true) || has_recovered) log_(LogLevel::info, "consuming " + kind_.shown);
     backoff_.reset();
   }
 
@@ -210,6 +217,7 @@ class BrokerSource final : public IEventSource {
   std::size_t wanted_bytes_{0};
   std::size_t room_{SIZE_MAX};
   bool notes_denied_{false};
+  bool is_announced_{false};
   Clock::time_point quiet_since_{};
   Backoff backoff_;
   StopFlag stop_;

@@ -53,6 +53,8 @@ std::vector<brokers::Message> LogConsumer::receive(Duration wait) {
   if (delayed_->is_in_use()) wait = std::min(wait, DelayedEvents::kLookEvery / 4);
   const std::size_t room = wait_for_room(wait);
   has_room_ = room > 0;
+  // Until the next batch tells more, nothing is known of what the log has got meanwhile.
+  if (lag_) lag_ = {true, {}, lag_->bytes, lag_->held_bytes};
   if (steady_time() - read_at_ >= kLongestUnread) reader_.reset();
   if (!trouble_.empty() && has_caught_up_ && steady_time() - connected_at_ >= kLookElsewhere) reader_.reset();
   if ((has_room_ || delayed_->is_in_use()) && !reader_) connect();
@@ -75,6 +77,7 @@ std::vector<brokers::Message> LogConsumer::receive(Duration wait) {
 std::vector<brokers::Message> LogConsumer::take(LogBatch batch) {
   has_caught_up_ = batch.has_caught_up;
   trouble_ = std::move(batch.trouble);
+  lag_ = batch.lag;
   for (const std::string& warning : batch.warnings) context_.log(LogLevel::warning, warning);
   for (std::string& reason : batch.losses) losses_.push_back({std::nullopt, std::move(reason)});
   sink_.retry([&] { delayed_->notice(batch.rows); });

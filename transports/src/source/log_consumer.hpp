@@ -21,6 +21,7 @@ class LogConsumer final : public brokers::IConsumer {
   [[nodiscard]] bool ready() const override;
   [[nodiscard]] std::string trouble() const override;
   [[nodiscard]] std::vector<brokers::Loss> take_losses() override { return std::exchange(losses_, {}); }
+  [[nodiscard]] std::optional<LogLag> measured_lag() const { return lag_; }
   /// Saves the position for the last time, and disconnects.
   void finish();
 
@@ -59,6 +60,7 @@ class LogConsumer final : public brokers::IConsumer {
   std::size_t returned_bytes_{0};
   std::vector<brokers::Loss> losses_;
   std::string trouble_;
+  std::optional<LogLag> lag_;
   std::string last_warning_;
   Duration connected_at_{};
   Duration saved_at_{};

@@ -64,6 +64,9 @@ SourceKind kind_of_log(std::shared_ptr<const IChangeLog> log) {
   // What has become due while no source ran may have been cancelled meanwhile.
   kind.prepare = [](MessageSink& sink) { DelayedEvents(sink.plain_store(), sink.source()).hold(); };
   kind.finish = [](brokers::IConsumer& consumer) { static_cast<LogConsumer&>(consumer).finish(); };
+  kind.measured_lag = [](const brokers::IConsumer& consumer) {
+    return static_cast<const LogConsumer&>(consumer).measured_lag();
+  };
   return kind;
 }
 

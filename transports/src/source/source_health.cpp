@@ -1,7 +1,11 @@
 #include "source/source_health.hpp"
 
+#include <algorithm>
 #include <numeric>
+#include <tuple>
 #include <utility>
+
+#include "waybill/detail/source_notes.hpp"
 
 namespace waybill::input {
 namespace {
@@ -10,13 +14,14 @@ namespace {
 constexpr Duration kLeastLag = std::chrono::seconds{2};
 /// A message that was already waiting at a nearby broker arrives sooner than this.
 constexpr Duration kRoundTrip = std::chrono::milliseconds{10};
+constexpr const char* kNotConnected = "it has not connected yet";
 
 }  // namespace
 
 SourceHealth::SourceHealth(std::string name, std::size_t in_flight, Duration longest_call)
     : in_flight_(in_flight),
       longest_call_(longest_call + kLeastLag),
-      status_{.name = std::move(name), .trouble = "it has not connected yet"} {}
+      status_{.name = std::move(name), .trouble = kNotConnected} {}
 
 void SourceHealth::wait_for(const char* what) {
   const std::lock_guard lock(mutex_);
@@ -40,11 +45,25 @@ bool SourceHealth::keeps_up(std::optional<std::uint64_t> lag) const {
   return batches_[0] == 0 || recent < in_flight_ || (recent <= batches_.size() && waited_);
 }
 
-bool SourceHealth::report(const std::string& trouble, std::optional<std::uint64_t> lag) {
+bool SourceHealth::report(const std::string& trouble, std::optional<std::uint64_t> lag,
+                          const std::optional<LogLag>& measured) {
   const std::lock_guard lock(mutex_);
   status_.lag = lag;
-  if (trouble.empty() && keeps_up(lag)) caught_up_ = Clock::now();
+  if (measured) std::tie(status_.lag_bytes, status_.held_bytes) = std::tie(measured->bytes, measured->held_bytes);
+  const Clock::time_point now = Clock::now();
+  if (stands_by(trouble) || (trouble.empty() && (measured ? !measured->is_behind : keeps_up(lag)))) {
+    caught_up_ = now;
+    has_caught_up_ = trouble.empty();
+  } else if (trouble.empty() && measured && measured->age) {
+    // After a quiet hour the last commit is an hour old, although nothing has waited that long.
+    caught_up_ = has_caught_up_ ? std::max(caught_up_, now - *measured->age) : now - *measured->age;
+  }
   return std::exchange(status_.trouble, trouble) != trouble;
+}
+
+void SourceHealth::catch_up(const LogLag& measured) {
+  // Only the source's own thread writes the trouble, so it may read it without the mutex.
+  report(status_.trouble == kNotConnected ? std::string{} : std::string{status_.trouble}, std::nullopt, measured);
 }
 
 void SourceHealth::count(const SourceStatus& counts) {
@@ -61,7 +80,8 @@ SourceStatus SourceHealth::status() const {
   SourceStatus status = status_;
   if (waits_for_ == nullptr) return status;
   const Clock::time_point now = Clock::now();
-  if (now - caught_up_ >= kLeastLag) status.behind_for = std::chrono::ceil<Duration>(now - caught_up_);
+  if (now - caught_up_ >= kLeastLag && !stands_by(status.trouble))
+    status.behind_for = std::chrono::ceil<Duration>(now - caught_up_);
   // The text names the limit and not the time so far, because each new text is written to the store.
   if (now - call_begun_ > longest_call_)
     status.trouble =

@@ -8,6 +8,7 @@
 #include <span>
 #include <string>
 
+#include "waybill/change_log.hpp"
 #include "waybill/source.hpp"
 #include "waybill/transports/broker_client.hpp"
 
@@ -23,7 +24,9 @@ class SourceHealth {
   /// Notes what the call to the broker that began with the last wait_for() has brought.
   void received(std::span<const brokers::Message> messages);
   /// Takes the state after a batch or an error. Returns whether the trouble is another one than before.
-  bool report(const std::string& trouble, std::optional<std::uint64_t> lag);
+  bool report(const std::string& trouble, std::optional<std::uint64_t> lag, const std::optional<LogLag>& measured = {});
+  /// Takes the lag of a log that has brought nothing so far. That does not yet show that an error is over.
+  void catch_up(const LogLag& measured);
   /// Takes the five counters of `counts`.
   void count(const SourceStatus& counts);
   /// Notes that the source has ended, so that it is neither behind nor hanging from now on.
@@ -42,7 +45,8 @@ class SourceHealth {
   bool waited_{false};                    ///< The latest batch was not there yet when the source asked for it.
   mutable std::mutex mutex_;              ///< The mutex guards the members below.
   SourceStatus status_;
-  Clock::time_point caught_up_{Clock::now()};
+  Clock::time_point caught_up_{Clock::now()};  ///< All that came before this time has been read.
+  bool has_caught_up_{false};                  ///< Until then, caught_up_ may only be the source's start.
   Clock::time_point call_begun_{Clock::now()};
   const char* waits_for_{"its store"};  ///< The text is null after the end.
 };

@@ -37,6 +37,11 @@ bool BinlogParser::is_at_end() const {
          std::tuple(end_.file.size(), std::string_view(end_.file), end_.offset);
 }
 
+std::pair<std::string_view, std::uint32_t> BinlogParser::received() const {
+  if (has_reached_end_ && !is_at_end()) return {end_.file, end_.offset};
+  return {place_.file, offset_};
+}
+
 bool BinlogParser::advance(Duration wait) {
   if (is_releasing_) {
     release_next();
@@ -192,6 +197,7 @@ void BinlogParser::release_next() {
   }
   is_releasing_ = false;
   if (!open_->has_ended) return;
+  last_commit_ = open_->time;
   place_.has_gtids = open_->gtid.number != 0;
   if (place_.has_gtids) place_.gtids.add(open_->gtid);
   if (!has_wrapped_) place_.offset = offset_;

@@ -42,6 +42,10 @@ class BinlogParser {
   [[nodiscard]] bool has_caught_up() const noexcept { return has_reached_end_ && !open_; }
   /// Returns where to start again, so that no row is missed that the handler has not had.
   [[nodiscard]] const BinlogPlace& place() const { return prepared_.empty() ? place_ : prepared_.front().before; }
+  /// Returns the file and the offset up to which the server's events have come or were not needed.
+  [[nodiscard]] std::pair<std::string_view, std::uint32_t> received() const;
+  /// Returns the time of the last transaction that has begun to come, whichever tables it changes.
+  [[nodiscard]] Timestamp last_commit() const noexcept { return open_ ? open_->time : last_commit_; }
 
  private:
   struct Transaction {
@@ -76,6 +80,7 @@ class BinlogParser {
   BinlogPlace place_;  ///< The place is behind the last transaction that has ended.
   BinlogPlace end_;
   std::uint32_t offset_{0};  ///< The end of the last event in place_.file.
+  Timestamp last_commit_{};
   bool has_wrapped_{false};  ///< The file has grown past the 4 GiB that an offset can name.
   bool has_checksums_{false};
   bool has_reached_end_{false};

@@ -201,6 +201,25 @@ std::vector<BinlogServer::File> BinlogServer::files() {
   return all;
 }
 
+// To list all files the server opens each one, so a reader that is in the last one does not ask for that.
+std::vector<BinlogServer::File> BinlogServer::files_from(std::string_view name) {
+  const std::vector<std::string> status = log_status().at(0);
+  std::vector<File> later;
+  if (status.at(0) != name)
+    for (File& file : files()) {
+      if (file.name == status[0]) break;
+      if (file.name == name || !later.empty()) later.push_back(std::move(file));
+    }
+  later.push_back({status[0], detail::parse_number<std::uint64_t>(status.at(1)).value_or(0)});
+  return later;
+}
+
+Timestamp BinlogServer::now() {
+  // Unlike UNIX_TIMESTAMP(NOW()), this does not pass through the session's zone.
+  const Rows micros = ask("SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(6))");
+  return Timestamp{Duration{detail::parse_number<std::int64_t>(micros.at(0).at(0)).value_or(0)}};
+}
+
 GtidSet BinlogServer::gtids_before(const std::string& file) {
   const std::string name = backends::enclosed(file, '\'');
   if (is_mariadb_) return GtidSet::parse(ask("SELECT BINLOG_GTID_POS(" + name + ", 4)").at(0).at(0));

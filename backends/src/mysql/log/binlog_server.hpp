@@ -37,6 +37,9 @@ class BinlogServer {
 
   /// There is one at least.
   [[nodiscard]] std::vector<File> files();
+  /// Returns the files from that one on, the last one with the size that readers can see.
+  [[nodiscard]] std::vector<File> files_from(std::string_view name);
+  [[nodiscard]] Timestamp now();
   [[nodiscard]] GtidSet gtids_before(const std::string& file);
   [[nodiscard]] BinlogPlace log_end();
   /// Returns some of the events from that offset on, as SHOW BINLOG EVENTS does.

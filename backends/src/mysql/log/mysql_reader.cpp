@@ -172,6 +172,22 @@ bool MysqlReader::aim_at_end() {
   return true;
 }
 
+Timestamp MysqlReader::look_at_end() {
+  unread_ = server_.files_from(parser_ ? parser_->received().first : start_.place.file);
+  return server_.now();
+}
+
+LogLag MysqlReader::lag() const {
+  if (!parser_) return {.is_behind = true};
+  const auto [file, offset] = parser_->received();
+  std::uint64_t bytes = 0;
+  for (const BinlogServer::File& one : unread_) {
+    if (one.name == file) bytes += one.size - std::min<std::uint64_t>(one.size, offset);
+    if (std::pair(one.name.size(), std::string_view(one.name)) > std::pair(file.size(), file)) bytes += one.size;
+  }
+  return {.is_behind = bytes > 0, .bytes = bytes};
+}
+
 bool MysqlReader::note_place() {
   position_.at = reached().place.text();
   return parser_ && parser_->has_caught_up();

@@ -59,6 +59,9 @@ class MysqlReader final : public logs::LogReader, BinlogParser::Handler {
   [[nodiscard]] bool is_in_transaction() const override { return parser_->is_in_transaction(); }
   bool note_place() override;
   bool aim_at_end() override;
+  Timestamp look_at_end() override;
+  [[nodiscard]] LogLag lag() const override;
+  [[nodiscard]] Timestamp last_commit() const override { return parser_ ? parser_->last_commit() : Timestamp{}; }
   /// Returns the place that the parser has reached.
   [[nodiscard]] BinlogStart reached() const;
   [[nodiscard]] FollowedTable followed();
@@ -71,6 +74,7 @@ class MysqlReader final : public logs::LogReader, BinlogParser::Handler {
   BinlogStart start_;
   std::optional<BinlogStream> stream_;
   std::optional<BinlogParser> parser_;
+  std::vector<BinlogServer::File> unread_;  ///< The files that were not read to their end at the last look.
   std::map<std::string, Decoder> decoders_;
   std::map<std::uint64_t, Decoder*> by_id_;  ///< By the ids of the last table maps.
   std::vector<logs::Value> values_;

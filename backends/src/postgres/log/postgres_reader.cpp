@@ -28,6 +28,10 @@ SELECT pg_snapshot_xmin(pg_current_snapshot())::text::bigint,
     pg_is_in_recovery() AND NOT EXISTS (SELECT FROM pg_stat_wal_receiver))";
 constexpr std::string_view kEndOfLog =
     "SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_flush_lsn() END::text";
+constexpr std::string_view kLag = R"(
+SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_flush_lsn() END::text,
+    COALESCE((SELECT restart_lsn::text FROM pg_replication_slots WHERE slot_name = ?), ''),
+    (extract(epoch FROM clock_timestamp()) * 1000000)::bigint)";
 constexpr std::string_view kSnapshot = "SELECT pg_current_snapshot()::text";
 
 bool precedes(std::uint32_t xid, std::uint32_t other) { return static_cast<std::int32_t>(xid - other) < 0; }
@@ -187,6 +191,23 @@ void PostgresReader::take_sample() {
     if (!has_unpublished_) samples_.push_back({row->count(0), parse_lsn(row->text(1))});
     trouble_ = row->integer(2) == 0 ? "" : "the server is a standby that receives no log; follow the primary";
   }
+}
+
+Timestamp PostgresReader::look_at_end() {
+  Timestamp now{};
+  for (const Query row(connection_->statements().get(kLag).add(slot_.name())); row->next();) {
+    seen_end_ = parse_lsn(row->text(0));
+    held_bytes_.reset();
+    if (!row->text(1).empty()) held_bytes_ = seen_end_ - std::min(seen_end_, parse_lsn(row->text(1)));
+    now += Duration{row->integer(2)};
+  }
+  return now;
+}
+
+LogLag PostgresReader::lag() const { return {at_ < seen_end_, {}, seen_end_ - std::min(at_, seen_end_), held_bytes_}; }
+
+Timestamp PostgresReader::last_commit() const {
+  return begun_.commit == 0 ? Timestamp{} : kServerEpoch + Duration{begun_.time};
 }
 
 void PostgresReader::release(const logs::LogPosition& safe) {

@@ -50,6 +50,9 @@ class PostgresReader final : public logs::LogReader {
   bool note_place() override;
   void check() override;
   void take_sample();
+  Timestamp look_at_end() override;
+  [[nodiscard]] LogLag lag() const override;
+  [[nodiscard]] Timestamp last_commit() const override;
   void release(const logs::LogPosition& safe) override;
   bool aim_at_end() override;
   void await_commits() override;
@@ -69,8 +72,10 @@ class PostgresReader final : public logs::LogReader {
   std::deque<Sample> samples_;
   std::vector<std::uint32_t> awaited_;  ///< The transactions of delayed rows that may not be visible yet.
   Lsn at_{0};
-  Lsn first_{0};  ///< The slot was here when this reader started.
-  Lsn end_{0};    ///< The end of the log when the stream began.
+  Lsn first_{0};     ///< The slot was here when this reader started.
+  Lsn end_{0};       ///< The end of the log when the stream began.
+  Lsn seen_end_{0};  ///< The end of the log at the last look.
+  std::optional<std::uint64_t> held_bytes_;
   Lsn received_{0};
   Begin begun_{};
   Duration asked_at_{};

@@ -7,7 +7,9 @@ constexpr std::int64_t kMuchLog = std::int64_t{1} << 30;
 
 constexpr std::string_view kHeldLog = R"(
 SELECT slot_name::text, active, wal_status = 'lost', held, pg_size_pretty(held),
-    current_setting('max_slot_wal_keep_size')
+    current_setting('max_slot_wal_keep_size'),
+    EXISTS (SELECT FROM pg_publication WHERE
+        obj_description(oid, 'pg_publication') = 'Waybill follows this publication with the slot ' || slot_name)
 FROM pg_replication_slots, CAST(COALESCE(CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn()
     ELSE pg_current_wal_lsn() END - restart_lsn, 0) AS bigint) AS held
 WHERE database = current_database() ORDER BY slot_name)";
@@ -24,9 +26,12 @@ void add_held_log(Statements& statements, const std::string& name, std::vector<F
     const bool is_active = row->integer(1) != 0;
     const std::string seen = "slot " + slot + " holds " + std::string(row->text(4)) + " of log, and " +
                              (is_active ? "is being read" : "nobody reads it");
+    // A slot that is dropped by hand loses the events that only its log still has.
     if (slot != name && !is_active && row->integer(2) == 0)
       findings.push_back({Finding::Level::warning, "log-other-slot", seen,
-                          "if nobody will: SELECT pg_drop_replication_slot('" + slot + "')"});
+                          row->integer(6) != 0 ? "another source of Waybill has it: start that one, or end it for good "
+                                                 "with `waybill consume URL --remove`"
+                                               : "if nobody will: SELECT pg_drop_replication_slot('" + slot + "')"});
     if (slot != name) continue;
     if (row->integer(2) != 0)
       findings.push_back({Finding::Level::error, "log-slot",

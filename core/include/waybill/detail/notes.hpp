@@ -73,6 +73,9 @@ inline constexpr std::string_view kMinutes = "minutes ";
 inline constexpr std::string_view kHours = "hours ";
 /// JSON with the last counts, by `serve`.
 inline constexpr std::string_view kFigures = "figures";
+/// JSON with each source that has read for the store, and the TIME at which it stopped, by relays. Lost: a source that
+/// nobody reads goes unnoticed until it has run again.
+inline constexpr std::string_view kSources = "sources";
 /// JSON with what brokers have discarded unread, by readers.
 inline constexpr std::string_view kSourceLosses = "waybill.source_losses";
 /// + the ages of archive and purge. `TIME OWNER`, the end of one process's turn at retention.

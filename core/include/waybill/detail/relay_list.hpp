@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "waybill/event_repository.hpp"
+#include "waybill/source_state.hpp"
 
 namespace waybill {
 
@@ -22,7 +23,11 @@ struct ListedSource {
   std::string trouble{};
   std::optional<std::uint64_t> lag{};
   std::optional<Timestamp> behind_since{};  ///< The time is not set while the source keeps up.
+  std::optional<std::uint64_t> lag_bytes{};
+  std::optional<std::uint64_t> held_bytes{};
 };
+
+[[nodiscard]] SourceState state_of(const ListedSource& source);
 
 /// One RelayService or RelayRunner. One without routes only takes events in.
 struct ListedRelay {

@@ -35,6 +35,9 @@ void write_source_place(IEventQueries& store, const std::string& source, const S
 
 /// A source whose trouble has these words only stands by.
 inline constexpr const char* kAnotherReader = "another relay follows this log";
+[[nodiscard]] inline bool stands_by(const std::string& trouble) {
+  return trouble.find(kAnotherReader) != std::string::npos;
+}
 
 /// What one source could not get from its broker, in all.
 struct SourceLosses {

@@ -19,6 +19,8 @@ namespace waybill {
 [[nodiscard]] Duration age_of(Timestamp time, Timestamp now);
 /// Returns the time in UTC, as in `2026-11-30 17:38:00`.
 [[nodiscard]] std::string format_short(Timestamp time);
+/// Returns a number of bytes as in `512 B`, `20 kB` or `3 GB`, with fewer than five digits.
+[[nodiscard]] std::string format_size(std::uint64_t bytes);
 /// Returns "1 event" or "3 events".
 [[nodiscard]] std::string counted(std::uint64_t count, std::string_view noun);
 /// Returns "did you mean …" if one of `known` is near, and otherwise lists them all.

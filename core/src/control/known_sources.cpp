@@ -1,0 +1,113 @@
+#include "control/known_sources.hpp"
+
+#include <algorithm>
+#include <array>
+#include <nlohmann/json.hpp>
+
+#include "control/json_note.hpp"
+#include "waybill/detail/notes.hpp"
+#include "waybill/detail/source_notes.hpp"
+#include "waybill/detail/wording.hpp"
+
+namespace waybill {
+namespace {
+
+SourceState& state_named(std::vector<SourceState>& states, const std::string& name) {
+  auto at = std::find_if(states.begin(), states.end(), [&](const SourceState& one) { return one.name >= name; });
+  if (at == states.end() || at->name != name) at = states.insert(at, {name, SourceState::Status::unread});
+  return *at;
+}
+
+}  // namespace
+
+ListedSource listed(const SourceStatus& source, Timestamp now) {
+  const auto since = source.behind_for > Duration{0} ? std::optional{now - source.behind_for} : std::nullopt;
+  return {source.name, source.trouble, source.lag, since, source.lag_bytes, source.held_bytes};
+}
+
+SourceState state_of(const ListedSource& source) {
+  using enum SourceState::Status;
+  if (stands_by(source.trouble)) return {source.name, standby};
+  const SourceState::Status working = source.behind_since ? lagging : up;
+  return {source.name,         source.trouble.empty() ? working : failing,
+          source.behind_since, source.trouble,
+          source.lag,          source.lag_bytes,
+          source.held_bytes};
+}
+
+SourceState state_of(const SourceStatus& source, Timestamp now) { return state_of(listed(source, now)); }
+
+bool SourceState::is_fault(Timestamp now) const noexcept {
+  if (status == Status::up || status == Status::standby) return false;
+  return status == Status::failing || !since || now - *since >= std::chrono::minutes{1};
+}
+
+std::string_view to_string(SourceState::Status status) noexcept {
+  constexpr std::array kNames{"unread", "standby", "up", "lagging", "failing"};
+  return kNames[static_cast<std::size_t>(status)];
+}
+
+std::string status_text(const SourceState& source, Timestamp now) {
+  using enum SourceState::Status;
+  const std::string lasts = source.since ? " for " + format_age(age_of(*source.since, now)) : "";
+  if (source.status == unread) return "not read" + lasts;
+  if (source.status == failing) return "failing: " + source.trouble;
+  std::string text = std::string{to_string(source.status)} + lasts;
+  if (source.status != lagging) return text;
+  if (source.lag) text += ", by " + counted(*source.lag, "message");
+  if (source.lag_bytes) text += ", by " + format_size(*source.lag_bytes) + " of log";
+  return text;
+}
+
+// A source that has never connected is left out, so that a mistyped URL leaves nothing to clean up.
+void remember_sources(IEventRepository& store, std::span<const SourceStatus> sources, bool have_stopped) try {
+  const Timestamp now = store.now();
+  edit_json_note(store, notes::kSources, [&](nlohmann::json& note) {
+    for (const SourceStatus& source : sources) {
+      const bool was_reading = note.contains(source.name) && !time_at(member_at(note, source.name), "stopped");
+      if (source.trouble.empty() || was_reading)
+        object_at(note, source.name) = json_object({{"stopped", now, have_stopped}});
+    }
+  });
+} catch (const StorageError& error) {
+  if (error.code() != ErrorCode::denied) throw;
+}
+
+std::vector<SourceState> read_sources(IEventRepository& store, std::span<const ListedRelay> relays,
+                                      std::span<const std::string> expected) {
+  std::vector<SourceState> states;
+  // A relay that spares the flash records nothing, so its absence from the records means nothing.
+  if (!store.store_traits().spares_flash) {
+    for (const std::string& name : expected) state_named(states, name);
+    const nlohmann::json note = read_json_note(store, notes::kSources);
+    if (note.is_object())
+      for (const auto& [name, entry] : note.items()) state_named(states, name).since = time_at(entry, "stopped");
+  }
+  for (const ListedRelay& relay : relays)
+    for (const ListedSource& source : relay.sources) {
+      if (relay.running) {
+        SourceState own = state_of(source);
+        SourceState& state = state_named(states, source.name);
+        if (own.status > state.status || (own.status == state.status && own.since < state.since))
+          state = std::move(own);
+      } else if (relay.seen != relay.started) {  // Of a relay that need not renew its entry, only the start is known.
+        for (SourceState& state : states)
+          if (state.name == source.name && state.status == SourceState::Status::unread)
+            state.since = std::max(state.since, std::optional{relay.seen});
+      }
+    }
+  return states;
+}
+
+std::vector<SourceState> read_sources(IEventRepository& store, std::span<const std::string> expected) {
+  return read_sources(store, listed_relays(store), expected);
+}
+
+bool forget_source(IEventRepository& store, const std::string& name) {
+  bool was_known = false;
+  edit_json_note(store, notes::kSources,
+                 [&](nlohmann::json& note) { was_known = note.is_object() && note.erase(name) > 0; });
+  return was_known;
+}
+
+}  // namespace waybill

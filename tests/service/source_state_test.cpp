@@ -1,0 +1,71 @@
+// What a store knows of its sources, and when one is a fault.
+
+#include "waybill/source_state.hpp"
+
+#include "service/service_fixture.hpp"
+#include "waybill/detail/source_notes.hpp"
+#include "waybill/health.hpp"
+
+namespace waybill::test {
+namespace {
+
+std::string listed_source(const std::string& members) { return R"(,"sources":[{"source":"in:",)" + members + "}]"; }
+
+}  // namespace
+
+TEST_CASE_METHOD(ServiceFixture, "a store remembers a source that has read for it, until it is told to forget") {
+  served().sources = {idle_source(), idle_source([] { return SourceStatus{.name = "typo:", .trouble = "no host"}; })};
+  (void)drain();
+  const std::vector<SourceState> sources = read_sources(*plain);
+  REQUIRE(sources.size() == 1);
+  const SourceState& source = sources.front();
+  CHECK(source.name == "idle:");
+  CHECK(source.status == SourceState::Status::unread);
+  REQUIRE(source.since.has_value());
+  CHECK_FALSE(source.is_fault(source.since.value_or(Timestamp{}) + 59s));
+  CHECK(source.is_fault(source.since.value_or(Timestamp{}) + 1min));
+  CHECK(forget_source(*plain, "idle:"));
+  CHECK_FALSE(forget_source(*plain, "idle:"));
+  CHECK(read_sources(*plain).empty());
+}
+
+TEST_CASE_METHOD(ServiceFixture, "a relay on flash remembers no source, and none is expected of its store") {
+  traits.spares_flash = true;
+  served().sources = {idle_source()};
+  (void)drain();
+  CHECK(calls.count("write sources") == 0);
+  CHECK(read_sources(*served().store.connect(), std::vector<std::string>{"idle:"}).empty());
+}
+
+TEST_CASE_METHOD(WatchedStore, "a source that is expected and was never read is a fault at once") {
+  const std::vector<std::string> expected{"in:"};
+  const auto problems = [&] { return read_health(*store, count_store(*store), {}, expected).problems; };
+  REQUIRE(problems().size() == 1);
+  CHECK(problems().front().detail == "source in: is not read");
+  CHECK(cure_for(problems().front()).find("consume --forget in:") != std::string::npos);
+  list_relay("relay-a", "*", listed_source(R"("trouble":"")"));
+  CHECK(problems().empty());
+}
+
+TEST_CASE_METHOD(WatchedStore, "of several readers the one that does worst is shown, and a standby is no fault") {
+  const auto status = [&] { return status_text(read_sources(*store).at(0), kNow); };
+  list_relay("a", "*", listed_source(R"("trouble":")" + std::string{kAnotherReader} + "\""));
+  CHECK(status() == "standby");
+  CHECK(read_health(*store, count_store(*store)).problems.empty());
+  list_relay("b", "*", listed_source(R"("trouble":"")"));
+  CHECK(status() == "up");
+  list_relay("c", "*", listed_source(R"("lag_bytes":20500000,"behind_since":")" + format_time(kNow - 90s) + "\""));
+  list_relay("d", "*", listed_source(R"("behind_since":")" + format_time(kNow - 5s) + "\""));
+  CHECK(status() == "lagging for 1m30s, by 20 MB of log");
+  list_relay("e", "*", listed_source(R"("trouble":"no such topic")"));
+  CHECK(status() == "failing: no such topic");
+}
+
+TEST_CASE_METHOD(WatchedStore, "a source whose relay has crashed is unread since that relay was last seen") {
+  plain->set_note("sources", R"({"in:":{}})");
+  list_relay("relay-a", "*", listed_source(R"("trouble":"")"));
+  clock->advance(1h);
+  CHECK(status_text(read_sources(*store).at(0), store->now()) == "not read for 1h");
+}
+
+}  // namespace waybill::test

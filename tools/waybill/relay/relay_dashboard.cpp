@@ -1,0 +1,51 @@
+#include "relay/relay_dashboard.hpp"
+
+#include "daemon/reload.hpp"
+#include "relay/check_page.hpp"
+
+namespace waybill::cli {
+
+server::Access access_to_dashboard(const RelayArguments& arguments) {
+  const std::string& file = arguments.listen_tokens;
+  if (file.empty()) return server::Access{}.only_reading();
+  return server::Access::from_text(read_settings(file, "--listen-tokens"), file).only_reading();
+}
+
+RelayDashboard::RelayDashboard(const Session& store, server::StoreFigures& figures, const RelayArguments& arguments)
+    : session_(store),
+      is_local_(server::is_this_machine(server::ListenAddress::parse(arguments.listen).host)),
+      access_(access_to_dashboard(arguments)),
+      stores_([&store] { return store.open(OpenMode::read_only); }),
+      audit_({}, store.log()),
+      service_({stores_, nullptr, figures, access_.needs_token(), audit_, api::table_of(store), 0, store.transports,
+                destinations_, api::store_title(store)},
+               access_) {}
+
+std::optional<server::HttpResponse> RelayDashboard::answer(const server::HttpRequest& request) const {
+  const std::string& path = request.path;
+  if (path != "/" && path != "/check" && !path.starts_with("/dashboard/") && !path.starts_with("/api/")) return {};
+  if (request.method != "GET" && request.method != "HEAD")
+    return server::HttpResponse{.status = 405, .body = "only GET\n", .headers = {{"Allow", "GET"}}};
+  if (path == "/check") return check(request);
+  if (is_local_ || access_.needs_token()) return service_.answer(request);
+  return server::HttpResponse{404,
+                              "other machines can reach this address, so the dashboard needs --listen-tokens FILE; "
+                              "there are /check, /metrics, /livez and /readyz\n"};
+}
+
+server::HttpResponse RelayDashboard::check(const server::HttpRequest& request) const {
+  const bool is_known = std::holds_alternative<server::Caller>(access_.check(request, server::Role::read));
+  const bool is_trusted = is_known && (is_local_ || access_.needs_token());
+  try {
+    CheckOptions options = check_options_in(request.query);
+    options.names_only = !is_trusted;
+    const auto look = [&](IEventRepository& store) { return check_health(store, options, session_); };
+    return check_response(stores_.use(look), options.json);
+  } catch (const ConfigError& error) {
+    return {400, std::string{error.what()} + "\n"};
+  } catch (const StorageError& error) {
+    return {503, "the store: " + (is_trusted ? error.what() : std::string{to_string(error.code())}) + "\n"};
+  }
+}
+
+}  // namespace waybill::cli
