@@ -14,7 +14,7 @@ export class ApiError extends Error {
   }
 }
 
-/** Who asks: {name, roles, manages, payloads, table, version}; undefined before `openSession`. */
+/** Who asks: {name, roles, manages, payloads, store, table, version}; undefined before `openSession`. */
 export let session;
 
 /** @param {"operate" | "manage" | "ingest"} role */

@@ -15,16 +15,45 @@ export function hearClock(date) {
 
 export const serverTime = () => Date.now() + ahead;
 
+/** Times are shown and typed in the browser's zone, or in UTC as the command has them. */
+export const zone = {
+  get: () => (localStorage.getItem("waybill.zone") === "UTC" ? "UTC" : "local"),
+  set(name) {
+    localStorage.setItem("waybill.zone", name);
+    moments = momentFormat();
+  },
+};
+
 // In every language the form that sorts, and that the command writes.
-const kMoment = new Intl.DateTimeFormat("sv-SE", { dateStyle: "short", timeStyle: "medium" });
-export const moment = (time) => kMoment.format(new Date(time));
+function momentFormat() {
+  const timeZone = zone.get() === "UTC" ? "UTC" : undefined;
+  return new Intl.DateTimeFormat("sv-SE", { dateStyle: "short", timeStyle: "medium", timeZone });
+}
+
+let moments = momentFormat();
+export const moment = (time) => moments.format(new Date(time));
+
+const isUtc = () => moments.resolvedOptions().timeZone === "UTC";
+
+/** Returns the value of a field for a date and a time in RFC 3339, or null if it is none. */
+export const typedTime = (text) => new Date(isUtc() && /T[\d:.]+$/.test(text) ? `${text}Z` : text).toJSON();
 
 const kZone = new Intl.DateTimeFormat("en", { timeZoneName: "shortOffset" });
 
-/** With the browser's zone, as it was then: UTC+8. */
-export function zoned(time) {
-  const zone = kZone.formatToParts(new Date(time)).find((part) => part.type === "timeZoneName").value;
-  return `${moment(time)} ${zone.replace(/^GMT(\+0$)?/, "UTC")}`;
+/** The browser's zone, as it was then: UTC+8. */
+export const localZone = (time) =>
+  kZone
+    .formatToParts(new Date(time))
+    .find((part) => part.type === "timeZoneName")
+    .value.replace(/^GMT(\+0$)?/, "UTC");
+
+export const zoned = (time) => `${moment(time)} ${isUtc() ? "UTC" : localZone(time)}`;
+
+/** As the command writes it: 512 B, 20 kB. */
+export function size(bytes) {
+  const units = ["B", "kB", "MB", "GB", "TB"];
+  const at = units.findIndex((_, power) => bytes < 10_000 * 1000 ** power || power === units.length - 1);
+  return `${Math.floor(bytes / 1000 ** at)} ${units[at]}`;
 }
 
 export const clockTime = (time) => moment(time).slice(11);

@@ -2,6 +2,7 @@
 
 import { session, token } from "./api.js";
 import { h, setText } from "./dom.js";
+import { localZone, zone } from "./format.js";
 import { showHelp } from "./keys.js";
 import { count, kLanguages, language, setLanguage, t } from "./texts.js";
 
@@ -38,10 +39,19 @@ function settings({ redraw, leave }) {
     setLanguage(name);
     redraw();
   };
+  const setZone = (name) => {
+    zone.set(name);
+    redraw();
+  };
+  const zones = [
+    ["local", t("zone_local", { zone: localZone(Date.now()) })],
+    ["UTC", "UTC"],
+  ];
   const themes = kThemes.map((theme) => [theme, t(`theme_${theme}`)]);
   return h(
     "div",
     { class: "settings" },
+    choice("zone", zones, zone.get(), setZone),
     choice("theme", themes, window.waybillTheme.get(), setTheme),
     choice("language", Object.entries(kLanguages), language, speak),
     h("button", { type: "button", class: "quiet", "aria-label": t("help"), title: t("help"), onclick: showHelp }, "?"),
@@ -56,7 +66,8 @@ export function drawHeader(options) {
     h("a", { href: `#/${name}`, "aria-current": name === page && "page" }, t(text), counts[name]);
   const pages = Object.entries(kPages).filter(([name]) => name !== "subscriptions" || session?.manages !== null);
   document.querySelector(".skip").textContent = t("skip");
+  const name = h("b", {}, "Waybill ", session && h("span", { class: "store" }, session.store));
   document
     .querySelector("header")
-    .replaceChildren(h("b", {}, "Waybill"), h("nav", { "aria-label": t("views") }, pages.map(link)), settings(options));
+    .replaceChildren(name, h("nav", { "aria-label": t("views") }, pages.map(link)), settings(options));
 }

@@ -54,7 +54,7 @@ function viewOfAddress() {
 function show(next) {
   view?.close?.();
   view = next;
-  document.title = `${visible(view.title)} · Waybill`;
+  document.title = visible([view.title, session?.store, "Waybill"].filter(Boolean).join(" · "));
   // What had the focus has it again, if it is still there: a filter's field, a setting.
   const focused = document.activeElement.id;
   drawHeader({ redraw: open, leave });

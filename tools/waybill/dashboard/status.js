@@ -18,6 +18,8 @@ const kMarks = {
   no_relay: "?",
   failing: "✕",
   lagging: "↻",
+  unread: "✕",
+  standby: "○",
   running: "✓",
   lost: "✕",
   waiting: "○",

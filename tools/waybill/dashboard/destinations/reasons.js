@@ -29,6 +29,7 @@ const kPageOfKind = {
   relay_conflict: "#/relays",
   source_failing: "#/relays",
   source_lagging: "#/relays",
+  source_unread: "#/relays",
 };
 
 /** @type {(href: string, text: unknown, key: string) => HTMLElement} */
@@ -73,9 +74,14 @@ function extent(/** @type {Reason} */ one, /** @type {Place} */ { event }) {
   ].flatMap((part) => part || []);
 }
 
-/** The server puts commands between backticks. A name that has one of its own leaves the text as it is. */
-function cureOf(/** @type {Reason} */ { kind, cure, advice, event_no = "", pattern = "" }) {
+/**
+ * Buttons stand in place of commands, so only the advice is left beside them. The server puts commands between
+ * backticks. A name that has one of its own leaves the text as it is.
+ * @type {(reason: Reason, hasButtons: boolean) => unknown[]}
+ */
+function cureOf({ kind, cure, advice, event_no = "", pattern = "" }, hasButtons) {
   if (!cure) return [];
+  if (hasButtons) return advice ? [t("cure"), advice] : [];
   if ((event_no + pattern).includes("`")) return [t("cure"), cure];
   const command = /`[^`]*`/.exec(cure)?.[0] ?? "";
   const text = hasText(`cure_${kind}`) ? t(`cure_${kind}`, { cure, advice, command }) : cure;
@@ -100,8 +106,11 @@ function buttons(reason, { done, event }) {
     const label = name ? `${text} (${name})` : text;
     return h("button", { type: "button", onclick, "aria-label": label, "data-key": `${kind} ${label}` }, text);
   };
-  if (kind === "dead" && !event_no && subscription)
-    return [link(toAddress("dead", { subscription }), t("dead_events"), kind)];
+  const whose = { subscription: subscription ?? "", route: reason.pattern ?? "" };
+  /** @type {(page: string) => unknown[]} */
+  const byCause = (page) => [link(toAddress(page, whose), t(`${page}_by_cause`), kind)];
+  if (kind === "dead" && !event_no) return byCause("dead");
+  if (kind === "failing") return byCause("failed");
   if (kind === "paused" && subscription && may("manage"))
     return [button(t("resume"), () => resume({ name: subscription }, done))];
   if (!may("operate")) return [];
@@ -120,6 +129,7 @@ function line(one, place) {
   const { kind, fault, since, reason, detail } = one;
   /** @type {(look: string, parts: unknown[]) => unknown} */
   const row = (look, parts) => parts.length > 0 && h("div", { class: look }, parts);
+  const actions = buttons(one, place);
   const words = h(
     "div",
     {},
@@ -128,10 +138,10 @@ function line(one, place) {
     reason !== "" && kind !== "rate" && `: ${reason}`,
     row("faint", extent(one, place)),
     detail !== "" && headlineOf(one, place) && h("div", { class: "faint", lang: "en" }, detail),
-    row("faint", cureOf(one)),
+    row("faint", cureOf(one, actions.length > 0)),
   );
   const tone = !fault ? "calm" : kind === "paused" ? "warning" : "bad";
-  return h("li", { class: tone }, words, row("buttons", buttons(one, place)));
+  return h("li", { class: tone }, words, row("buttons", actions));
 }
 
 /**

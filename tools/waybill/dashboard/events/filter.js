@@ -1,7 +1,8 @@
 // The filter of a list: as the address has it, as a form, and as the API takes it.
 
-import { ask } from "./api.js";
+import { ask, session } from "./api.js";
 import { h } from "./dom.js";
+import { typedTime } from "./format.js";
 import { kStatuses } from "./status.js";
 import { t } from "./texts.js";
 
@@ -9,7 +10,7 @@ import { t } from "./texts.js";
 
 const kNames = ["event_type", "topic", "publish_channel", "event_no"];
 const kKeys = ["aggregate", "trace_id"]; // whole unless they have a wildcard: ORDER/4 does not mean ORDER/41
-const kFreeTexts = ["search", "reason"];
+const kFreeTexts = ["search", "reason", "in_payload"];
 const kSuggested = ["search", "event_type", "topic", "publish_channel", "aggregate", "reason"];
 const kStates = [...kStatuses, "waiting", "dead", "due", "expired"];
 const kAges = ["from_15m", "from_1h", "from_1d", "until_1h", "until_1d", "until_7d", "between"];
@@ -37,7 +38,7 @@ export const alike = (values, text) => h("a", { href: toAddress("events", values
 
 /** @type {(values: Values) => Values} */
 function createdIn({ age = "", from, until }) {
-  const time = (text = "") => new Date(text).toJSON() ?? text;
+  const time = (text = "") => typedTime(text) ?? text;
   if (age === "between") return { created_from: time(from), created_until: time(until) };
   const [side, length] = age.split("_");
   return { [`created_${side}`]: length };
@@ -139,12 +140,14 @@ export function filterForm(page, values, status) {
   const plain = { type: "search", spellcheck: "false", autocapitalize: "off", autocomplete: "off" };
   const text = (/** @type {string} */ name) => {
     const list = kSuggested.includes(name) && `suggested-${name}`;
-    const placeholder = name === "search" ? t("search_hint") : kNames.includes(name) && t("name_hint");
+    const placeholder = ["search", "in_payload"].includes(name)
+      ? t(`${name}_hint`)
+      : kNames.includes(name) && t("name_hint");
     return field(name, h("input", { ...plain, list, placeholder, value: shownIn(name, values).text }));
   };
   const time = (/** @type {string} */ name) => field(name, h("input", { type: "datetime-local", value: values[name] }));
   // On pages with groups above the list, the rarer fields are hidden until they are asked for.
-  const rare = ["event_no", ...kKeys];
+  const rare = ["event_no", ...kKeys, ...(session.payloads ? ["in_payload"] : [])];
   const isShort = Boolean(status) && ![...rare, "age", "order"].some((name) => shownIn(name, values).text);
   const find = h("button", { type: "submit" }, t("find"));
   const second = h(

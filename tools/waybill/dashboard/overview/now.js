@@ -4,6 +4,7 @@ import { ask, session } from "./api.js";
 import { dayChart, minuteChart } from "./charts.js";
 import { h, setText } from "./dom.js";
 import { countAge, figure } from "./figures.js";
+import { flow } from "./flow.js";
 import { duration, zoned } from "./format.js";
 import { askHistory, historyCharts } from "./history.js";
 import { reasonList, withCountError } from "./reasons.js";
@@ -88,7 +89,8 @@ function setFigures(figures, stats, trend) {
   figures.backlog.set(count(stats.backlog + waiting), parts.filter(Boolean).join("; "));
   const ages = [stats.oldest_pending_age_s, ...(stats.subscriptions ?? []).map((one) => one.figures.oldest_age_s)];
   const age = Math.max(...ages.map((one) => one ?? -1));
-  figures.oldest.set(age < 0 ? "–" : duration(age), age < 0 ? t("nothing_waits") : "");
+  const isFed = !stats.problems?.some(({ kind }) => kind.startsWith("source_"));
+  figures.oldest.set(age < 0 ? "–" : duration(age), age < 0 ? t(isFed ? "nothing_waits" : "nothing_in_store") : "");
   const deliveries = ofSubscriptions(stats, (one) => one.dead);
   const dead = stats.dead + deliveries;
   const whose = deliveries > 0 ? amount(stats.dead, deliveries) : t("dead_wait");
@@ -120,7 +122,7 @@ function lastHour(points, { times, routes }) {
   });
 }
 
-/** The charts, each looked at as often as it can change. `useMinutes(points)` is told what the last hour has. */
+/** The charts, each looked at as often as it can change. `useMinutes` is told what the last hour has. */
 function timeCharts(range, useMinutes) {
   const byRoute = historyCharts(range);
   const minutes = minuteChart();
@@ -145,8 +147,8 @@ function timeCharts(range, useMinutes) {
     ],
     async refresh(signal) {
       await look("minute", kMinutes, signal, async (points) => {
-        useMinutes(points);
         const history = await askHistory(signal);
+        useMinutes(points, history);
         minutes.set(lastHour(points, history));
         await byRoute.refresh(history, signal);
       });
@@ -192,12 +194,18 @@ export function nowView({ range }, done) {
   const age = countAge();
   const subscriptions = subscriptionParts();
   let minute; // It is the last full one; the last point's minute is not over.
-  const charts = timeCharts(range, (points) => (minute = points.at(-2)));
+  let delivered = new Map();
+  const charts = timeCharts(range, (points, history) => {
+    minute = points.at(-2);
+    delivered = new Map(history.routes.map((route) => [route.pattern, route.delivered.at(-2)]));
+  });
+  const way = flow();
   const trend = new Trend();
   const tiles = Object.values(figures).map((one) => one.element);
   const element = h(
     "div",
     {},
+    way.element,
     problems.element,
     age.element,
     h("dl", { class: "figures" }, tiles),
@@ -215,6 +223,8 @@ export function nowView({ range }, done) {
     titleKind: "heard", // the line above shows where one is
     element,
     async refresh(stats, signal) {
+      const drawFlow = () => way.set(stats, { accepted: minute?.accepted, delivered });
+      drawFlow();
       trend.add(stats);
       setFigures(figures, stats, trend);
       problems.set(withCountError(stats, stats.problems));
@@ -227,6 +237,7 @@ export function nowView({ range }, done) {
       drops.set(stats.dropped_by_class);
       await charts.refresh(signal);
       setRates(figures, minute, stats);
+      drawFlow();
     },
     close: charts.close,
   };

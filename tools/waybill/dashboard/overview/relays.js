@@ -3,7 +3,7 @@
 import { ask, session } from "./api.js";
 import { h } from "./dom.js";
 import { alike } from "./filter.js";
-import { duration, lasting, relative } from "./format.js";
+import { duration, lasting, relative, size } from "./format.js";
 import { badge } from "./status.js";
 import { liveTable, section } from "./table.js";
 import { count, t } from "./texts.js";
@@ -11,7 +11,8 @@ import { count, t } from "./texts.js";
 /**
  * @typedef {{owner: string, version: string, state: string, started: string, seen: string, lease_s: number,
  *   workers: number, leases: number, write_once: boolean, routes: {pattern: string}[], sources: Source[]}} Relay
- * @typedef {{source: string, trouble: string, lag: ?number, behind_since: ?string}} Source
+ * @typedef {{source: string, trouble: string, lag: ?number, behind_since: ?string, status: string,
+ *   lag_bytes: ?number}} Source
  * @typedef {{owner: string, events: number, expired: number, since: ?string, until: ?string}} Lease
  */
 
@@ -33,14 +34,9 @@ const kRelayColumns = [
 ];
 
 /** What a lost relay last recorded about its source is out of date. */
-function sourceState(/** @type {Source & {relay: Relay}} */ { relay, trouble, behind_since }) {
+function sourceState(/** @type {Source & {relay: Relay}} */ { relay, status, trouble, behind_since }) {
   if (relay.state !== "running") return badge(relay.state);
-  return [
-    badge(trouble ? "failing" : behind_since ? "lagging" : "up"),
-    " ",
-    behind_since && lasting(behind_since),
-    trouble && h("div", { class: "faint" }, trouble),
-  ];
+  return [badge(status), " ", behind_since && lasting(behind_since), trouble && h("div", { class: "faint" }, trouble)];
 }
 
 /** @type {[string, string, (source: Source & {relay: Relay}) => unknown][]} */
@@ -48,7 +44,11 @@ const kSourceColumns = [
   ["event_source", "code wrap", (one) => one.source],
   ["relay", "code wrap", (one) => one.relay.owner],
   ["status", "wrap", sourceState],
-  ["lag", "number", (one) => (one.lag === null ? "–" : count(one.lag))],
+  [
+    "lag",
+    "number",
+    (one) => (one.lag === null ? (one.lag_bytes === null ? "–" : size(one.lag_bytes)) : count(one.lag)),
+  ],
 ];
 
 /** @type {[string, string, (lease: Lease) => unknown][]} */

@@ -3,7 +3,7 @@
 import { ask } from "./api.js";
 import { openDialog, troubleOf } from "./dialog.js";
 import { h, setText } from "./dom.js";
-import { moment, serverTime, span } from "./format.js";
+import { moment, serverTime, span, typedTime } from "./format.js";
 import { editSubscription, showSecret } from "./subscription_form.js";
 import { t } from "./texts.js";
 
@@ -76,8 +76,8 @@ function replay({ name }, done) {
   /** @type {(dry_run: boolean, signal?: AbortSignal) => Promise<{queued: number}>} */
   const send = (dry_run, signal) => {
     const filter = {
-      created_from: new Date(since.value).toJSON(),
-      created_until: until.value ? new Date(until.value).toJSON() : undefined,
+      created_from: typedTime(since.value),
+      created_until: until.value ? typedTime(until.value) : undefined,
       event_type_like: type.value.trim() || undefined,
     };
     return ask(`subscriptions/${name}/replay`, { body: { filter, dry_run }, signal });
