@@ -4,9 +4,11 @@ import contextlib
 import json
 import os
 import sqlite3
+import threading
 import unittest
 
-from server import WAYBILL, stop
+from server import WAYBILL, Receiver, stop
+from testkit import run
 from world import World, event, eventually
 
 LONG_AGO = "2020-01-01T00:00:00Z"
@@ -156,6 +158,30 @@ class Unwritten(WriteOnceTest):
         metrics = self.world.ask("GET", "/metrics").text
         for line in ("waybill_unwritten_events 2", "waybill_backlog_events 3"):
             self.assertIn(f"\n{line}\n", metrics)
+
+
+class FullBuffer(unittest.TestCase):
+    def test_an_event_that_is_being_delivered_is_not_counted_as_dropped(self):
+        for bound, padding in ("max_events=300", 0), ("max_bytes=1MiB", 2000):
+            gate = threading.Event()
+            with (self.subTest(bound), contextlib.closing(World()) as world,
+                  Receiver(lambda _, gate=gate: gate.wait() and 200) as receiver, contextlib.ExitStack() as stack):
+                stack.callback(gate.set)
+                store = ("--store", f"sqlite:events.db?on_full=drop_oldest&{bound}")
+
+                def put(numbers, store=store, world=world, padding=padding):
+                    lines = (json.dumps(event(n) | {"event_payload": "x" * padding}) for n in numbers)
+                    run(WAYBILL, "put", *store, "--batch", "10", stdin="\n".join(lines), cwd=world.folder)
+
+                put(range(300))
+                relay = world.start(WAYBILL, "relay", *store, "--to", receiver.url, "--write-once", "--drain",
+                                    "--batch", "20")
+                eventually(lambda: receiver.requests)
+                put(range(300, 500))
+                gate.set()
+                self.assertEqual(relay.wait(), 0)
+                self.assertGreater(dropped := world.stats()["dropped"], 0)
+                self.assertEqual(len({one.headers["ce-id"] for one in receiver.requests}) + dropped, 500)
 
 
 if __name__ == "__main__":

@@ -3,6 +3,7 @@
 
 #include "common/open_store.hpp"
 #include "sqlite/recovery/sqlite_mark.hpp"
+#include "sqlite/space/sqlite_buffer.hpp"
 #include "sqlite/space/sqlite_reserve.hpp"
 #include "sqlite/sqlite_claim.hpp"
 #include "sqlite/sqlite_connection.hpp"
@@ -47,6 +48,7 @@ class Store final : public backends::OpenStore {
     bool changed{true};                ///< This connection has changed something since its last claim.
     bool cut_off{false};               ///< The file had a WAL when it was opened, so it had not been closed.
     DeferredWrites deferred{};
+    DropRisk drop_risk{};
   };
 
   explicit Store(SqliteOptions options);

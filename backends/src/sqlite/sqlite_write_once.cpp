@@ -34,7 +34,10 @@ UnclaimedEvents read_unclaimed_events(Store& store, std::span<const std::int64_t
   };
   return store.read("claim", [&] {
     UnclaimedEvents read = backends::read_rows(store.table(), ids, max_bytes, needs_repair);
-    read.needs_claim = read.needs_claim || has_byte_numbers(store.rows());
+    const SqliteOptions& options = store.options();
+    const Bounds bounds{options.max_events, options.max_bytes, options.on_full};
+    read.needs_claim = read.needs_claim || has_byte_numbers(store.rows()) ||
+                       store.session().drop_risk.is_near(store.rows(), bounds, read.events.size());
     return read;
   });
 }

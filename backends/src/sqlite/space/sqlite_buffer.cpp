@@ -2,11 +2,13 @@
 
 #include <algorithm>
 #include <limits>
+#include <utility>
 #include <vector>
 
 #include "common/counters.hpp"
 #include "common/subscription_changes.hpp"
 #include "common/subscription_tables.hpp"
+#include "sqlite/recovery/sqlite_losses.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::sqlite {
@@ -130,6 +132,28 @@ void Buffer::enforce_max_events() {
                        " events that are not delivered yet; nothing was written");
     drop(Stage::waiting, next);
   }
+}
+
+// A count takes time in proportion to the backlog, so it is repeated only when an eighth of that has changed.
+bool DropRisk::is_near(Statements& statements, const Bounds& bounds, std::size_t events) {
+  if (bounds.on_full != OnFull::drop_oldest || (bounds.max_events == 0 && bounds.max_bytes == 0)) return false;
+  const std::int64_t last_id = last_event_id(statements);
+  const std::uint64_t added =
+      static_cast<std::uint64_t>(last_id) - static_cast<std::uint64_t>(std::exchange(last_id_, last_id));
+  until_count_ -= std::min(until_count_, std::min(until_count_, added) + events);
+  if (until_count_ > 0) return is_near_;
+  const std::int64_t held = statements.integer(texts::count_unsettled);
+  until_count_ = static_cast<std::uint64_t>(held) / 8;
+  const auto are_most_unfinished = [&] {
+    Statement& finished = unless_owed(statements, texts::finished, {});
+    return std::ssize(integers(finished.add(std::numeric_limits<std::int64_t>::max(), held))) < held;
+  };
+  // Claims on most of the file would leave nothing to drop, and new events would be refused.
+  const bool has_room_for_claims = static_cast<std::uint64_t>(held) > 2 * events;
+  is_near_ = (bounds.max_events != 0 && static_cast<std::uint64_t>(held) > bounds.max_events / 2) ||
+             (bounds.max_bytes != 0 && has_room_for_claims && free_bytes(statements, bounds) < bounds.max_bytes / 2 &&
+              are_most_unfinished());
+  return is_near_;
 }
 
 std::size_t room_within(Statements& statements, const Bounds& bounds, std::uint64_t payload_bytes) {

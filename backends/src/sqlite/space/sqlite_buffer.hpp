@@ -56,6 +56,19 @@ class Buffer {
   std::uint64_t dropped_{0};
 };
 
+/// Tells whether a buffer that drops is more than half full. Only a claim keeps an event from being dropped, and
+/// counted as lost, while it is delivered. Thread-confined.
+class DropRisk {
+ public:
+  /// Call it with the number of events that are about to be delivered.
+  [[nodiscard]] bool is_near(Statements& statements, const Bounds& bounds, std::size_t events);
+
+ private:
+  bool is_near_{false};
+  std::uint64_t until_count_{0};  ///< So many events may come or go before the backlog is counted again.
+  std::int64_t last_id_{0};
+};
+
 /// As IConsumingStore::room().
 [[nodiscard]] std::size_t room_within(Statements& statements, const Bounds& bounds, std::uint64_t payload_bytes);
 
