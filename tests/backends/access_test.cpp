@@ -109,6 +109,7 @@ TEST_CASE_METHOD(ReadOnly, "read-only: on a read-only mount") {
     CHECK(store->query({}, {}).size() == 3);
     CHECK(store->find("E1").has_value());
     CHECK(code_of([&] { append(*store, make_event("E4")); }) == ErrorCode::denied);
+    CHECK(store->writer_findings().at(0).name == "read-only");
   }
   CHECK(code_of([&] { (void)file.open(); }) == ErrorCode::denied);
   CHECK(code_of([&] { (void)file.create(); }) == ErrorCode::denied);

@@ -83,6 +83,7 @@ TEST_CASE("a file system that becomes read-only is an outage, and the store goes
     disk.heal();
   }
   CHECK_THAT(storage_error_of([&] { append(*file.open(), make_event("E2")); }).what(), Contains("read-only"));
+  CHECK(file.open(OpenMode::read_only)->writer_findings().empty());  // Others may write through another mount.
   REQUIRE(::umount2(covered.c_str(), MNT_DETACH) == 0);
   CHECK(deliver_all(*store) == Numbers{"E1"});
 }

@@ -4,12 +4,14 @@
 #include <fcntl.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
 #include <cerrno>
 #include <cstdlib>
+#include <fstream>
 #include <map>
 #include <thread>
 #include <utility>
@@ -125,6 +127,20 @@ bool is_mounted_read_only(const std::string& path) {
   const int file = open_probe(path);
   if (file >= 0) ::close(file);
   return file < 0 && errno == EROFS;
+}
+
+// proc(5): the third field of a line is the device, and the last has the options of the file system itself.
+bool is_on_read_only_disk(const std::string& path) {
+  struct stat info {};
+  if (::stat(path.c_str(), &info) != 0) return false;
+  const std::string device = " " + std::to_string(major(info.st_dev)) + ":" + std::to_string(minor(info.st_dev)) + " /";
+  std::ifstream mounts("/proc/self/mountinfo");
+  for (std::string line; std::getline(mounts, line);) {
+    if (line.find(device) == std::string::npos) continue;
+    const std::string options = "," + line.substr(line.rfind(' ') + 1) + ",";
+    return options.starts_with(",ro,") || options.find(",emergency_ro,") != std::string::npos;
+  }
+  return false;
 }
 
 std::int64_t length_of(const std::string& path) {

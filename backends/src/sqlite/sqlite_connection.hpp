@@ -24,6 +24,8 @@ namespace waybill::sqlite {
 
 [[nodiscard]] bool is_on_disk(const std::string& path);
 [[nodiscard]] bool is_mounted_read_only(const std::string& path);
+/// Returns whether nobody can write there, unlike on a mount that is read-only for one container or service.
+[[nodiscard]] bool is_on_read_only_disk(const std::string& path);
 /// Returns the file's size in bytes, or 0 if it is not there.
 [[nodiscard]] std::int64_t length_of(const std::string& path);
 

@@ -68,6 +68,14 @@ std::optional<Salvages> salvages_of(Statements& file) {
                   std::string(backends::time_and_text(note).second)};
 }
 
+std::vector<Finding> with_disk_finding(std::vector<Finding> findings, const Connection& connection) {
+  if (is_on_read_only_disk(connection.real_path()))
+    findings.push_back({Finding::Level::error, "read-only",
+                        "the file system is read-only, so no event can be written or delivered",
+                        "look for errors of the disk in the kernel's log, check the file system, and mount it again"});
+  return findings;
+}
+
 class Own final : public backends::OwnTable {
  public:
   Own(Connection& connection, const SqliteOptions& options)
@@ -84,8 +92,10 @@ class Own final : public backends::OwnTable {
     return results;
   }
   void rolled_back() noexcept override { held_.reset(); }
-  std::vector<Finding> findings() override { return outbox_findings(rows()); }
-  std::vector<Finding> writer_findings() override { return own_writer_findings(rows(), shape_rules()); }
+  std::vector<Finding> findings() override { return with_disk_finding(outbox_findings(rows()), connection_); }
+  std::vector<Finding> writer_findings() override {
+    return with_disk_finding(own_writer_findings(rows(), shape_rules()), connection_);
+  }
   void add_own_counters(Stats& stats) override {
     if (stats.dropped != 0) stats.dropped_by_class = dropped_by_class(rows());
     stats.salvages = salvages_of(rows());
@@ -127,7 +137,7 @@ class Adopted final : public backends::AdoptedStore {
   std::vector<Finding> writer_findings() override {
     std::vector<Finding> findings = AdoptedStore::writer_findings();
     for (Finding& finding : own_writer_findings(upkeep(), shape_rules())) findings.push_back(std::move(finding));
-    return findings;
+    return with_disk_finding(std::move(findings), connection_);
   }
 
  private:

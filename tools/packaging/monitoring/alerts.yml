@@ -138,7 +138,7 @@ groups:
         for: 5m # A migration may be under way.
         labels: { severity: critical }
         annotations:
-          summary: "Another program has altered the table of events, and events are held up"
+          summary: "Events are held up, because their table was altered or its disk is read-only"
           action: "`waybill doctor` names the change; `waybill init` mends it."
           runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybilltablealtered
 

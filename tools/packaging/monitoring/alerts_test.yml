@@ -155,7 +155,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, level: error }
             exp_annotations:
-              summary: "Another program has altered the table of events, and events are held up"
+              summary: "Events are held up, because their table was altered or its disk is read-only"
               action: "`waybill doctor` names the change; `waybill init` mends it."
               runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybilltablealtered
 
