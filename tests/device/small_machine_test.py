@@ -38,6 +38,7 @@ class SmallMachine(unittest.TestCase):
             rig.fill(1, 256)
             relay = rig.relay("stdout")
             rig.await_delivery(relay)
+            eventually(lambda: '"success_percent":100' in rig.waybill("stats", "--json").stdout)  # its last commit
             before = sleeps(relay)
             time.sleep(1)
             self.assertLess(sleeps(relay) - before, 20)

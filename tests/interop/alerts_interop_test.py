@@ -1,15 +1,14 @@
 """The packaged alerts on the metrics of real processes: each way of being stuck fires one, and health fires none."""
 
-import json
 import socketserver
 import subprocess
-import tempfile
 import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from prometheus_interop_test import MONITORING, get, promtool, samples
 from world import WAYBILL, Receiver, World, event, eventually, free_port, stop
+
+from testkit.prometheus import get, samples, series_of, test_alerts  # isort: skip
 
 MINUTES = 70  # The slowest of these alerts, that of a pause, takes an hour.
 PENDING = 'waybill_events{status="pending"}'
@@ -66,12 +65,8 @@ class Story:
         targets = [("a", page, f"x{MINUTES}") for page in pages]
         targets += [("a", gone, "x10 stale")] if gone else []
         targets += [("b", other_job, f"x{MINUTES}")] if other_job else []
-        series = []
-        for instance, (job, page, course) in enumerate(targets):
-            for name, labels, value in samples(page):
-                listed = "".join(f',{label}="{text}"' for label, text in labels.items())
-                series.append({"series": f'{name}{{job="{job}",instance="{instance}"{listed}}}',
-                               "values": f"{value:f}+0{course}"})
+        series = [one for instance, (job, page, course) in enumerate(targets)
+                  for one in series_of(page, course, job, instance)]
         firing = [{"labels": f'{{alertname="Waybill{name}"}}', "value": 1} for name in alerts]
         query = {"expr": 'count by (alertname) (ALERTS{alertstate="firing"})', "eval_time": f"{MINUTES}m",
                  "exp_samples": firing}
@@ -171,11 +166,7 @@ class Alerts(unittest.TestCase):
                 plot(story, names)
             finally:
                 story.world.close()
-            with tempfile.NamedTemporaryFile("w", suffix=".yml") as file:
-                json.dump({"rule_files": [str(MONITORING / "alerts.yml")], "evaluation_interval": "2m",
-                           "tests": story.cases}, file)
-                file.flush()
-                promtool("test", "rules", file.name)
+            test_alerts(story.cases)
 
         stories = [("routes", destination_story, ROUTE), ("subscriptions", destination_story, SUBSCRIPTION),
                    ("sources", source_story, None)]

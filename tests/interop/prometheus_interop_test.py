@@ -13,42 +13,15 @@ import time
 import unittest
 import urllib.error
 import urllib.request
-from pathlib import Path
 
 from world import PATIENCE, WAYBILL, Receiver, World, event, eventually, free_port, rounds
 
-MONITORING = Path(__file__).parents[2] / "tools" / "packaging" / "monitoring"
+from testkit.prometheus import MONITORING, get, promtool, samples  # isort: skip
+
 # What Prometheus and Grafana add themselves.
 ADDED_LABELS = {"job", "instance", "le"}
 # Only a relay with several stores has this label.
 STORE_LABEL = "store"
-
-
-def get(port, path):
-    """Status and text; 0 while nobody answers."""
-    try:
-        with urllib.request.urlopen(f"http://127.0.0.1:{port}{path}", timeout=PATIENCE) as response:
-            return response.status, response.read().decode()
-    except urllib.error.HTTPError as error:
-        with error:
-            return error.code, error.read().decode()
-    except OSError:
-        return 0, ""
-
-
-def samples(page):
-    """Each series of a page as (name, labels) with its value."""
-    for line in page.splitlines():
-        if not line.startswith("#"):
-            name, labels, value = re.fullmatch(r"(\w+)(?:\{(.*)\})? (\S+)", line).groups()
-            yield name, dict(re.findall(r'(\w+)="((?:\\.|[^"\\])*)"', labels or "")), float(value)
-
-
-def promtool(*words, text=None):
-    done = subprocess.run(["promtool", *map(str, words)], input=text, capture_output=True, text=True, timeout=PATIENCE,
-                          check=False)
-    if done.returncode != 0:
-        raise AssertionError(f"promtool {words}: {done.stdout}{done.stderr}")
 
 
 class Watched(unittest.TestCase):

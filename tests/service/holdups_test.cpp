@@ -309,6 +309,25 @@ TEST_CASE_METHOD(HeldUp, "a destination is failing in each view, also after a re
   CHECK(status_text(stored().routes.at(0)) == "up, 25% of attempts succeed");
 }
 
+TEST_CASE_METHOD(HeldUp, "an event that waits long without a known fault is named with its route") {
+  list({{"relay-a"}});
+  NewEvent scheduled = make_event("later", "other");
+  scheduled.next_retry_time = kNow + 1h;
+  append(scheduled);
+  append_numbered({"e1"});
+  set_time(5min - 1s);
+  list({{"relay-a"}});
+  CHECK(health().problems.empty());
+  CHECK(overdue_problems(health(), 1min, clock->now()).size() == 1);
+  set_time(5min);
+  REQUIRE(health().problems.size() == 1);
+  CHECK(health().problems[0].detail == "e1 has waited 5m for order.*=billing");
+  CHECK_THAT(cure_for(health().problems[0]), Contains("`waybill show e1`"));
+
+  routes[0].destination.down_since = kNow;
+  CHECK(problems(Problem::Kind::overdue).empty());
+}
+
 TEST_CASE_METHOD(HeldUp, "a subscription is held up by a holder that seems to be gone") {
   subscribe("audit");
   append_numbered({"e1", "e2"});

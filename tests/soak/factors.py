@@ -4,6 +4,7 @@ A case is a set with one value of each factor. No two factors share a value's na
 """
 
 EXISTING_TABLES = "number-keys uuid-keys two-column-keys time-status no-status deleted-at-once"
+HEALTH = "stopped-source refusal poison buried-fault"  # These incidents judge what the views say.
 SOURCES = "source postgres-log mariadb-log"
 
 # The first value of a factor is its default, which the name of a case leaves out.
@@ -28,7 +29,7 @@ FACTORS = {
     "program": "command embedded",
     "transport": "http http-batch http-gzip exec stdout zmq-ack zmq-pub",
     "incident": "calm kill freeze restart reroute reload failing outage pause cancel replay backup "
-                "clock-back clock-forward locked-row disconnect damage",
+                f"clock-back clock-forward locked-row disconnect damage {HEALTH}",
 }
 
 # Where the coverage of pairs leaves a choice, these are taken, because they put most of the promise to the test.
@@ -43,7 +44,8 @@ INFEASIBLE = [
     ("damage", "mariadb mysql9 postgres", "a server repairs its own files"),
     ("put", "own-ids uuid-keys two-column-keys", "`put` leaves keys and their order to the database"),
     ("put", "no-status deleted-at-once", "`put` is refused, since copies need not have unique numbers"),
-    (SOURCES, "uuid-keys two-column-keys no-status deleted-at-once two-filters", "`consume` appends as `put` does"),
+    (f"{SOURCES} stopped-source", "uuid-keys two-column-keys no-status deleted-at-once two-filters",
+     "`consume` appends as `put` does"),
     ("package", f"own-ids two-filters jobs {EXISTING_TABLES}", "the client packages write to the outbox, without ids"),
     ("package", "east-untold clock-back clock-forward", "they leave zone and clock to the database"),
     ("snowflake", "database-ids", "a Snowflake id is the application's own"),
@@ -59,6 +61,11 @@ INFEASIBLE = [
     ("zmq-ack zmq-pub", "two-relays unlike-relays workers", "one relay with one worker binds a ZeroMQ endpoint"),
     ("embedded", "reload", "a program has no configuration file to read again"),
     ("embedded", f"two-filters {EXISTING_TABLES}", "the trial describes tables in TOML, which only the command reads"),
+    ("stopped-source", "no-source", "there is no source to stop"),
+    ("refusal poison buried-fault", "exec stdout zmq-ack zmq-pub", "only HTTP has statuses"),
+    ("buried-fault", "unordered", "only order blocks events"),
+    ("poison buried-fault", "east-untold", "nobody can know an event's age or due time without its zone"),
+    (HEALTH, "reject drop max-bytes", "a full buffer is a fault of its own"),
     ("zmq-pub", "many-stores two-filters", "positions are those of one store"),
     ("zmq-pub", f"jobs {EXISTING_TABLES}", "only Waybill's outbox records the order of publication"),
     ("zmq-pub", "retention max-bytes put-back key-reused", "a subscriber cannot catch up on rows that are gone"),

@@ -5,10 +5,15 @@ import signal
 import time
 from contextlib import ExitStack, contextmanager
 
+from health import Place, Views
 from ledger import PAUSED, RESUMED, Cause, Event, Outage, Pause, Replay, announcement_number
 from processes import BATCH, PAUSE_AFTER
+from producers import mark
 
 HOUR = 3600
+BLAMING_THE_ENDPOINT = 301, 401, 410, 429  # HTTP statuses that pause an endpoint and cost no attempt
+OVERDUE = 400  # The dashboard names an event that has waited five minutes. This is no multiple of a zone's 15 minutes.
+LARGE_BACKLOG = 1200  # Views read the first 1,000 events of a backlog.
 
 
 def calm(trial):
@@ -318,6 +323,68 @@ def damage(trial):
     trial.pass_time(0.5)
 
 
+def name_in_views(trial, name):
+    return trial.receivers[name].allowed if name == "route" else name
+
+
+def stopped_source(trial):
+    """The service goes on committing to its log or publishing to its broker, and the store stays empty."""
+    views = Views(trial)
+    views.expect_all_is_well("before the source stops")
+    for reader in trial.readers:
+        reader.stop()
+    name = trial.ask(trial.stores[0], "stats").get("sources", [{"source": "a source"}])[0]["source"]
+    views.expect(Place("source_unread", name, "SourceDown"), "while nobody reads the source")
+    for reader in trial.readers:
+        reader.start()
+    views.expect_all_is_well("when the source is read again")
+
+
+def refusal(trial):
+    """A receiver can be reached, and answers every event with an error."""
+    views, name = Views(trial), trial.chance.choice([name for name in trial.receivers if name != "late"])
+    trial.receivers[name].failure = "error"
+    trial.write(5)
+    views.expect(Place("failing", name_in_views(trial, name), "DestinationFailing"), f"while {name} takes nothing")
+    trial.receivers[name].recover()
+    trial.write(1)
+    views.expect_all_is_well(f"when {name} has recovered")
+
+
+def poison(trial):
+    """Each of some old events is answered with a status that blames the endpoint. All others have to go on."""
+    views, name = Views(trial), next(iter(trial.receivers))
+    refused, start = trial.receivers[name].refused, time.monotonic()
+    for status in BLAMING_THE_ENDPOINT:
+        event, = trial.writer.new_aggregates(1)
+        event.age, refused[event.number] = OVERDUE, status
+        trial.writer.commit([event])
+        trial.await_delivery(f"beside an event that gets {status}", trial.write(3))
+    # A delivery to a subscription is as old as its entry in the queue, which no producer can date back.
+    place = Place("overdue", name_in_views(trial, name), "EventsStuck", is_old_enough_for_page=name == "route")
+    views.expect(place, f"while {name} refuses some events")
+    trial.receivers[name].refused = {}
+    # Their waits have doubled, so the last one is as long as all before it.
+    trial.until(lambda: all(trial.ledger.arrivals.get((number, name)) for number in refused), time.monotonic() - start)
+    views.expect_all_is_well(f"when {name} takes those events")
+
+
+def buried_fault(trial):
+    """Two events wait behind one that is refused, beside a large backlog of older ones that are due tomorrow."""
+    views, name, store = Views(trial), next(iter(trial.receivers)), trial.stores[0]
+    later = trial.writer.new_aggregates(LARGE_BACKLOG, delay=24 * HOUR)
+    mark(later, type="REMINDED")
+    trial.writer.commit(later)
+    head, = trial.writer.new_aggregates(1)
+    trial.receivers[name].refused[head.number] = 500
+    trial.writer.commit([head, trial.writer.successor(head), trial.writer.successor(head)])
+    views.expect(Place("blocked", name_in_views(trial, name), "EventsBlocked"), "while two events are blocked")
+    trial.receivers[name].refused = {}
+    if trial.ask(store, "cancel", "--type", "REMINDED").get("cancelled"):
+        mark(later, cancelled={None})
+    views.expect_all_is_well("when they are free")
+
+
 def causes_of_mixed_versions(case):
     """The repetitions that docs/upgrading.md allows an older relay. Every other part of the promise holds beside it."""
     if "write-once" not in case:
@@ -330,9 +397,10 @@ def causes_of_mixed_versions(case):
 # These are the values of the factor "incident".
 INCIDENTS = {incident.__name__.replace("_", "-"): incident for incident in (
     calm, kill, freeze, restart, reroute, reload, failing, outage, pause, cancel, replay, backup, clock_back,
-    clock_forward, locked_row, disconnect, damage)}
+    clock_forward, locked_row, disconnect, damage, stopped_source, refusal, poison, buried_fault)}
 # After these, events wait for a lease. All other cases have one so long that nothing may wait for it.
 LOSE_LEASES = {"kill", "freeze", "backup", "clock-back", "clock-forward", "locked-row", "disconnect"}
-# A long run leaves out what ends its first relay, needs a clock or settings of its own, or excuses the repetition of
-# all events.
-NOT_IN_LONG_RUNS = {"backup", "clock-back", "clock-forward", "damage", "outage", "replay", "reroute"}
+# A long run leaves out what ends its first relay, needs a clock or settings of its own, excuses the repetition of all
+# events, or judges health, which earlier incidents affect.
+NOT_IN_LONG_RUNS = {"backup", "clock-back", "clock-forward", "damage", "outage", "replay", "reroute", "stopped-source",
+                    "refusal", "poison", "buried-fault"}

@@ -30,10 +30,15 @@ class HttpReceiver:
         self.trial, self.name, self.failure = trial, name, None
         self.allowed = trial.stack.enter_context(Receiver(self.take, keeps=False)).url
         self.url = f"{self.allowed}/{name}{query}"
+        if "poison" in trial.case:
+            self.url += f"{'&' if query else '?'}gone_pause=1s"
+        self.refused = {}  # A request that has an event with one of these numbers is answered with that status.
 
     def take(self, request):
         keeps, status = FAILURES.get(self.failure, (True, 200))
         events = events_of(request) if keeps else []
+        if refusal := next(filter(None, (self.refused.get(event["id"]) for event in events)), None):
+            return Reply(refusal, headers={"Location": "/"})
         arrivals = self.trial.arrive(self.name, events, acknowledged=status == 200) if events else []
 
         def forget_answer():

@@ -210,7 +210,7 @@ class Store:
         return self.now(ahead).strftime("%Y-%m-%d %H:%M:%S.%f")
 
     def row_of(self, event):
-        payload, now = json.dumps(event.payload(), ensure_ascii=False), self.time_value()
+        payload, now = json.dumps(event.payload(), ensure_ascii=False), self.time_value(-event.age)
         due = self.time_value(event.due - time.monotonic()) if event.due else None
         if self.has_bytes:
             payload = event.body() if event.media_type else payload.encode()
@@ -220,7 +220,7 @@ class Store:
                     "customer": event.aggregate, "what": event.type, "body": payload, "due": due, "created": now}
         row = {"event_no": event.number, "event_type": event.type, "event_source": "shop", "event_payload": payload,
                "max_retry_count": self.attempts, "next_retry_time": due}
-        if "utc" not in self.case or self.clock_offset:
+        if "utc" not in self.case or self.clock_offset or event.age:
             row |= {"create_time": now, "update_time": now}
         if "jobs" in self.case:
             return row | {"biz_type": "ORDER", "biz_id": event.aggregate}
@@ -235,7 +235,7 @@ class Store:
         assert result.status == "inserted", result
 
     def insert(self, cursor, event):
-        if "package" in self.case:
+        if "package" in self.case and not event.age:  # A package leaves the time to the database.
             return self.append_by_package(cursor.connection, event)
         row = self.row_of(event)
         if event.id is not None:

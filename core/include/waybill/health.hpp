@@ -62,8 +62,10 @@ struct DestinationHealth {
   std::uint64_t backlog{0};  ///< The backlog counts the unfinished events or deliveries, without the dead ones.
   DestinationState state{};
   std::optional<Pause> paused{};
-  std::string label{};  ///< The label is that of a route which has one.
-  std::string rate{};   ///< The rate limit, as in `100/s`, is empty if there is none.
+  std::string label{};                ///< The label is that of a route which has one.
+  std::string rate{};                 ///< The rate limit, as in `100/s`, is empty if there is none.
+  std::optional<Timestamp> oldest{};  ///< Its backlog has waited since then. read_health() sets it.
+  std::string oldest_event{};         ///< The number of the event that has waited so long, if it is a route's.
 };
 /// Returns the enumerator's name.
 [[nodiscard]] std::string_view to_string(DestinationHealth::Status status) noexcept;
@@ -90,6 +92,7 @@ struct Problem {
     lost,            ///< Events or messages were dropped or lost lately.
     failing,         ///< A destination can be reached, but takes no events.
     source_unread,   ///< Nobody has read a source of the store for a minute or more.
+    overdue,         ///< A destination's backlog is five minutes old or more, and no other fault says why.
     not_due,         ///< The event is scheduled, or waits for its next attempt.
     behind,          ///< An earlier event of its aggregate has to go first, and is due.
     in_progress,     ///< A relay is delivering the event.
@@ -135,6 +138,8 @@ struct StoreHealth {
 /// Does the same, and expects the sources of these names to be read, beside those that the store remembers.
 [[nodiscard]] StoreHealth read_health(IEventRepository& store, const StoreCounts& counts,
                                       std::vector<RouteState> routes, std::span<const std::string> sources);
+/// Returns the problems `overdue` for a threshold of the caller's. read_health() includes those for five minutes.
+[[nodiscard]] std::vector<Problem> overdue_problems(const StoreHealth& health, Duration age, Timestamp now);
 /// Describes a source that is unread, lagging or failing, however briefly. read_health() includes the faults.
 [[nodiscard]] Problem problem_of(const SourceState& source, Timestamp now);
 

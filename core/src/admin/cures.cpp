@@ -81,6 +81,11 @@ class CureWriter {
         return "give the relay a route for them; " + command("list", "--status waiting --route none") + " shows them";
       case not_due:
         return problem_.event_no.empty() ? "" : send_now() + " makes it due now";
+      case overdue:
+        if (destination_.is_subscription)
+          return command("list", "--status waiting --subscription " + key_) +
+                 " shows them, and `waybill show` says why";
+        [[fallthrough]];
       case behind:
         return problem_.event_no.empty()
                    ? ""

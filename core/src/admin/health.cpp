@@ -6,6 +6,7 @@
 
 #include "admin/holdups.hpp"
 #include "control/known_sources.hpp"
+#include "queries.hpp"
 #include "subscriptions/inspection.hpp"
 #include "waybill/detail/route_commands.hpp"
 #include "waybill/detail/with_subscriptions.hpp"
@@ -17,6 +18,7 @@ namespace {
 using DestinationStatus = DestinationHealth::Status;
 
 constexpr Duration kLossesTold = std::chrono::hours{24};
+constexpr Duration kOverdueAfter = std::chrono::minutes{5};  // `check` warns from this age, unless told otherwise.
 
 /// Returns false if the whole backlog waits for a later time, so that a relay would leave it too.
 bool has_due_events(admin::Situation& situation) {
@@ -74,6 +76,24 @@ void add_waits_for_time(admin::Situation& situation, StoreHealth& health) {
   }
 }
 
+/// `oldest` is that of the whole backlog, which allows for the writers' zone and for events that are not written yet.
+void find_oldest_events(admin::Situation& situation, Timestamp oldest, StoreHealth& health) {
+  for (const Event& event : situation.sample()) {
+    const std::size_t at = first_match(situation.routes(), event.publish_channel, event.topic);
+    if (at == health.routes.size() || (is_scheduled(event) && !is_due(event, situation.now()))) continue;
+    DestinationHealth& route = health.routes[at];
+    const Timestamp since = std::max(waiting_since(event), oldest);
+    if (route.oldest && *route.oldest <= since) continue;
+    route.oldest = since;
+    route.oldest_event = event.event_no;
+  }
+}
+
+bool is_about(const Problem& problem, const DestinationHealth& destination) {
+  return problem.destination && problem.destination->key == destination.key &&
+         problem.destination->is_subscription == destination.is_subscription;
+}
+
 void add_holdups_of_subscriptions([[maybe_unused]] IEventRepository& store,
                                   [[maybe_unused]] const admin::Situation& situation, StoreHealth& health) {
   if (health.subscriptions.empty()) return;
@@ -103,10 +123,11 @@ std::string_view to_string(DestinationStatus status) noexcept {
 }
 
 std::string_view to_string(Problem::Kind kind) noexcept {
-  constexpr std::array kNames{
-      "no_relay",       "relay_lost", "down",        "paused",      "dead",      "source_failing", "source_lagging",
-      "relay_conflict", "blocked",    "stale_lease", "no_route",    "table",     "lost",           "failing",
-      "source_unread",  "not_due",    "behind",      "in_progress", "partition", "rate",           "queued"};
+  constexpr std::array kNames{"no_relay",       "relay_lost",     "down",           "paused",      "dead",
+                              "source_failing", "source_lagging", "relay_conflict", "blocked",     "stale_lease",
+                              "no_route",       "table",          "lost",           "failing",     "source_unread",
+                              "overdue",        "not_due",        "behind",         "in_progress", "partition",
+                              "rate",           "queued"};
   static_assert(kNames.size() == static_cast<std::size_t>(Problem::Kind::queued) + 1);
   return kNames[static_cast<std::size_t>(kind)];
 }
@@ -132,6 +153,7 @@ DestinationHealth destination_of(const SubscriptionStats& one) {
   else if (one.outage)
     destination.paused = pause_of(*one.outage);
   destination.rate = subscription.rate;
+  destination.oldest = one.oldest;
   return admin::with_status(std::move(destination));
 }
 
@@ -156,6 +178,26 @@ Problem problem_of(const SourceState& source, Timestamp now) {
   problem.reason = source.trouble;
   problem.detail = "source " + source.name + " is " + status_text(source, now);
   return problem;
+}
+
+std::vector<Problem> overdue_problems(const StoreHealth& health, Duration age, Timestamp now) {
+  std::vector<Problem> problems;
+  for (const auto* list : {&health.routes, &health.subscriptions})
+    for (const DestinationHealth& one : *list) {
+      const auto says_why = [&](const Problem& other) {
+        return is_about(other, one) && other.kind != Problem::Kind::dead && other.kind != Problem::Kind::overdue;
+      };
+      if (!one.oldest || age_of(*one.oldest, now) < age || one.status == DestinationStatus::no_relay ||
+          std::any_of(health.problems.begin(), health.problems.end(), says_why))
+        continue;
+      Problem& problem = problems.emplace_back(Problem{Problem::Kind::overdue, one.name, one, one.oldest});
+      (one.is_subscription ? problem.deliveries : problem.events) = one.backlog;
+      problem.event_no = one.oldest_event;
+      problem.detail = (one.is_subscription ? "a delivery" : shown_number(one.oldest_event)) + " has waited " +
+                       format_age(age_of(*one.oldest, now)) + " for " + (one.is_subscription ? "subscription " : "") +
+                       one.name;
+    }
+  return problems;
 }
 
 StoreHealth read_health(IEventRepository& store, const StoreCounts& counts, std::vector<RouteState> routes) {
@@ -188,8 +230,10 @@ StoreHealth read_health(IEventRepository& store, const StoreCounts& counts, std:
   if (!health.routes.empty()) {
     situation.add_holdups(health.routes, health.problems);
     add_waits_for_time(situation, health);
+    if (counts.backlog.oldest) find_oldest_events(situation, *counts.backlog.oldest, health);
   }
   add_holdups_of_subscriptions(store, situation, health);
+  for (Problem& problem : overdue_problems(health, kOverdueAfter, now)) health.problems.push_back(std::move(problem));
   if (health.unroutable > 0U) health.problems.push_back(admin::unroutable_problem(backlog.back(), counts.is_sampled));
   for (Problem& problem : dead_problems(counts)) health.problems.push_back(std::move(problem));
   for (const ListedRelay& relay : situation.relays())
@@ -206,10 +250,8 @@ std::vector<Explanation> explain_destination(const StoreHealth& health, const De
   std::vector<Explanation> explanations;
   for (const auto* list : {&health.problems, &health.waits})
     for (const Explanation& one : *list) {
-      const bool is_own = one.destination && one.destination->key == destination.key &&
-                          one.destination->is_subscription == destination.is_subscription;
       const bool is_unserved = one.kind == Problem::Kind::no_relay && destination.status == DestinationStatus::no_relay;
-      if (is_own || is_unserved || one.kind == Problem::Kind::table) explanations.push_back(one);
+      if (is_about(one, destination) || is_unserved || one.kind == Problem::Kind::table) explanations.push_back(one);
     }
   return explanations;
 }

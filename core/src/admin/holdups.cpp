@@ -242,6 +242,16 @@ std::vector<Event> Situation::dead_heads(bool& may_lack_some) {
   return dead;
 }
 
+// The sample of an existing table is the front of its whole backlog, whatever the statuses there.
+std::vector<Event> Situation::retried_beyond_sample() {
+  const auto is_failed = [](const Event& one) { return one.publish_status == Status::failed; };
+  if (std::any_of(sample().begin(), sample().end(), is_failed)) return {};
+  EventFilter filter;
+  filter.statuses = {Status::failed};
+  filter.dead = false;
+  return store_.query(filter, {kMostAggregatesAsked, false, {}, false});
+}
+
 std::vector<Event> Situation::blocked_behind(const Event& head) {
   EventFilter filter = unfinished_events();
   filter.aggregate_type = head.aggregate_type;
@@ -288,7 +298,8 @@ void Situation::add_holdups(std::span<const DestinationHealth> destinations, std
   const bool is_full = sample().size() >= kBacklogSampled;
   const auto keeps_order = [](const RouteState& route) { return route.ordering == Ordering::aggregate; };
   std::size_t asks = is_full && std::any_of(routes_.begin(), routes_.end(), keeps_order) ? kMostAggregatesAsked : 0;
-  for (const std::vector<Event>* heads : {&dead, &sample()})
+  const std::vector<Event> retried = asks > 0 ? retried_beyond_sample() : std::vector<Event>{};
+  for (const std::vector<Event>* heads : {&dead, &sample(), &retried})
     for (const Event& head : *heads) {
       if (asks == 0 || head.publish_status != Status::failed || !blocks(head)) continue;
       if (std::exchange(aggregates[{head.aggregate_type, head.aggregate_id}].is_counted, true)) continue;

@@ -62,6 +62,7 @@ class Situation {
   [[nodiscard]] bool blocks(const Event& predecessor) const;
   /// Returns the first dead events, if any event may wait for them, and tells if there may be more.
   [[nodiscard]] std::vector<Event> dead_heads(bool& may_lack_some);
+  [[nodiscard]] std::vector<Event> retried_beyond_sample();
   /// Returns the first events that could go if this one of their aggregate did not block them.
   [[nodiscard]] std::vector<Event> blocked_behind(const Event& head);
   [[nodiscard]] const std::vector<PartitionLease::Holder>& partition_holders(const RouteState& route);

@@ -76,13 +76,14 @@ void remember_sources(IEventRepository& store, std::span<const SourceStatus> sou
 std::vector<SourceState> read_sources(IEventRepository& store, std::span<const ListedRelay> relays,
                                       std::span<const std::string> expected) {
   std::vector<SourceState> states;
-  // A relay that spares the flash records nothing, so its absence from the records means nothing.
-  if (!store.store_traits().spares_flash) {
+  // A relay that spares the flash is not listed, so there only a recorded stop means anything.
+  const bool are_relays_listed = !store.store_traits().spares_flash;
+  if (are_relays_listed)
     for (const std::string& name : expected) state_named(states, name);
-    const nlohmann::json note = read_json_note(store, notes::kSources);
-    if (note.is_object())
-      for (const auto& [name, entry] : note.items()) state_named(states, name).since = time_at(entry, "stopped");
-  }
+  if (const nlohmann::json note = read_json_note(store, notes::kSources); note.is_object())
+    for (const auto& [name, entry] : note.items())
+      if (const auto stopped = time_at(entry, "stopped"); stopped || are_relays_listed)
+        state_named(states, name).since = stopped;
   for (const ListedRelay& relay : relays)
     for (const ListedSource& source : relay.sources) {
       if (relay.running) {

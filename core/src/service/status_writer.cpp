@@ -37,6 +37,10 @@ StatusWriter::StatusWriter(Parts parts) : parts_(parts) {
 }
 
 void StatusWriter::open(IEventRepository& store) noexcept {
+  if (ThrottledTask at_once{Duration{0}}; parts_.spares_flash)
+    attempt(at_once, [&] {
+      for (const SourceStatus& source : parts_.sources.status()) (void)forget_source(store, source.name);
+    });
   sign(store);
   note_states(store);
   warn_of_conflicts();
@@ -71,8 +75,7 @@ void StatusWriter::close(IEventRepository& store) noexcept {
   note_history(store);
   attempt(signing_, [&] {
     // In this order no view finds a source unread without knowing since when.
-    if (!parts_.spares_flash && !parts_.plan.served.sources.empty())
-      remember_sources(store, parts_.sources.status(), true);
+    if (!parts_.plan.served.sources.empty()) remember_sources(store, parts_.sources.status(), true);
     parts_.registration.leave(store);
   });
 }

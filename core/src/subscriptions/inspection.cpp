@@ -1,5 +1,7 @@
 #include "inspection.hpp"
 
+#include <algorithm>
+
 #include "deliveries.hpp"
 #include "waybill/subscriptions.hpp"
 
@@ -7,6 +9,7 @@ namespace waybill::subscribed {
 namespace {
 
 constexpr std::size_t kHeldSampled = 1000;
+constexpr std::size_t kMostHeadsAsked = 50;
 
 SubscriptionStats uncounted_stats(const Definition& definition, const Progress& progress, Timestamp now) {
   return {.subscription = definition.subscription,
@@ -43,6 +46,16 @@ std::optional<Event> find_blocker(Transaction& txn, const Definition& definition
   return std::nullopt;
 }
 
+/// Looks beyond the front of a large backlog: behind the failed deliveries that are due next, and at the newest ones.
+std::vector<Held> blocked_further_on(Transaction& txn, Id subscription) {
+  std::vector<Held> held;
+  for (const Held& head : txn.tables.held_by_time(subscription, Held::kNever, kMostHeadsAsked)) {
+    if (head.attempts > 0) held = txn.tables.held_of(subscription, head.aggregate, DeadHead::skip, kHeldSampled);
+    if (std::any_of(held.begin(), held.end(), is_behind_another)) return held;
+  }
+  return txn.tables.held(subscription, {kHeldSampled, {}, true});
+}
+
 }  // namespace
 
 std::vector<Condition> read_conditions(IEventRepository& store, const Event* event) {
@@ -56,6 +69,8 @@ std::vector<Condition> read_conditions(IEventRepository& store, const Event* eve
       std::vector<Held> held = event != nullptr ? txn.tables.held_among(one.id, std::span(&event->id, 1))
                                                 : txn.tables.held(one.id, {kHeldSampled});
       condition.may_have_more = held.size() == kHeldSampled;
+      if (condition.may_have_more && std::none_of(held.begin(), held.end(), is_behind_another))
+        held = blocked_further_on(txn, one.id);
       std::erase_if(held, [](const Held& row) { return !is_behind_another(row); });
       condition.behind = held.size();
       if (!held.empty()) condition.blocker = find_blocker(txn, one, held.front());

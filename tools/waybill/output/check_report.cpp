@@ -68,9 +68,13 @@ std::vector<Problem> problems_if_allowed(IEventRepository& store, const StoreCou
   };
   try {
     StoreHealth health = read_health(store, counts, {}, expected_sources(session));
-    std::vector<Problem> problems = std::move(health.problems);
-    // A threshold may be lower than what counts as a fault elsewhere.
+    // A threshold may be another than that of a fault elsewhere.
     const Timestamp now = counts.time;
+    std::vector<Problem> problems = overdue_problems(health, Duration{0}, now);
+    std::erase_if(problems,
+                  [&](const Problem& one) { return !options.age.is_reached(age_of(one.since.value_or(now), now)); });
+    for (Problem& one : health.problems)
+      if (one.kind != Problem::Kind::overdue) problems.push_back(std::move(one));
     for (const SourceState& one : health.sources)
       if (!one.is_fault(now) && one.since && options.age.is_reached(age_of(*one.since, now)))
         problems.push_back(problem_of(one, now));
@@ -119,7 +123,7 @@ void measure_problems(std::vector<Problem> problems, Problem::Kind kind, const C
     if (&one != &worst) text += "; also " + (one.destination ? name + ": " + title_of(one) : one.name);
   std::size_t events = 0;
   for (const Problem& one : problems) events += static_cast<std::size_t>(one.events + one.deliveries);
-  const bool counts_events = kind == blocked || kind == stale_lease || kind == no_route;
+  const bool counts_events = kind == blocked || kind == overdue || kind == stale_lease || kind == no_route;
   measures.push_back(kind == down || kind == failing || kind == paused
                          ? measure(name, plugin_text(text), "s", age_of(worst.since.value_or(now), now),
                                    kind == paused ? Thresholds<Duration>{} : options.down)
@@ -243,7 +247,7 @@ CheckReport check_health(IEventRepository& store, const CheckOptions& options, c
   measure_table(findings, options.table, measures);
   using enum Problem::Kind;
   const Timestamp now = store.now();
-  for (const Problem::Kind kind : {down, failing, paused, blocked, stale_lease, no_route, no_relay, relay_lost,
+  for (const Problem::Kind kind : {down, failing, paused, blocked, overdue, stale_lease, no_route, no_relay, relay_lost,
                                    relay_conflict, source_failing, source_lagging, source_unread})
     measure_problems(problems, kind, options, now, session, measures);
   State state = State::ok;

@@ -122,7 +122,7 @@ class Examination {
       add_problems(health.problems, "destination", {down, failing, paused}, "none is noted as down or paused", strict);
       add_problems(health.problems, "relays", {no_relay, relay_lost, relay_conflict},
                    counted(health.relays, "relay") + " listed as running", strict);
-      add_problems(health.problems, "held-up", {blocked, stale_lease}, "", strict);
+      add_problems(health.problems, "held-up", {blocked, stale_lease, overdue}, "", strict);
       add_problems(health.problems, "source", {source_failing, source_lagging, source_unread}, "", strict);
     });
   }

@@ -35,6 +35,7 @@ export const kReasonTexts = {
     "{what}有事件被阻塞，第一个排在 {event} 之后",
   ],
   problem_stale_lease: ["{what} waits for {holder}, which seems to be gone", "{what}正在等待似已失联的 {holder}"],
+  problem_overdue: ["{what} has events that wait long", "{what}有事件等待过久"],
   problem_no_route: ["Events have no route", "有事件没有匹配的路由"],
   problem_table: ["The table has a fault", "数据表存在问题"],
   problem_lost: ["Events were lost ({name})", "有事件丢失（{name}）"],
@@ -75,6 +76,7 @@ export const kReasonTexts = {
   ],
   cure_blocked: ["{cure}", "让该事件立即到期，或将其取消，其后的事件即可继续。{command}"],
   cure_stale_lease: ["{cure}", "租约到期后将由其他 relay 接手；缩短 --lease 可减少此类等待。"],
+  cure_overdue: ["{cure}", "请查看这些事件等待的原因。{command}"],
   cure_no_route: ["{cure}", "请为 relay 添加匹配的路由。{command}"],
   cure_not_due: ["{cure}", "如不想等待，可让它立即到期。{command}"],
   cure_behind: ["{cure}", "请查看该事件等待的原因。{command}"],
@@ -100,6 +102,7 @@ export const kReasonTexts = {
   // The buttons that cure
   dead_by_cause: ["See why, and retry", "查看原因并重试"],
   failed_by_cause: ["See the failures", "查看失败"],
+  why_it_waits: ["See why {name} waits", "查看 {name} 等待的原因"],
   retry_other: ["Retry {name}…", "重试 {name}…"],
   send_other: ["Send {name} now…", "立即发送 {name}…"],
   cancel_other: ["Cancel {name}…", "取消 {name}…"],

@@ -111,6 +111,8 @@ function buttons(reason, { done, event }) {
   const byCause = (page) => [link(toAddress(page, whose), t(`${page}_by_cause`), kind)];
   if (kind === "dead" && !event_no) return byCause("dead");
   if (kind === "failing") return byCause("failed");
+  if (kind === "overdue" && event_no)
+    return [link(eventAddress(event_no), t("why_it_waits", { name: event_no }), `${kind} ${name}`)];
   if (kind === "paused" && subscription && may("manage"))
     return [button(t("resume"), () => resume({ name: subscription }, done))];
   if (!may("operate")) return [];

@@ -63,7 +63,7 @@ const outcomes = (status, percent, problems) => ({
   tone: status === "no_relay" ? "warning" : toneOf(problems),
   facts: [
     has(percent) && ["up", "failing"].includes(status) && t("succeeding", { n: percent }),
-    problems.some(({ kind }) => ["blocked", "stale_lease"].includes(kind)) && t("held_up"),
+    problems.some(({ kind }) => ["blocked", "stale_lease", "overdue"].includes(kind)) && t("held_up"),
   ],
 });
 
