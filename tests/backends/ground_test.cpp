@@ -6,6 +6,7 @@
 #include "backends/fault_vfs.hpp"
 #include "backends/sqlite_fixture.hpp"
 #include "support/skip.hpp"
+#include "waybill/store_care.hpp"
 
 namespace waybill::test {
 namespace {
@@ -83,7 +84,7 @@ TEST_CASE("a file system that becomes read-only is an outage, and the store goes
     disk.heal();
   }
   CHECK_THAT(storage_error_of([&] { append(*file.open(), make_event("E2")); }).what(), Contains("read-only"));
-  CHECK(file.open(OpenMode::read_only)->writer_findings().empty());  // Others may write through another mount.
+  CHECK(file.open(OpenMode::read_only)->care()->writer_findings().empty());  // Others may write through another mount.
   REQUIRE(::umount2(covered.c_str(), MNT_DETACH) == 0);
   CHECK(deliver_all(*store) == Numbers{"E1"});
 }

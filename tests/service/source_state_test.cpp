@@ -29,12 +29,17 @@ TEST_CASE_METHOD(ServiceFixture, "a store remembers a source that has read for i
   CHECK(read_sources(*plain).empty());
 }
 
-TEST_CASE_METHOD(ServiceFixture, "a relay on flash remembers no source, and none is expected of its store") {
+TEST_CASE_METHOD(ServiceFixture, "a relay on flash records only that a source has stopped, and none is expected") {
   traits.spares_flash = true;
   served().sources = {idle_source()};
+  const auto unread = [&] { return read_sources(*served().store.connect(), std::vector<std::string>{"idle:"}); };
+  CHECK(unread().empty());
   (void)drain();
-  CHECK(calls.count("write sources") == 0);
-  CHECK(read_sources(*served().store.connect(), std::vector<std::string>{"idle:"}).empty());
+  CHECK(calls.count("write sources") == 1);
+  CHECK(unread().at(0).since.has_value());
+  RelayService service(options, connectors);
+  start_and_settle(service);
+  CHECK(unread().empty());
 }
 
 TEST_CASE_METHOD(WatchedStore, "a source that is expected and was never read is a fault at once") {
