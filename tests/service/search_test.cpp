@@ -40,6 +40,16 @@ TEST_CASE_METHOD(Searching, "a search looks into the payloads of the newest 10,0
   CHECK(found({{"in_payload", "babbage"}}).empty());
 }
 
+TEST_CASE_METHOD(Searching, "the words for a delivery's state find events too") {
+  (void)plain->append(make_events("e", 3));
+  const std::vector<Event> claimed = plain->claim(claim_request()).events;
+  (void)settle(*plain, settlement_of(claimed.at(0), Command::succeed));
+  (void)settle(*plain, {token_of(claimed.at(1)), Command::fail, clock->now() + 1h, "later"});
+  (void)settle(*plain, settlement_of(claimed.at(2), Command::reject));
+  CHECK(found({{"status", "delivered"}}) == Numbers{"e1"});
+  CHECK(found({{"status", "retrying"}}) == Numbers{"e2"});
+}
+
 TEST_CASE_METHOD(Searching, "a condition that is wrong is refused, and never finds all events or none") {
   record_routes({"order.*"});
   const std::pair<Parameters, const char*> refusals[] = {

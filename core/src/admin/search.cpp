@@ -305,9 +305,10 @@ void Search::set_statuses(std::string_view text) {
     std::string name = detail::folded(part);
     // People paste the spellings of `list` and the dashboard.
     if (name == "in progress" || name == "in-progress") name = "in_progress";
+    if (name == "delivered") name = "succeeded";
     names.insert(name == "canceled" ? "cancelled" : name == "failed (dead)" ? "dead" : name);
   }
-  std::vector<std::string> known{"dead", "due", "expired", "waiting"};
+  std::vector<std::string> known{"dead", "due", "expired", "waiting", "retrying"};
   for (const Status status : kAllStatuses) known.emplace_back(to_string(status));
   for (const std::string& name : names) {
     if (std::find(known.begin(), known.end(), name) == known.end())
@@ -319,7 +320,9 @@ void Search::set_statuses(std::string_view text) {
   }
   filter.due = names.contains("due");
   filter.lease_expired = names.contains("expired");
-  if (names.contains("dead") || names.contains("waiting")) filter.dead = names.contains("dead");
+  if (names.contains("dead") || names.contains("waiting") || names.contains("retrying"))
+    filter.dead = names.contains("dead");
+  if (names.contains("retrying")) filter.statuses = {Status::failed};
   if (names.contains("waiting")) filter.statuses = {Status::pending, Status::in_progress, Status::failed};
 }
 
