@@ -6,7 +6,6 @@ endif()
 
 string(REPLACE -Os -Oz CMAKE_CXX_FLAGS_MINSIZEREL "${CMAKE_CXX_FLAGS_MINSIZEREL}")
 add_compile_options(
-  "SHELL:-include \"${CMAKE_CURRENT_LIST_DIR}/strings.hpp\""
   # Without the macro, std::function keeps no name of each lambda's type. dynamic_cast and typeid go on working.
   -U__cpp_rtti
   # Functions that differ only in the types behind their pointers can then be folded into one.
