@@ -120,6 +120,7 @@ if(WAYBILL_WITH_ZMQ)
     src/zmq/curve.cpp
     src/zmq/live_stream.cpp
     src/zmq/pub_subscriber.cpp
+    src/zmq/readiness.cpp
     src/zmq/subscriber.cpp
     src/zmq/subscriber_url.cpp
     src/zmq/wire.cpp

@@ -47,6 +47,15 @@ run("${CXX}" "${consumer_object}" ${libs} -o consumer)
 run("${CXX}" first_program.o ${libs} -o first_program)
 require_delivery("${WORK}/first_program")
 
+file(GLOB_RECURSE subscriber_archive "${WORK}/prefix/libwaybill_subscriber.a")
+if(subscriber_archive)
+  run("${CMAKE_COMMAND}" -S "${CMAKE_CURRENT_LIST_DIR}/subscriber" -B subscriber -G "${GENERATOR}" --no-warn-unused-cli
+    "-DCMAKE_CXX_COMPILER=${CXX}" "-DCMAKE_PREFIX_PATH=${WORK}/prefix" "-DCMAKE_CXX_FLAGS=${FLAGS}"
+    -DCMAKE_DISABLE_FIND_PACKAGE_SQLiteCpp=ON -DCMAKE_DISABLE_FIND_PACKAGE_CURL=ON)
+  run("${CMAKE_COMMAND}" --build subscriber)
+  run("${WORK}/subscriber/subscriber")
+endif()
+
 # The libraries are those that docs/consuming.md names.
 file(GLOB_RECURSE sources_archive "${WORK}/prefix/libwaybill_sources.a")
 if(sources_archive)

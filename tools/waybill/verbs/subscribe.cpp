@@ -1,12 +1,7 @@
 // `waybill subscribe`: prints what a ZeroMQ publisher sends, without gaps.
 
-#include <fcntl.h>
-#include <unistd.h>
-
 #include <CLI/CLI.hpp>
 #include <cstdio>
-#include <filesystem>
-#include <fstream>
 
 #include "config/arguments.hpp"
 #include "config/warnings.hpp"
@@ -27,7 +22,8 @@ was away, and asks its replay socket for what it missed. What can't be had is to
 kill the last lines may come again. Without it, or with a new file, it begins now, or with --from start at the oldest
 event the publisher's store still has.
 
-Options of the URL: curve_key_file=FILE (own secret key), server_key=KEY or FILE, insecure=yes, hwm=N.
+Options of the URL: curve_key_file=FILE (own secret key), server_key=KEY or FILE, insecure=yes, hwm=N,
+replay=HOST:PORT or /PATH (if the replay socket has another address from here).
 
 Examples:
   waybill subscribe zmq+pub://127.0.0.1:5556
@@ -44,61 +40,20 @@ struct SubscribeOptions {
   std::size_t count{0};
 };
 
-[[nodiscard]] bool sync_to_disk(const std::filesystem::path& path) {
-  const int file = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  const bool is_synced = ::fsync(file) == 0;
-  ::close(file);
-  return is_synced;
-}
-
-/// The file that remembers a bookmark. A kill or a power cut leaves the old or the new one, never half of it.
-class StateFile {
- public:
-  explicit StateFile(std::string path) : path_(std::move(path)) {}
-
-  [[nodiscard]] std::optional<Bookmark> read() const {
-    if (path_.empty() || !std::filesystem::exists(path_)) return std::nullopt;
-    std::ifstream in(path_);
-    std::string line;
-    std::getline(in, line);
-    const auto bookmark = parse_bookmark(line);
-    if (!bookmark) throw ConfigError("'" + path_ + "' holds no position of a subscriber; remove it to begin anew");
-    return bookmark;
-  }
-
-  void write(const Bookmark& bookmark) const {
-    if (path_.empty()) return;
-    const std::string fresh = path_ + ".new";
-    std::ofstream out(fresh);
-    out << to_string(bookmark) << "\n";
-    out.close();
-    if (!out || !sync_to_disk(fresh)) throw std::runtime_error("can't write '" + fresh + "'");
-    std::filesystem::rename(fresh, path_);
-    (void)sync_to_disk(std::filesystem::absolute(path_).parent_path());  // A folder need not be readable.
-  }
-
- private:
-  std::string path_;
-};
-
 class SubscribeJob {
  public:
-  SubscribeJob(const SubscribeOptions& options, const Session& session)
-      : options_(options), session_(session), state_(options.state) {
+  SubscribeJob(const SubscribeOptions& options, const Session& session) : options_(options), session_(session) {
     warn_of_url(session.log(), options.url);
     SubscriberOptions wanted;
     wanted.topics = options.topics;
-    wanted.bookmark = state_.read();
+    wanted.state_file = options.state;
     wanted.from_start = options.from == "start";
     wanted.name = options.name;
     wanted.log = session.log();
-    subscriber_ = make_subscriber(
-        options.url, std::move(wanted),
-        {[this](const ReceivedEvent& event) { print_event(event); }, [this](const Gap& gap) { tell_gap(gap); },
-         [this](const Bookmark& bookmark) {
-           finish_output();
-           state_.write(bookmark);
-         }});
+    subscriber_ =
+        make_subscriber(options.url, std::move(wanted),
+                        {[this](const ReceivedEvent& event) { print_event(event); },
+                         [this](const Gap& gap) { tell_gap(gap); }, [](const Bookmark&) { finish_output(); }});
   }
 
   int run() {
@@ -129,7 +84,6 @@ class SubscribeJob {
 
   const SubscribeOptions& options_;
   const Session& session_;
-  StateFile state_;
   std::unique_ptr<Subscriber> subscriber_;
   std::size_t printed_{0};
 };

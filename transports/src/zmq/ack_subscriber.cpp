@@ -52,8 +52,9 @@ std::size_t AckSubscriber::poll(Duration longest) {
   const std::uint64_t before = stats_.received;
   say_hello();
   std::vector<zmq::pollitem_t> items{{socket_->handle(), 0, ZMQ_POLLIN, 0}};
-  const auto until_hello = std::chrono::duration_cast<Duration>(next_hello_ - SteadyClock::now());
-  wait_for(items, std::min(longest, until_hello));
+  const auto until_hello = [&] { return std::chrono::ceil<Duration>(next_hello_ - SteadyClock::now()); };
+  wait_for(items, std::min(longest, until_hello()));
+  readiness_.arm({}, Duration{0});  // It stays so if a callback throws.
   Frames frames;
   try {
     for (int count = 0; count < kReadAtOnce && !stopped() && receive(*socket_, frames); ++count) {
@@ -66,6 +67,7 @@ std::size_t AckSubscriber::poll(Duration longest) {
     give_back();
     throw;
   }
+  readiness_.arm({&*socket_}, until_hello());
   return static_cast<std::size_t>(stats_.received - before);
 }
 

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "waybill/transports/subscriber.hpp"
+#include "zmq/readiness.hpp"
 #include "zmq/seen.hpp"
 #include "zmq/subscriber_url.hpp"
 #include "zmq/wire.hpp"
@@ -18,6 +19,7 @@ class AckSubscriber final : public Subscriber {
   AckSubscriber(SubscriberUrl url, SubscriberOptions options, SubscriberCallbacks callbacks);
 
   std::size_t poll(Duration longest) override;
+  [[nodiscard]] int descriptor() override { return readiness_.descriptor(); }
   [[nodiscard]] SubscriberStats stats() const override { return stats_; }
   [[nodiscard]] bool is_live() const override { return greeted_; }
   [[nodiscard]] std::optional<Bookmark> bookmark() const override { return bookmark_; }
@@ -41,6 +43,7 @@ class AckSubscriber final : public Subscriber {
   SubscriberStats stats_;
   zmq::context_t context_;
   std::optional<zmq::socket_t> socket_;
+  Readiness readiness_;
   SeenEvents seen_;
   std::optional<Bookmark> bookmark_;
   std::string epoch_;  ///< of what was taken and not acknowledged yet

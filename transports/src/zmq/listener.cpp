@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <ifaddrs.h>
 #include <sys/file.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -69,7 +70,9 @@ void PathLocks::take(const std::string& path) {
 }
 
 Premises::Premises(const std::string& scheme, const ZmqListenOptions& options)
-    : curve(curve_of(options)), refusals(scheme + " " + options.endpoint, options.log) {
+    : curve(curve_of(options)),
+      socket_mode(options.socket_mode),
+      refusals(scheme + " " + options.endpoint, options.log) {
   if (options.clients_file.empty()) return;
   doorkeeper.emplace(context, options.clients_file, refusals);
   try {
@@ -92,6 +95,9 @@ Listener::Listener(Premises& premises, zmq::socket_type type, const std::string&
   connections_.emplace(premises.context, socket_, premises.refusals);
   if (endpoint.starts_with(kIpc)) premises.locks.take(endpoint.substr(kIpc.size()));
   bind(socket_, endpoint);
+  if (endpoint.starts_with(kIpc) && premises.socket_mode &&
+      ::chmod(endpoint.c_str() + kIpc.size(), *premises.socket_mode) != 0)
+    throw ConfigError("can't set the mode of " + endpoint + ": " + std::generic_category().message(errno));
   endpoint_ = last_endpoint(socket_);
 }
 

@@ -34,6 +34,7 @@ struct Premises {
   Premises(const std::string& scheme, const ZmqListenOptions& options);
 
   CurveOptions curve;
+  std::optional<unsigned> socket_mode;
   Refusals refusals;
   PathLocks locks;
   zmq::context_t context;

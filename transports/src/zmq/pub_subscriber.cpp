@@ -1,6 +1,10 @@
 #include "zmq/pub_subscriber.hpp"
 
+#include <unistd.h>
+
 #include <algorithm>
+#include <cerrno>
+#include <system_error>
 #include <utility>
 
 #include "waybill/error.hpp"
@@ -46,15 +50,27 @@ PubSubscriber::PubSubscriber(SubscriberUrl url, SubscriberOptions options, Subsc
 std::size_t PubSubscriber::poll(Duration longest) {
   const std::uint64_t before = stats_.received;
   std::vector<zmq::pollitem_t> items{{live_.handle(), 0, ZMQ_POLLIN, 0}, {replay_.handle(), 0, ZMQ_POLLIN, 0}};
-  if (catching_up_ && request_.empty() && !replay_endpoint_.empty())
-    longest = std::min(longest, std::max<Duration>(std::chrono::duration_cast<Duration>(ask_at_ - SteadyClock::now()),
-                                                   kFirstPatience));
-  wait_for(items, longest);
+  wait_for(items, std::min(longest, time_to_work()));
+  readiness_.arm({}, Duration{0});  // It stays so if a callback throws.
   read_live();
   read_replay();
   ask_when_due();
   if (std::exchange(moved_, false) && callbacks_.progress) callbacks_.progress(*bookmark_);
+  readiness_.arm({&live_, &replay_}, time_to_work());
   return static_cast<std::size_t>(stats_.received - before);
+}
+
+Duration PubSubscriber::time_to_work() const {
+  SteadyClock::time_point next = heard_ + kSilence;
+  if (!request_.empty())
+    next = std::min<SteadyClock::time_point>(next, answered_ + answer_patience_);
+  else if (catching_up_ && !replay_endpoint_.empty())
+    next = std::min(next, ask_at_);
+  return std::max<Duration>(std::chrono::ceil<Duration>(next - SteadyClock::now()), kFirstPatience);
+}
+
+void PubSubscriber::warn(const std::string& line) const {
+  if (options_.log) options_.log(LogLevel::warning, line);
 }
 
 void PubSubscriber::read_live() {
@@ -66,8 +82,7 @@ void PubSubscriber::read_live() {
   }
   if (SteadyClock::now() - heard_ < kSilence) return;
   heard_ = SteadyClock::now();
-  if (!replay_known_ && options_.log && !std::exchange(told_, true))
-    options_.log(LogLevel::warning, nothing_heard(url_));
+  if (!replay_known_ && !std::exchange(told_, true)) warn(nothing_heard(url_));
   if (!catching_up_) catch_up(std::nullopt);
 }
 
@@ -118,11 +133,25 @@ void PubSubscriber::learn_replay(const std::string& announced) {
   // The publisher may have bound any address; from here it is where we found it.
   if (announced.starts_with("tcp://") && !url_.host.empty())
     endpoint = "tcp://" + url_.host + announced.substr(announced.rfind(':'));
+  if (!announced.empty() && !url_.replay.empty()) endpoint = url_.replay;
+  // One that is to go on from somewhere waits for the socket. Any other is better served by the live events alone.
+  if (is_out_of_reach(endpoint) && !options_.bookmark && !options_.from_start) endpoint.clear();
   if (endpoint == replay_endpoint_) return;
   if (!replay_endpoint_.empty()) replay_.disconnect(replay_endpoint_);
   replay_endpoint_ = endpoint;
   request_.clear();
   if (!endpoint.empty()) replay_.connect(endpoint);
+}
+
+// A publisher that restarts takes its path away for a moment, so only one that has never been there counts.
+bool PubSubscriber::is_out_of_reach(const std::string& endpoint) {
+  constexpr std::string_view kPathScheme = "ipc://";
+  if (has_reached_replay_ || !endpoint.starts_with(kPathScheme)) return false;
+  has_reached_replay_ = ::access(endpoint.c_str() + kPathScheme.size(), W_OK) == 0;
+  if (!has_reached_replay_ && !std::exchange(told_of_replay_, true))
+    warn("the replay socket " + endpoint + " can't be used from here (" + std::generic_category().message(errno) +
+         "), so missed events can't be had; name its path with replay= in the subscriber's URL");
+  return !has_reached_replay_;
 }
 
 /// What was held back or asked for before is in the store, and its positions say nothing about the new epoch's.
@@ -200,6 +229,10 @@ void PubSubscriber::move_bookmark(const std::string& epoch, const Position& posi
 void PubSubscriber::ask_when_due() {
   const auto now = SteadyClock::now();
   if (!request_.empty() && now - answered_ > answer_patience_) {
+    ++stats_.unanswered;
+    warn("the replay socket " + replay_endpoint_ +
+         " does not answer, and events wait for it; if it has another "
+         "address from here, name that with replay= in the subscriber's URL");
     request_.clear();
     answer_patience_ = std::min<Duration>(answer_patience_ * 2, kLongestAnswer);
   }
@@ -247,7 +280,7 @@ void PubSubscriber::on_answer(Frames& frames) {
   } else if (what == kind::kEnd) {
     if (const auto end = parse_end(text_of(frames[2]))) on_end(*end);
   } else if (what == kind::kError) {
-    if (options_.log) options_.log(LogLevel::warning, "replay: " + parse_error(text_of(frames[2])) + "; asking again");
+    warn("replay: " + parse_error(text_of(frames[2])) + "; asking again");
     request_.clear();
     ask_at_ = SteadyClock::now() + std::chrono::seconds{1};
   } else {

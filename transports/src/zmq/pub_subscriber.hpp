@@ -8,6 +8,7 @@
 #include "waybill/memory_budget.hpp"
 #include "waybill/transports/subscriber.hpp"
 #include "zmq/live_stream.hpp"
+#include "zmq/readiness.hpp"
 #include "zmq/seen.hpp"
 #include "zmq/subscriber_url.hpp"
 #include "zmq/zmq_api.hpp"
@@ -21,6 +22,7 @@ class PubSubscriber final : public Subscriber {
   PubSubscriber(SubscriberUrl url, SubscriberOptions options, SubscriberCallbacks callbacks);
 
   std::size_t poll(Duration longest) override;
+  [[nodiscard]] int descriptor() override { return readiness_.descriptor(); }
   [[nodiscard]] SubscriberStats stats() const override { return stats_; }
   [[nodiscard]] bool is_live() const override { return !catching_up_; }
   [[nodiscard]] std::optional<Bookmark> bookmark() const override { return bookmark_; }
@@ -32,6 +34,8 @@ class PubSubscriber final : public Subscriber {
     std::size_t bytes{0};
   };
 
+  /// Returns how long poll() may wait if no message comes.
+  [[nodiscard]] Duration time_to_work() const;
   void read_live();
   void read_replay();
   /// `event` only lends its memory.
@@ -50,6 +54,8 @@ class PubSubscriber final : public Subscriber {
   [[nodiscard]] bool has_passed(const std::string& epoch, const Position& position) const;
   void move_bookmark(const std::string& epoch, const Position& position);
   void learn_replay(const std::string& announced);
+  [[nodiscard]] bool is_out_of_reach(const std::string& endpoint);
+  void warn(const std::string& line) const;
   void ask_when_due();
   void grant_credit();
   void report_gap(const Gap& gap);
@@ -64,8 +70,11 @@ class PubSubscriber final : public Subscriber {
   std::string replay_endpoint_;  ///< connected; empty: none
   bool replay_known_{false};     ///< a heartbeat has said whether there is one
   bool told_{false};             ///< … and the user that none has come
+  bool has_reached_replay_{false};
+  bool told_of_replay_{false};  ///< the user knows that its path is not there
 
   LiveStream stream_;
+  Readiness readiness_;
   SeenEvents seen_;
   std::optional<Bookmark> bookmark_;
   bool moved_{false};  ///< the bookmark, since it was told

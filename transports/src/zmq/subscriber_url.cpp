@@ -9,11 +9,12 @@
 namespace waybill::transports {
 namespace {
 
-constexpr std::array<OptionSpec, 4> kOptions{{
+constexpr std::array<OptionSpec, 5> kOptions{{
     {"hwm", OptionType::integer, "10000", "zmq+pub: messages waiting here while the program is busy", "1..1000000"},
     {"curve_key_file", OptionType::text, "", "own secret key (waybill keygen); empty: plain text"},
     {"server_key", OptionType::text, "", "the publisher's public key, or a file that holds it"},
     {"insecure", OptionType::boolean, "no", "plain text over a network"},
+    {"replay", OptionType::text, "", "zmq+pub: HOST:PORT or /path of the replay socket; empty: as the publisher says"},
 }};
 
 std::string tcp_host(const Url& url) {
@@ -36,6 +37,12 @@ std::string endpoint_of(const Url& url) {
   return "tcp://" + tcp_host(url) + ":" + std::to_string(*url.port);
 }
 
+std::string replay_endpoint(const std::string& text) {
+  if (text.empty()) return {};
+  const bool is_path = text.front() == '/';
+  return endpoint_of(Url::parse((is_path ? "replay+ipc://" : "replay://") + text));
+}
+
 SubscriberUrl parse_subscriber_url(std::string_view text) {
   const Url url = Url::parse(text);
   const bool acknowledges = url.scheme == "zmq+ack" || url.scheme == "zmq+ack+ipc";
@@ -51,6 +58,8 @@ SubscriberUrl parse_subscriber_url(std::string_view text) {
   parsed.high_water = static_cast<int>(options.integer("hwm"));
   parsed.curve = {options.text("curve_key_file"), {}, options.text("server_key"), options.boolean("insecure")};
   require_safe(parsed.endpoint, parsed.curve);
+  parsed.replay = replay_endpoint(options.text("replay"));
+  if (!parsed.replay.empty()) require_safe(parsed.replay, parsed.curve);
   return parsed;
 }
 

@@ -15,6 +15,7 @@ struct SubscriberUrl {
   std::string host;  ///< of tcp: `HOST`, with brackets when it is IPv6
   int high_water{10'000};
   CurveOptions curve;
+  std::string replay;  ///< The endpoint to use in place of the one that the publisher announces.
 };
 
 /// Throws ConfigError.
@@ -22,5 +23,7 @@ struct SubscriberUrl {
 
 /// `zmq+pub://HOST:PORT` -> `tcp://HOST:PORT`; `zmq+pub+ipc:///path` -> `ipc:///path`. Throws ConfigError.
 [[nodiscard]] std::string endpoint_of(const Url& url);
+/// Does the same for the option `replay`, which is `HOST:PORT`, an absolute path, or empty.
+[[nodiscard]] std::string replay_endpoint(const std::string& text);
 
 }  // namespace waybill::transports

@@ -20,8 +20,10 @@ constexpr OptionSpec kKeyFile{"curve_key_file", OptionType::text, "",
 constexpr OptionSpec kClientsFile{"clients_file", OptionType::text, "",
                                   "public keys that may connect, one a line; empty: all that know the public key"};
 constexpr OptionSpec kInsecure{"insecure", OptionType::boolean, "no", "plain text over a network"};
+constexpr OptionSpec kSocketMode{"socket_mode", OptionType::text, "",
+                                 "permissions of a local socket, such as 0660; empty: as the umask says"};
 
-constexpr std::array<OptionSpec, 7> kPubOptions{{
+constexpr std::array<OptionSpec, 8> kPubOptions{{
     kHighWater,
     kHighWaterBytes,
     {"replay", OptionType::text, "", "HOST:PORT or /path of the replay socket; empty: no replay"},
@@ -29,9 +31,10 @@ constexpr std::array<OptionSpec, 7> kPubOptions{{
     kKeyFile,
     kClientsFile,
     kInsecure,
+    kSocketMode,
 }};
 
-constexpr std::array<OptionSpec, 8> kAckOptions{{
+constexpr std::array<OptionSpec, 9> kAckOptions{{
     {"required", OptionType::text, "", "names that must acknowledge each event, joined by commas"},
     {"quorum", OptionType::integer, "0", "or how many of any must; 0: required= says", "0..1000"},
     {"resend", OptionType::duration, "5s", "what was not acknowledged is sent again after so long", "10ms..1h"},
@@ -40,6 +43,7 @@ constexpr std::array<OptionSpec, 8> kAckOptions{{
     kKeyFile,
     kClientsFile,
     kInsecure,
+    kSocketMode,
 }};
 
 std::vector<std::string> split(const std::string& text) {
@@ -59,13 +63,11 @@ void read_listen_options(const Url& url, const Options& given, const OpenContext
   options.clients_file = given.text("clients_file");
   options.insecure = given.boolean("insecure");
   options.log = context.log;
-}
-
-/// `HOST:PORT` or an absolute path.
-std::string replay_endpoint(const std::string& text) {
-  if (text.empty()) return {};
-  const bool is_path = text.front() == '/';
-  return endpoint_of(Url::parse((is_path ? "replay+ipc://" : "replay://") + text));
+  const std::string mode = given.text("socket_mode");
+  if (mode.empty()) return;
+  if (mode.size() != (mode[0] == '0' ? 4U : 3U) || mode.find_first_not_of("01234567") != std::string::npos)
+    throw ConfigError("socket_mode is to be three octal digits, as in 0660 or 666");
+  options.socket_mode = static_cast<unsigned>(std::stoul(mode, nullptr, 8));
 }
 
 /// For a trial: the transport listens where nobody else can reach it.

@@ -51,6 +51,9 @@ struct SubscriberOptions {
   bool from_start{false};            ///< without a bookmark: with the oldest event there is, instead of from now on
   std::string name;                  ///< zmq+ack: this subscriber's name
   LogSink log;
+  /// zmq+pub: a file that keeps the bookmark, so that a restart goes on there. It is synced after each `progress`, and
+  /// takes precedence over `bookmark` once it exists.
+  std::string state_file{};
 };
 
 /// Called from within poll() and run(). What they throw comes out of there; the event then counts as not received, and
@@ -70,6 +73,7 @@ struct SubscriberStats {
   std::uint64_t losses{0};      ///< noticed in the live stream; a replay makes them good
   std::uint64_t gaps{0};        ///< reported: could not be made good
   std::uint64_t malformed{0};   ///< messages that were not understood
+  std::uint64_t unanswered{0};  ///< requests for a replay that got no answer in time; events wait meanwhile
 };
 
 /// Receives events in the order of publication, without gaps and, within its life, without duplicates: it subscribes
@@ -80,6 +84,9 @@ class Subscriber {
   virtual ~Subscriber() = default;
   /// Works for at most `longest`, or until one batch of messages was handled. Returns how many events there were.
   virtual std::size_t poll(Duration longest) = 0;
+  /// Returns a descriptor for an event loop of your own: call `poll(Duration{0})` whenever it is readable. It belongs
+  /// to the subscriber. The built-in ones throw std::system_error if it can't be made; others may return -1.
+  [[nodiscard]] virtual int descriptor() { return -1; }
   /// poll() until stop().
   void run();
   void stop() noexcept { stop_.store(true); }

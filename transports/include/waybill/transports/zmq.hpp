@@ -3,6 +3,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -21,6 +22,7 @@ struct ZmqListenOptions {
   std::string clients_file;    ///< public keys that may connect; empty: all that know the public key
   bool insecure{false};
   LogSink log;
+  std::optional<unsigned> socket_mode{};  ///< The permissions of a socket that is a path; by default the umask decides.
 };
 
 struct ZmqPubOptions : ZmqListenOptions {

@@ -1,0 +1,54 @@
+#include "zmq/readiness.hpp"
+
+#include <sys/epoll.h>
+#include <sys/timerfd.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <system_error>
+
+namespace waybill::transports {
+namespace {
+
+/// A descriptor that is in the set already stays as it is, and one that is closed leaves by itself.
+void add_to_set(int epoll, int descriptor) {
+  epoll_event event{.events = EPOLLIN, .data = {}};
+  ::epoll_ctl(epoll, EPOLL_CTL_ADD, descriptor, &event);
+}
+
+}  // namespace
+
+Readiness::~Readiness() {
+  for (const int file : {epoll_, timer_})
+    if (file >= 0) ::close(file);
+}
+
+int Readiness::descriptor() {
+  if (epoll_ >= 0) return epoll_;
+  if (timer_ < 0) timer_ = ::timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC);
+  if (timer_ >= 0) epoll_ = ::epoll_create1(EPOLL_CLOEXEC);
+  if (epoll_ < 0) throw std::system_error(errno, std::generic_category(), "a subscriber's descriptor");
+  add_to_set(epoll_, timer_);
+  arm({}, Duration{0});
+  return epoll_;
+}
+
+void Readiness::arm(std::initializer_list<zmq::socket_t*> sockets, Duration longest) noexcept {
+  if (epoll_ < 0) return;
+  try {
+    for (zmq::socket_t* socket : sockets) {
+      add_to_set(epoll_, socket->get(zmq::sockopt::fd));
+      if ((socket->get(zmq::sockopt::events) & ZMQ_POLLIN) != 0) longest = Duration{0};
+    }
+  } catch (const zmq::error_t&) {
+    longest = Duration{0};  // A signal has interrupted it, and the next poll asks again.
+  }
+  const std::int64_t micros = std::max<std::int64_t>(longest.count(), 1);  // A time of 0 would stop the timer.
+  itimerspec time{};
+  time.it_value.tv_sec = static_cast<std::time_t>(micros / 1'000'000);
+  time.it_value.tv_nsec = static_cast<long>(micros % 1'000'000 * 1000);
+  ::timerfd_settime(timer_, 0, &time, nullptr);
+}
+
+}  // namespace waybill::transports
