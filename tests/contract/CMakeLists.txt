@@ -20,6 +20,7 @@ waybill_test_program(contract LIBS waybill::backends nlohmann_json::nlohmann_jso
   origin_model_test.cpp
   outage_test.cpp
   partition_test.cpp
+  public_contract_test.cpp
   published_test.cpp
   query_test.cpp
   random_commands.cpp

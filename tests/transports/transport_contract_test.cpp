@@ -1,5 +1,7 @@
 // What every ITransport must do, whatever it delivers to. A new transport adds a bed to beds() and nothing else.
 
+#include "waybill/transport_contract.hpp"
+
 #include <fcntl.h>
 #include <unistd.h>
 
@@ -28,8 +30,7 @@
 namespace waybill::test {
 namespace {
 
-/// The payload that no transport of these beds can deliver.
-constexpr const char* kPoison = "{";
+constexpr const char* kPoison = testing::kUndeliverablePayload;
 
 std::vector<std::string> numbers_in(const std::filesystem::path& file) {
   std::vector<std::string> numbers;
@@ -39,14 +40,7 @@ std::vector<std::string> numbers_in(const std::filesystem::path& file) {
   return numbers;
 }
 
-/// A transport with a destination that tells what arrived.
-class Bed {
- public:
-  virtual ~Bed() = default;
-  [[nodiscard]] virtual ITransport& transport() = 0;
-  /// Event numbers in the order of their arrival.
-  [[nodiscard]] virtual std::vector<std::string> arrived() = 0;
-};
+using Bed = testing::TransportUnderTest;
 
 class LineBed final : public Bed {
  public:
@@ -193,80 +187,28 @@ std::vector<BedKind> beds() {
   return kinds;
 }
 
-/// Runs the check over every transport, each in a section of its own.
-void for_each_bed(const std::function<void(Bed&)>& check) {
+TEST_CASE("every transport keeps the contract") {
   for (const BedKind& kind : beds()) {
-    DYNAMIC_SECTION(kind.name) {
-      const auto bed = kind.make();
-      check(*bed);
-    }
+    DYNAMIC_SECTION(kind.name) { CHECK(testing::check_transport(kind.make, kBudget) == testing::Violations{}); }
   }
 }
 
-using Kinds = std::vector<Outcome::Kind>;
-using Names = std::vector<std::string>;
-
-TEST_CASE("a transport gives one outcome per event and keeps their order") {
-  for_each_bed([](Bed& bed) {
-    const std::vector<Event> events{sample_event("1", "A"), sample_event("2", "B"), sample_event("3", "A"),
-                                    sample_event("4", "C"), sample_event("5", "B")};
-    CHECK(kinds(bed.transport().deliver(events, kBudget)) == Kinds(5, kDelivered));
-    CHECK(bed.arrived() == Names{"1", "2", "3", "4", "5"});
-    CHECK(bed.transport().finished().empty());
-  });
-}
-
-TEST_CASE("an empty batch has no outcomes") {
-  for_each_bed([](Bed& bed) {
-    CHECK(bed.transport().deliver({}, kBudget).empty());
-    CHECK(bed.arrived().empty());
-  });
-}
-
-TEST_CASE("after an event that was not delivered the rest of its aggregate is not attempted, the others are") {
-  for_each_bed([](Bed& bed) {
-    const std::vector<Event> events{sample_event("1", "A"), sample_event("2", "B"), sample_event("3", "A", kPoison),
-                                    sample_event("4", "A"), sample_event("5", "B"), sample_event("6", "A", kPoison)};
-    const auto outcomes = bed.transport().deliver(events, kBudget);
-    REQUIRE(outcomes.size() == events.size());
-    CHECK(outcomes[0].kind == kDelivered);
-    CHECK(outcomes[1].kind == kDelivered);
-    CHECK((outcomes[2].kind == Outcome::Kind::retry || outcomes[2].kind == Outcome::Kind::rejected));
-    CHECK(outcomes[3].kind == kNotAttempted);
-    CHECK(outcomes[4].kind == kDelivered);
-    CHECK(outcomes[5].kind == kNotAttempted);
-    CHECK(bed.arrived() == Names{"1", "2", "5"});
-  });
-}
-
-TEST_CASE("the same id in another aggregate type is another aggregate") {
-  for_each_bed([](Bed& bed) {
-    std::vector<Event> events{sample_event("1", "A", kPoison), sample_event("2", "A")};
-    events[1].aggregate_type = "PAYMENT";
-    CHECK(bed.transport().deliver(events, kBudget)[1].kind == kDelivered);
-  });
-}
-
-TEST_CASE("every event that was not delivered has a reason without the payload") {
-  for_each_bed([](Bed& bed) {
-    const std::vector<Event> events{sample_event("1", "A", kPoison), sample_event("2", "A", R"({"card":"4711"})")};
-    for (const Outcome& outcome : bed.transport().deliver(events, kBudget)) {
-      CHECK_FALSE(outcome.reason.empty());
-      CHECK(outcome.reason.find("4711") == std::string::npos);
+TEST_CASE("the contract finds a transport that goes on behind a failed event") {
+  struct Careless final : Bed, ITransport {
+    ITransport& transport() override { return *this; }
+    std::vector<std::string> arrived() override { return numbers; }
+    std::vector<Outcome> deliver(std::span<const Event> events, Duration /*budget*/) override {
+      std::vector<Outcome> outcomes;
+      for (const Event& event : events) {
+        outcomes.push_back(event.event_payload == kPoison ? Outcome::retry("bad") : Outcome::delivered());
+        if (event.event_payload != kPoison) numbers.push_back(event.event_no);
+      }
+      return outcomes;
     }
-  });
-}
-
-TEST_CASE("a transport without time returns, and has delivered what it says") {
-  for_each_bed([](Bed& bed) {
-    const std::vector<Event> events{sample_event("1", "A"), sample_event("2", "B"), sample_event("3", "A")};
-    const auto outcomes = bed.transport().deliver(events, Duration{0});
-    REQUIRE(outcomes.size() == events.size());
-    const Names arrived = bed.arrived();
-    for (std::size_t index = 0; index < events.size(); ++index)
-      if (outcomes[index].kind == kDelivered)
-        CHECK(std::count(arrived.begin(), arrived.end(), events[index].event_no) == 1);
-  });
+    std::vector<std::string> numbers;
+  };
+  CHECK_THAT(testing::check_transport([] { return std::make_unique<Careless>(); }).at(0),
+             Catch::Matchers::StartsWith("an event that fails stops its aggregate: expected not_attempted"));
 }
 
 TEST_CASE("a transport is closed at once, whatever it could not deliver") {
@@ -280,15 +222,6 @@ TEST_CASE("a transport is closed at once, whatever it could not deliver") {
       }));
     }
   }
-}
-
-TEST_CASE("a failure does not outlive its batch") {
-  for_each_bed([](Bed& bed) {
-    (void)bed.transport().deliver(std::vector{sample_event("1", "A", kPoison)}, kBudget);
-    const auto outcomes = bed.transport().deliver(std::vector{sample_event("2", "A")}, kBudget);
-    CHECK(kinds(outcomes) == Kinds{kDelivered});
-    CHECK(bed.arrived() == Names{"2"});
-  });
 }
 
 }  // namespace
