@@ -1,11 +1,48 @@
 #include "waybill/backends/open.hpp"
 
+#include <list>
+#include <mutex>
+#include <string>
+#include <utility>
+#include <vector>
+
 #include "waybill/backends/builtin.hpp"
 
 namespace waybill {
 namespace {
 
-Store store_at(std::string_view text, const OpenContext& context, OpenMode first_mode) {
+/// Implements Store::listen(). Of several listeners, the first one hears a line. Thread-safe.
+class StoreLog : public std::enable_shared_from_this<StoreLog> {
+ public:
+  void write(LogLevel level, std::string_view line) {
+    constexpr std::size_t kMostUnheard = 20;
+    const std::lock_guard lock(mutex_);
+    if (level == LogLevel::info) return;
+    if (!listeners_.empty()) return listeners_.front()(level, line);
+    // Warnings of a full buffer must not crowd out a loss.
+    if (unheard_.size() < (level == LogLevel::error ? 2 : 1) * kMostUnheard) unheard_.emplace_back(level, line);
+  }
+
+  std::shared_ptr<void> listen(LogSink log) {
+    if (!log) return nullptr;
+    const std::lock_guard lock(mutex_);
+    for (const auto& [level, line] : std::exchange(unheard_, {})) log(level, line);
+    const auto own = listeners_.insert(listeners_.end(), std::move(log));
+    return {this, [self = shared_from_this(), own](void*) {
+              const std::lock_guard leaving(self->mutex_);
+              self->listeners_.erase(own);
+            }};
+  }
+
+ private:
+  std::recursive_mutex mutex_;  ///< A program's log may use the store.
+  std::list<LogSink> listeners_;
+  std::vector<std::pair<LogLevel, std::string>> unheard_;
+};
+
+Store store_at(std::string_view text, OpenContext context, OpenMode first_mode) {
+  const auto log = std::make_shared<StoreLog>();
+  if (!context.log) context.log = [log](LogLevel level, std::string_view line) { log->write(level, line); };
   BackendRegistry backends("store");
   register_builtin_backends(backends);
   backends.check(text);
@@ -17,7 +54,8 @@ Store store_at(std::string_view text, const OpenContext& context, OpenMode first
   OpenContext first = context;
   first.mode = first_mode;
   open(url, first);
-  return Store([open, url, context] { return open(url, context); });
+  return Store([open, url, context] { return open(url, context); },
+               [log](LogSink listener) { return log->listen(std::move(listener)); });
 }
 
 }  // namespace

@@ -96,22 +96,26 @@ TEST_CASE_METHOD(Checkpoints, "our connections never checkpoint by themselves") 
   }
   CHECK(file.wal_bytes() >= 1500 * kCheckpointPage);
   CHECK(fs::file_size(file.path()) < 100 * kCheckpointPage);  // none of it has reached the file
-  SECTION("a program's connection with our settings neither") {
-    store.reset();
-    SQLite::Database program = file.other_program();
-    SqliteOutbox::configure(program.getHandle());
-    const auto size = fs::file_size(file.path());
-    program.exec("CREATE TABLE big (text TEXT)");
-    for (int i = 0; i < 1500; ++i) program.exec("INSERT INTO big VALUES (zeroblob(4096))");
-    CHECK(file.wal_bytes() >= 1500 * kCheckpointPage);
-    CHECK(fs::file_size(file.path()) == size);
-  }
+}
+
+TEST_CASE_METHOD(Checkpoints, "while a program's configured connection checkpoints nobody can commit") {
+  store.reset();
+  FaultVfs disk;
+  SQLite::Database program = file.other_program();
+  SqliteOutbox::configure(program.getHandle());
+  SQLite::Database rival = file.other_program();
+  rival.exec("PRAGMA busy_timeout = 0; CREATE TABLE big (text TEXT)");
+  std::set<int> codes;
+  disk.on_database_write([&] { codes.insert(rival.tryExec("BEGIN IMMEDIATE; ROLLBACK")); });
+  for (int i = 0; i < 500; ++i) program.exec("INSERT INTO big VALUES (zeroblob(4096))");
+  disk.on_database_write({});
+  CHECK(codes == std::set{SQLITE_BUSY});
+  rival.exec("INSERT INTO big VALUES (1)");
 }
 
 TEST_CASE_METHOD(Checkpoints, "a foreign program's commits are checkpointed by our next ones") {
   SQLite::Database program = file.other_program();
-  SqliteOutbox::configure(program.getHandle());
-  program.exec("CREATE TABLE big (text TEXT)");
+  program.exec("PRAGMA wal_autocheckpoint = 0; CREATE TABLE big (text TEXT)");
   for (int i = 0; i < 500; ++i) program.exec("INSERT INTO big VALUES (zeroblob(4096))");
   CHECK(file.wal_bytes() > 500 * kCheckpointPage);
   append_batches(3);

@@ -72,6 +72,16 @@ TEST_CASE("salvage: each damaged file is kept, and the losses add up") {
   }
 }
 
+TEST_CASE("salvage: a replay says that events may be missing") {
+  const SharedFile file(Layout::standard, kAppended);
+  PublishedRequest request;
+  request.after = file.open()->published({}).seen;
+  REQUIRE(file.open()->published(request).complete);
+  spoil_events(file);
+  (void)file.claim_all();
+  CHECK_FALSE(file.open()->published(request).complete);
+}
+
 TEST_CASE("salvage: a sound file is left alone, and an append does not read all of it") {
   const SharedFile file(Layout::device, kAppended);
   SECTION("sound") {
@@ -141,7 +151,7 @@ TEST_CASE("salvage: tables of every kind come through as they were") {
 
   file.options.salvage = true;
   CHECK(deliver_all(*file.open()) == Numbers{"E1"});
-  CHECK(file.log.has({"no event is lost; spoiled may lack rows; the damaged"}));
+  CHECK_THAT(file.log.lines().at(0), Contains("no event is lost; spoiled may lack rows; the damaged"));
   database = file.other_program();
   CHECK(dump_of(*database, queries) == before);
   // SQLite 3.40 finds a NULL in `keyed` that is not there, which must not pass for damage either.

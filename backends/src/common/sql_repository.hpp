@@ -220,6 +220,15 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
     store_.read("stats", [&] { add_counters(store_.table(), stats); });
     return true;
   }
+  void tend_file() override {
+    if constexpr (requires { tend_shared_file(store_); }) tend_shared_file(store_);
+  }
+  std::shared_ptr<void> watch_file() override {
+    if constexpr (requires { watch_shared_file(store_); })
+      return watch_shared_file(store_);
+    else
+      return nullptr;
+  }
   bool has_undated() override { return ages_.has_undated(); }
   std::vector<Finding> writer_findings() override {
     std::vector<Finding> findings = store_.guarded("doctor", [&] { return store_.table().writer_findings(); });

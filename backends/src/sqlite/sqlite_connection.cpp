@@ -99,6 +99,15 @@ std::unique_ptr<SQLite::Database> open_database(const SqliteOptions& options) {
   }
 }
 
+/// Tells a definition that is damaged from one that only a newer SQLite can parse.
+bool has_garbled_definition(sqlite3* db) {
+  sqlite3_db_config(db, SQLITE_DBCONFIG_WRITABLE_SCHEMA, 1, nullptr);  // SQLite then skips what it can't parse.
+  Statements statements(driver_of(db));
+  for (const Query row(statements.get("SELECT sql FROM sqlite_schema")); row->next();)
+    if (is_garbled(row->text(0))) return true;
+  return false;
+}
+
 void roll_back(Connection& connection) noexcept {
   if (sqlite3_get_autocommit(connection.handle()) != 0) return;
   try {
@@ -274,7 +283,13 @@ Connection::Connection(const SqliteOptions& options)
       statements_(with_writers_zone(driver_of(handle(), options.clock.get()), options.time_zone)) {
   counted_.emplace_back(real_path());
   busy_.install(handle());
-  set_pragmas();
+  try {
+    set_pragmas();
+  } catch (const StorageError& error) {
+    if (error.code() == ErrorCode::schema && has_garbled_definition(handle()))
+      throw_error(SQLITE_CORRUPT, "open '" + options.path + "'", "a definition is garbled");
+    throw;
+  }
   add_time_functions(handle());
 }
 
@@ -310,7 +325,7 @@ void Connection::set_sync(Sync sync) {
 void Connection::save_unsynced() noexcept {
   try {
     const WriteTransaction never_committed(*this);
-    write_wal_again();
+    write_wal_again(handle(), wal_end());
   } catch (const std::exception&) {
     // The commit's failure is the one to tell.
   }
@@ -407,6 +422,11 @@ void Connection::checkpoint_if_due() noexcept {
   checkpoint_at_ = done ? due : wal_pages_ + std::max(due / 4, 1);
 }
 
+std::int64_t Connection::unmoved_wal_end() const {
+  const WalIndex index = wal_index_of(open_file(SQLITE_FCNTL_FILE_POINTER));
+  return index.moved < index.frames ? wal_frame_offset(index.frames, page_size_) : 0;
+}
+
 bool Connection::try_checkpoint(Duration wait_for_lock) noexcept {
   try {
     return checkpoint(wait_for_lock);
@@ -435,25 +455,12 @@ bool Connection::move_wal(const std::function<void()>& before_opening) {
   int moved = 0;
   const int code = sqlite3_wal_checkpoint_v2(handle(), "main", SQLITE_CHECKPOINT_PASSIVE, &in_wal, &moved);
   const int extended = sqlite3_extended_errcode(handle());
-  if (code != SQLITE_OK && extended == SQLITE_IOERR_FSYNC) write_wal_again();
+  if (code != SQLITE_OK && extended == SQLITE_IOERR_FSYNC) write_wal_again(handle(), wal_end());
   before_opening();
   gate_->exec("ROLLBACK");
   if (code != SQLITE_OK && code != SQLITE_BUSY) throw_error(extended, "checkpoint", sqlite3_errstr(code));
   syncs += 3;  // the log before its pages are moved, the file behind them, the log's new head
   return code == SQLITE_OK && in_wal == moved;
-}
-
-void Connection::write_wal_again() {
-  sqlite3_file* wal = open_file(SQLITE_FCNTL_JOURNAL_POINTER);
-  sqlite3_int64 size = 0;
-  if (wal == nullptr || wal->pMethods->xFileSize(wal, &size) != SQLITE_OK) return;
-  if (const std::int64_t end = wal_end(); end != 0) size = std::min<sqlite3_int64>(size, end);
-  std::array<char, 65536> bytes{};
-  for (sqlite3_int64 at = 0; at < size; at += bytes.size()) {
-    const int length = static_cast<int>(std::min<sqlite3_int64>(size - at, bytes.size()));
-    if (wal->pMethods->xRead(wal, bytes.data(), length, at) != SQLITE_OK) return;
-    wal->pMethods->xWrite(wal, bytes.data(), length, at);
-  }
 }
 
 }  // namespace waybill::sqlite

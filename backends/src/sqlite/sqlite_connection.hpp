@@ -190,6 +190,8 @@ class Connection {
   void save_unsynced() noexcept;
   /// After a commit: that stands, whatever becomes of the checkpoint. The next write will meet the disk's trouble.
   bool try_checkpoint(Duration wait_for_lock) noexcept;
+  /// Returns where the last commit of anybody ends in the WAL, or 0 if a checkpoint has moved it all.
+  [[nodiscard]] std::int64_t unmoved_wal_end() const;
   /// Size of the WAL file on disk.
   [[nodiscard]] std::uint64_t wal_bytes() const { return static_cast<std::uint64_t>(length_of(wal_path())); }
   [[nodiscard]] std::string wal_path() const { return real_path() + "-wal"; }
@@ -201,9 +203,6 @@ class Connection {
   [[nodiscard]] bool close_gate(Duration wait_for_lock);
   /// Behind close_gate(), which it undoes after `before_opening`.
   bool move_wal(const std::function<void()>& before_opening);
-  /// After a failed sync Linux takes the pages for written. The next sync would succeed without them, and a power cut
-  /// behind it would leave a WAL older than the file: damage. Written again, they are synced with the others.
-  void write_wal_again();
   /// Where the WAL's last commit ends; 0: not known.
   [[nodiscard]] std::int64_t wal_end() const;
   void run(const std::string& pragma);

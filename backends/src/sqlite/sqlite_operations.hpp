@@ -46,5 +46,8 @@ std::size_t return_unused(Store& store, std::size_t pages);
 RollupResult roll_up(Store& store, std::size_t limit, backends::Priority priority, bool audits);
 /// Frees disk space as the last resort of Store::fitting(). Returns false if no finished event is left to remove.
 bool purge_for_room(Store& store);
+/// These two implement IStoreCare::tend_file() and watch_file().
+void tend_shared_file(Store& store) noexcept;
+[[nodiscard]] std::shared_ptr<void> watch_shared_file(Store& store);
 
 }  // namespace waybill::sqlite

@@ -4,6 +4,7 @@
 
 #include "common/requests.hpp"
 #include "common/schema/schema.hpp"
+#include "sqlite/recovery/sqlite_mark.hpp"
 #include "sqlite/sqlite_connection.hpp"
 #include "sqlite/sqlite_errors.hpp"
 #include "sqlite/sqlite_writer.hpp"
@@ -18,6 +19,16 @@ std::shared_ptr<const IClock> clock_or_system(std::shared_ptr<const IClock> cloc
 
 void require_transaction(sqlite3* db, const char* what) {
   if (sqlite3_get_autocommit(db) != 0) backends::refuse_without_transaction(what, "BEGIN IMMEDIATE");
+}
+
+template <class Work>
+auto reporting_damage(sqlite3* db, Work work) {
+  try {
+    return work();
+  } catch (const StorageError& error) {
+    if (error.code() == ErrorCode::corrupt) sqlite::report_suspected_damage(sqlite3_db_filename(db, "main"));
+    throw;
+  }
 }
 
 void delete_busy_handler(void* handler) { delete static_cast<sqlite::BusyHandler*>(handler); }
@@ -36,7 +47,7 @@ SqliteOutbox::SqliteOutbox(sqlite3* connection, Options options)
           Impl{connection, sqlite::Statements(sqlite::driver_of(connection)), std::move(options)})) {
   impl_->options.clock = clock_or_system(std::move(impl_->options.clock));
   impl_->drop_order = sqlite::DropOrder::of(impl_->options);
-  require_current(impl_->statements, "this database");
+  reporting_damage(connection, [&] { require_current(impl_->statements, "this database"); });
 }
 
 SqliteOutbox::~SqliteOutbox() = default;
@@ -52,8 +63,10 @@ std::vector<AppendResult> SqliteOutbox::append(std::span<const NewEvent> events)
   backends::Batch batch{backends::prepared(events, options.limits, options.next_id, copies)};
   const sqlite::Bounds bounds{options.max_events, options.max_bytes, options.on_full, impl_->drop_order.get()};
   std::optional<std::uint64_t> held;  // The caller may have changed any event, or rolled back, since the last append.
-  return sqlite::insert_events(impl_->statements, batch, bounds, options.clock->now(), sqlite::ConnectionOwner::caller,
-                               held);
+  return reporting_damage(impl_->connection, [&] {
+    return sqlite::insert_events(impl_->statements, batch, bounds, options.clock->now(),
+                                 sqlite::ConnectionOwner::caller, held);
+  });
 }
 
 void SqliteOutbox::configure(sqlite3* connection, Duration busy_timeout) {
@@ -67,9 +80,12 @@ void SqliteOutbox::configure(sqlite3* connection, Duration busy_timeout) {
     sqlite::throw_last_error(connection, "configure");
   raw->install(connection);
   sqlite::enter_wal_mode(connection, busy_timeout, "configure");
-  for (const char* pragma : {"PRAGMA synchronous = FULL", "PRAGMA wal_autocheckpoint = 0"})
-    if (sqlite3_exec(connection, pragma, nullptr, nullptr, nullptr) != SQLITE_OK)
-      sqlite::throw_last_error(connection, "configure");
+  sqlite::Statements statements(sqlite::driver_of(connection));
+  statements.driver().execute("PRAGMA synchronous = FULL", "configure");
+  // A connection that is alone on its file may checkpoint as SQLite does.
+  if (first_text(statements.get("PRAGMA main.locking_mode")) == "exclusive") return;
+  sqlite3_wal_autocheckpoint(connection, 0);
+  sqlite::checkpoint_after_commits(connection, statements.integer("PRAGMA main.page_size"));
 }
 
 struct SqliteInbox::Impl {
@@ -81,7 +97,7 @@ struct SqliteInbox::Impl {
 SqliteInbox::SqliteInbox(sqlite3* connection, std::shared_ptr<const IClock> clock)
     : impl_(std::make_unique<Impl>(
           Impl{connection, sqlite::Statements(sqlite::driver_of(connection)), clock_or_system(std::move(clock))})) {
-  require_current(impl_->statements, "this database");
+  reporting_damage(connection, [&] { require_current(impl_->statements, "this database"); });
 }
 
 SqliteInbox::~SqliteInbox() = default;
@@ -89,7 +105,9 @@ SqliteInbox::~SqliteInbox() = default;
 bool SqliteInbox::consume_once(std::string_view consumer, std::string_view event_no) {
   require_transaction(impl_->connection, "consume_once");
   try {
-    return impl_->statements.get(sql::sqlite::inbox_add).add(consumer, event_no, impl_->clock->now()).run() == 1;
+    return reporting_damage(impl_->connection, [&] {
+      return impl_->statements.get(sql::sqlite::inbox_add).add(consumer, event_no, impl_->clock->now()).run() == 1;
+    });
   } catch (const StorageError& error) {
     // The table decides, because it also takes keys that are not UTF-8. This only names the field that it refused.
     if (error.code() == ErrorCode::invalid) backends::require_inbox_key(consumer, event_no);

@@ -140,15 +140,20 @@ bool Store::open_once(bool damage_seen) {
   const bool cut_off = length_of(path + "-wal") != 0;    // The last connection to close a file removes its WAL.
   make_room_to_open(path);
   Recovery recovery;
-  const Doubt doubt = damage_seen ? Doubt::damage : cut_off ? Doubt::left_open : Doubt::none;
-  if (recovers()) recovery = recover_if_damaged(options_, doubt, [&] { create_tables(options_); });
+  if (recovers()) {
+    const Doubt doubt = damage_seen || is_damage_suspected(path) ? Doubt::damage
+                        : cut_off                                ? Doubt::left_open
+                                                                 : Doubt::none;
+    recovery = recover_if_damaged(options_, doubt, [&] { create_tables(options_); });
+    if (doubt == Doubt::damage) clear_suspected_damage(path);
+  }
   if (!recovery.fresh && options_.mode == OpenMode::create) create_tables(options_);
   session_ = std::make_unique<Session>(options_);
   writers_ = WriterQueue::at(connection().real_path());
   wakeup_.follow(connection().wal_path());  // The path may lead to another file than before.
   broken_ = false;
   session_->cut_off = cut_off;
-  if (options_.mode != OpenMode::read_only) report_losses(*this, recovery.last_id);
+  if (options_.mode != OpenMode::read_only) report_losses(*this, recovery);
   reserve().tend();
   if (!recovery.fresh) return false;
   appended_ = false;

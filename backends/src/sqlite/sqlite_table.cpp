@@ -73,6 +73,9 @@ std::vector<Finding> with_disk_finding(std::vector<Finding> findings, const Conn
     findings.push_back({Finding::Level::error, "read-only",
                         "the file system is read-only, so no event can be written or delivered",
                         "look for errors of the disk in the kernel's log, check the file system, and mount it again"});
+  if (is_damage_suspected(connection.real_path()))
+    findings.push_back({Finding::Level::error, "damage", "an append of the application has found the file damaged",
+                        "restore a copy, or run `waybill init` with recover=salvage in the store's URL"});
   return findings;
 }
 

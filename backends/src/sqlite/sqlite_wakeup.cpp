@@ -26,7 +26,6 @@ constexpr Duration kWithoutInotify = std::chrono::milliseconds{10};
 /// False when nobody has the WAL's write lock, which is given up only after a commit has become visible. Asked through
 /// SQLite: closing a descriptor of our own would drop all locks that the process has on the file.
 bool may_be_committing(const Connection& connection) {
-  constexpr int kWalWriteLock = 0;  // sqlite.org/walformat.html#wal_locks
   sqlite3_file* file = connection.open_file(SQLITE_FCNTL_FILE_POINTER);
   if (file == nullptr || file->pMethods->iVersion < 2) return true;
   const auto shm_lock = file->pMethods->xShmLock;
@@ -37,7 +36,7 @@ bool may_be_committing(const Connection& connection) {
 
 }  // namespace
 
-WakeUp::WakeUp() : notify_(inotify_init1(IN_NONBLOCK | IN_CLOEXEC)), event_(eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)) {}
+WakeUp::WakeUp() : event_(eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)) {}
 
 void WakeUp::wake() noexcept { (void)::eventfd_write(event_.get(), 1); }
 
@@ -48,22 +47,22 @@ bool WakeUp::take_wake() {
 
 void WakeUp::follow(std::string wal_path) {
   wal_path_ = std::move(wal_path);
-  if (watch_ >= 0) inotify_rm_watch(notify_.get(), watch_);
+  if (watch_ >= 0) inotify_rm_watch(notify(), watch_);
   watch_ = -1;
 }
 
 void WakeUp::arm() {
-  if (!notify_.is_open()) return;
-  watch_ = inotify_add_watch(notify_.get(), wal_path_.c_str(), IN_MODIFY | IN_DELETE_SELF | IN_MOVE_SELF);
+  watch_ = inotify_add_watch(notify(), wal_path_.c_str(), IN_MODIFY | IN_DELETE_SELF | IN_MOVE_SELF);
 }
 
 bool WakeUp::drain() {
-  if (!notify_.is_open()) return false;
+  if (!notify_) notify_.emplace(inotify_init1(IN_NONBLOCK | IN_CLOEXEC));
+  if (!notify_->is_open()) return false;
   alignas(inotify_event) std::array<char, 4096> buffer{};
   bool any = false;
   bool replaced = watch_ < 0;
-  for (ssize_t size = ::read(notify_.get(), buffer.data(), buffer.size()); size > 0;
-       size = ::read(notify_.get(), buffer.data(), buffer.size())) {
+  for (ssize_t size = ::read(notify(), buffer.data(), buffer.size()); size > 0;
+       size = ::read(notify(), buffer.data(), buffer.size())) {
     any = true;
     for (ssize_t at = 0; at < size;) {
       const auto* event = reinterpret_cast<const inotify_event*>(buffer.data() + at);
@@ -80,8 +79,18 @@ void WakeUp::block(Deadline deadline, bool quiet) {
   const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(left);
   const auto rest = std::chrono::duration_cast<std::chrono::nanoseconds>(left - seconds);
   const timespec wait{static_cast<std::time_t>(seconds.count()), static_cast<long>(rest.count())};
-  std::array<pollfd, 2> fds{{{event_.get(), POLLIN, 0}, {notify_.get(), POLLIN, 0}}};
+  std::array<pollfd, 2> fds{{{event_.get(), POLLIN, 0}, {notify(), POLLIN, 0}}};
   ::ppoll(fds.data(), quiet ? 2 : 1, &wait, nullptr);
+}
+
+bool WakeUp::wait_for_write(Duration rest, Duration timeout) {
+  constexpr Duration kUnwatched = std::chrono::seconds{1};
+  block(steady_clock::now() + rest, false);
+  if (!drain()) {
+    block(steady_clock::now() + (watch_ < 0 ? std::min(timeout, kUnwatched) : timeout), true);
+    (void)drain();
+  }
+  return !take_wake();
 }
 
 bool WakeUp::wait(Connection& connection, std::int64_t seen, Duration timeout) {

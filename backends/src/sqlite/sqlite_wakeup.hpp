@@ -1,6 +1,8 @@
 #pragma once
 // Noticing other connections' commits without asking all the time.
 
+#include <optional>
+
 #include "common/file_descriptor.hpp"
 #include "sqlite/sqlite_connection.hpp"
 
@@ -16,6 +18,9 @@ class WakeUp {
 
   /// True when data_version differs from `seen` or wake() was called; false after `timeout`.
   bool wait(Connection& connection, std::int64_t seen, Duration timeout);
+  /// Returns when the WAL may have been written or `timeout` has passed, but after `rest` at the earliest. Returns
+  /// false as soon as wake() was called.
+  [[nodiscard]] bool wait_for_write(Duration rest, Duration timeout);
   /// Thread-safe.
   void wake() noexcept;
   /// The next wait watches this WAL, which may be another file under the same name.
@@ -27,11 +32,12 @@ class WakeUp {
   /// Reads what inotify has; true when there was something. Re-arms when the file was replaced.
   bool drain();
   void arm();
+  [[nodiscard]] int notify() const { return notify_ ? notify_->get() : -1; }
   /// Until `deadline` or wake(), or, when `quiet`, until the WAL changes.
   void block(Deadline deadline, bool quiet);
 
   std::string wal_path_;
-  backends::FileDescriptor notify_;
+  std::optional<backends::FileDescriptor> notify_;  ///< Made at the first wait, since a user may have only 128.
   int watch_{-1};
   backends::FileDescriptor event_;
 };

@@ -2,10 +2,41 @@
 
 #include <sqlite3.h>
 
+#include <algorithm>
 #include <array>
 #include <fstream>
 
+#include "waybill/error.hpp"
+
 namespace waybill::sqlite {
+namespace {
+
+const volatile std::uint32_t* index_block(sqlite3_file* database, int number) {
+  constexpr int kIndexBlockBytes = 32768;
+  volatile void* block = nullptr;
+  if (database == nullptr || database->pMethods->iVersion < 2 || database->pMethods->xShmMap == nullptr ||
+      database->pMethods->xShmMap(database, number, kIndexBlockBytes, 0, &block) != SQLITE_OK)
+    return nullptr;
+  return static_cast<const volatile std::uint32_t*>(block);
+}
+
+// Before 3.51.3 SQLite may lose a commit that is made during a checkpoint. Its own modes that take the write lock go on
+// without it when it is busy. If that happens here, the next commit tries again.
+int checkpoint_if_long(void* size, sqlite3* db, const char* name, int frames) noexcept {
+  constexpr std::int64_t kLongWal = 1000 * 4096;
+  const std::int64_t end = wal_frame_offset(frames, reinterpret_cast<std::intptr_t>(size));
+  if (end < kLongWal || sqlite3_stricmp(name, "main") != 0) return SQLITE_OK;
+  sqlite3_file* file = open_file_of(db, SQLITE_FCNTL_FILE_POINTER);
+  if (file->pMethods->xShmLock(file, kWalWriteLock, 1, SQLITE_SHM_LOCK | SQLITE_SHM_EXCLUSIVE) != SQLITE_OK)
+    return SQLITE_OK;
+  if (sqlite3_wal_checkpoint_v2(db, name, SQLITE_CHECKPOINT_PASSIVE, nullptr, nullptr) != SQLITE_OK &&
+      sqlite3_extended_errcode(db) == SQLITE_IOERR_FSYNC)
+    write_wal_again(db, end);
+  file->pMethods->xShmLock(file, kWalWriteLock, 1, SQLITE_SHM_UNLOCK | SQLITE_SHM_EXCLUSIVE);
+  return SQLITE_OK;
+}
+
+}  // namespace
 
 // SQLite holds no lock on the WAL that closing it would drop.
 std::uint32_t wal_page_size(const std::string& wal_path) {
@@ -28,14 +59,41 @@ std::int64_t size_of(sqlite3_file* file) {
 
 WalIndex wal_index_of(sqlite3_file* database) {
   constexpr std::uint32_t kVersion = 3007000;
-  constexpr int kBlock = 32768;
-  volatile void* index = nullptr;
-  if (database == nullptr || database->pMethods->iVersion < 2 || database->pMethods->xShmMap == nullptr ||
-      database->pMethods->xShmMap(database, 0, kBlock, 0, &index) != SQLITE_OK || index == nullptr)
-    return {};
-  const auto* words = static_cast<const volatile std::uint32_t*>(index);
-  if (words[0] != kVersion) return {};
-  return {.is_known = true, .commits = words[2], .frames = words[4]};  // The words iChange and mxFrame.
+  const volatile std::uint32_t* words = index_block(database, 0);
+  if (words == nullptr || words[0] != kVersion) return {};
+  // The words iChange, mxFrame, nPage and nBackfill.
+  return {.is_known = true, .commits = words[2], .frames = words[4], .pages = words[5], .moved = words[24]};
+}
+
+std::vector<std::uint32_t> pages_of_frames(sqlite3_file* database) {
+  constexpr std::uint32_t kHeaderWords = 34;
+  constexpr std::uint32_t kEntries = 4096;  // A block begins with so many, less the header in the first one.
+  std::vector<std::uint32_t> pages;
+  const volatile std::uint32_t* block = nullptr;
+  for (std::uint32_t at = kHeaderWords, end = at + wal_index_of(database).frames; at < end; ++at) {
+    if (block == nullptr || at % kEntries == 0) block = index_block(database, static_cast<int>(at / kEntries));
+    if (block == nullptr) throw StorageError(ErrorCode::unavailable, "the index of the WAL can't be read");
+    pages.push_back(std::uint32_t{block[at % kEntries]});
+  }
+  return pages;
+}
+
+void write_wal_again(sqlite3* db, std::int64_t end) {
+  sqlite3_file* wal = open_file_of(db, SQLITE_FCNTL_JOURNAL_POINTER);
+  std::int64_t size = wal == nullptr ? 0 : size_of(wal);
+  if (end != 0) size = std::min(size, end);
+  std::array<char, 65536> bytes{};
+  for (std::int64_t at = 0; at < size; at += bytes.size()) {
+    const int length = static_cast<int>(std::min<std::int64_t>(size - at, bytes.size()));
+    if (wal->pMethods->xRead(wal, bytes.data(), length, at) != SQLITE_OK) return;
+    wal->pMethods->xWrite(wal, bytes.data(), length, at);
+  }
+}
+
+void checkpoint_after_commits(sqlite3* db, std::int64_t page_size) {
+  // The size travels in place of a pointer, so that nothing has to live as long as the connection.
+  // NOLINTNEXTLINE(performance-no-int-to-ptr)
+  sqlite3_wal_hook(db, &checkpoint_if_long, reinterpret_cast<void*>(static_cast<std::intptr_t>(page_size)));
 }
 
 }  // namespace waybill::sqlite

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 struct sqlite3;
 struct sqlite3_file;
@@ -11,6 +12,7 @@ namespace waybill::sqlite {
 
 inline constexpr std::int64_t kWalHead = 32;
 inline constexpr std::int64_t kFrameHead = 24;
+inline constexpr int kWalWriteLock = 0;  ///< Its number for xShmLock.
 
 /// The first frame is 0.
 [[nodiscard]] constexpr std::int64_t wal_frame_offset(std::int64_t frame, std::int64_t page_size) noexcept {
@@ -28,8 +30,18 @@ struct WalIndex {
   bool is_known{false};      ///< There is an index, of a format that this build knows.
   std::uint32_t commits{0};  ///< Counts the commits of all connections, and wraps around.
   std::uint32_t frames{0};   ///< The frames up to the last commit.
+  std::uint32_t pages{0};    ///< The size of the database after that commit.
+  std::uint32_t moved{0};    ///< So many of the frames are in the database file too.
 };
-/// Call it with the write lock on a database in WAL mode.
+/// Call it on a database in WAL mode. Without the write lock, its figures may be of different moments.
 [[nodiscard]] WalIndex wal_index_of(sqlite3_file* database);
+/// Returns the page of each committed frame, as the index has it. Call it with the write lock.
+[[nodiscard]] std::vector<std::uint32_t> pages_of_frames(sqlite3_file* database);
+
+/// After a failed sync Linux takes the pages for written. The next sync would succeed without them, and a power cut
+/// behind it would leave a WAL older than the file: damage. Written again, they are synced with the others.
+void write_wal_again(sqlite3* db, std::int64_t end);
+/// Makes an application's connection checkpoint after its commits as SQLite would, but under the write lock.
+void checkpoint_after_commits(sqlite3* db, std::int64_t page_size);
 
 }  // namespace waybill::sqlite

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "waybill/event_repository.hpp"
+#include "waybill/telemetry.hpp"
 
 namespace waybill {
 
@@ -13,15 +14,23 @@ namespace waybill {
 class Store {
  public:
   using Connect = std::function<std::unique_ptr<IEventRepository>()>;
+  using Listen = std::function<std::shared_ptr<void>(LogSink)>;
 
   /// `connect` must be thread-safe, and reach the same events each time.
   explicit Store(Connect connect) : connect_(std::move(connect)) {}
+  /// `listen` implements the method of that name.
+  Store(Connect connect, Listen listen) : connect_(std::move(connect)), listen_(std::move(listen)) {}
 
   /// Opens a new connection for one thread, which may outlive this object. Throws StorageError.
   [[nodiscard]] std::unique_ptr<IEventRepository> connect() const { return connect_(); }
 
+  /// While the result lives, `log` gets the warnings and errors of a store that was opened without a log, such as what
+  /// a salvage has lost. It first gets those that nobody has heard yet. A RelayService does this with its own log.
+  [[nodiscard]] std::shared_ptr<void> listen(LogSink log) const { return listen_ ? listen_(std::move(log)) : nullptr; }
+
  private:
   Connect connect_;
+  Listen listen_;
 };
 
 }  // namespace waybill

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <vector>
 
 #include "waybill/finding.hpp"
@@ -34,6 +35,11 @@ class IStoreCare {
   /// Sets the figures of `stats` that need no count of rows: `purged` and those after it. By default it returns
   /// false, and IEventQueries::stats() has to be asked.
   [[nodiscard]] virtual bool read_counters(Stats& /*stats*/) { return false; }
+  /// Looks after a file that other programs write too: checkpoints it, keeps it within its bound, and deals with
+  /// damage that an append has met. What fails is logged. Other stores need nothing of this.
+  virtual void tend_file() {}
+  /// Does that on a thread of its own whenever it is due, for as long as the result lives.
+  [[nodiscard]] virtual std::shared_ptr<void> watch_file() { return nullptr; }
 };
 using IStoreMaintenance = IStoreCare;  ///< New code should use this name.
 

@@ -11,6 +11,7 @@
 #include "relay/sharing.hpp"
 #include "service/predecessors.hpp"
 #include "waybill/owner.hpp"
+#include "waybill/store_care.hpp"
 #include "waybill/writer_findings.hpp"
 
 namespace waybill {
@@ -101,6 +102,8 @@ void RelayRunner::list_itself() {
 RunSummary RelayRunner::run() {
   if (workers_.empty()) open();
   list_itself();
+  IStoreCare* const care = keeper_->care();
+  std::shared_ptr<void> watch = care != nullptr ? care->watch_file() : nullptr;
   if (entry_ && entry_->follows_write_once())
     follow_write_once_relays(Store(open_repository_), entry_->registration(), stop_, log_);
   {
@@ -114,6 +117,9 @@ RunSummary RelayRunner::run() {
   if (sharing_) sharing_->resign(*keeper_);
   if (!have_ended) end_stuck();
   if (!lingers()) entry_.reset();
+  watch.reset();
+  // A relay that runs from a timer is the only one to look after the file. By now it has delivered what it could.
+  if (care != nullptr && options_.drain && !stopping()) care->tend_file();
   for (const auto& worker : workers_) {
     if (!worker->ended) continue;
     worker->thread.join();

@@ -185,6 +185,7 @@ std::vector<StorePlan> plan_stores(const ServiceOptions& options, const Connecto
     plan.log = [sink = options.log, prefix = plan.prefix()](LogLevel level, std::string_view line) {
       if (sink) sink(level, prefix + std::string{line});
     };
+    if (options.log) plan.listening = served.store.listen(plan.log);
     try {
       choose_routes(plan);
     } catch (const ConfigError& error) {

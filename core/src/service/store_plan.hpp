@@ -21,6 +21,7 @@ struct StorePlan {
   std::vector<unsigned> workers{};
   std::vector<std::shared_ptr<SharedDestination>> destinations{};
   std::vector<std::shared_ptr<Gate>> gates{};  ///< Those of the destinations, but with a pause for this store alone.
+  std::shared_ptr<void> listening{};           ///< The store's own warnings go to the log while this lives.
 
   /// Returns `store NAME: `, or nothing for a store without a name.
   [[nodiscard]] std::string prefix() const { return served.name.empty() ? "" : "store " + served.name + ": "; }

@@ -109,8 +109,8 @@ class SqliteOutbox {
   [[nodiscard]] std::vector<AppendResult> append(std::span<const NewEvent> events);
 
   /// What a connection that shares the file should have: our busy handler (short naps instead of SQLite's growing
-  /// ones), no automatic checkpoints (SQLite before 3.51.3 may lose commits when one connection commits while another
-  /// checkpoints), synchronous=FULL.
+  /// ones), synchronous=FULL, and checkpoints under the write lock in place of the automatic ones (SQLite before 3.51.3
+  /// may lose commits when one connection commits while another checkpoints). They take the connection's WAL hook.
   static void configure(sqlite3* connection, Duration busy_timeout = std::chrono::seconds{5});
 
  private:

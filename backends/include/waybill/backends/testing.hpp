@@ -152,6 +152,7 @@ class TestRelay {
     if (time < Duration{0}) throw ConfigError("run_for() can't go back in time; clock().set() can");
     const Timestamp end = clock_->now() + std::min(time, kLongestRun);
     for (std::size_t delivered = 0, attempts = 0;;) {
+      if (before_step_) before_step_();
       const StepResult step = relay_.step();
       delivered += step.delivered;
       if (step.claimed > 0 || step.more) {
@@ -182,6 +183,9 @@ class TestRelay {
       page.after_id = events.back().id;
     }
   }
+
+ protected:
+  std::function<void()> before_step_;  ///< It may append events.
 
  private:
   /// Keeps Duration::max() from overflowing the clock.

@@ -14,7 +14,8 @@ std::string damage_by_pragma(Statements& statements, Check check) {
   if (first.starts_with("*** in database")) return first.substr(first.find('\n') + 1);
   if (check == Check::quick) return {};
   for (const Query found(statements.get("PRAGMA integrity_check(1000000000)")); found->next();)
-    if (found->text(0).find(" index ") != std::string_view::npos) return std::string(found->text(0));
+    for (const char* sign : {" from index ", " in index "})  // Not a virtual table's, whose rows are the application's.
+      if (found->text(0).find(sign) != std::string_view::npos) return std::string(found->text(0));
   return {};
 }
 

@@ -45,7 +45,7 @@ Finding version_finding() {
           "sqlite-version",
           version +
               ": waybill avoids its WAL reset bug (fixed in 3.51.3); other programs on this file need PRAGMA "
-              "wal_autocheckpoint=0, as SqliteOutbox::configure sets it",
+              "wal_autocheckpoint=0, or SqliteOutbox::configure",
           {}};
 }
 

@@ -4,6 +4,7 @@
 
 #include "common/backups.hpp"
 #include "common/counters.hpp"
+#include "common/positions.hpp"
 #include "sqlite/recovery/sqlite_backup.hpp"
 #include "sqlite/sqlite_shape.hpp"
 #include "waybill/detail/notes.hpp"
@@ -57,16 +58,23 @@ std::int64_t last_event_id(Statements& statements) {
   return first_integer(statements.get(texts::last_event_id).add(backends::kOutboxName)).value_or(0);
 }
 
+void note_gap_in_replay(Statements& statements, Timestamp now) {
+  if (const std::optional<Timestamp> last = backends::last_position_time(statements))
+    statements.set_note(notes::kGone, to_string(Position{std::max(now, *last + Duration{1}), 0}));
+}
+
 // A store that can't be written now (a full disk, a lock) still opens: the next one to open it says it again.
-void report_losses(Store& store, std::int64_t replaced) {
-  const std::string found =
-      replaced > 0 ? missing_ids(1, replaced) + ": the file was emptied or damaged, and ids begin at 1 again"
-                   : losses(store);
+void report_losses(Store& store, const Recovery& recovery) {
+  std::string found = recovery.last_id > 0 ? missing_ids(1, recovery.last_id) +
+                                                 ": the file was emptied or damaged, and ids begin at 1 again"
+                                           : losses(store);
+  if (!recovery.wal_loss.empty()) found = recovery.wal_loss + (found.empty() ? "" : "; ") + found;
   if (!found.empty() && store.options().log)
     store.options().log(LogLevel::error, "'" + store.options().path + "': " + found);
   try {
     if (!found.empty()) {
       write_note(store, notes::kLosses, format_time(store.now()) + ": " + found);
+      store.write("note", [&] { note_gap_in_replay(store.connection().statements(), store.now()); });
       store.session().mark.set(last_event_id(store.rows()));
     }
     take_backup_into_use(store);

@@ -1,6 +1,7 @@
 #pragma once
 // Detects lost commits, which leave no trace in the file: SQLite considers such a file intact.
 
+#include "sqlite/recovery/sqlite_recovery.hpp"
 #include "sqlite/sqlite_store.hpp"
 
 namespace waybill::sqlite {
@@ -9,9 +10,10 @@ namespace waybill::sqlite {
 [[nodiscard]] std::string kernel_boot_id();
 /// Returns the highest id that an event has ever had, purged or not.
 [[nodiscard]] std::int64_t last_event_id(Statements& statements);
-/// Logs lost events once when a store is opened, and records them for `doctor`. `replaced` is the last id of a file
-/// that this one has just replaced, or 0.
-void report_losses(Store& store, std::int64_t replaced);
+/// Logs lost events once when a store is opened, and records them for `doctor`.
+void report_losses(Store& store, const Recovery& recovery);
+/// Makes a replay tell subscribers that events may be missing before now. Call it within a write transaction.
+void note_gap_in_replay(Statements& statements, Timestamp now);
 [[nodiscard]] Finding loss_finding(Store& store);
 
 }  // namespace waybill::sqlite

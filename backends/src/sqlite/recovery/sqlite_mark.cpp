@@ -4,8 +4,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <array>
+
 namespace waybill::sqlite {
 namespace {
+
+constexpr const char* kSuspect = "-suspect";
 
 struct Record {
   std::int64_t birth{0};
@@ -43,6 +47,17 @@ int open_beside(const std::string& store_path, const char* suffix) {
   [[maybe_unused]] const int changed = ::fchown(file, store.st_uid, store.st_gid);
   return file;
 }
+
+void report_suspected_damage(const std::string& store_path) noexcept {
+  const backends::FileDescriptor file(open_beside(store_path, kSuspect));
+  // A relay watches the WAL, and a new time of change alone counts as a write.
+  const std::array<timespec, 2> times{{{0, UTIME_OMIT}, {0, UTIME_NOW}}};
+  ::utimensat(AT_FDCWD, (store_path + "-wal").c_str(), times.data(), 0);
+}
+
+bool is_damage_suspected(const std::string& store_path) { return ::access((store_path + kSuspect).c_str(), F_OK) == 0; }
+
+void clear_suspected_damage(const std::string& store_path) { ::unlink((store_path + kSuspect).c_str()); }
 
 HighMark::HighMark(const std::string& store_path, std::int64_t birth, bool writes)
     : file_(open_mark(store_path, writes)), birth_(birth) {

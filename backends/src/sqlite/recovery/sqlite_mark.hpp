@@ -16,6 +16,12 @@ namespace waybill::sqlite {
 /// What the mark beside a file says, of whichever store; 0: nothing.
 [[nodiscard]] std::int64_t marked_id(const std::string& store_path);
 
+/// An append within the application's transaction can't repair the file. It leaves the file `PATH-suspect`, for a
+/// relay to check the store.
+void report_suspected_damage(const std::string& store_path) noexcept;
+[[nodiscard]] bool is_damage_suspected(const std::string& store_path);
+void clear_suspected_damage(const std::string& store_path);
+
 /// The highest event id a store has had, in `PATH-mark`. A file that lost its WAL or its end, or gave way to an older
 /// copy, is sound for SQLite; the mark tells that events are missing. It is written after the commit and never synced,
 /// so it costs a commit a few microseconds, and is behind the truth rather than ahead of it. Thread-confined; several

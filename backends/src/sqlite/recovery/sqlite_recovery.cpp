@@ -11,6 +11,8 @@
 #include "common/file_descriptor.hpp"
 #include "sqlite/recovery/sqlite_damage.hpp"
 #include "sqlite/recovery/sqlite_mark.hpp"
+#include "sqlite/recovery/sqlite_wal_damage.hpp"
+#include "sqlite/salvage/sqlite_dependents.hpp"
 #include "sqlite/salvage/sqlite_salvage.hpp"
 #include "sqlite/sqlite_pace.hpp"
 
@@ -59,6 +61,14 @@ void set_aside(const std::string& path, const std::string& name) {
     if (fs::exists(path + suffix)) fs::rename(path + suffix, name + suffix);
 }
 
+void mend_search_indexes(SqliteOptions options) {
+  options.mode = OpenMode::read_write;
+  const Connection connection(options);
+  const std::string words = salvage::mend_virtual_tables(connection.handle(), false);
+  if (!words.empty() && options.log)
+    options.log(LogLevel::error, "'" + options.path + "' had a damaged full-text index" + words);
+}
+
 State salvage_if_damaged(const SqliteOptions& options, const std::string& path, int next, Doubt doubt) {
   const auto has_draft = [&](int number) { return is_on_disk(salvage::draft_of(aside_name(path, number))); };
   const int number = has_draft(next - 1) ? next - 1 : next;
@@ -67,6 +77,7 @@ State salvage_if_damaged(const SqliteOptions& options, const std::string& path, 
   const State state = look_at(options, was_interrupted ? Doubt::damage : doubt);
   if (state == State::sound || (state == State::empty && marked_id(path) == 0)) {
     if (was_interrupted) salvage::remove_draft(kept);
+    if (state == State::sound && doubt == Doubt::damage) mend_search_indexes(options);
     return state;
   }
   const std::string losses = salvage::salvage_file(options, kept);
@@ -85,6 +96,7 @@ Recovery recover_if_damaged(const SqliteOptions& options, Doubt doubt, const std
   const int next = next_number(path);
   Recovery recovery;
   if (options.salvage) {
+    recovery.wal_loss = keep_damaged_wal(path);
     if (fs::exists(path) && salvage_if_damaged(options, path, next, doubt) == State::empty) start_fresh();
     return recovery;
   }

@@ -13,6 +13,7 @@ struct Recovery {
   bool fresh{false};        ///< a fresh store was started
   std::string set_aside;    ///< the damaged file's new name; empty when there was nothing worth keeping
   std::int64_t last_id{0};  ///< of the events that the file had, as far as its mark knew
+  std::string wal_loss;     ///< What damage to the WAL has cost, in words.
 };
 
 /// Why the whole file may be worth reading. Without a reason only its head and its list of tables are.

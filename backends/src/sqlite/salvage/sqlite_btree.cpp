@@ -8,8 +8,8 @@
 namespace waybill::sqlite::salvage {
 namespace {
 
-constexpr int kDeepestTree = 20;  // SQLite's own limit.
 constexpr std::uint64_t kLargestRecord = INT32_MAX;
+constexpr std::size_t kSector = 512;
 
 /// Takes bytes from the front. Once too few were left, is_intact() is false and all results are worthless.
 class ByteReader {
@@ -61,6 +61,8 @@ Cell parse_cell(const TreePage& page, std::string_view bytes, std::size_t at) {
   cell.local = reader.take(local_size(cell.size, bytes.size(), page.has_rowids));
   if (cell.local.size() < cell.size) cell.overflow = static_cast<PageNumber>(reader.fixed(4));
   cell.is_intact = reader.is_intact() && cell.size <= kLargestRecord;
+  cell.begin = at;
+  cell.end = bytes.size() - reader.left();
   return cell;
 }
 
@@ -143,13 +145,28 @@ bool TreeReader::read_record(const Cell& cell, std::string& bytes, Record& recor
   return next == 0 && parse_fields(bytes, record.fields);
 }
 
+// A cell that begins in a bad sector shows it. One that only ends there would pass for a row, with other values.
+std::set<std::size_t> TreeReader::bad_sectors(const TreePage& page) const {
+  std::set<std::size_t> sectors;
+  if (file_.page_size() == kSector) return sectors;
+  std::vector<Field> fields;
+  for (const Cell& cell : page.cells) {
+    const bool is_local = cell.local.size() == cell.size;
+    if (cell.begin != 0 && (!cell.is_intact || (is_local && !parse_fields(cell.local, fields))))
+      sectors.insert(cell.begin / kSector);
+  }
+  return sectors;
+}
+
 bool TreeReader::read_records(PageNumber number, const TreePage& page, const RecordVisitor& visit) const {
+  const std::set<std::size_t> bad = bad_sectors(page);
   bool are_whole = true;
   std::string bytes;
   Record record{.page = number, .rowid = {}, .fields = {}};
   for (const Cell& cell : page.cells) {
     if (page.has_rowids) record.rowid = cell.rowid;
-    if (read_record(cell, bytes, record))
+    const auto next_bad = bad.lower_bound(cell.begin / kSector);
+    if ((next_bad == bad.end() || *next_bad * kSector >= cell.end) && read_record(cell, bytes, record))
       visit(record);
     else
       are_whole = false;
@@ -174,7 +191,7 @@ void TreeReader::descend(Walk& walk, PageNumber number, RowidRange range, int de
   const std::optional<TreePage> page = parse_tree_page(bytes, number == 1);
   if (!page || depth > kDeepestTree || is_taken_[number] || !walk.belongs(number, *page)) {
     walk.holes.add(range);
-    walk.holes.has_lost_children = true;
+    walk.holes.pages.insert(number);
     return;
   }
   is_taken_[number] = true;
@@ -190,9 +207,9 @@ void TreeReader::descend(Walk& walk, PageNumber number, RowidRange range, int de
 }
 
 void TreeReader::offer_orphans(const PageTest& take) {
-  if (is_free_.empty()) is_free_ = file_.free_pages();
+  if (uses_.empty()) uses_ = file_.page_uses();
   for (PageNumber number = 2; number <= file_.pages(); ++number) {
-    if (is_taken_[number] || is_free_[number]) continue;
+    if (is_taken_[number] || uses_[number] == PageUse::free) continue;
     const std::string bytes = file_.read(number);
     const std::optional<TreePage> page = parse_tree_page(bytes, false);
     if (page && page->has_records() && !page->cells.empty()) is_taken_[number] = take(number, *page);

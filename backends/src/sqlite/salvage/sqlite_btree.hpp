@@ -2,6 +2,7 @@
 // SQLite's b-tree pages and records, read without trust: any byte may be wrong. See sqlite.org/fileformat.html.
 
 #include <functional>
+#include <set>
 #include <string_view>
 
 #include "sqlite/salvage/sqlite_raw_file.hpp"
@@ -9,6 +10,7 @@
 namespace waybill::sqlite::salvage {
 
 inline constexpr std::size_t kFileHeaderSize = 100;
+inline constexpr int kDeepestTree = 20;  ///< SQLite's own limit.
 
 /// The bytes must be there.
 [[nodiscard]] std::uint64_t big_endian(std::string_view bytes, std::size_t at, std::size_t size);
@@ -23,6 +25,8 @@ struct Cell {
   std::uint64_t size{0};     ///< The size of the whole record.
   std::string_view local{};  ///< The part of the record that is on this page.
   PageNumber overflow{0};
+  std::size_t begin{0};  ///< Where it lies on its page; 0 if its pointer is wrong.
+  std::size_t end{0};
 };
 
 /// Refers to the bytes that it was parsed from.
@@ -59,13 +63,13 @@ struct RowidRange {
 /// What could not be read of a tree.
 struct Holes {
   std::vector<RowidRange> ranges;  ///< In a tree without rowids, any range means that something is missing.
-  bool has_lost_children{false};   ///< A lost page may have been the parent of pages that are intact.
+  std::set<PageNumber> pages;      ///< Each of these lost pages may have been the parent of pages that are intact.
 
   void add(RowidRange range);
   [[nodiscard]] bool contain(std::int64_t rowid) const;
 };
 
-/// Reads trees, and then the pages that no tree has led to. Its memory is one record and two bits for each page.
+/// Reads trees, and then the pages that no tree has led to. Its memory is one record and about a byte for each page.
 class TreeReader {
  public:
   using PageTest = std::function<bool(PageNumber, const TreePage&)>;
@@ -75,19 +79,22 @@ class TreeReader {
   /// Visits all records that can be reached from `root`. A page that fails `belongs` counts as lost, and stays free for
   /// the tree whose page it is: a disk that has dropped a write leaves pointers to pages that were used again.
   Holes walk(PageNumber root, const PageTest& belongs, const RecordVisitor& visit);
-  /// Offers each page with records that is in use and in no tree so far. `take` returns whether the page is settled.
+  /// Offers each page with records that is not free and in no tree so far. `take` returns whether the page is settled.
   void offer_orphans(const PageTest& take);
+  /// Returns whether an orphan is proven not to be a free page. Call it from within offer_orphans().
+  [[nodiscard]] bool is_in_use(PageNumber number) const { return uses_[number] == PageUse::in_use; }
   /// Visits the page's records that are whole, and returns whether all are.
   bool read_records(PageNumber number, const TreePage& page, const RecordVisitor& visit) const;
 
  private:
   struct Walk;
   void descend(Walk& walk, PageNumber number, RowidRange range, int depth);
+  [[nodiscard]] std::set<std::size_t> bad_sectors(const TreePage& page) const;
   [[nodiscard]] bool read_record(const Cell& cell, std::string& bytes, Record& record) const;
 
   const RawFile& file_;
   std::vector<bool> is_taken_;
-  std::vector<bool> is_free_;  ///< Empty until orphans are asked for.
+  std::vector<PageUse> uses_;  ///< Empty until orphans are asked for.
 };
 
 }  // namespace waybill::sqlite::salvage

@@ -46,6 +46,7 @@ class Draft {
   /// Runs one statement, and returns false if SQLite refuses it. Throws StorageError if the disk fails, or if the
   /// statement needs a function or a collation that only the application has.
   bool try_run(const std::string& sql);
+  [[nodiscard]] std::string_view last_error() const { return sqlite3_errmsg(db_); }
   /// Returns the tables, then the unique indexes, then the others.
   [[nodiscard]] std::vector<Tree> trees();
   /// Returns false if the table refuses the row.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "sqlite/sqlite_errors.hpp"
 #include "waybill/detail/wording.hpp"
 #include "waybill/quoting.hpp"
 #include "waybill_sql_sqlite.hpp"
@@ -47,8 +48,6 @@ std::string in_words(const Ids& ids) {
                   : ids.has_unknown ? " and later ones"
                                     : "");
 }
-
-bool is_own(std::string_view table) { return table.starts_with("biz_") || table.starts_with("waybill_"); }
 
 std::string some_names(const std::vector<std::string>& tables) {
   constexpr std::size_t kMost = 5;
@@ -118,13 +117,15 @@ LostRows::Summary LostRows::summary(const std::set<std::string>& event_tables, s
   double events = 0;
   Certainty certainty = Certainty::exact;
   std::string details;
+  bool concerns_application = may_lack_definitions;
   std::vector<std::string> without_ids;
   for (const std::string& table : tables) {
     const Ids ids = ids_of(statement(texts::salvage_losses, table));
     if (ids.named.empty() && !ids.has_unknown) continue;
+    concerns_application = concerns_application || !is_waybills(table);
     const bool is_estimated = estimated_.contains(table);
     if (ids.named.empty())
-      without_ids.insert(is_own(table) ? without_ids.end() : without_ids.begin(), table);
+      without_ids.insert(is_waybills(table) ? without_ids.end() : without_ids.begin(), table);
     else
       details += "; " + printable_line(table) + (is_estimated ? " may lack " : " lacks ") + in_words(ids);
     if (!event_tables.contains(table)) continue;
@@ -134,11 +135,12 @@ LostRows::Summary LostRows::summary(const std::set<std::string>& event_tables, s
   }
   if (!without_ids.empty()) details += "; " + some_names(without_ids) + " may lack rows";
   for (const auto& [table, rows] : put_aside)
-    details += "; " + table + " holds " + counted(rows, "row") + " whose table is not known";
+    details += "; " + table + " holds " + counted(rows, "row") + " that can't be proven to belong to a table";
   for (const std::string& definition : definitions) details += "; the " + printable_line(definition) + " is lost";
   if (may_lack_definitions) details += "; definitions of your own tables, indexes, views or triggers may be missing";
+  for (const std::string& remark : remarks) details += "; " + remark;
   const auto count = static_cast<std::int64_t>(std::min(events, static_cast<double>(most_rows)));
-  return {count, lost_events(count, certainty) + details};
+  return {count, lost_events(count, certainty) + details, concerns_application};
 }
 
 }  // namespace waybill::sqlite::salvage

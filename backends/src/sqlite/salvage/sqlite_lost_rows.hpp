@@ -28,6 +28,7 @@ class LostRows {
   struct Summary {
     std::int64_t events{0};
     std::string words;
+    bool concerns_application{false};  ///< One of its own tables may lack rows.
   };
   /// `most_rows` is how many rows the file can have held.
   [[nodiscard]] Summary summary(const std::set<std::string>& event_tables, std::int64_t most_rows);
@@ -35,6 +36,7 @@ class LostRows {
   std::map<std::string, std::int64_t> most_lost;  ///< By table, where more is known than its holes tell.
   bool may_lack_definitions{false};
   std::vector<std::string> definitions;            ///< Those that are known to be lost, such as `index by_day`.
+  std::vector<std::string> remarks;                ///< What else the application has to know.
   std::map<std::string, std::uint64_t> put_aside;  ///< How many rows each lost-and-found table has got.
 
  private:

@@ -17,6 +17,10 @@ constexpr std::uint32_t kLargestPage = 65536;
 constexpr std::uint32_t kSmallestUsable = 480;
 constexpr std::int64_t kSample = 4 << 20;  // So much of a file tells its page size.
 constexpr std::uint32_t kLockByte = 1U << 30;
+// These are types of the pointer map's entries.
+constexpr int kRootPage = 1;
+constexpr int kFreePage = 2;
+constexpr int kChildPage = 5;
 
 std::string bytes_at(sqlite3_file* file, std::int64_t offset, std::size_t size) {
   std::string bytes(size, '\0');
@@ -80,24 +84,14 @@ std::uint32_t page_size_of(sqlite3_file* file, const std::string& wal_path) {
   return likeliest_page_size(file);
 }
 
-RawFile::RawFile(sqlite3_file* file, std::uint32_t page_size, sqlite3_file* wal, std::uint32_t frames)
+// A frame's own head may be damaged, so the index says which page it has. An older version must never stand in for it.
+RawFile::RawFile(sqlite3_file* file, std::uint32_t page_size, sqlite3_file* wal)
     : file_(file), wal_(wal), page_size_(page_size), pages_(static_cast<PageNumber>(size_of(file) / page_size)) {
-  index_wal(frames);
-  header_ = header_of(read(1), read(2));
-}
-
-void RawFile::index_wal(std::uint32_t frames) {
-  const std::string head = frames == 0 ? std::string{} : bytes_at(wal_, 0, kWalHead);
-  if (head.empty()) return;
-  PageNumber committed_size = 0;
-  for (std::uint32_t frame = 0; frame < frames; ++frame) {
-    const std::string frame_head = bytes_at(wal_, wal_frame_offset(frame, page_size_), kFrameHead);
-    if (frame_head.empty() || frame_head.compare(8, 8, head, 16, 8) != 0) continue;  // Its salt shows damage.
-    frames_.emplace_back(page_number_at(frame_head, 0), frame);
-    if (const PageNumber size = page_number_at(frame_head, 4); size != 0) committed_size = size;
-  }
+  if (wal != nullptr)
+    for (const PageNumber page : pages_of_frames(file)) frames_.emplace_back(page, frames_.size());
   std::sort(frames_.begin(), frames_.end());
-  if (!frames_.empty()) pages_ = std::max(pages_, std::min(frames_.back().first, committed_size));
+  if (!frames_.empty()) pages_ = std::max(pages_, std::min(frames_.back().first, wal_index_of(file).pages));
+  header_ = header_of(read(1), read(2));
 }
 
 std::string RawFile::read(PageNumber number) const {
@@ -110,41 +104,58 @@ std::string RawFile::read(PageNumber number) const {
   return page;
 }
 
-std::vector<bool> RawFile::free_pages() const {
-  std::vector<bool> is_free(std::size_t{pages_} + 1);
-  if (header_.auto_vacuum != 0)
-    free_by_pointer_map(is_free);
-  else
-    free_by_trunks(is_free);
+std::vector<PageUse> RawFile::page_uses() const {
+  std::vector<PageUse> uses(std::size_t{pages_} + 1, PageUse::in_use);
+  const std::string first = header_.is_intact ? read(1) : std::string{};
+  std::int64_t missing = first.empty() ? -1 : std::int64_t{page_number_at(first, 36)};
+  for (PageNumber trunk = first.empty() ? 0 : page_number_at(first, 32); trunk != 0 && missing > 0;) {
+    const std::optional<PageNumber> leaves = mark_free(trunk, uses);
+    if (!leaves) break;
+    missing -= 1 + std::int64_t{*leaves};
+    trunk = page_number_at(read(trunk), 0);
+  }
+  // Without the whole free list, only a pointer map proves that a page is in use.
+  for (PageNumber page = 2; missing != 0 && page <= pages_; ++page) {
+    const int type = pointer_map_entry(page).first;
+    uses[page] = type == kRootPage || type == kChildPage ? PageUse::in_use
+                 : type == kFreePage                     ? PageUse::free
+                                                         : PageUse::unknown;
+  }
+  for (PageNumber page = 2; missing != 0 && header_.auto_vacuum == 0 && page <= pages_; ++page) mark_free(page, uses);
   // A file that has shrunk keeps its old end until the next checkpoint.
-  if (header_.pages != 0)
-    for (PageNumber page = pages_; page > header_.pages; --page) is_free[page] = true;
-  return is_free;
+  for (PageNumber page = pages_; header_.pages != 0 && page > header_.pages; --page) uses[page] = PageUse::free;
+  return uses;
 }
 
-void RawFile::free_by_pointer_map(std::vector<bool>& is_free) const {
-  constexpr std::string_view kFreeEntry{"\2\0\0\0\0", 5};
-  const std::size_t entries = (page_size_ - header_.reserved) / kFreeEntry.size();
-  for (std::size_t first = 2; first <= pages_; first += entries + 1) {
-    const std::size_t map = first == kLockByte / page_size_ + 1 ? first + 1 : first;
-    const std::string bytes = read(static_cast<PageNumber>(map));
-    for (std::size_t page = map + 1; !bytes.empty() && page <= first + entries && page <= pages_; ++page)
-      is_free[page] = bytes.compare((page - map - 1) * kFreeEntry.size(), kFreeEntry.size(), kFreeEntry) == 0;
-  }
-}
-
-// The header or a link of the free list may be lost, so its trunk pages are recognised by their content.
-void RawFile::free_by_trunks(std::vector<bool>& is_free) const {
+std::optional<PageNumber> RawFile::mark_free(PageNumber trunk, std::vector<PageUse>& uses) const {
   const PageNumber last = std::max(pages_, header_.pages);
-  for (PageNumber number = 2; number <= pages_; ++number) {
-    const std::string page = read(number);
-    if (page.empty() || page_number_at(page, 0) > last || page_number_at(page, 4) > page.size() / 4 - 2) continue;
-    std::vector<PageNumber> leaves(page_number_at(page, 4));
-    for (std::size_t i = 0; i < leaves.size(); ++i) leaves[i] = page_number_at(page, 8 + 4 * i);
-    if (std::any_of(leaves.begin(), leaves.end(), [&](PageNumber leaf) { return leaf < 2 || leaf > last; })) continue;
-    for (const PageNumber leaf : leaves)
-      if (leaf <= pages_) is_free[leaf] = true;
-  }
+  const std::string page = read(trunk);
+  if (page.empty() || page_number_at(page, 0) > last || page_number_at(page, 4) > page.size() / 4 - 2) return {};
+  std::vector<PageNumber> leaves(page_number_at(page, 4));
+  for (std::size_t i = 0; i < leaves.size(); ++i) leaves[i] = page_number_at(page, 8 + 4 * i);
+  if (std::any_of(leaves.begin(), leaves.end(), [&](PageNumber leaf) { return leaf < 2 || leaf > last; })) return {};
+  for (const PageNumber leaf : leaves)
+    if (leaf <= pages_) uses[leaf] = PageUse::free;
+  return leaves.size();
+}
+
+std::pair<int, PageNumber> RawFile::pointer_map_entry(PageNumber number) const {
+  constexpr std::uint32_t kEntrySize = 5;
+  if (header_.auto_vacuum == 0 || number < 2) return {};
+  const PageNumber group = (page_size_ - header_.reserved) / kEntrySize + 1;
+  PageNumber map = (number - 2) / group * group + 2;
+  if (map == kLockByte / page_size_ + 1) ++map;
+  const std::string bytes = number > map ? read(map) : std::string{};
+  if (bytes.empty()) return {};
+  const std::size_t at = std::size_t{number - map - 1} * kEntrySize;
+  const PageNumber parent = page_number_at(bytes, at + 1);
+  return parent <= std::max(pages_, header_.pages) ? std::pair<int, PageNumber>{bytes[at], parent}
+                                                   : std::pair<int, PageNumber>{};
+}
+
+PageNumber RawFile::parent_of(PageNumber number) const {
+  const auto [type, parent] = pointer_map_entry(number);
+  return type == kChildPage ? parent : 0;
 }
 
 }  // namespace waybill::sqlite::salvage

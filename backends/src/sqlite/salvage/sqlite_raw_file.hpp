@@ -13,6 +13,9 @@ namespace waybill::sqlite::salvage {
 
 using PageNumber = std::uint32_t;  ///< The first page is 1.
 
+/// A free page may still hold rows that were deleted.
+enum class PageUse : std::uint8_t { unknown, in_use, free };
+
 /// What a rebuilt file takes over from the first 100 bytes. The defaults stand in for a header that is lost.
 struct FileHeader {
   bool is_intact{false};
@@ -31,8 +34,8 @@ struct FileHeader {
 /// the file. Hold the write lock while it lives.
 class RawFile {
  public:
-  /// The first `frames` of `wal` are committed, and take precedence over `file`.
-  RawFile(sqlite3_file* file, std::uint32_t page_size, sqlite3_file* wal, std::uint32_t frames);
+  /// The committed frames of `wal`, which may be nullptr, take precedence over `file`.
+  RawFile(sqlite3_file* file, std::uint32_t page_size, sqlite3_file* wal);
 
   [[nodiscard]] const FileHeader& header() const noexcept { return header_; }
   [[nodiscard]] std::uint32_t page_size() const noexcept { return page_size_; }
@@ -40,13 +43,16 @@ class RawFile {
   [[nodiscard]] PageNumber pages() const noexcept { return pages_; }
   /// Returns the page without its reserved bytes, or nothing if the file lacks any of it or the disk can't read it.
   [[nodiscard]] std::string read(PageNumber number) const;
-  /// Returns, by number, whether a page is known to be unused. Such a page may still hold rows that were deleted.
-  [[nodiscard]] std::vector<bool> free_pages() const;
+  /// Returns what is known of each page, by its number.
+  [[nodiscard]] std::vector<PageUse> page_uses() const;
+  /// Returns the page that the pointer map names as the parent of a tree's page, or 0.
+  [[nodiscard]] PageNumber parent_of(PageNumber number) const;
 
  private:
-  void index_wal(std::uint32_t frames);
-  void free_by_pointer_map(std::vector<bool>& is_free) const;
-  void free_by_trunks(std::vector<bool>& is_free) const;
+  /// Returns the type and the parent, or zeros if the file has no pointer map or it can't be read.
+  [[nodiscard]] std::pair<int, PageNumber> pointer_map_entry(PageNumber number) const;
+  /// Marks the pages that a trunk of the free list names. Returns how many, or nothing if the page is no trunk.
+  std::optional<PageNumber> mark_free(PageNumber trunk, std::vector<PageUse>& uses) const;
 
   sqlite3_file* file_;
   sqlite3_file* wal_;

@@ -8,7 +8,9 @@
 #include "common/backups.hpp"
 #include "common/schema/drift.hpp"
 #include "sqlite/recovery/sqlite_damage.hpp"
+#include "sqlite/sqlite_errors.hpp"
 #include "sqlite/sqlite_schema.hpp"
+#include "waybill/quoting.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::sqlite::salvage {
@@ -18,7 +20,7 @@ namespace texts = sql::sqlite;
 using Fit = Tree::Fit;
 
 constexpr std::string_view kSequences = "sqlite_sequence";
-// The versions are recorded anew if they are lost. A stranger's row among them would lock the store.
+// The versions are recorded anew if they are lost.
 constexpr std::string_view kVersions = "waybill_schema";
 
 /// A row of sqlite_schema.
@@ -32,10 +34,7 @@ struct Definition {
 class Rebuild {
  public:
   Rebuild(const RawFile& damaged, Draft& draft, LostRows& lost)
-      : reader_(damaged),
-        draft_(draft),
-        lost_(lost),
-        may_revive_rows_(damaged.header().auto_vacuum == 0 && damaged.pages() < damaged.header().pages) {}
+      : file_(damaged), reader_(damaged), draft_(draft), lost_(lost) {}
 
   void run(std::int64_t marked_id) {
     read_definitions();
@@ -69,14 +68,14 @@ class Rebuild {
     bool is_whole = true;
     const auto add = [&](const Record& record) {
       std::optional<Definition> found = definition_in(record);
-      const bool is_readable = found && found->sql.find('\0') == std::string::npos;
+      const bool is_readable = found && !is_garbled(found->sql);
       if (is_readable) definitions_.emplace(*record.rowid, std::move(*found));
       is_whole = is_whole && is_readable;
     };
     const auto has_rowids = [](PageNumber, const TreePage& page) { return page.has_rowids; };
     const Holes holes = reader_.walk(1, has_rowids, add);
     if (!is_whole || !holes.ranges.empty()) lost_.may_lack_definitions = true;
-    if (!holes.has_lost_children) return;
+    if (holes.pages.empty()) return;
     reader_.offer_orphans([&](PageNumber number, const TreePage& page) {
       bool are_all = page.has_rowids;
       const auto test = [&](const Record& record) {
@@ -91,6 +90,9 @@ class Rebuild {
   void create(const Definition& definition) {
     if (definition.name == "sqlite_stat1") draft_.try_run("ANALYZE sqlite_schema");  // Nothing else creates it.
     if (definition.name.starts_with("sqlite_") || draft_.try_run(definition.sql)) return;
+    if (is_unknown_syntax(draft_.last_error()) && !is_waybills(definition.name))
+      throw StorageError(ErrorCode::corrupt, "only a newer SQLite can rebuild the " + definition.type + " " +
+                                                 printable_line(definition.name));
     lost_.may_lack_definitions = true;
     lost_.definitions.push_back(definition.type + " " + definition.name);
   }
@@ -110,8 +112,11 @@ class Rebuild {
       if (Tree* tree = find(definition.name))
         tree->root = definition.root;
       else if (definition.type == "index" || definition.name.starts_with("sqlite_"))
-        reader_.walk(
-            definition.root, [](PageNumber, const TreePage&) { return true; }, [](const Record&) {});
+        knows_all_trees_ &=
+            reader_
+                .walk(
+                    definition.root, [](PageNumber, const TreePage&) { return true; }, [](const Record&) {})
+                .pages.empty();
     }
   }
 
@@ -149,7 +154,7 @@ class Rebuild {
   bool is_of_an_index(PageNumber number, const TreePage& page) {
     bool is_found = false;
     for (const Tree& index : trees_) {
-      const Tree* table = index.is_index() && index.holes.has_lost_children ? find(index.table) : nullptr;
+      const Tree* table = index.is_index() && !index.holes.pages.empty() ? find(index.table) : nullptr;
       if (table == nullptr || page.has_rowids) continue;
       reader_.read_records(number, page, [&](const Record& entry) {
         is_found = is_found || (index.fit(entry) == Fit::exactly && draft_.has_entry(*table, index, entry));
@@ -158,36 +163,51 @@ class Rebuild {
     return is_found;
   }
 
-  /// Returns the trees with a hole that the page may come from: those that fit it best.
-  std::vector<const Tree*> owners_of(PageNumber number, const TreePage& page) {
-    std::map<Fit, std::vector<const Tree*>> by_fit;
+  /// Returns the tree that has lost the page's ancestor, as far as the pointer map leads.
+  const Tree* owner_by_pointer_map(PageNumber number) const {
+    for (int depth = 0; depth < kDeepestTree && (number = file_.parent_of(number)) != 0; ++depth)
+      for (const Tree& tree : trees_)
+        if (tree.holes.pages.contains(number)) return &tree;
+    return nullptr;
+  }
+
+  /// Returns the trees that the page may come from. Only facts rule one out: it has lost no page, or it could not hold
+  /// the records, or their rowids. Waybill's events are told by their many columns, also if definitions are missing.
+  std::vector<const Tree*> possible_owners(PageNumber number, const TreePage& page) {
+    if (const Tree* owner = owner_by_pointer_map(number)) return {owner};
+    std::vector<const Tree*> possible;
+    std::vector<const Tree*> exact;
     for (const Tree& tree : trees_) {
-      if (!tree.holes.has_lost_children || tree.has_rowids != page.has_rowids || tree.name == kVersions) continue;
+      if (tree.holes.pages.empty() || tree.has_rowids != page.has_rowids) continue;
       Fit worst = Fit::exactly;
       reader_.read_records(number, page, [&](const Record& record) {
         worst = std::min(worst, record.rowid && !tree.holes.contain(*record.rowid) ? Fit::no : tree.fit(record));
       });
-      // Where a definition is lost, those of other tables may be lost too, and their rows must not pass for its own.
-      const bool may_own = tree.root != 0 ? worst != Fit::no : worst == Fit::exactly && !tree.is_index();
-      if (may_own) by_fit[worst].push_back(&tree);
+      if (worst != Fit::no) possible.push_back(&tree);
+      if (worst == Fit::exactly) exact.push_back(&tree);
     }
-    return by_fit.empty() ? std::vector<const Tree*>{} : by_fit.rbegin()->second;
+    const auto holds_events = [](const Tree* tree) {
+      return std::count(backends::kTablesOfEvents.begin(), backends::kTablesOfEvents.end(), tree->name) != 0;
+    };
+    if (std::any_of(exact.begin(), exact.end(), holds_events)) return exact;
+    if (lost_.may_lack_definitions || !knows_all_trees_) possible.push_back(nullptr);  // It stands for unknown trees.
+    return possible;
   }
 
   // Without a hole, a page outside of all trees has only leaked, and its rows were deleted.
   void adopt_orphans(bool with_rowids) {
     const auto may_own = [&](const Tree& tree) {
-      return !tree.is_index() && tree.has_rowids == with_rowids && tree.holes.has_lost_children;
+      return !tree.is_index() && tree.has_rowids == with_rowids && !tree.holes.pages.empty();
     };
     if (!lost_.may_lack_definitions && std::none_of(trees_.begin(), trees_.end(), may_own)) return;
     reader_.offer_orphans([&](PageNumber number, const TreePage& page) {
       if (page.has_rowids != with_rowids) return false;
       if (is_of_an_index(number, page)) return true;
-      const std::vector<const Tree*> owners = owners_of(number, page);
-      const bool are_indexes = std::all_of(owners.begin(), owners.end(), [](auto* tree) { return tree->is_index(); });
-      if (owners.empty() ? !lost_.may_lack_definitions : are_indexes) return true;
-      reader_.read_records(number, page,
-                           [&](const Record& one) { place(owners.size() == 1 ? owners[0] : nullptr, one); });
+      const std::vector<const Tree*> owners = possible_owners(number, page);
+      const auto is_index = [](const Tree* tree) { return tree != nullptr && tree->is_index(); };
+      if (std::all_of(owners.begin(), owners.end(), is_index)) return true;
+      const Tree* owner = owners.size() == 1 && reader_.is_in_use(number) ? owners.front() : nullptr;
+      reader_.read_records(number, page, [&](const Record& one) { place(owner, one); });
       return true;
     });
   }
@@ -218,10 +238,17 @@ class Rebuild {
   // A hole may span a long history of purged events. The counters tell how many ids are accounted for.
   void bound_by_counters(std::int64_t last_id) {
     Tree* outbox = find(backends::kOutboxName);
-    if (outbox == nullptr || outbox->holes.ranges.empty() || last_id <= 0 || may_revive_rows_) return;
+    if (outbox == nullptr || outbox->holes.ranges.empty() || last_id <= 0) return;
     const std::int64_t most = last_id - draft_.statements().integer(texts::ids_accounted_for);
     if (most == 0) outbox->holes = {};
     if (most > 0) lost_.most_lost[outbox->name] = most;
+  }
+
+  // Without AUTOINCREMENT, the next id follows the highest one that is left.
+  bool may_reuse_ids(const Tree& table) {
+    const auto is_key = [](const Tree::Column& column) { return column.is_rowid; };
+    return !is_waybills(table.name) && !sequences_.contains(table.name) && table.holes.contain(INT64_MAX) &&
+           std::any_of(table.columns.begin(), table.columns.end(), is_key);
   }
 
   // No id is given twice: receivers and notes may remember those of lost rows.
@@ -238,6 +265,9 @@ class Rebuild {
       const auto last = sequences_.find(table.name);
       lost_.add_holes(table, last == sequences_.end() ? std::nullopt : std::optional(last->second));
     }
+    for (const Tree& table : trees_)
+      if (may_reuse_ids(table))
+        lost_.remarks.push_back("SQLite may give the lost ids of " + printable_line(table.name) + " again");
     if (marked_id > committed) lost_.add_range(outbox, committed + 1, marked_id);
     sequences_[outbox] = std::max({committed, marked_id, lost_.last_id(outbox)});
     for (const auto& [table, last] : sequences_)
@@ -259,10 +289,11 @@ class Rebuild {
     draft_.try_run("PRAGMA writable_schema = OFF");
   }
 
+  const RawFile& file_;
   TreeReader reader_;
   Draft& draft_;
   LostRows& lost_;
-  bool may_revive_rows_;  ///< Part of the free list may be cut off, so that deleted rows pass for orphans.
+  bool knows_all_trees_{true};  ///< No tree has lost pages but those of `trees_`, unless definitions are missing.
   std::map<std::int64_t, Definition> definitions_;  ///< By rowid, which is the order in which they were made.
   std::vector<Tree> trees_;
   std::map<std::string, std::int64_t> sequences_;

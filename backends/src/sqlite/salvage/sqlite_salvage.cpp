@@ -11,7 +11,9 @@
 #include "common/file_descriptor.hpp"
 #include "common/schema/drift.hpp"
 #include "sqlite/recovery/sqlite_damage.hpp"
+#include "sqlite/recovery/sqlite_losses.hpp"
 #include "sqlite/recovery/sqlite_mark.hpp"
+#include "sqlite/salvage/sqlite_dependents.hpp"
 #include "sqlite/salvage/sqlite_rebuild.hpp"
 #include "sqlite/space/sqlite_reserve.hpp"
 #include "sqlite/sqlite_errors.hpp"
@@ -83,9 +85,7 @@ class Replacement {
   [[nodiscard]] std::uint32_t page_size() const { return page_size_of(file_, path_ + "-wal"); }
 
   /// Returns what is committed. Before lock(), only the header's settings can be relied on.
-  [[nodiscard]] RawFile read(std::uint32_t page_size) const {
-    return {file_, page_size, wal_, wal_ == nullptr ? 0 : wal_index_of(file_).frames};
-  }
+  [[nodiscard]] RawFile read(std::uint32_t page_size) const { return {file_, page_size, wal_}; }
 
   /// Takes the write lock. `draft` must have its first page.
   void lock(sqlite3* draft) {
@@ -159,6 +159,7 @@ LostRows::Summary fill_draft(sqlite3* handle, const RawFile& damaged, const Sqli
   LostRows::Summary summary = lost.summary(event_tables, bytes / kSmallestEvent);
   if (!header.is_intact) summary.words += "; the header is lost, so user_version and application_id are 0";
   execute(handle, "COMMIT");
+  summary.words += mend_dependents(handle, summary.concerns_application);
   return summary;
 }
 
@@ -169,6 +170,7 @@ void record(sqlite3* draft, const LostRows::Summary& summary, Timestamp now) {
   statements.set_note(notes::kSalvaged, note);
   backends::add_to_counter(statements, backends::kSalvageLostCounter, summary.events);
   statements.named("set_counter").add(backends::kLastSalvageCounter, now).run();
+  if (summary.events > 0) note_gap_in_replay(statements, now);
 }
 
 /// Runs `init` on the draft, for what Waybill's own definitions and notes have lost.

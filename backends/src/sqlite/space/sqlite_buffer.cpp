@@ -29,12 +29,58 @@ Ids first_finished(Statements& statements, std::string_view text, const std::str
   return integers(unless_owed(statements, text, unowed).add(std::numeric_limits<std::int64_t>::max(), kBatch));
 }
 
-/// What the file may still grow by, or its free pages if they are more.
-std::uint64_t free_bytes(Statements& statements, const Bounds& bounds) {
+// The first counter has the size of the application's tables. The second has the bytes of events that may be dropped
+// before that is measured again, since a measurement reads all of Waybill's pages.
+constexpr std::string_view kApplicationBytes = "application_bytes";
+constexpr std::string_view kUntilMeasured = "until_measured";
+constexpr std::string_view kIsWaybills =
+    "(tbl_name GLOB 'biz_outbox_*' OR tbl_name GLOB 'biz_message_*' OR tbl_name GLOB 'biz_event_*' OR "
+    "tbl_name GLOB 'waybill_*') AND tbl_name NOT GLOB 'waybill_lost_*'";
+
+struct FileBytes {
+  std::uint64_t size{0};
+  std::uint64_t unused{0};
+  [[nodiscard]] std::uint64_t used() const { return size - unused; }
+};
+
+FileBytes file_bytes(Statements& statements) {
   const auto number = [&](std::string_view pragma) { return static_cast<std::uint64_t>(statements.integer(pragma)); };
   const std::uint64_t page = number("PRAGMA page_size");
-  const std::uint64_t most = bounds.max_bytes - wal_share(bounds.max_bytes);
-  return std::max(most - std::min(most, number("PRAGMA page_count") * page), number("PRAGMA freelist_count") * page);
+  return {number("PRAGMA page_count") * page, number("PRAGMA freelist_count") * page};
+}
+
+/// The application's tables count up to half of the file's share. Dropping events would not help against more.
+std::uint64_t largest_file(Statements& statements, const Bounds& bounds) {
+  const std::uint64_t share = bounds.max_bytes - wal_share(bounds.max_bytes);
+  return std::max(share, static_cast<std::uint64_t>(counter(statements, kApplicationBytes)) + share / 2);
+}
+
+/// What the file may still grow by, or its free pages if they are more.
+std::uint64_t free_bytes(Statements& statements, const Bounds& bounds) {
+  const FileBytes file = file_bytes(statements);
+  const std::uint64_t most = largest_file(statements, bounds);
+  return std::max(most - std::min(most, file.size), file.unused);
+}
+
+/// Returns nothing if SQLite was built without the table dbstat.
+std::optional<std::int64_t> application_bytes(Statements& statements) {
+  const auto number = [&](const std::string& sql) { return first_integer(*statements.prepare_rendered(sql)); };
+  const std::string waybills(kIsWaybills);
+  if (!number("SELECT 1 FROM sqlite_schema WHERE rootpage > 0 AND name NOT GLOB 'sqlite_*' AND NOT (" + waybills + ")"))
+    return 0;
+  return backends::tolerating({ErrorCode::schema}, [&]() -> std::optional<std::int64_t> {
+    return static_cast<std::int64_t>(file_bytes(statements).used()) -
+           number(
+               "SELECT sum(pgsize) FROM sqlite_schema s CROSS JOIN dbstat d ON d.name = s.name AND d.aggregate = 1 "
+               "WHERE " +
+               waybills)
+               .value_or(0);
+  });
+}
+
+void set_counter(Statements& statements, std::string_view name, std::int64_t value) {
+  if (const std::int64_t change = value - counter(statements, name); change != 0)
+    add_to_counter(statements, name, change);
 }
 
 /// B-tree pages are not full.
@@ -66,11 +112,16 @@ bool Buffer::outranks_any(const Candidates& stored, std::span<const NewEvent> ev
 
 /// Purges a few events that nobody needs, archived ones first. Returns false when there is none.
 bool Buffer::purge_unneeded() {
+  if (!may_have_unneeded_) return false;
   Ids ids = first_finished(statements_, texts::old_archived);
   const auto table = ids.empty() ? backends::EventTable::main : backends::EventTable::archive;
-  if (ids.empty()) ids = first(Stage::finished, kBatch, unowed(statements_)).ids;
+  if (ids.empty()) {
+    const std::string condition = unowed(statements_);
+    ids = first(Stage::finished, kBatch, condition).ids;
+    may_have_owed_ = !condition.empty();
+  }
   purge_finished(statements_, table, ids);
-  return !ids.empty();
+  return may_have_unneeded_ = !ids.empty();
 }
 
 /// The events' queued deliveries go too, or they would fill the buffer. Held ones are left to a relay, since others may
@@ -93,23 +144,64 @@ void Buffer::drop(Stage stage, const Candidates& events) {
       statements_.get(text).add_list(ids).run();
 }
 
+bool Buffer::measure() {
+  if (std::exchange(is_measured_, true)) return false;
+  const std::int64_t bytes = application_bytes(statements_).value_or(0);
+  set_counter(statements_, kApplicationBytes, bytes);
+  set_counter(statements_, kUntilMeasured, bytes == 0 ? 0 : static_cast<std::int64_t>(bounds_.max_bytes / 8));
+  return true;
+}
+
 bool Buffer::make_room(std::span<const NewEvent> events, std::uint64_t bytes) {
+  return free_until(events, [&] { return free_bytes(statements_, bounds_) >= file_bytes_for(bytes); });
+}
+
+bool Buffer::shrink() {
+  // Some more is freed than is needed, so that the next transaction is not due at once.
+  const auto has_room = [&] {
+    return file_bytes(statements_).used() + kPageSlack + bounds_.max_bytes / 32 <= largest_file(statements_, bounds_);
+  };
+  if (!is_over_bound(statements_, bounds_)) return true;
+  // Nobody has asked to append, so nothing is dropped unless events are known to be what fills the file.
+  if (sqlite3_compileoption_used("ENABLE_DBSTAT_VTAB") == 0 && !application_bytes(statements_))
+    bounds_.on_full = OnFull::reject;
+  try {
+    return free_until({}, has_room);
+  } catch (const BufferFull&) {
+    return false;
+  }
+}
+
+bool Buffer::free_until(std::span<const NewEvent> events, const std::function<bool()>& has_room) {
   std::size_t allowed_rank = 0;
-  while (bounds_.max_bytes != 0 && free_bytes(statements_, bounds_) < file_bytes_for(bytes)) {
+  while (bounds_.max_bytes != 0 && !has_room()) {
     if (purge_unneeded()) continue;
+    const std::int64_t until_measured = counter(statements_, kUntilMeasured);
+    if (until_measured == 0 && measure()) continue;
     const bool drops = bounds_.on_full == OnFull::drop_oldest;
-    const Candidates owed = drops ? first(Stage::finished, kBatch) : Candidates{};
+    const Candidates owed = drops && may_have_owed_ ? first(Stage::finished, kBatch) : Candidates{};
+    may_have_owed_ = !owed.ids.empty();
     const Candidates waiting = drops && (owed.ids.empty() || owed.rank != 0) ? first(Stage::waiting, kBatch) : owed;
     const bool takes_owed = !owed.ids.empty() && (waiting.ids.empty() || owed.rank <= waiting.rank);
     const Candidates& next = takes_owed ? owed : waiting;
+    if (next.ids.empty() && measure()) continue;
     if (next.ids.empty())
-      throw BufferFull("max_bytes=" + std::to_string(bounds_.max_bytes) +
-                       " is used up by events not delivered yet; nothing was written");
+      throw BufferFull("max_bytes=" + std::to_string(bounds_.max_bytes) + " is used up by events not delivered yet" +
+                       (counter(statements_, kApplicationBytes) == 0 ? "" : " and the file's other tables") +
+                       "; nothing was written");
     if (next.rank > allowed_rank && outranks_any(next, events)) return false;
     allowed_rank = next.rank;
+    const std::uint64_t used = until_measured == 0 ? 0 : file_bytes(statements_).used();
     drop(takes_owed ? Stage::finished : Stage::waiting, next);
+    if (until_measured == 0) continue;
+    const auto freed = static_cast<std::int64_t>(used - file_bytes(statements_).used());
+    set_counter(statements_, kUntilMeasured, std::max<std::int64_t>(until_measured - freed, 0));
   }
   return true;
+}
+
+bool is_over_bound(Statements& statements, const Bounds& bounds) {
+  return bounds.max_bytes != 0 && file_bytes(statements).used() > largest_file(statements, bounds);
 }
 
 void Buffer::note_inserted(std::span<const AppendResult> results) {

@@ -35,6 +35,9 @@ class Buffer {
   /// as purged. Then drop_oldest drops, in each class, those that only subscriptions still need before the unfinished.
   /// Returns false if the next to go is of a higher class than one of the events. Throws `full` if nothing can go.
   [[nodiscard]] bool make_room(std::span<const NewEvent> events, std::uint64_t bytes);
+  /// Frees pages in the same way until those in use are within max_bytes, after others have written without a bound.
+  /// Returns false if not enough can go.
+  [[nodiscard]] bool shrink();
   void note_inserted(std::span<const AppendResult> results);
   /// Drops an event that was just inserted although make_room() had none for it.
   void drop_new(const NewEvent& event, std::int64_t id);
@@ -47,6 +50,9 @@ class Buffer {
  private:
   [[nodiscard]] Candidates first(Stage stage, std::int64_t most, const std::string& unowed = {});
   [[nodiscard]] bool outranks_any(const Candidates& stored, std::span<const NewEvent> events);
+  [[nodiscard]] bool free_until(std::span<const NewEvent> events, const std::function<bool()>& has_room);
+  /// Records the size of the application's tables. Returns false if this transaction has done so already.
+  bool measure();
   bool purge_unneeded();
   void drop(Stage stage, const Candidates& events);
 
@@ -54,7 +60,13 @@ class Buffer {
   Bounds bounds_;
   std::optional<std::uint64_t> held_;
   std::uint64_t dropped_{0};
+  bool is_measured_{false};
+  // A search for finished events that finds none has read the whole table, so it is not repeated.
+  bool may_have_unneeded_{true};
+  bool may_have_owed_{true};
 };
+
+[[nodiscard]] bool is_over_bound(Statements& statements, const Bounds& bounds);
 
 /// Tells whether a buffer that drops is more than half full. Only a claim keeps an event from being dropped, and
 /// counted as lost, while it is delivered. Thread-confined.

@@ -1,0 +1,90 @@
+#include "sqlite/recovery/sqlite_wal_damage.hpp"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <bit>
+#include <filesystem>
+#include <fstream>
+
+#include "common/file_descriptor.hpp"
+#include "sqlite/salvage/sqlite_btree.hpp"
+#include "sqlite/sqlite_connection.hpp"
+
+namespace waybill::sqlite {
+namespace {
+
+/// The checksum of sqlite.org/fileformat.html#walformat. Each frame's begins with the one that the frame before has.
+struct WalChecksum {
+  std::uint32_t first{0};
+  std::uint32_t second{0};
+  bool operator==(const WalChecksum&) const = default;
+
+  static WalChecksum stored_in(std::string_view bytes, std::size_t at) {
+    return {salvage::page_number_at(bytes, at), salvage::page_number_at(bytes, at + 4)};
+  }
+  [[nodiscard]] WalChecksum after(std::string_view bytes, bool is_big_endian) const {
+    const auto word = [&](std::size_t at) {
+      const std::uint32_t value = salvage::page_number_at(bytes, at);
+      return is_big_endian ? value : __builtin_bswap32(value);
+    };
+    WalChecksum sum = *this;
+    for (std::size_t at = 0; at < bytes.size(); at += 8) {
+      sum.first += word(at) + sum.second;
+      sum.second += word(at + 4) + sum.first;
+    }
+    return sum;
+  }
+};
+
+/// Frames of an earlier use of the WAL have another salt. If the header is lost, the first sound frame tells the salt.
+std::uint64_t commits_behind_damage(const std::string& path, std::size_t page_size) {
+  std::ifstream wal(path, std::ios::binary);
+  std::string head(kWalHead, '\0');
+  if (!wal.read(head.data(), kWalHead)) return 0;
+  const bool has_magic = head.starts_with("\x37\x7f\x06");
+  const bool is_big_endian = has_magic ? (head[3] & 1) != 0 : std::endian::native == std::endian::big;
+  WalChecksum sum = WalChecksum::stored_in(head, 24);
+  bool is_broken = !has_magic || WalChecksum{}.after(head.substr(0, 24), is_big_endian) != sum;
+  std::string salt = is_broken ? "" : head.substr(16, 8);
+  std::uint64_t commits = 0;
+  for (std::string bytes(kFrameHead + page_size, '\0'); wal.read(bytes.data(), std::ssize(bytes));) {
+    const std::string_view frame = bytes;
+    const WalChecksum wanted =
+        sum.after(frame.substr(0, 8), is_big_endian).after(frame.substr(kFrameHead), is_big_endian);
+    sum = WalChecksum::stored_in(frame, 16);
+    const bool is_sound = sum == wanted && salvage::page_number_at(frame, 0) != 0;
+    if (is_sound && salt.empty()) salt = frame.substr(8, 8);
+    if (!is_sound || frame.substr(8, 8) != salt)
+      is_broken = true;
+    else if (is_broken && salvage::page_number_at(frame, 4) != 0)
+      ++commits;
+  }
+  return commits;
+}
+
+}  // namespace
+
+// The later commits are not replayed: the bad frame's page may be unknown, and its older version would bring deleted
+// rows back. A single commit behind a bad frame is what a power cut leaves of a transaction that it has interrupted.
+std::string keep_damaged_wal(const std::string& real_path) {
+  const std::string wal = real_path + "-wal";
+  if (length_of(wal) == 0 || !is_on_disk(real_path)) return {};
+  const BareHandle unread = open_bare(real_path);
+  if (is_open_elsewhere(real_path, 1)) return {};
+  const std::uint32_t page_size = salvage::page_size_of(open_file_of(unread.get(), SQLITE_FCNTL_FILE_POINTER), wal);
+  const std::uint64_t commits = page_size == 0 ? 0 : commits_behind_damage(wal, page_size);
+  if (commits < 2) return {};
+  std::filesystem::path kept;
+  for (int number = 1; kept.empty() || is_on_disk(kept); ++number) kept = wal + ".corrupt-" + std::to_string(number);
+  std::error_code error;
+  if (std::filesystem::copy_file(wal, kept, error))
+    ::fsync(backends::FileDescriptor(::open(kept.c_str(), O_RDONLY | O_CLOEXEC)).get());
+  else
+    ::unlink(kept.c_str());
+  return "the WAL was damaged, so its last " + std::to_string(commits) +
+         " commits or more are lost, with their events and your own rows; " +
+         (error ? "it could not be kept: " + error.message() : "it is kept as '" + kept.filename().string() + "'");
+}
+
+}  // namespace waybill::sqlite
