@@ -1,5 +1,8 @@
 #include "support/catch.hpp"
+#include "waybill/backends/memory.hpp"
+#include "waybill/forwarding_repository.hpp"
 #include "waybill/transports/builtin.hpp"
+#include "waybill/transports/store_origin.hpp"
 
 namespace waybill::test {
 namespace {
@@ -33,6 +36,20 @@ TEST_CASE("handler: needs handlers in this program") {
   handlers->add("*", [](const Event&) {});
   CHECK(registry(handlers).open("handler:") != nullptr);
   CHECK_THROWS_AS(registry(handlers).open("handler:?x=1"), ConfigError);
+}
+
+TEST_CASE("a decorated store keeps the origin that another process gives it meanwhile") {
+  struct Overtaken final : ForwardingRepository {
+    using ForwardingRepository::ForwardingRepository;
+    std::optional<std::string> note(std::string_view name) override {
+      std::optional<std::string> before = ForwardingRepository::note(name);
+      if (++reads == 2) set_note(name, "other");  // The second read is the last one before the write.
+      return before;
+    }
+    int reads{0};
+  };
+  Overtaken store(make_memory_repository());
+  CHECK(store_origin(store) == "other");
 }
 
 }  // namespace

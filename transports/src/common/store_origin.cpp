@@ -16,7 +16,8 @@ void give_origin(IEventRepository& store) {
   if (auto* shared = dynamic_cast<IOriginStore*>(&store)) return shared->add_note(kOriginNote, name);
   static std::mutex workers;
   const std::lock_guard lock(workers);
-  if (!store.note(kOriginNote)) store.set_note(kOriginNote, name);
+  // A decorated store comes here too, so the lock alone would not keep another process's origin.
+  if (!store.note(kOriginNote)) (void)store.replace_note(kOriginNote, "", name);
 }
 
 }  // namespace
