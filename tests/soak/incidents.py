@@ -380,6 +380,7 @@ def buried_fault(trial):
     trial.writer.commit([head, trial.writer.successor(head), trial.writer.successor(head)])
     views.expect(Place("blocked", name_in_views(trial, name), "EventsBlocked"), "while two events are blocked")
     trial.receivers[name].refused = {}
+    trial.ask(store, "retry", "--status", "failed")  # The receiver has asked for an hour, so that the fault lasts.
     if trial.ask(store, "cancel", "--type", "REMINDED").get("cancelled"):
         mark(later, cancelled={None})
     views.expect_all_is_well("when they are free")

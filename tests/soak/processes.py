@@ -91,7 +91,8 @@ class Relay(Process):
     def __init__(self, trial, name, is_unlike):
         super().__init__(trial, name, ["relay", "--config", f"{name}.toml"], trial.folder / "stdout.ndjson")
         self.is_unlike = is_unlike
-        self.batch, self.has_idle_route = BATCH, False
+        # A subscription sets delayed events aside a batch at a time, and this incident has more than a thousand.
+        self.batch, self.has_idle_route = 100 if "buried-fault" in trial.case else BATCH, False
         self.is_embedded = "embedded" in trial.case and not trial.relays
         if self.is_embedded:
             self.program = Path(self.program).with_name(EMBEDDED)
@@ -129,7 +130,7 @@ class Relay(Process):
 
     def arguments(self):
         stores, receivers = self.trial.stores, self.trial.receivers
-        pairs = [(key, one) for key, value in self.settings(BATCH).items()
+        pairs = [(key, one) for key, value in self.settings(self.batch).items()
                  for one in (value if isinstance(value, list) else [value])]
         for store in stores:
             pairs += [("name", store.name if len(stores) > 1 else ""), ("store", store.url)]

@@ -38,7 +38,7 @@ class HttpReceiver:
         keeps, status = FAILURES.get(self.failure, (True, 200))
         events = events_of(request) if keeps else []
         if refusal := next(filter(None, (self.refused.get(event["id"]) for event in events)), None):
-            return Reply(refusal, headers={"Location": "/"})
+            return Reply(refusal, headers={"Retry-After": "3600"} if refusal == 500 else {"Location": "/"})
         arrivals = self.trial.arrive(self.name, events, acknowledged=status == 200) if events else []
 
         def forget_answer():
