@@ -38,8 +38,8 @@ TEST_CASE_METHOD(ServiceFixture, "a relay on flash records only that a source ha
   CHECK(calls.count("write sources") == 1);
   CHECK(unread().at(0).since.has_value());
   RelayService service(options, connectors);
-  start_and_settle(service);
-  CHECK(unread().empty());
+  service.start();
+  CHECK(eventually([&] { return unread().empty(); }));
 }
 
 TEST_CASE_METHOD(WatchedStore, "a source that is expected and was never read is a fault at once") {
