@@ -90,7 +90,8 @@ function setFigures(figures, stats, trend) {
   const ages = [stats.oldest_pending_age_s, ...(stats.subscriptions ?? []).map((one) => one.figures.oldest_age_s)];
   const age = Math.max(...ages.map((one) => one ?? -1));
   const isFed = !stats.problems?.some(({ kind }) => kind.startsWith("source_"));
-  figures.oldest.set(age < 0 ? "–" : duration(age), age < 0 ? t(isFed ? "nothing_waits" : "nothing_in_store") : "");
+  const isEmpty = age < 0 && stats.backlog + waiting === 0; // An event that waits for a retry is not pending.
+  figures.oldest.set(age < 0 ? "–" : duration(age), isEmpty ? t(isFed ? "nothing_waits" : "nothing_in_store") : "");
   const deliveries = ofSubscriptions(stats, (one) => one.dead);
   const dead = stats.dead + deliveries;
   const whose = deliveries > 0 ? amount(stats.dead, deliveries) : t("dead_wait");
