@@ -111,7 +111,7 @@ class FileWatch {
   FileWatch& operator=(const FileWatch&) = delete;
 
  private:
-  static constexpr Duration kRest = std::chrono::milliseconds{5};  // The WAL grows by about 1 MB in that time at most.
+  static constexpr Duration kRest = std::chrono::milliseconds{5};  // Short, as the WAL may grow unseen meanwhile.
   static constexpr Duration kCheckEvery = std::chrono::hours{24};
   static constexpr Duration kCheckAgain = std::chrono::minutes{1};
 
