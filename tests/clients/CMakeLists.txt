@@ -39,6 +39,10 @@ foreach(language IN LISTS client_languages)
   client_test(${language}.receiving ${receiving} ${language} ${client_work}/${language})
   client_test(${language}.deliver
     Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/deliver_test.py ${language} ${client_work}/${language})
+  if(WAYBILL_WITH_HANDLERS)
+    client_test(${language}.handlers
+      Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/handlers_test.py ${language} ${client_work}/${language})
+  endif()
 endforeach()
 client_test(between_languages
   Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/between_languages_test.py $<TARGET_FILE:waybill_client_agent> ${client_work})

@@ -1,0 +1,260 @@
+"""Holds one package's handlers to docs/contributing/handlers.md, with the real relay. See handlers.md."""
+
+import argparse
+import base64
+import contextlib
+import json
+import os
+import random
+import signal
+import time
+from collections import defaultdict
+from pathlib import Path
+from urllib.parse import urlsplit
+
+from service import VARIANTS, Service, event, put
+from stores import DIALECTS, empty_database, eventually, run_sql, servers, waybill
+
+QUICK = ["--retry", "50ms", "--lease", "3s", "--recovery", "200ms"]
+HOUR_MS = 3_600_000
+TRACE = "4bf92f3577b34da6a3ce929d0e0e4736"
+SERIAL = {"sqlite": "INTEGER PRIMARY KEY", "mysql": "BIGINT AUTO_INCREMENT PRIMARY KEY", "postgres": "BIGSERIAL"}
+# Between them, the languages take the kills on every database.
+KILLED_ON = {("java", "plain"): "mysql9", ("python", "plain"): "mariadb", ("python", "async"): "postgres",
+             ("node", "async"): "postgres", ("node", "plain"): "sqlite", ("go", "plain"): "postgres"}
+
+
+class World(contextlib.ExitStack):
+    """An empty database, and the services on it."""
+
+    def __init__(self, options, variant, kind, server):
+        super().__init__()
+        self.options, self.variant, self.kind = options, variant, kind
+        self.url = self.enter_context(empty_database(server))
+
+    def init(self):
+        waybill("init", self.url, "--preset", "production")
+        waybill("rules", self.url, "on-failing=count")  # Otherwise three failures in a row would stop the counting.
+        self.sql(f"CREATE TABLE handled (seq {SERIAL[DIALECTS[self.kind]]}, event_no TEXT, aggregate_id TEXT)")
+
+    def sql(self, statement):
+        return run_sql(self.url, statement)
+
+    def start(self, **settings):
+        settings = {"store": self.url, "variant": self.variant, "arguments": QUICK} | settings
+        return self.enter_context(Service(self.options.language, self.options.work, **settings))
+
+    def column(self, no, name):
+        return self.sql(f"SELECT {name} FROM biz_outbox_event WHERE event_no = '{no}'")
+
+    def is_delivered(self, no):
+        return self.column(no, "publish_status") == "2"
+
+    def is_dead(self, no):
+        return no in waybill("list", self.url, "--dead")
+
+    def handled(self):
+        return self.sql("SELECT event_no FROM handled ORDER BY seq").split()
+
+
+def events_arrive_whole(world):
+    world.init()
+    text = '{ "big": 12345678901234567890123, "tiny":1.10,"name":"订单 😀 \\"\\n"}'
+    binary = {"waybill:datacontenttype": "image/png", "data_base64": base64.b64encode(bytes(range(256))).decode()}
+    headers = {"traceparent": f"00-{TRACE}-00f067aa0ba902b7-01", "tenant": "北京"}
+    first = event('订"单\\1', "é 7", "PAYLOAD", topic="order.paid", event_source="my shop", event_headers=headers)
+    put(world.url, [json.dumps(first).replace('"PAYLOAD"', text), event("bytes", payload=binary, event_type="OTHER"),
+                    *(event(f"large-{n}", payload={"text": "x" * 1_000_000}) for n in range(5)),
+                    event("traced", trace_id=TRACE)])
+    service = world.start(types=["*"], concurrency=1)
+    service.expect(lambda: len(service.heard["event"]) >= 8, "all events")
+    got = {one["no"]: one | {"body": base64.b64decode(one["body"])} for one in service.heard["event"]}
+    attributes = got[first["event_no"]].pop("attributes")
+    assert got[first["event_no"]] == {
+        "no": first["event_no"], "type": "PAID", "source": "my shop", "aggregate_type": "ORDER", "aggregate_id": "é 7",
+        "topic": "order.paid", "content_type": "application/json", "attempt": 1, "body": text.encode(),
+        "trace": TRACE}, got[first["event_no"]]
+    assert (attributes["tenant"], attributes["eventversion"]) == ("北京", "1"), attributes
+    assert (got["bytes"]["body"], got["bytes"]["content_type"]) == (bytes(range(256)), "image/png")
+    assert not got["bytes"]["topic"] and got["bytes"]["trace"] != TRACE and got["traced"]["trace"] == TRACE
+    assert json.loads(got["large-4"]["body"]) == {"text": "x" * 1_000_000}
+    service.expect(lambda: {"state": "ok", "delivered": 8, "backlog": 0}.items() <= service.status().items(), "ok")
+    service.stop()
+
+
+def outcomes_and_inbox(world):
+    world.init()
+    world.sql("INSERT INTO biz_event_inbox (consumer, event_no) VALUES ('billing', 'known')")
+    put(world.url, [event("late", 1, {"fail_until": 3}), event("behind", 1), event("known"),
+                    event("refused", payload={"reject": "no such\ncustomer"}),
+                    event("hopeless", payload={"fail_until": 9}, max_retry_count=2)])
+    service = world.start(inbox="billing", arguments=["--retry", "50ms"])
+    service.expect(lambda: all(map(world.is_delivered, ("behind", "known")))
+                   and all(map(world.is_dead, ("refused", "hopeless"))), "all outcomes")
+    assert [service.attempts(no) for no in ("late", "behind", "known", "refused", "hopeless")] == [
+        [1, 2, 3], [1], [], [1], [1, 2]], service.heard["event"]
+    assert world.handled() == ["late", "behind"], "the work of a failed attempt must be rolled back"
+    assert "no such customer" in world.column("refused", "fail_reason")
+    assert "not yet" in world.column("hopeless", "fail_reason")
+    assert any(line.startswith("warning") and "handlers" in line for line in service.heard["log"]), "the relay's log"
+    service.expect(lambda: {"state": "warning", "dead": 2}.items() <= service.status().items(), "a warning")
+    if password := urlsplit(world.url).password:
+        assert f":{password}@".encode() not in Path(f"/proc/{service.children()[0]}/cmdline").read_bytes()
+    service.stop()
+
+
+def other_events_wait(world):
+    world.init()
+    put(world.url, [event("unknown", event_type="SHIPPED", topic="local.a"), event("foreign", topic="kafka.a")])
+    service = world.start(match="local.*").ready()
+    service.expect(lambda: "no handler for the type 'SHIPPED'" in service.status()["summary"], "the cause")
+    assert service.status()["state"] == "warning"
+    put(world.url, [event("usual", topic="local.a")])
+    service.expect(lambda: world.is_delivered("usual"), "the event that has a handler")
+    service.stop()
+    assert [one["no"] for one in service.heard["event"]] == ["usual"]
+    newer = world.start(types=["PAID", "SHIPPED"], match="local.*")
+    assert newer.expect(lambda: newer.attempts("unknown"), "the event that has waited") == [1]
+    assert world.column("foreign", "publish_status") == "0"
+
+
+def messages_in_new_tables(world):
+    services = [world.start(table="biz_message_event", create_tables=True) for _ in range(2)]
+    for service in services:
+        service.ready()
+    world.sql("INSERT INTO biz_message_event (id, event_no, event_type, biz_type, biz_id, event_source, event_payload) "
+              "VALUES (1870000000000000001, 'job', 'PAID', 'ORDER', '7', 'shop', '{}')")
+    eventually(lambda: world.sql("SELECT event_status FROM biz_message_event") == "2", "the message's success")
+    for service in services:
+        service.stop()
+    assert [one["aggregate_id"] for service in services for one in service.heard["event"]] == ["7"]
+
+
+def failed_starts(world):
+    for settings, cause in (({}, "waybill init"), ({"program": "/nowhere/waybill"}, "/nowhere/waybill")):
+        service = world.start(**settings)
+        errors = service.expect(lambda service=service: service.heard["error"], "an error")
+        assert cause in errors[0], errors
+        assert service.process.wait() == 1 and not service.children()
+
+
+def stop_finishes_what_has_begun(world):
+    world.init()
+    put(world.url, [event(f"slow-{n}", 1, {"sleep_ms": 1000}) for n in range(100)])
+    service = world.start(arguments=[])
+    service.expect(lambda: service.heard["event"], "the first handler")
+    service.stop()
+    assert len(service.heard["event"]) < 100
+    assert all(world.is_delivered(one["no"]) for one in service.heard["event"])
+    assert world.sql("SELECT count(*) FROM biz_outbox_event WHERE publish_status = 1 OR retry_count > 0") == "0"
+
+
+def time_limit(world):
+    world.init()
+    put(world.url, [*(event(f"quick-{n}") for n in range(60)), event("hangs", payload={"sleep_ms": HOUR_MS}),
+                    *(event(f"after-{n}") for n in range(60))])
+    service = world.start(timeout_ms=3000)
+    service.expect(lambda: "took longer than 3s" in waybill("show", world.url, "hangs"), "the end of its time")
+    service.expect(lambda: world.sql("SELECT count(*) FROM biz_outbox_event WHERE publish_status <> 2") == "1", "others")
+
+
+def relay_is_restarted(world):
+    world.init()
+    service = world.start().ready()
+    for restarts, ending in enumerate((signal.SIGKILL, signal.SIGTERM), 1):
+        os.kill(service.children()[0], ending)
+        service.expect(lambda restarts=restarts: service.status()["restarts"] == restarts, "a new relay")
+        put(world.url, [event(ending.name)])
+        service.expect(lambda ending=ending: world.is_delivered(ending.name), "an event")
+    assert len(service.children()) == 1
+    service.stop()
+
+
+def fatal_event_ends_dead(world):
+    world.init()
+    waybill("rules", world.url, "write-once=no")  # It would take one more start.
+    put(world.url, [event("fatal", payload={"crash": True}, max_retry_count=2), event("harmless")])
+    for _ in range(3):
+        service = world.start()
+        eventually(lambda service=service: service.process.poll() is not None
+                   or (world.is_dead("fatal") and world.is_delivered("harmless")), "a crash or the end")
+        service.kill()
+    assert world.is_dead("fatal") and world.is_delivered("harmless")
+
+
+def kills(world):
+    world.init()
+    count, chance = world.options.events, random.Random(world.options.seed)
+    victims = ["service", "relay"] * world.options.kills
+    chance.shuffle(victims)
+    # A kill costs each claimed event an attempt, and here the kills follow each other within seconds.
+    events = [event(f"e{n}", chance.randrange(200), {"fail_until": chance.choice([3] + [2] * 2 + [0] * 97)},
+                    max_retry_count=50) for n in range(count)]
+    services = [world.start(inbox="billing", mode="quiet") for _ in range(2)]
+    share = count // len(victims)
+
+    def handled():
+        return int(world.sql("SELECT count(*) FROM handled"))
+
+    for turn, victim in enumerate(victims):
+        at = chance.randrange(2)
+        services[at].ready()
+        before = handled()
+        put(world.url, events[turn * share:(turn + 1) * share])
+        eventually(lambda least=max(before, (turn - 1) * share): handled() > least, "progress")
+        if victim == "relay":
+            services[at].kill_relay()
+        else:
+            services[at].kill()
+            services[at] = world.start(inbox="billing", mode="quiet")
+    put(world.url, events[len(victims) * share - 1:])
+    eventually(lambda: world.sql("SELECT count(*) FROM biz_outbox_event WHERE publish_status <> 2") == "0", "the rest")
+    for service in services:
+        service.ready().stop()
+    written, seen = defaultdict(list), defaultdict(list)
+    for one in events:
+        written[one["aggregate_id"]].append(one["event_no"])
+    for no in world.handled():
+        seen[events[int(no[1:])]["aggregate_id"]].append(no)
+    for aggregate, numbers in written.items():
+        assert seen[aggregate] == numbers, f"written: {numbers}\nhandled: {seen[aggregate]}"
+
+
+def plan(language, variant, kinds):
+    """Yields each case with its database."""
+    blocks = (language, variant) == ("node", "plain")  # Such a handler can't be interrupted, nor ask a server.
+    for case in (events_arrive_whole, other_events_wait, failed_starts, stop_finishes_what_has_begun,
+                 relay_is_restarted, fatal_event_ends_dead, *([] if blocks else [time_limit])):
+        yield case, "sqlite"
+    for kind in ["sqlite"] if blocks else kinds:
+        yield outcomes_and_inbox, kind
+    kind = KILLED_ON[language, variant]
+    for case in (messages_in_new_tables, kills):
+        yield case, kind if kind in kinds else "mariadb"
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("language", choices=VARIANTS)
+    parser.add_argument("work")
+    parser.add_argument("--only", default="", help="a part of the printed names, such as 'kills async'")
+    whole = int(os.environ.get("WAYBILL_TEST_PERCENT") or 100) >= 100
+    parser.add_argument("--events", type=int, default=10_000 if whole else 2000)
+    parser.add_argument("--kills", type=int, default=10 if whole else 2, help="of the service, and as many of its relay")
+    parser.add_argument("--seed", type=int, default=int(os.environ.get("WAYBILL_TEST_SEED") or random.randrange(10**6)))
+    options, urls = parser.parse_args(), servers()
+    chosen = [(name, case, variant, kind) for variant in VARIANTS[options.language]
+              for case, kind in plan(options.language, variant, urls)
+              if options.only in (name := f"{case.__name__} {variant} {kind}")]
+    assert chosen, "no case has that name"
+    print("seed", options.seed)
+    for name, case, variant, kind in chosen:
+        print(name, end=" ", flush=True)
+        begun = time.monotonic()
+        with World(options, variant, kind, urls[kind]) as world:
+            case(world)
+        print(f"passed in {time.monotonic() - begun:.0f} s", flush=True)
+
+
+if __name__ == "__main__":
+    main()
