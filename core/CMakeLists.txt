@@ -5,7 +5,7 @@ waybill_library(core)
 waybill_sources_in(waybill_core src appender change_log database_url delivery_policy endpoint error event event_no
   event_repository janitor lifecycle limits long_texts memory_budget notes options origin owner product_layouts
   published quoting redaction retry_policy routing shared_library snowflake table_model text_file time url wait wording
-  writer_findings)
+  writer_findings driver_options)
 waybill_sources_in(waybill_core src/codec binary_body cloudevents codec envelope json json_grammar json_object json_path
   quick_json)
 waybill_sources_in(waybill_core src/relay batch_scheduler blame breaker death_runs dispatcher endpoint_breakers gate

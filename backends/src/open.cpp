@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "waybill/backends/builtin.hpp"
+#include "waybill/detail/store_url.hpp"
 
 namespace waybill {
 namespace {
@@ -45,8 +46,9 @@ Store store_at(std::string_view text, OpenContext context, OpenMode first_mode) 
   if (!context.log) context.log = [log](LogLevel level, std::string_view line) { log->write(level, line); };
   BackendRegistry backends("store");
   register_builtin_backends(backends);
-  backends.check(text);
-  Url url = Url::parse(text);
+  const std::string ours = detail::as_store_url(text);
+  backends.check(ours);
+  Url url = Url::parse(ours);
   // Without a name, each connection would get a database of its own.
   if (url.scheme == "memory" && !url.has_authority && url.path.empty()) url.path = "store";
   const BackendRegistry::Factory& open = backends.entries().at(url.scheme).open;

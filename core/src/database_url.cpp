@@ -1,180 +1,144 @@
 #include "database_url.hpp"
 
 #include <algorithm>
-#include <array>
-#include <span>
-#include <string>
-#include <utility>
+#include <optional>
 
 #include "ascii.hpp"
 #include "secret.hpp"
-#include "waybill/detail/choice.hpp"
+#include "waybill/quoting.hpp"
 
 namespace waybill {
 namespace {
-
-using detail::find_choice;
 
 constexpr std::string_view kDatabases = "postgres|postgresql|mysql|mariadb";
 /// SQLAlchemy's drivers. Any other word behind a + may be a scheme that a program has registered.
 constexpr std::string_view kDrivers =
     "psycopg|psycopg2|psycopg2cffi|psycopg_async|asyncpg|pg8000|"
     "mysqldb|pymysql|mysqlconnector|mariadbconnector|aiomysql|asyncmy|cymysql";
+/// Drivers that log, trace or pool, and hand the rest of the URL to the real driver.
+constexpr std::string_view kWrappers = "p6spy|log4jdbc|otel|tracing|aws-wrapper|pool|proxy";
+/// How a driver chooses among several hosts. Waybill always looks for the one that takes writes.
+constexpr std::string_view kFailoverModes = "loadbalance|load-balance|replication|sequential|failover|aurora";
 
-/// Options for a driver's pool, caches, timeouts or conversions. None decides where or how safely it connects.
-constexpr std::string_view kIgnored =
-    // Prisma and Supabase
-    "connection_limit|pool_timeout|socket_timeout|statement_cache_size|max_connection_lifetime|"
-    "max_idle_connection_lifetime|pgbouncer|supa|workaround|"
-    // libpq, and the drivers of Python, Go, Ruby, PHP and Node
-    "client_encoding|sslcompression|charset|collation|encoding|use_unicode|binary_prefix|autocommit|read_timeout|"
-    "write_timeout|prepared_statement_cache_size|async_fallback|pool_max_conns|pool_min_conns|default_query_exec_mode|"
-    "parseTime|loc|multiStatements|pool|reconnect|serverVersion|connectionLimit|uselibpqcompat|"
-    // JDBC
-    "useUnicode|characterEncoding|characterSetResults|connectionCollation|serverTimezone|connectionTimeZone|timezone|"
-    "forceConnectionTimeZoneToSession|useLegacyDatetimeCode|useJDBCCompliantTimezoneShift|zeroDateTimeBehavior|"
-    "tinyInt1isBit|allowPublicKeyRetrieval|allowMultiQueries|autoReconnect|failOverReadOnly|maxReconnects|"
-    "rewriteBatchedStatements|reWriteBatchedInserts|cachePrepStmts|useServerPrepStmts|prepStmtCacheSize|"
-    "prepStmtCacheSqlLimit|useCursorFetch|useAffectedRows|nullCatalogMeansCurrent|createDatabaseIfNotExist|"
-    "prepareThreshold|preparedStatementCacheQueries|defaultRowFetchSize|stringtype|tcpKeepAlive|connectTimeout|"
-    "socketTimeout|loginTimeout";
-
-/// An option with one of the `names` and `values`, in any letter case, becomes `name=value`.
-struct Translation {
-  std::string_view names;
-  std::string_view values;  ///< If it is empty, any value fits.
-  std::string_view name;    ///< If it is empty, the option is dropped.
-  std::string_view value;   ///< If it is empty, the value stays.
-};
-
-constexpr std::string_view kYes = "true|1|yes";
-constexpr std::string_view kNo = "false|0|no";
-constexpr std::string_view kMysqlModes = "sslMode|ssl-mode|ssl_mode";
-constexpr std::string_view kMysqlChecks = "verifyServerCertificate|ssl_verify_cert|ssl_verify_identity";
-
-constexpr std::array<Translation, 8> kPostgres{{
-    {"ssl", kNo, "sslmode", "disable"},
-    {"ssl", kYes, "sslmode", "require"},
-    {"ssl", "disable|allow|prefer|require|verify-ca|verify-full", "sslmode", ""},
-    {"sslmode", "no-verify", "sslmode", "require"},
-    {"sslaccept", "strict", "sslmode", "verify-full"},
-    {"sslaccept", "accept_invalid_certs", "", ""},
-    {"ApplicationName", "", "application_name", ""},
-    {"targetServerType", "primary|master", "", ""},
-}};
-
-constexpr std::array<Translation, 14> kMysql{{
-    {kMysqlModes, "disabled|disable", "tls", "off"},
-    {kMysqlModes, "preferred", "tls", "preferred"},
-    {kMysqlModes, "required|require|trust", "tls", "required"},
-    {kMysqlModes, "verify_ca|verify_identity|verify-ca|verify-full", "tls", "verify"},
-    {"useSSL|ssl|tls", kNo, "tls", "off"},
-    {"useSSL|requireSSL", kYes, "tls", "required"},
-    {"ssl|tls", R"(true|{"rejectUnauthorized":true})", "tls", "verify"},
-    {"tls", "skip-verify", "tls", "required"},
-    {kMysqlChecks, kYes, "tls", "verify"},
-    {"requireSSL|verifyServerCertificate|ssl_verify_cert|ssl_verify_identity", kNo, "", ""},
-    {"sslaccept", "strict", "tls", "verify"},
-    {"sslaccept", "accept_invalid_certs", "tls", "required"},
-    {"ssl_ca|ssl-ca|sslcert|serverSslCert", "", "tls_ca", ""},
-    {"unix_socket|socketPath|localSocket", "", "socket", ""},
-}};
-
-/// The values of `sslmode` and of `tls`, each from the weakest to the strictest.
-constexpr std::array<std::string_view, 10> kTlsModes{"disable",     "allow", "prefer",    "require",  "verify-ca",
-                                                     "verify-full", "off",   "preferred", "required", "verify"};
-
-bool is_among(std::string_view text, std::string_view choices) { return !find_choice(text, choices).empty(); }
-
-/// An unknown mode ranks highest, so that it stays and is refused.
-auto strictness(std::string_view mode) { return std::find(kTlsModes.begin(), kTlsModes.end(), in_lower_case(mode)); }
-
-/// Of several modes of TLS the strictest counts. Of other options that mean the same, the last does.
-void set_option(Url& url, std::string_view name, std::string_view value) {
-  const auto found =
-      std::find_if(url.query.begin(), url.query.end(), [&](const auto& one) { return one.first == name; });
-  if (found == url.query.end())
-    url.query.emplace_back(name, value);
-  else if ((name != "sslmode" && name != "tls") || strictness(value) > strictness(found->second))
-    found->second = value;
+/// Removes `WORD:` from the start of `text` if it is one of `words`.
+bool take_prefix(std::string_view& text, std::string_view words) {
+  const std::size_t colon = text.find(':');
+  if (colon == std::string_view::npos || !is_among(text.substr(0, colon), words)) return false;
+  text.remove_prefix(colon + 1);
+  return true;
 }
 
-void translate(Url& url, std::span<const Translation> table, std::string_view name, std::string_view value) {
-  const auto row = std::find_if(table.begin(), table.end(), [&](const Translation& one) {
-    return is_among(name, one.names) && (one.values.empty() || is_among(value, one.values));
-  });
-  if (row == table.end())
-    set_option(url, name, value);
-  else if (!row->name.empty())
-    set_option(url, row->name, row->value.empty() ? value : row->value);
+std::string escaped_for_url(std::string_view text, std::string_view special) {
+  std::string escaped;
+  percent_encode(text, PlainCharacters::all_but(std::string{special} + '#'), escaped);
+  return escaped;
 }
 
-void translate_for_postgres(Url& url, std::string_view name, std::string_view value) {
-  // A list of schemas, or a name that the server would fold or unquote, is not what `schema` takes.
-  const auto is_plain = [](char c) { return is_lower(c) || is_digit(c) || c == '_'; };
-  if (is_among(name, "currentSchema|search_path") && std::all_of(value.begin(), value.end(), is_plain))
-    set_option(url, "schema", value);
-  else
-    translate(url, kPostgres, name, value);
+/// Reads what follows `jdbc:sqlite:`, which is a path without escapes, or SQLite's own `file:` URI.
+StandardUrl from_sqlite_driver(std::string_view text) {
+  const bool is_uri = take_prefix(text, "file");
+  if (is_uri && text.starts_with("//localhost/")) text.remove_prefix(text.find('/', 2));
+  const std::string_view path = text.substr(0, text.find('?'));
+  const std::string_view query = text.substr(path.size());
+  if (path.empty() || path.starts_with(':') || query.find("mode=memory") != std::string_view::npos)
+    return {.objection = "only the application's own driver can reach this database; keep it in a file"};
+  const std::string front =
+      is_uri ? std::string{path} : (path.starts_with("//") ? "//" : "") + escaped_for_url(path, "");
+  return {"sqlite:" + front + std::string{query}, UrlDialect::jdbc};
 }
 
-void translate_for_mysql(Url& url, std::string_view name, std::string_view value) {
-  if (name == "user")
-    url.user = value;
-  else if (name == "connect_timeout" && is_digits(value))
-    set_option(url, name, std::string{value} + "s");
-  else
-    translate(url, kMysql, name, value);
+/// Turns `address=(host=db)(port=3307)(type=primary)`, as MariaDB's driver reports its URL, into `db:3307`.
+/// An address with any other key stays, to be refused.
+std::string from_jdbc_address(std::string_view address) {
+  if (!address.starts_with("address=(")) return std::string{address};
+  std::string host;
+  std::string port;
+  for (std::string_view rest = address.substr(address.find('(')); !rest.empty();) {
+    std::string_view value = detail::cut_word(rest, ')');
+    const std::string_view key = detail::cut_word(value, '=');
+    if (key == "(host")
+      host = value;
+    else if (key == "(port")
+      port = ":" + std::string{value};
+    else if (key != "(type")
+      return std::string{address};
+  }
+  return (host.find(':') == std::string::npos || host.starts_with('[') ? host : "[" + host + "]") + port;
+}
+
+/// Reads what follows `jdbc:mysql://`.
+std::string with_plain_hosts(std::string_view text) {
+  std::string_view hosts = text.substr(0, text.find_first_of("/?"));
+  if (!hosts.starts_with("address=(") && hosts.find(",address=(") == std::string_view::npos) return std::string{text};
+  text.remove_prefix(hosts.size());
+  std::string plain;
+  while (!hosts.empty()) plain += (plain.empty() ? "" : ",") + from_jdbc_address(detail::cut_word(hosts, ','));
+  return plain.append(text);
+}
+
+/// Reads `USER:PASSWORD@tcp(HOST:PORT)/DATABASE?OPTIONS`, whose login has no escapes.
+std::optional<std::string> from_go_dsn(std::string_view text) {
+  const bool has_scheme = text.starts_with("mysql://");  // golang-migrate writes it so, and escapes the login.
+  if (has_scheme) text.remove_prefix(text.find('/') + 2);
+  const std::size_t at = text.rfind('@');
+  if (at == std::string_view::npos) return std::nullopt;
+  std::string_view password = text.substr(0, at);
+  const std::string_view user = detail::cut_word(password, ':');
+  if (password.starts_with("//") || user.find_first_of("/?=+ ") != std::string_view::npos ||
+      is_among(user, "exec|sqlite|memory|file|jdbc|r2dbc"))
+    return std::nullopt;
+
+  std::string_view rest = text.substr(at + 1);
+  const bool is_socket = rest.starts_with("unix(");
+  std::string_view address = "127.0.0.1";
+  if (is_socket || rest.starts_with("tcp(")) {
+    (void)detail::cut_word(rest, '(');
+    address = detail::cut_word(rest, ')');
+  } else if (has_scheme || password.find_first_of("/?:") != std::string_view::npos) {
+    return std::nullopt;  // Without the network's name, too little tells it from another scheme's URL.
+  }
+  if (!rest.starts_with('/')) return std::nullopt;
+
+  std::string url = "mysql://";
+  url += has_scheme ? std::string{user} : escaped_for_url(user, "@");
+  if (!password.empty()) url += ":" + (has_scheme ? std::string{password} : escaped_for_url(password, "@/?;= "));
+  if (!is_socket) return url.append(address.starts_with(':') ? "@127.0.0.1" : "@").append(address).append(rest);
+  url.append("@").append(rest).append(rest.find('?') == std::string_view::npos ? "?" : "&");
+  return url + "socket=" + escaped_for_url(address, "&");
 }
 
 }  // namespace
 
 bool is_database_scheme(std::string_view scheme) {
-  return !scheme.empty() && find_choice(scheme, kDatabases) == scheme;
+  return !scheme.empty() && detail::find_choice(scheme, kDatabases) == scheme;
 }
 
-std::string_view take_database_scheme(std::string_view& text) {
+StandardUrl in_standard_form(std::string_view text) {
+  if (auto url = from_go_dsn(text)) return {std::move(*url), UrlDialect::go};
   std::string_view rest = text;
-  std::string_view driver = detail::cut_word(rest, ':');
-  if (driver == "jdbc" || driver == "r2dbc") driver = detail::cut_word(rest, ':');
-  std::string_view database = detail::cut_word(driver, '+');
-  if (database == "mysql2") database = "mysql";  // Rails names its driver.
-  if (!rest.starts_with("//") || !is_database_scheme(database) || !(driver.empty() || is_among(driver, kDrivers)))
-    return {};
-  text = rest;
-  return database;
-}
+  const bool is_jdbc = text.starts_with("jdbc:");
+  const bool is_java = take_prefix(rest, "jdbc|r2dbc");
+  for (bool is_wrapped = is_java; is_wrapped;) is_wrapped = take_prefix(rest, kWrappers);
+  if (is_java && take_prefix(rest, "tc"))
+    return {.objection = "it starts a container and has no address; use the container's getJdbcUrl()"};
+  if (is_jdbc && take_prefix(rest, "sqlite")) return from_sqlite_driver(rest);
 
-void translate_driver_options(Url& url, std::string_view written) {
-  if (!url.has_authority || !is_database_scheme(url.scheme)) return;
-  // Such an option may be the end of a password that was not escaped, and messages hide that only while it is there.
-  const auto ends_login = [](const auto& one) {
-    return one.second.find('/', one.second.find('@')) != std::string_view::npos;
-  };
-  if (std::any_of(url.query.begin(), url.query.end(), ends_login)) return;
-  const bool is_postgres = url.scheme.starts_with("postgres");
-  const bool names_mode = url.option("sslmode") != nullptr;
-  const bool has_own_authority = url.option("tls_ca") != nullptr;
-  for (const auto& [name, value] : std::exchange(url.query, {})) {
-    if (name == "password")
-      url.password = value;
-    else if (is_postgres && written.starts_with("jdbc:") && name == "ssl" && !is_among(value, kNo) && !names_mode)
-      set_option(url, "sslmode", "verify-full");  // JDBC then checks the certificate, and libpq does not.
-    else if (!is_among(name, kIgnored))
-      is_postgres ? translate_for_postgres(url, name, value) : translate_for_mysql(url, name, value);
-  }
-  // A driver that is given an authority checks the server against it.
-  if (!has_own_authority && url.option("tls_ca") != nullptr && url.option("tls") == nullptr)
-    set_option(url, "tls", "verify");
+  std::string_view driver = detail::cut_word(rest, ':');
+  std::string database{detail::cut_word(driver, '+')};
+  if (database == "mysql2") database = "mysql";  // Rails names its driver.
+  if (!is_database_scheme(database) || !(driver.empty() || is_among(driver, kDrivers))) return {std::string{text}};
+  if (is_java) (void)take_prefix(rest, kFailoverModes);
+  if (is_jdbc && database == "postgresql" && rest.find_first_of("/:@") >= rest.find('?'))
+    return {database + "://localhost/" + std::string{rest}, UrlDialect::jdbc};
+  if (!rest.starts_with("//")) return {std::string{text}};
+  if (is_jdbc) return {database + "://" + with_plain_hosts(rest.substr(2)), UrlDialect::jdbc};
+  return {database + ":" + std::string{rest}};
 }
 
 bool is_connection_string(std::string_view text) {
   const std::string_view front = text.substr(0, text.find_first_of(":/?"));
   if (front.find('=') != std::string_view::npos) return true;
-  std::string_view rest = text;
-  const bool has_scheme =
-      is_among(front, kDatabases) || is_among(front, "pgsql|jdbc") || !take_database_scheme(rest).empty();
-  return has_scheme && !from_listed_password(text).empty();
+  return (is_among(front, kDatabases) || is_among(front, "pgsql|jdbc")) && !from_listed_password(text).empty();
 }
 
 std::string_view from_listed_password(std::string_view text) {

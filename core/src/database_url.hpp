@@ -1,22 +1,32 @@
 #pragma once
 // The forms in which drivers and ORMs write the address of a database, so that a user can paste the application's.
 
+#include <string>
 #include <string_view>
 
-#include "waybill/url.hpp"
+#include "waybill/detail/choice.hpp"
 
 namespace waybill {
+
+[[nodiscard]] inline bool is_among(std::string_view text, std::string_view choices) {
+  return !detail::find_choice(text, choices).empty();
+}
 
 /// Returns true for postgres, postgresql, mysql and mariadb.
 [[nodiscard]] bool is_database_scheme(std::string_view scheme);
 
-/// Removes a start such as `jdbc:mysql:` or `postgresql+psycopg2:` from `text`, and returns Waybill's scheme for it.
-/// Any other text stays as it is, and the result is empty.
-[[nodiscard]] std::string_view take_database_scheme(std::string_view& text);
+/// Whose URL it is, where that changes the meaning of an option.
+enum class UrlDialect { common, jdbc, go };
 
-/// In a database's URL, gives drivers' options the names that Waybill has for them, and drops those that only tune a
-/// driver. Any other option stays, to be refused as unknown. `written` is the text that was parsed.
-void translate_driver_options(Url& url, std::string_view written);
+struct StandardUrl {
+  std::string text{};
+  UrlDialect dialect{UrlDialect::common};
+  std::string_view objection{};  ///< If it is not empty, Waybill can't reach the database, and this says why.
+};
+
+/// Gives a driver's address, such as `jdbc:p6spy:mysql://db/shop` or `app@tcp(db)/shop`, Waybill's scheme and syntax.
+/// Its options stay as they are, and so does any other text.
+[[nodiscard]] StandardUrl in_standard_form(std::string_view text);
 
 /// Returns true for a list of `KEY=VALUE`, as libpq, ADO.NET, ODBC and PDO take it.
 [[nodiscard]] bool is_connection_string(std::string_view text);

@@ -7,6 +7,7 @@
 
 #include "ascii.hpp"
 #include "database_url.hpp"
+#include "driver_options.hpp"
 #include "secret.hpp"
 #include "waybill/detail/text.hpp"
 #include "waybill/error.hpp"
@@ -35,10 +36,11 @@ std::string_view take_until(std::string_view& text, std::string_view marks) {
 
 class Parser {
  public:
-  explicit Parser(std::string_view text) : text_(text), left_(text) {}
+  explicit Parser(std::string_view text) : text_(text), standard_(in_standard_form(text)), left_(standard_.text) {}
 
   Url parse() {
-    if (is_connection_string(text_))
+    if (!standard_.objection.empty()) fail(std::string{standard_.objection});
+    if (is_connection_string(left_))
       fail(
           "it is a list of KEY=VALUE; write a database as postgres://USER@HOST/DATABASE?password_file=FILE, or with "
           "mysql:");
@@ -51,7 +53,9 @@ class Parser {
     }
     read_path(take_until(left_, "?"));
     if (!left_.empty()) read_query(left_.substr(1));
-    translate_driver_options(url_, text_);
+    translate_driver_options(url_, standard_.dialect);
+    for (const auto& [key, value] : url_.query)
+      if (url_.option(key) != &value) fail_for_repeat(key);
     return std::move(url_);
   }
 
@@ -60,12 +64,16 @@ class Parser {
     throw ConfigError("bad URL '" + redact_bad_url(text_) + "': " + what);
   }
 
+  [[noreturn]] void fail_for_repeat(const std::string& key) const {
+    fail("option" + shown_piece(key, redact_url(text_)) + " is given twice");
+  }
+
   void check_bytes() const {
     if (text_.size() > kMaxBytes)
       fail("it is " + std::to_string(text_.size()) + " bytes long, the limit is " + std::to_string(kMaxBytes));
     if (!utf8_length(text_)) fail("it is not valid UTF-8");
     if (std::any_of(text_.begin(), text_.end(), is_control)) fail("it holds a control character");
-    if (text_.find('#') != std::string_view::npos) fail("a fragment (#...) has no meaning here; write # as %23");
+    if (left_.find('#') != std::string_view::npos) fail("a fragment (#...) has no meaning here; write # as %23");
   }
 
   [[nodiscard]] std::string decoded_bytes(const std::string& part, std::string_view text) const {
@@ -89,8 +97,6 @@ class Parser {
   }
 
   void read_scheme() {
-    url_.scheme = take_database_scheme(left_);
-    if (!url_.scheme.empty()) return;
     const std::size_t colon = left_.find(':');
     if (colon == std::string_view::npos || colon == 0)
       fail("no scheme; write SCHEME:REST, for example sqlite:events.db");
@@ -161,27 +167,31 @@ class Parser {
   }
 
   void read_query(std::string_view text) {
+    // Drivers take empty and repeated options, so URLs that have been in use for years have them.
+    const bool is_strict = standard_.dialect == UrlDialect::common;
     while (!text.empty()) {
       std::string_view value = take_until(text, "&");
       if (!text.empty()) {
         text.remove_prefix(1);
-        if (text.empty()) fail("empty option in the query after &");
+        if (text.empty() && is_strict) fail("empty option in the query after &");
       }
+      if (value.empty() && !is_strict) continue;
       const std::string key = decoded("query", take_until(value, "="));
       if (key.empty()) fail("empty option in the query; write KEY=VALUE&KEY=VALUE");
       const auto same = [&](const auto& entry) { return entry.first == key; };
       const auto earlier = std::find_if(url_.query.begin(), url_.query.end(), same);
       if (!value.empty()) value.remove_prefix(1);
-      if (earlier == url_.query.end())
+      if (earlier == url_.query.end() || !is_strict)
         url_.query.emplace_back(key, decoded("query", value));
       else if (key == kHeaderOption && is_web_scheme(url_.scheme))
         earlier->second += '\n' + decoded("query", value);
       else
-        fail("option" + shown_piece(key, redact_url(text_)) + " is given twice");
+        fail_for_repeat(key);
     }
   }
 
   std::string_view text_;
+  StandardUrl standard_;
   std::string_view left_;
   Url url_;
 };

@@ -1,6 +1,7 @@
 // The addresses of databases as drivers and ORMs write them.
 
 #include "support/catch.hpp"
+#include "waybill/detail/store_url.hpp"
 #include "waybill/error.hpp"
 #include "waybill/url.hpp"
 
@@ -29,11 +30,73 @@ TEST_CASE("a driver's URL becomes Waybill's, and asks for no less of TLS") {
   }
 }
 
+void check_store_urls(const std::vector<std::pair<std::string, std::string>>& forms) {
+  for (const auto& [theirs, ours] : forms) {
+    CHECK(Url::parse(detail::as_store_url(theirs)).to_string() == ours);
+    CHECK(Url::parse(ours).to_string() == ours);
+  }
+}
+
+TEST_CASE("a JDBC URL loses its wrappers and its tuning, and keeps what chooses the data") {
+  check_store_urls(
+      {{"jdbc:postgresql://db:32768/test?loggerLevel=OFF&autosave=always&readOnly=false", "postgresql://db:32768/test"},
+       {"jdbc:postgresql:shop?password=a%40b/c", "postgresql://:a%40b%2Fc@localhost/shop"},
+       {"jdbc:postgresql://db/shop?currentSchema=a, B&options=-crole=r",
+        R"(postgresql://db/shop?options=-crole=r -csearch_path=a,\ B)"},
+       {"jdbc:otel:p6spy:mysql://db/shop?cacheServerConfiguration=true&&useSSL=false&useSSL=false&",
+        "mysql://db/shop?tls=off"},
+       {"jdbc:mysql:replication://a,b:1/shop?sessionVariables=sql_mode='',a=1&table=t", "mysql://a,b:1/shop?table=t"},
+       {"jdbc:mariadb://address=(host=::1)(port=1)(type=primary),b/shop?useBulkStmts=true", "mariadb://[::1]:1,b/shop"},
+       {"r2dbc:pool:postgresql://db/shop?sslMode=require", "postgresql://db/shop?sslmode=require"}});
+  CHECK_THROWS_WITH(Url::parse("jdbc:tc:postgresql:16:///shop"), Catch::Contains("getJdbcUrl"));
+  CHECK_THROWS_AS(Url::parse("jdbc:mysql://address=(host=db)(sslMode=REQUIRED)/shop"), ConfigError);
+}
+
+TEST_CASE("a driver's option of security is translated, or stays to be refused") {
+  check_store_urls(
+      {{"jdbc:mariadb://db/shop?useSsl=true", "mariadb://db/shop?tls=verify"},
+       {"jdbc:mysql://db/shop?permitMysqlScheme&useSsl=true", "mysql://db/shop?tls=verify"},
+       {"jdbc:mariadb://db/shop?useSsl=true&trustServerCertificate=true", "mariadb://db/shop?tls=required"},
+       {"jdbc:mysql://db/shop?useSSL=true&allowPublicKeyRetrieval=false&useSSL=false", "mysql://db/shop?tls=required"},
+       {"jdbc:postgresql://db/shop?ssl=true&sslfactory=org.postgresql.ssl.NonValidatingFactory",
+        "postgresql://db/shop?sslmode=require"},
+       {"jdbc:postgresql://db/shop?channelBinding=require&gssEncMode=require",
+        "postgresql://db/shop?channel_binding=require&gssencmode=require"}});
+  for (const std::string url :
+       {"mysql://db/shop?allowPublicKeyRetrieval=false&tlsVersions=TLSv1.3&trustCertificateKeyStoreUrl=a&keyStore=a",
+        "mysql://db/shop?socketFactory=a&socksProxyHost=a&serverRSAPublicKeyFile=a&restrictedAuth=a&initSql=a&tabel=a",
+        "postgresql://db/shop?sslfactory=a&sslhostnameverifier=a&readOnly=true&targetServerType=secondary&sslmod=a",
+        "sqlite:a.db?password=a&mode=ro&vfs=a&_pragma=key(a)&_auth&secure_delete=on&locking_mode=EXCLUSIVE"})
+    CHECK(Url::parse("jdbc:" + url).to_string() == url);
+}
+
+TEST_CASE("Go's address of MySQL becomes a URL") {
+  check_store_urls({{"App:p@/#%?:)@tcp(db:1)/shop?parseTime=true&timeout=90ms&tls=true",
+                     "mysql://App:p%40%2F%23%25%3F:)@db:1/shop?tls=verify"},
+                    {"app@unix(/run/m.sock)/shop?time_zone=%27UTC%27", "mysql://app@/shop?socket=/run/m.sock"},
+                    {"app:p@/shop?time_zone=Asia/Shanghai", "mysql://app:p@127.0.0.1/shop?time_zone=Asia/Shanghai"},
+                    {"mysql://app:p%40@tcp([::1]:1)/shop?tls=custom", "mysql://app:p%40@[::1]:1/shop?tls=custom"}});
+  CHECK_THROWS_WITH(Url::parse("app:Q?Q@tcp(db:x)/shop"), Catch::Contains("bad port") && !Catch::Contains("Q"));
+}
+
+TEST_CASE("a driver's address of SQLite names the same file") {
+  check_store_urls(
+      {{"jdbc:sqlite:a.db?transaction_mode=IMMEDIATE&busy_timeout=5000&synchronous=OFF&journal_mode=WAL",
+        "sqlite:a.db"},
+       {"jdbc:p6spy:sqlite:/a%41#.db?busy_timeout=9s", "sqlite:/a%2541%23.db?busy_timeout=9s"},
+       {"file:a%41.db?_pragma=busy_timeout(5)&_pragma=locking_mode(NORMAL)&_txlock=immediate&mode=rwc", "sqlite:aA.db"},
+       {"file://localhost/a.db?_fk=1&cache=shared&table=t", "sqlite:/a.db?table=t"},
+       {"file:./dev.db?connection_limit=1", "sqlite:./dev.db"}});
+  for (const char* text : {"jdbc:sqlite:", "jdbc:sqlite::memory:", "jdbc:sqlite::resource:a.db", "file:a?mode=memory"})
+    CHECK_THROWS_WITH(Url::parse(detail::as_store_url(text)), Catch::Contains("keep it in a file"));
+}
+
 TEST_CASE("what may not be a driver's, or can't be followed, stays in a URL") {
   for (const std::string text :
        {"mysql+mine://db/shop?charset=x", "nats://broker/?password=p&ssl=true", "mysql://db/shop?tls_ca=ca.pem",
-        "mysql://db/shop?sslMode=odd", "postgres://db/shop?currentSchema=a,b&sslidentity=me.p12",
-        "mysql://user:1/x?pool=@db/shop", "exec:login password=p"})
+        "mysql://db/shop?sslMode=odd", "postgres://db/shop?sslidentity=me.p12", "mysql://user:1/x?pool=@db/shop",
+        "exec:login password=p", "exec:load a:p@tcp(db)/shop", "file:out?cache=1", "sqlite:a.db?journal_mode=wal",
+        "https://host/a@tcp(b)/c"})
     CHECK(Url::parse(text).to_string() == text);
 }
 

@@ -12,6 +12,7 @@
 #include "otlp/tracing.hpp"
 #include "output/json_text.hpp"
 #include "output/text.hpp"
+#include "waybill/detail/store_url.hpp"
 #include "waybill/origin.hpp"
 #include "waybill/redaction.hpp"
 
@@ -127,7 +128,7 @@ Url Session::store_url() const {
     throw ConfigError(
         "no store is given; use --store URL, such as --store sqlite:events.db, or store = \"…\" in --config, or set "
         "WAYBILL_STORE");
-  Url url = Url::parse(common.store);
+  Url url = Url::parse(detail::as_store_url(common.store));
   if (!common.preset.empty() && url.option("preset") == nullptr) url.query.emplace_back("preset", common.preset);
   return url;
 }

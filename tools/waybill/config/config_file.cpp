@@ -16,6 +16,7 @@
 #include "daemon/reload.hpp"
 #include "waybill/detail/choice.hpp"
 #include "waybill/detail/route_state.hpp"
+#include "waybill/detail/store_url.hpp"
 #include "waybill/detail/table_mapping.hpp"
 #include "waybill/error.hpp"
 #include "waybill/options.hpp"
@@ -342,7 +343,10 @@ ListedStore ConfigFile::read_store(const toml::table& table) const {
     fail(table, R"(a [[store]] has a name and a URL, such as name = "eu" and url = "sqlite:eu.db")");
   ListedStore store{value(*name), value(*url), read_table(table), read_routes(table), read_sources(table)};
   if (!is_store_name(store.name)) fail(*name, "a store's name is 1 to 64 letters, digits and -._, and no - first");
-  at(*url, "", [&] { (void)Url::parse(store.url); });
+  at(*url, "", [&] {
+    store.url = detail::as_store_url(store.url);
+    (void)Url::parse(store.url);
+  });
   return store;
 }
 

@@ -19,6 +19,7 @@
 #include "waybill/detail/choice.hpp"
 #include "waybill/detail/route_state.hpp"
 #include "waybill/detail/rule_values.hpp"
+#include "waybill/detail/store_url.hpp"
 #include "waybill/transports/survey.hpp"
 
 namespace waybill::cli {
@@ -114,7 +115,8 @@ class SetupJob {
 
  private:
   void look_at_database(const Url& store) {
-    DatabaseSurvey& database = choices_.database = survey_database(session_.common.store, session_.common.table);
+    DatabaseSurvey& database = choices_.database =
+        survey_database(detail::as_store_url(session_.common.store), session_.common.table);
     database.url = with_absolute_paths(database.url);
     findings_ = database.findings;
     // The file may be meant for another machine, such as a device.

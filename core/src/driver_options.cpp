@@ -1,0 +1,204 @@
+#include "driver_options.hpp"
+
+#include <algorithm>
+#include <array>
+#include <span>
+#include <string>
+#include <utility>
+
+#include "ascii.hpp"
+#include "driver_tuning.hpp"
+
+namespace waybill {
+namespace {
+
+/// An option with one of the `names` and `values`, in any letter case, becomes `name=value`.
+struct Translation {
+  std::string_view names;
+  std::string_view values;  ///< If it is empty, any value fits.
+  std::string_view name;    ///< If it is empty, the option is dropped.
+  std::string_view value;   ///< If it is empty, the value stays.
+};
+
+constexpr std::string_view kYes = "true|1|yes";
+constexpr std::string_view kNo = "false|0|no";
+constexpr std::string_view kMysqlModes = "sslMode|ssl-mode|ssl_mode";
+constexpr std::string_view kMysqlChecks = "verifyServerCertificate|ssl_verify_cert|ssl_verify_identity";
+constexpr std::string_view kTrustsAll = "org.postgresql.ssl.NonValidatingFactory";
+
+constexpr std::array<Translation, 18> kPostgres{{
+    {"ssl", kNo, "sslmode", "disable"},
+    {"ssl", kYes, "sslmode", "require"},
+    {"ssl", "disable|allow|prefer|require|verify-ca|verify-full", "sslmode", ""},
+    {"sslmode", "no-verify", "sslmode", "require"},
+    {"sslaccept", "strict", "sslmode", "verify-full"},
+    {"sslaccept", "accept_invalid_certs", "", ""},
+    {"ApplicationName", "", "application_name", ""},
+    {"targetServerType", "primary|master|preferPrimary|any", "", ""},
+    {"readOnly|useSSL", kNo, "", ""},
+    {"allowPublicKeyRetrieval", "", "", ""},
+    {"sslfactory", kTrustsAll, "", ""},
+    {"sslfactory", "org.postgresql.ssl.LibPQFactory", "", ""},
+    {"sslMode", "", "sslmode", ""},
+    {"sslNegotiation", "", "sslnegotiation", ""},
+    {"channelBinding", "", "channel_binding", ""},
+    {"gssEncMode", "allow", "gssencmode", "prefer"},
+    {"gssEncMode", "", "gssencmode", ""},
+    {"kerberosServerName", "", "krbsrvname", ""},
+}};
+
+constexpr std::array<Translation, 18> kMysql{{
+    {kMysqlModes, "disabled|disable", "tls", "off"},
+    {kMysqlModes, "preferred", "tls", "preferred"},
+    {kMysqlModes, "required|require|trust", "tls", "required"},
+    {kMysqlModes, "verify_ca|verify_identity|verify-ca|verify-full", "tls", "verify"},
+    {"useSSL|ssl|tls", kNo, "tls", "off"},
+    {"useSSL|requireSSL", kYes, "tls", "required"},
+    {"ssl|tls", R"(true|1|{"rejectUnauthorized":true})", "tls", "verify"},
+    {"tls", "skip-verify", "tls", "required"},
+    {kMysqlChecks, kYes, "tls", "verify"},
+    {"requireSSL|verifyServerCertificate|ssl_verify_cert|ssl_verify_identity", kNo, "", ""},
+    {"sslaccept", "strict", "tls", "verify"},
+    {"sslaccept", "accept_invalid_certs", "tls", "required"},
+    {"ssl_ca|ssl-ca|sslcert|serverSslCert", "", "tls_ca", ""},
+    {"unix_socket|socketPath|localSocket", "", "socket", ""},
+    // These permit something, so it is safe to drop them.
+    {"allowPublicKeyRetrieval|allowCleartextPasswords|allowNativePasswords|allowOldPasswords", kYes, "", ""},
+    {"trustServerCertificate|disableSslHostnameVerification|allowFallbackToPlaintext", "", "", ""},
+    {"permitMysqlScheme", "", "", ""},
+    {"useConfigs", "maxPerformance", "", ""},
+}};
+
+/// The values of `sslmode` and of `tls`, each from the weakest to the strictest.
+constexpr std::array<std::string_view, 10> kTlsModes{"disable",     "allow", "prefer",    "require",  "verify-ca",
+                                                     "verify-full", "off",   "preferred", "required", "verify"};
+
+/// An unknown mode ranks highest, so that it stays and is refused.
+auto strictness(std::string_view mode) { return std::find(kTlsModes.begin(), kTlsModes.end(), in_lower_case(mode)); }
+
+/// Of several modes of TLS the strictest counts. Of other options that mean the same, the last does.
+void set_option(Url& url, std::string_view name, std::string_view value) {
+  const auto found =
+      std::find_if(url.query.begin(), url.query.end(), [&](const auto& one) { return one.first == name; });
+  if (found == url.query.end())
+    url.query.emplace_back(name, value);
+  else if ((name != "sslmode" && name != "tls") || strictness(value) > strictness(found->second))
+    found->second = value;
+}
+
+void translate(Url& url, std::span<const Translation> table, std::string_view name, std::string_view value) {
+  const auto row = std::find_if(table.begin(), table.end(), [&](const Translation& one) {
+    return is_among(name, one.names) && (one.values.empty() || is_among(value, one.values));
+  });
+  if (row == table.end())
+    set_option(url, name, value);
+  else if (!row->name.empty())
+    set_option(url, row->name, row->value.empty() ? value : row->value);
+}
+
+bool has_option(const Url& url, std::string_view names, std::string_view values = {}) {
+  return std::any_of(url.query.begin(), url.query.end(), [&](const auto& one) {
+    return is_among(one.first, names) && (values.empty() || is_among(one.second, values));
+  });
+}
+
+bool only_tunes(std::string_view name, std::string_view patterns) {
+  while (!patterns.empty()) {
+    std::string_view pattern = detail::cut_word(patterns, '|');
+    const bool is_prefix = pattern.ends_with('*');
+    if (is_prefix) pattern.remove_suffix(1);
+    if (is_among(is_prefix ? name.substr(0, pattern.size()) : name, pattern)) return true;
+  }
+  return false;
+}
+
+/// `schema` takes one name as it is. A list, or a name that must be folded or unquoted, is left to the server.
+void set_search_path(Url& url, std::string_view path) {
+  if (std::all_of(path.begin(), path.end(), [](char c) { return is_lower(c) || is_digit(c) || c == '_'; }))
+    return set_option(url, "schema", path);
+  const std::string* others = url.option("options");
+  std::string options = (others != nullptr ? *others + " " : "") + "-csearch_path=";
+  for (const char c : path) options.append(c == ' ' || c == '\\' ? "\\" : "").push_back(c);
+  set_option(url, "options", options);
+}
+
+void translate_for_postgres(const Url& given, UrlDialect dialect, Url& url) {
+  // With ssl=true, pgJDBC checks the certificate, and libpq does not.
+  const bool ssl_verifies =
+      dialect == UrlDialect::jdbc && given.option("sslmode") == nullptr && !has_option(given, "sslfactory", kTrustsAll);
+  for (const auto& [name, value] : given.query) {
+    if (ssl_verifies && name == "ssl" && !is_among(value, kNo))
+      set_option(url, "sslmode", "verify-full");
+    else if (is_among(name, "currentSchema|search_path"))
+      set_search_path(url, value);
+    else if (const std::string* earlier = url.option("options"); earlier != nullptr && name == "options")
+      set_option(url, name, value + " " + *earlier);
+    else
+      translate(url, kPostgres, name, value);
+  }
+}
+
+void translate_for_mysql(const Url& given, UrlDialect dialect, Url& url) {
+  for (const auto& [name, value] : given.query) {
+    // These have the names of Waybill's options, but limit the time to connect and set a variable of the session.
+    if (dialect == UrlDialect::go && (name == "timeout" || (name == "time_zone" && value.starts_with('\'')))) continue;
+    if (name == "user")
+      url.user = value;
+    else if (name == "connect_timeout" && is_digits(value))
+      set_option(url, name, value + "s");
+    else
+      translate(url, kMysql, name, value);
+  }
+  // With useSsl=true, MariaDB's driver checks the certificate, and MySQL's does not.
+  const bool is_of_mariadb =
+      dialect == UrlDialect::jdbc && (url.scheme == "mariadb" || has_option(given, "permitMysqlScheme|serverSslCert"));
+  if (is_of_mariadb && has_option(given, "useSsl", kYes) && !has_option(given, "trustServerCertificate", kYes))
+    set_option(url, "tls", "verify");
+  // A driver that is given an authority checks the server against it.
+  if (given.option("tls_ca") == nullptr && url.option("tls_ca") != nullptr && url.option("tls") == nullptr)
+    set_option(url, "tls", "verify");
+  // Only without TLS does the client library ask for the server's key, and then nothing keeps it from asking.
+  if (has_option(url, "tls", "required|verify"))
+    std::erase_if(url.query, [](const auto& one) { return is_among(one.first, "allowPublicKeyRetrieval"); });
+}
+
+bool only_tunes_sqlite(std::string_view name, std::string_view value) {
+  // Waybill has these two options as well, with other values.
+  if (name == "busy_timeout") return is_digits(value);
+  if (name == "synchronous") return is_digits(value) || is_among(value, "off|extra");
+  if (name == "_pragma") {  // NAME(VALUE) or NAME=VALUE
+    name = value.substr(0, value.find_first_of("(= "));
+    value.remove_prefix(std::min(value.find_first_not_of("(= ", name.size()), value.size()));
+    value = value.substr(0, value.find(')'));
+  }
+  if (name.starts_with('_')) name.remove_prefix(1);
+  if (name == "mode") return is_among(value, "rw|rwc");
+  if (is_among(name, "locking|locking_mode")) return is_among(value, "normal");
+  if (is_among(name, "secure_delete|query_only|immutable|nolock")) return is_among(value, "false|0|no|off");
+  return only_tunes(name, kSqliteTuning);
+}
+
+}  // namespace
+
+void translate_driver_options(Url& url, UrlDialect dialect) {
+  if (url.scheme == "sqlite" && dialect == UrlDialect::jdbc)
+    std::erase_if(url.query, [](const auto& one) { return only_tunes_sqlite(one.first, one.second); });
+  if (!url.has_authority || !is_database_scheme(url.scheme)) return;
+  // Such an option may be the end of a password that was not escaped, and messages hide that only while it is there.
+  const auto ends_login = [&](const auto& one) {
+    if (dialect == UrlDialect::jdbc && one.first == "password") return false;
+    return one.second.find('/', one.second.find('@')) != std::string_view::npos;
+  };
+  if (std::any_of(url.query.begin(), url.query.end(), ends_login)) return;
+  Url given;
+  for (auto& option : std::exchange(url.query, {})) {
+    if (option.first == "password")
+      url.password = option.second;
+    else if (!only_tunes(option.first, kServerTuning))
+      given.query.push_back(std::move(option));
+  }
+  if (url.scheme.starts_with("postgres")) return translate_for_postgres(given, dialect, url);
+  translate_for_mysql(given, dialect, url);
+}
+
+}  // namespace waybill
