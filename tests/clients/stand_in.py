@@ -1,8 +1,9 @@
-"""stand_in.py python|node DIR: writes a package waybill-bin, laid out as a release's, for the pages to install.
+"""stand_in.py python|node|java DIR: writes a package waybill-bin, laid out as a release's, for the pages to install.
 
 The real one needs a build of its own. This one's script runs the next `waybill` on the PATH.
 """
 
+import importlib
 import io
 import json
 import sys
@@ -47,5 +48,17 @@ def tarball(folder: Path, script: str) -> Path:
     return folder / f"waybill-bin-{version()}.tgz"
 
 
+def jar(folder: Path, script: str) -> Path:
+    """Uses the release's own packer, so that the Java package is tested against the real index and POM."""
+    sys.path.append(str(Path(__file__).resolve().parents[2] / "tools/packaging/release"))
+    archives = importlib.import_module("archives")
+    release = archives.Release(version(), "", 1_000_000_000)
+    files = {"bin/waybill": archives.File(script.encode(), executable=True),
+             "lib/waybill/zoneinfo/Etc/GMT+8": archives.File(b"a name that a URL may mangle")}
+    for name, data in (archives.jar({"linux-amd64": files, "linux-arm64": files}, release), archives.pom(release)):
+        (folder / name).write_bytes(data)
+    return folder / f"waybill-bin-{version()}.jar"
+
+
 if __name__ == "__main__":
-    {"python": wheel, "node": tarball}[sys.argv[1]](Path(sys.argv[2]), NEXT_ON_PATH)
+    {"python": wheel, "node": tarball, "java": jar}[sys.argv[1]](Path(sys.argv[2]), NEXT_ON_PATH)

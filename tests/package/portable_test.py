@@ -22,6 +22,7 @@ import tempfile
 import threading
 import unittest
 import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).parents[1] / "support"))
@@ -31,6 +32,12 @@ TOOLS = Path(__file__).resolve().parents[2] / "tools"
 NAME = "hooks.shop.test"
 INSTALLED = "/my tools:waybill"  # The C library splits its lists of folders at blanks and colons.
 NUMBERS = itertools.count()
+UNPACK = """class Unpack {
+    public static void main(String[] words) {
+        var folder = java.nio.file.Path.of(words[0]);
+        System.out.println(waybill.internal.BundledProgram.unpack(Unpack.class.getClassLoader(), folder).get());
+    }
+}"""
 
 
 def run(*words, text="", **options):
@@ -297,6 +304,18 @@ class Portable(unittest.TestCase):
         run("npm", "install", "--offline", "--cache", "cache", shutil.copy(world.file("waybill-bin-*.tgz"), folder),
             cwd=folder)
         self.assertEqual(run(folder / "node_modules/.bin/waybill", "--version"), version)
+
+    def test_java_processes_share_one_copy_of_the_jars_program(self):
+        classes, folder = Path(tempfile.mkdtemp(dir=world.folder)), world.new_folder()  # A class path has no colons.
+        (classes / "Unpack.java").write_text(UNPACK)
+        run("javac", "-d", classes, "-sourcepath", TOOLS / "clients/java/src/main/java", classes / "Unpack.java")
+        unpack = ["java", "-cp", f"{classes}:{shutil.copy(world.file('waybill-bin-*.jar'), classes)}", "Unpack", folder]
+        with ThreadPoolExecutor(3) as threads:
+            [program] = set(threads.map(lambda _: run(*unpack), range(3)))
+        run("diff", "--recursive", "--exclude=lock", world.top, Path(program).parents[1])
+        self.assertEqual(run(program, "--version"), run(world.top / "bin/waybill", "--version"))
+        run("mount", "-t", "tmpfs", "-o", "noexec", "none", folder)
+        self.assertRegex(subprocess.run(unpack, capture_output=True, text=True).stderr, "noexec.*unpack-folder")
 
     def test_the_tarball_is_small_and_has_the_license_of_each_library(self):
         self.assertLessEqual(world.file("waybill-*-amd64.tar.gz").stat().st_size, 25_000_000)

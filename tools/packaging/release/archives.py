@@ -1,4 +1,4 @@
-"""The portable program as a tarball, a wheel, an npm package and a container image. Equal files give equal bytes."""
+"""The portable program as a tarball, a wheel, an npm package, a jar and an image. Equal files give equal bytes."""
 
 import base64
 import gzip
@@ -9,6 +9,7 @@ import re
 import tarfile
 import time
 import zipfile
+import zlib
 from dataclasses import dataclass
 from pathlib import PurePosixPath
 
@@ -55,6 +56,16 @@ def packed(data: bytes) -> bytes:
     return gzip.compress(data, compresslevel=6, mtime=0)
 
 
+def zipped(members: Files, release: Release) -> bytes:
+    buffer = io.BytesIO()
+    with zipfile.ZipFile(buffer, "w") as archive:
+        for path, file in members.items():
+            entry = zipfile.ZipInfo(path, time.gmtime(release.time)[:6])
+            entry.external_attr = (0o100755 if file.executable else 0o100644) << 16
+            archive.writestr(entry, file.data, zipfile.ZIP_DEFLATED)
+    return buffer.getvalue()
+
+
 def tarball(files: Files, release: Release, architecture: str) -> tuple[str, bytes]:
     name = f"waybill-{release.version}-linux-{architecture}"
     return f"{name}.tar.gz", packed(tar(under(name, files), release))
@@ -77,13 +88,7 @@ def wheel(files: Files, release: Release) -> tuple[str, bytes]:
         digest = base64.urlsafe_b64encode(hashlib.sha256(file.data).digest()).decode().rstrip("=")
         record += f"{path},sha256={digest},{len(file.data)}\n"
     members[f"{name}.dist-info/RECORD"] = File(f"{record}{name}.dist-info/RECORD,,\n".encode())
-    buffer = io.BytesIO()
-    with zipfile.ZipFile(buffer, "w") as archive:
-        for path, file in members.items():
-            entry = zipfile.ZipInfo(path, time.gmtime(release.time)[:6])
-            entry.external_attr = (0o100755 if file.executable else 0o100644) << 16
-            archive.writestr(entry, file.data, zipfile.ZIP_DEFLATED)
-    return f"{name}-py3-none-{'.'.join(platforms)}.whl", buffer.getvalue()
+    return f"{name}-py3-none-{'.'.join(platforms)}.whl", zipped(members, release)
 
 
 def npm_package(files: Files, release: Release) -> tuple[str, bytes]:
@@ -93,6 +98,43 @@ def npm_package(files: Files, release: Release) -> tuple[str, bytes]:
                 "bin": {"waybill": "bin/waybill"}, "preferUnplugged": True}
     members = under("package", files | {"package.json": as_json(manifest)})
     return f"waybill-bin-{release.version}.tgz", packed(tar(members, release))
+
+
+def jar(programs: dict[str, Files], release: Release) -> tuple[str, bytes]:
+    """Takes the files by platform. A class loader can neither list a folder nor tell a mode, so each has an index."""
+    members = {"META-INF/MANIFEST.MF": File(b"Manifest-Version: 1.0\r\nAutomatic-Module-Name: waybill.bin\r\n\r\n")}
+    for platform, unsorted in sorted(programs.items()):
+        files = dict(sorted(unsorted.items()))
+        lines = "".join(f"{zlib.crc32(file.data):08x} {'x' if file.executable else '-'} {path}\n"
+                        for path, file in files.items())
+        name = f"{release.version}-{hashlib.sha256(lines.encode()).hexdigest()[:16]}"
+        members |= under(f"waybill-bin/{platform}", {"index": File(f"{name}\n{lines}".encode())} | files)
+    return f"waybill-bin-{release.version}.jar", zipped(members, release)
+
+
+def pom(release: Release) -> tuple[str, bytes]:
+    """The jar depends on the client package, so that an application needs one dependency and gets matching versions."""
+    return f"waybill-bin-{release.version}.pom", f"""\
+<project xmlns="http://maven.apache.org/POM/4.0.0">
+  <modelVersion>4.0.0</modelVersion>
+  <groupId>waybill</groupId>
+  <artifactId>waybill-bin</artifactId>
+  <version>{release.version}</version>
+  <description>{SUMMARY}</description>
+  <licenses>
+    <license>
+      <name>MIT; for the bundled libraries see {LICENSE_NOTICE}</name>
+    </license>
+  </licenses>
+  <dependencies>
+    <dependency>
+      <groupId>waybill</groupId>
+      <artifactId>waybill</artifactId>
+      <version>{release.version}</version>
+    </dependency>
+  </dependencies>
+</project>
+""".encode()
 
 
 def dockerfile_says(instruction: str) -> str:

@@ -20,6 +20,7 @@ def main(build: Path, architecture: str, folder: Path) -> None:
     made = [archives.tarball(files, release, architecture)]
     if architecture == "amd64":  # The others are device builds, which lack too much for a developer or a server.
         made += [pack(files, release) for pack in (archives.wheel, archives.npm_package, archives.image)]
+        made += [archives.jar({f"linux-{architecture}": files}, release), archives.pom(release)]
     for name, data in made:
         (folder / name).write_bytes(data)
 
