@@ -12,6 +12,7 @@
     <module>../../../tools/clients/java</module>
     <module>../../../tools/clients/java/example</module>
     <module>../../../tools/clients/java/example/pom-boot4.xml</module>
+    <module>../../../tools/clients/java/messages</module>
     <module>programs</module>
     <module>boot4</module>
   </modules>

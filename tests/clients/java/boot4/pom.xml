@@ -32,6 +32,10 @@
       <artifactId>dynamic-datasource-spring-boot4-starter</artifactId>
       <version>4.5.0</version>
     </dependency>
+    <dependency>
+      <groupId>org.springframework.boot</groupId>
+      <artifactId>spring-boot-starter-actuator</artifactId>
+    </dependency>
   </dependencies>
 
   <build>

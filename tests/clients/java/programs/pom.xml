@@ -52,6 +52,15 @@
       <artifactId>junit-platform-console-standalone</artifactId>
       <version>1.12.2</version>
     </dependency>
+    <dependency>
+      <groupId>org.springframework.boot</groupId>
+      <artifactId>spring-boot-starter-actuator</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>com.alibaba</groupId>
+      <artifactId>druid</artifactId>
+      <version>1.2.27</version>
+    </dependency>
     <!-- The page of the manual uses these two. -->
     <dependency>
       <groupId>com.standardwebhooks</groupId>

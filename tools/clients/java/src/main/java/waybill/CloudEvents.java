@@ -97,7 +97,7 @@ final class CloudEvents {
     }
 
     /** Returns a string's value, and the JSON text of anything else. */
-    private static String unquoted(String json) {
+    static String unquoted(String json) {
         return json.startsWith("\"") ? (String) JsonParser.parse(json) : json;
     }
 

@@ -2,6 +2,8 @@ package waybill;
 
 import java.sql.Connection;
 import java.sql.SQLException;
+import javax.sql.DataSource;
+import waybill.internal.InboxRules;
 
 /** Lets a consumer do its work once for each event, however often that is delivered. */
 public final class Inbox {
@@ -16,6 +18,31 @@ public final class Inbox {
         validate(consumer, eventNo);
         Session session = Session.inTransaction(connection);
         return session.change(session.dialect().sql("consume"), consumer, eventNo);
+    }
+
+    /** Runs the handler in a transaction that records the event, unless this consumer has seen it. */
+    static void handleOnce(DataSource source, String consumer, HandlerEvent event, EventHandler.InTransaction handler)
+            throws Exception {
+        try (Connection connection = source.getConnection()) {
+            boolean wasAutomatic = connection.getAutoCommit();
+            connection.setAutoCommit(false);
+            try {
+                if (consumeOnce(connection, consumer, event.eventNo())) {
+                    handler.handle(event, connection);
+                    InboxRules.requireIntact(consumeOnce(connection, consumer, event.eventNo()));
+                }
+                connection.commit();
+            } catch (Throwable failure) {
+                try {
+                    connection.rollback();
+                    connection.setAutoCommit(wasAutomatic);
+                } catch (SQLException broken) {
+                    failure.addSuppressed(broken);
+                }
+                throw failure;
+            }
+            connection.setAutoCommit(wasAutomatic);
+        }
     }
 
     static void validate(String consumer, String eventNo) {

@@ -1,6 +1,5 @@
 package waybill;
 
-import java.io.File;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
@@ -11,11 +10,10 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.TimeUnit;
-import java.util.regex.Pattern;
+import waybill.internal.Program;
 
 /** Runs the program {@code waybill} once over a test's database. An instance is immutable, so tests can share one. */
 public final class TestRelay {
-    private static final Pattern IN_MEMORY = Pattern.compile(":memory:|^memory:|mode=memory");
     private static final Map<String, String> STRUCTURED = Map.of("content-type", "application/cloudevents+json");
 
     private final String store;
@@ -30,7 +28,7 @@ public final class TestRelay {
 
     /** Makes a relay for a store URL, or for the path of an SQLite file. */
     public static TestRelay on(String store) {
-        return new TestRelay(Objects.requireNonNull(store, "store"), "waybill", Duration.ofSeconds(30));
+        return new TestRelay(Objects.requireNonNull(store, "store"), null, Duration.ofSeconds(30));
     }
 
     /** Makes a relay for an SQLite file. */
@@ -38,7 +36,7 @@ public final class TestRelay {
         return on(file.toString());
     }
 
-    /** Returns a copy that runs this program. The default is {@code waybill} on the PATH. */
+    /** Returns a copy that runs this program. The default is that of the jar waybill-bin, or else of the PATH. */
     public TestRelay withProgram(Path value) {
         return new TestRelay(store, value.toAbsolutePath().toString(), timeout);
     }
@@ -57,11 +55,9 @@ public final class TestRelay {
      */
     public List<ReceivedEvent> deliver() {
         ProcessBuilder command =
-                new ProcessBuilder(program, "relay", "--to", "stdout:", "--drain", "--fail-on-dead", "--quiet");
-        command.environment().keySet()
-                .removeIf(name -> name.startsWith("WAYBILL_") && !"WAYBILL_MYSQL_PASSWORD".equals(name));
+                Program.command(program, null, "relay", "--to", "stdout:", "--drain", "--fail-on-dead", "--quiet");
         // On the command line, ps would show a password.
-        command.environment().put("WAYBILL_STORE", storeUrl());
+        command.environment().put("WAYBILL_STORE", Program.storeUrl(store));
         // Files need no threads to read them while this one waits.
         try (Capture output = new Capture(); Capture log = new Capture()) {
             run(command.redirectOutput(output.path.toFile()).redirectError(log.path.toFile()), log);
@@ -72,24 +68,8 @@ public final class TestRelay {
         }
     }
 
-    private String storeUrl() {
-        if (IN_MEMORY.matcher(store).find()) {
-            throw new IllegalStateException(
-                    "the program cannot open a database in this process's memory; give the test a file");
-        }
-        // What may be a connection string stays as it is, since the program hides passwords in a URL but not in a path.
-        if ((store.contains(":") || store.contains("=")) && !new File(store).isFile()) return store;
-        return "sqlite:" + store.replace("%", "%25").replace("?", "%3F").replace("#", "%23");
-    }
-
     private void run(ProcessBuilder command, Capture log) throws IOException {
-        Process process;
-        try {
-            process = command.start();
-        } catch (IOException error) {
-            throw new IllegalStateException("cannot start '" + program + "'; unpack the tarball of a release and "
-                    + "put waybill on the PATH, as docs/start/install.md describes", error);
-        }
+        Process process = Program.start(command);
         try {
             process.getOutputStream().close();
             if (!process.waitFor(timeout.toMillis(), TimeUnit.MILLISECONDS)) {

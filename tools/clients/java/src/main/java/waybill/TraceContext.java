@@ -33,11 +33,15 @@ public record TraceContext(String traceparent, String tracestate) {
     }
 
     static Supplier<TraceContext> automatic() {
+        return hasOpenTelemetry() ? new OpenTelemetry() : () -> null;
+    }
+
+    static boolean hasOpenTelemetry() {
         try {
             Class.forName("io.opentelemetry.api.trace.Span", false, TraceContext.class.getClassLoader());
-            return new OpenTelemetry();
+            return true;
         } catch (ClassNotFoundException absent) {
-            return () -> null;
+            return false;
         }
     }
 

@@ -9,6 +9,7 @@ import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Condition;
 import org.springframework.context.annotation.ConditionContext;
 import org.springframework.context.annotation.Conditional;
+import org.springframework.core.env.Environment;
 import org.springframework.core.type.AnnotatedTypeMetadata;
 import waybill.JsonEncoder;
 
@@ -18,11 +19,15 @@ final class Encoders {
     }
 
     /** Of two mappers, events use the one that the application's HTTP messages do. */
+    static boolean prefersJackson2(Environment environment) {
+        return String.valueOf(SpringBootVersion.getVersion()).startsWith("3.")
+                || "jackson2".equalsIgnoreCase(environment.getProperty("spring.http.converters.preferred-json-mapper"));
+    }
+
     static final class PrefersJackson2 implements Condition {
         @Override
         public boolean matches(ConditionContext context, AnnotatedTypeMetadata metadata) {
-            return String.valueOf(SpringBootVersion.getVersion()).startsWith("3.") || "jackson2".equalsIgnoreCase(
-                    context.getEnvironment().getProperty("spring.http.converters.preferred-json-mapper"));
+            return prefersJackson2(context.getEnvironment());
         }
     }
 

@@ -15,6 +15,8 @@ final class Boot {
                 "org.springframework.boot.hibernate.autoconfigure.HibernateJpaAutoConfiguration"),
         MYBATIS("com.baomidou.mybatisplus.autoconfigure.MybatisPlusAutoConfiguration"),
         DYNAMIC("com.baomidou.dynamic.datasource.spring.boot.autoconfigure.DynamicDataSourceAutoConfiguration"),
+        ACTUATOR("org.springframework.boot.actuate.autoconfigure.metrics.MetricsAutoConfiguration",
+                "org.springframework.boot.micrometer.metrics.autoconfigure.MetricsAutoConfiguration"),
         /** The example's web server and tables. */
         SHOP;
 

@@ -35,6 +35,10 @@ final class Database implements AutoCloseable {
 
     /** The server is null for SQLite. */
     private Database(String driver, String server) {
+        this(driver, server, true);
+    }
+
+    private Database(String driver, String server, boolean hasTables) {
         this.driver = driver;
         this.server = server;
         try {
@@ -43,7 +47,7 @@ final class Database implements AutoCloseable {
                     ? "sqlite:" + folder.resolve("orders.db") : server.replaceFirst("/[^/?]*(\\?.*)?$", "/" + name);
             if (server != null) onServer("CREATE DATABASE " + name);
             try (Connection connection = connect()) {
-                Schema.create(connection);
+                if (hasTables) Schema.create(connection);
             } catch (SQLException error) {
                 close();
                 throw error;
@@ -66,8 +70,16 @@ final class Database implements AutoCloseable {
 
     /** For tests that one server is enough for. */
     static Database lastMysql() {
+        return lastMysql(true);
+    }
+
+    static Database lastMysql(boolean hasTables) {
         String[] urls = variable("WAYBILL_TEST_MYSQL").strip().split(" +");
-        return new Database("mysql-connector-j", urls[urls.length - 1]);
+        return new Database("mysql-connector-j", urls[urls.length - 1], hasTables);
+    }
+
+    static Database postgres() {
+        return new Database("pgjdbc", variable("WAYBILL_TEST_POSTGRES"));
     }
 
     static Stream<Database> servers() {
@@ -88,6 +100,24 @@ final class Database implements AutoCloseable {
         try (Connection connection = connect()) {
             return Outbox.events(connection).stream().map(StoredEvent::eventNo).toList();
         }
+    }
+
+    void append(Event... events) throws SQLException {
+        try (Connection connection = begin()) {
+            new Outbox().appendAll(connection, List.of(events));
+            connection.commit();
+        }
+    }
+
+    /** Waits until the query gives that value. The test's time limit ends the wait. */
+    void await(String wanted, String query) throws SQLException, InterruptedException {
+        try (Connection connection = connect()) {
+            while (!wanted.equals(sql(connection, query))) Thread.sleep(50);
+        }
+    }
+
+    static Path program() {
+        return Path.of(variable("WAYBILL_COMMAND"));
     }
 
     boolean isPostgres() {
