@@ -31,6 +31,9 @@ if(WAYBILL_WITH_SUBSCRIPTIONS)
   target_compile_definitions(waybill_transports PRIVATE WAYBILL_WITH_SUBSCRIPTIONS=1)
 endif()
 add_subdirectory(src/source)
+if(WAYBILL_BUILD_COMMAND AND WAYBILL_WITH_HANDLERS)
+  add_subdirectory(src/service)
+endif()
 # A program can replace the list of brokers, as tests/sources does, only if that is an object of its own.
 set_source_files_properties(src/broker/catalog.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 

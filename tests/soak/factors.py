@@ -28,7 +28,7 @@ FACTORS = {
     "bounds": "unbounded reject drop max-bytes",
     "relays": "one-relay two-relays unlike-relays",
     "program": "command embedded",
-    "transport": "http http-batch http-gzip exec stdout zmq-ack zmq-pub",
+    "transport": "http http-batch http-gzip exec stdout zmq-ack zmq-pub handlers",
     "incident": "calm kill freeze restart reroute reload failing outage pause cancel replay backup "
                 f"clock-back clock-forward locked-row disconnect damage {HEALTH}",
 }
@@ -63,8 +63,11 @@ INFEASIBLE = [
     ("zmq-ack zmq-pub", "two-relays unlike-relays workers", "one relay with one worker binds a ZeroMQ endpoint"),
     ("embedded", "reload", "a program has no configuration file to read again"),
     ("embedded", f"two-filters {EXISTING_TABLES}", "the trial describes tables in TOML, which only the command reads"),
+    ("handlers", "subscriptions many-stores two-filters", "a service's handlers are a route of one store"),
+    ("handlers", "embedded reload", "a service starts the command, which it restarts for new settings"),
+    ("handlers", "outage", "a service that is away takes its relay along"),
     ("stopped-source", "no-source", "there is no source to stop"),
-    ("refusal poison buried-fault", "exec stdout zmq-ack zmq-pub", "only HTTP has statuses"),
+    ("refusal poison buried-fault", "exec stdout zmq-ack zmq-pub handlers", "only HTTP has statuses"),
     ("buried-fault", "unordered", "only order blocks events"),
     ("poison buried-fault", "east-untold", "nobody can know an event's age or due time without its zone"),
     (HEALTH, "reject drop max-bytes", "a full buffer is a fault of its own"),

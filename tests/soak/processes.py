@@ -6,6 +6,7 @@ import os
 import signal
 import subprocess
 import sys
+import threading
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
@@ -41,11 +42,11 @@ class Process:
         trial.processes.append(self)
         trial.stack.callback(self.kill)
 
-    def start(self):
+    def start(self, **streams):
         with self.log.open("ab") as log, self.output.open("ab") as output:
+            streams = {"stdin": subprocess.DEVNULL, "stdout": output, "stderr": log} | streams
             self.process = subprocess.Popen([self.program, *map(str, self.words)], cwd=self.trial.folder,
-                                            env=self.trial.environment, stdin=subprocess.DEVNULL, stdout=output,
-                                            stderr=log, start_new_session=True)
+                                            env=self.trial.environment, start_new_session=True, **streams)
 
     def signal(self, number):
         if self.process:
@@ -104,9 +105,22 @@ class Relay(Process):
         self.is_embedded = "embedded" in trial.case and not trial.relays
         if self.is_embedded:
             self.program = Path(self.program).with_name(EMBEDDED)
+        elif "handlers" in trial.case:
+            self.words.append("--handlers")
         elif trial.is_mixed and trial.relays:
             self.program = trial.options.previous
         self.set_up()
+
+    def start(self):
+        if "handlers" in self.trial.case:
+            super().start(stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+            threading.Thread(target=self.trial.receivers["route"].serve, args=[self.process], daemon=True).start()
+        else:
+            super().start()
+
+    def is_up(self):
+        """The thread that reads a service's messages starts before the relay is prepared for signals."""
+        return super().is_up() and ("handlers" not in self.trial.case or len(self.threads()) != 1)
 
     def set_up(self):
         if self.is_embedded:

@@ -1,7 +1,9 @@
 """The far ends of the transports. Each passes what it has taken, as CloudEvents, to Trial.arrive()."""
 
 import base64
+import contextlib
 import gzip
+import io
 import json
 import threading
 import time
@@ -20,9 +22,13 @@ def events_of(request):
     if media_type.startswith("application/cloudevents-batch+json"):
         return json.loads(gzip.decompress(request.body) if "Content-Encoding" in headers else request.body)
     attributes = {name: headers[f"ce-{name}"] for name in ("id", "type", "subject")}
+    return [with_body(attributes, media_type, request.body)]
+
+
+def with_body(attributes, media_type, body):
     if media_type.startswith("application/json"):
-        return [attributes | {"data": json.loads(request.body)}]
-    return [attributes | {"datacontenttype": media_type, "data_base64": base64.b64encode(request.body).decode()}]
+        return attributes | {"data": json.loads(body)}
+    return attributes | {"datacontenttype": media_type, "data_base64": base64.b64encode(body).decode()}
 
 
 class HttpReceiver:
@@ -157,8 +163,46 @@ class ZeromqReceiver(FileReceiver):
         self.subscriber.start()
 
 
+class HandlersReceiver:
+    """Plays the service of each relay, by docs/contributing/handlers.md."""
+
+    def __init__(self, trial, name):
+        self.trial, self.name, self.fails = trial, name, False
+        self.url = self.allowed = "service:"
+
+    def serve(self, relay):
+        def say(**message):
+            relay.stdin.write(json.dumps(message).encode() + b"\n")
+            relay.stdin.flush()
+
+        # A relay that is killed may leave half a message.
+        with contextlib.suppress(BrokenPipeError), relay.stdout, relay.stdin:
+            say(kind="start", protocol=1, store=self.trial.stores[0].url, types=["*"])
+            while (line := relay.stdout.readline()).endswith(b"\n"):
+                call = json.loads(line)
+                if call["kind"] == "call" and len(data := relay.stdout.read(call["bytes"])) == call["bytes"]:
+                    say(kind="done", call=call["call"], **self.handle(call["events"], io.BytesIO(data)))
+
+    def handle(self, events, data):
+        if self.fails:
+            return {"handled": 0, "failure": "retry", "reason": "the handler fails"}
+        for *_, media_type, _, _, attributes, body in events:
+            self.trial.arrive(self.name, [with_body(json.loads(data.read(attributes)), media_type, data.read(body))])
+        return {"handled": len(events)}
+
+    def collect(self):
+        pass
+
+    def fail(self, is_away=False):
+        self.trial.note(f"{self.name} fails")
+        self.fails = True
+
+    def recover(self):
+        self.fails = False
+
+
 # These are the values of the factor "transport".
 RECEIVERS = {"http": HttpReceiver, "http-batch": lambda trial, name: HttpReceiver(trial, name, "?mode=batch"),
-             "http-gzip": GzipReceiver, "exec": ProgramReceiver, "stdout": FileReceiver,
+             "http-gzip": GzipReceiver, "exec": ProgramReceiver, "stdout": FileReceiver, "handlers": HandlersReceiver,
              "zmq-ack": lambda trial, name: ZeromqReceiver(trial, name, "zmq+ack"),
              "zmq-pub": lambda trial, name: ZeromqReceiver(trial, name, "zmq+pub")}

@@ -47,3 +47,8 @@ if(WAYBILL_WITH_ZMQ)
   target_compile_definitions(waybill_transports_tests PRIVATE WAYBILL_WITH_ZMQ=1)
   target_link_libraries(waybill_transports_tests PRIVATE PkgConfig::WAYBILL_ZMQ)
 endif()
+
+if(TARGET waybill_service_link)
+  target_sources(waybill_transports_tests PRIVATE service_link_test.cpp)
+  target_link_libraries(waybill_transports_tests PRIVATE waybill_service_link)
+endif()

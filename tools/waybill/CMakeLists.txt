@@ -115,6 +115,11 @@ if(WAYBILL_WITH_BENCH)
   target_compile_definitions(waybill_command PRIVATE WAYBILL_WITH_BENCH=1)
   target_link_libraries(waybill_command PRIVATE waybill::bench)
 endif()
+if(WAYBILL_WITH_HANDLERS)
+  target_sources(waybill_command PRIVATE handlers/child_relay.cpp handlers/start_message.cpp handlers/status_answers.cpp)
+  target_compile_definitions(waybill_command PRIVATE WAYBILL_WITH_HANDLERS=1)
+  target_link_libraries(waybill_command PRIVATE waybill_service_link)
+endif()
 if(WAYBILL_WITH_OTLP)
   add_subdirectory(otlp)
   target_link_libraries(waybill_command PRIVATE waybill::otlp)
@@ -188,7 +193,7 @@ target_link_libraries(waybill_command PRIVATE
   waybill::core waybill::backends waybill::transports waybill::sources waybill::server
   CLI11::CLI11 tomlplusplus::tomlplusplus spdlog::spdlog_header_only nlohmann_json::nlohmann_json)
 # All verbs are cold: they leave the work for each event to the libraries, and CLI11 takes long to optimise.
-waybill_cold_sources(waybill_command config/ daemon/ relay/ setup/ store/ subscriptions verbs/ main.cpp session.cpp
+waybill_cold_sources(waybill_command config/ daemon/ handlers/ relay/ setup/ store/ subscriptions verbs/ main.cpp session.cpp
   "api/(audit|control|operate|pages|survey)" "output/(check_report|daily|finding_table|health_report|new_file|route_json)")
 # As options they stand before the command's own objects, so that the optimised copies of inline functions are kept.
 foreach(library IN ITEMS core backends transports)

@@ -213,15 +213,18 @@ std::vector<Measure> ask(const CheckOptions& options, IEventRepository& store, c
   return measures;
 }
 
-std::string plugin_line(const std::vector<Measure>& measures, State state) {
-  std::string text;
+CheckReport plugin_report(const std::vector<Measure>& measures, State state) {
+  CheckReport report{static_cast<int>(state)};
+  std::string& text = report.summary;
   std::string perfdata;
   for (const Measure& m : measures) {
     text += (text.empty() ? "" : ", ") + m.text;
     if (m.state != State::ok) text += " (" + std::string{kStateNames[static_cast<int>(m.state)]} + ")";
     perfdata += (perfdata.empty() ? "" : " ") + m.perfdata();
+    report.values[m.name] = m.value;
   }
-  return "WAYBILL " + std::string{kStateNames[static_cast<int>(state)]} + " - " + text + " | " + perfdata;
+  report.line = "WAYBILL " + std::string{kStateNames[static_cast<int>(state)]} + " - " + text + " | " + perfdata;
+  return report;
 }
 
 std::string json_verdict(const std::vector<Measure>& measures, const std::vector<Problem>& problems,
@@ -273,7 +276,7 @@ CheckReport check_health(IEventRepository& store, const CheckOptions& options, c
     if (options.names_only && (m.name == "table" || m.name == "lost")) m.text = m.name;
   }
   const int status = static_cast<int>(state);
-  if (!options.json) return {status, plugin_line(measures, state)};
+  if (!options.json) return plugin_report(measures, state);
   if (options.names_only) return {status, json_verdict(measures, {}, {}, state, session)};
   return {status, json_verdict(measures, problems, findings, state, session)};
 }

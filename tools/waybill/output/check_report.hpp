@@ -1,6 +1,8 @@
 #pragma once
 // The verdict of `waybill check` on a store, as a monitoring plug-in's line or as JSON. A relay's /check gives it too.
 
+#include <cstdint>
+#include <map>
 #include <string>
 
 #include "session.hpp"
@@ -50,8 +52,10 @@ struct CheckOptions {
 };
 
 struct CheckReport {
-  int status{0};       ///< The plug-in's exit status: 0 ok, 1 warning, 2 critical.
-  std::string line{};  ///< The line has no line break.
+  int status{0};                                  ///< The plug-in's exit status: 0 ok, 1 warning, 2 critical.
+  std::string line{};                             ///< The line has no line break.
+  std::string summary{};                          ///< The part of a plug-in's line that is for people.
+  std::map<std::string, std::uint64_t> values{};  ///< The performance data of a plug-in's line.
 };
 
 /// The header in which /check answers with CheckReport::status.

@@ -131,6 +131,7 @@ int attend(RelayService& service, const RelayArguments& arguments, const Watched
   RelayWatch watch{watched, arguments, observer};
   service.open(arguments.drain ? RelayService::Until::drained : RelayService::Until::stopped);
   watch.begin();
+  const std::shared_ptr<void> beside = arguments.beside ? arguments.beside(service) : nullptr;
   ServiceReport report;
   try {
     std::optional<DrainProgress> progress;

@@ -25,6 +25,8 @@ struct RelayArguments {
   std::vector<std::string> allowed{};  ///< The globs of --allow-destination.
   /// The function returns the sources of a store, and is empty if none are to run.
   std::function<std::vector<Source>(const Session&)> sources{};
+  /// The function is called when the service is open, and its result lives until the run is over. It may be empty.
+  std::function<std::shared_ptr<void>(const RelayService&)> beside{};
   bool drain{false};
   bool fail_on_dead{false};
   bool check{false};

@@ -7,6 +7,7 @@
 #include "config/source_list.hpp"
 #include "config/store_list.hpp"
 #include "config/warnings.hpp"
+#include "handlers/child_relay.hpp"
 #include "relay/relay_job.hpp"
 #include "session.hpp"
 #include "store/store_setup.hpp"
@@ -248,6 +249,12 @@ Action define_relay(CLI::App& app, Session& session) {
       app.add_flag("--sources", sources->of_file, "also take events in from the [[source]] sections of --config");
   refuse_shared_settings(*flag);
   sources->flag = flag;
+#ifdef WAYBILL_WITH_HANDLERS
+  refuse_shared_settings(
+      *app.add_flag("--handlers")
+           ->description("deliver to functions of the program that has started this relay; Waybill's "
+                         "packages for Java, Python, Node.js and Go pass this flag themselves"));
+#endif
   add_delivery_options(app, *arguments);
   add_timing_options(app, *arguments);
   session.add_preset_option(app);
@@ -255,10 +262,16 @@ Action define_relay(CLI::App& app, Session& session) {
   app.footer(kRelayExamples);
   return [arguments, sources, &app, &session] {
     arguments->service.named = named_rules(app);
-    choose_sources_of_file(*sources, session);
-    if (sources->of_file || !sources->urls.empty() || has_sources(session.common))
-      add_sources(*sources, *arguments, session);
-    return run_relay(*arguments, session);
+    const auto run = [&] {
+      choose_sources_of_file(*sources, session);
+      if (sources->of_file || !sources->urls.empty() || has_sources(session.common))
+        add_sources(*sources, *arguments, session);
+      return run_relay(*arguments, session);
+    };
+#ifdef WAYBILL_WITH_HANDLERS
+    if (app.count("--handlers") > 0) return run_for_service(*arguments, session, run);
+#endif
+    return run();
   };
 }
 

@@ -1,0 +1,121 @@
+#include "handlers/child_relay.hpp"
+
+#include <fcntl.h>
+#include <pthread.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <csignal>
+#include <cstdlib>
+#include <nlohmann/json.hpp>
+
+#include "config/route_arguments.hpp"
+#include "handlers/start_message.hpp"
+#include "handlers/status_answers.hpp"
+#include "output/json_text.hpp"
+#include "verb.hpp"
+#include "waybill/transports/exec.hpp"
+
+namespace waybill::cli {
+namespace {
+
+/// A worker claims nothing while a handler of its batch runs, so one would not do. Each has a connection to the store.
+constexpr std::size_t kMostHandlerWorkers = 4;
+
+/// Moves a standard stream out of the reach of other code and of child processes.
+int take_stream(int standard) {
+  const int taken = ::fcntl(standard, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
+  const int nothing = ::open("/dev/null", O_RDONLY | O_CLOEXEC);
+  if (taken < 0 || nothing < 0 || ::dup2(nothing, standard) < 0)
+    throw TransportError("--handlers: can't take over standard input and output");
+  ::close(nothing);
+  return taken;
+}
+
+/// Undoes what this process has inherited from the service, and is meant for the service alone.
+void separate_from_service() {
+  ::setpgid(0, 0);
+  for (const char* name : {"NOTIFY_SOCKET", "WATCHDOG_USEC"}) ::unsetenv(name);
+  std::signal(SIGPIPE, SIG_IGN);
+  for (const int signal : {SIGTERM, SIGALRM}) std::signal(signal, SIG_DFL);
+  sigset_t none;
+  sigemptyset(&none);
+  pthread_sigmask(SIG_SETMASK, &none, nullptr);
+}
+
+transports::ServiceListener listener_for(StatusAnswers& status, LogSink log) {
+  const auto on_request = [&status](std::string_view kind) {
+    if (kind == "status") status.request();
+    if (kind == "stop") ::kill(::getpid(), SIGTERM);
+  };
+  const auto on_end = [log = std::move(log)](const std::string& why, bool has_unanswered_calls) {
+    ::alarm(2);  // It ends the process, whatever that waits for.
+    log(LogLevel::warning, why);
+    if (has_unanswered_calls) {
+      // An event may have killed the service. Its lease must run out, so that it is counted and then tried alone.
+      end_programs();
+      ::_exit(kFailed);
+    }
+    ::kill(::getpid(), SIGTERM);
+  };
+  return {on_request, on_end};
+}
+
+/// The user's other routes come first. One that names `service:` itself, for its policy, replaces the usual one.
+void add_service_route(const StartMessage& start, RelayArguments& arguments, Session& session) {
+  std::vector<RouteOptions> routes = chosen_routes(std::exchange(arguments.to, {}), session);
+  const auto is_for_service = [](const RouteOptions& route) { return route.url == "service:"; };
+  if (std::none_of(routes.begin(), routes.end(), is_for_service)) routes.push_back({start.match, "service:"});
+  const std::vector<std::string>& named = arguments.service.named;
+  for (RouteOptions& route : routes) {
+    if (route.url.starts_with("stdout:"))
+      throw ConfigError("a relay for handlers can't deliver to stdout:, because it talks to its service there");
+    if (!is_for_service(route)) continue;
+    // The relay reads from a route's URL how long its batches may take.
+    route.url += "?timeout=" + format_duration(start.handlers.timeout);
+    if (route.label.empty()) route.label = "handlers";
+    if (!route.workers && std::find(named.begin(), named.end(), "workers") == named.end())
+      route.workers = static_cast<unsigned>(std::min(start.handlers.concurrency, kMostHandlerWorkers));
+  }
+  session.common.routes = std::move(routes);
+}
+
+TransportRegistry::Entry service_entry(transports::ServiceLink& link, Duration timeout) {
+  static constexpr std::array<OptionSpec, 1> kOptions{
+      {{"timeout", OptionType::duration, "30s", "the handlers' time limit, which the service sets", "1ms..24h"}}};
+  const auto open = [&link, timeout](const Url& url, const OpenContext& /*context*/) {
+    if (url.to_string() != "service:?timeout=" + format_duration(timeout))
+      throw ConfigError("service: is for a route, and takes nothing after its colon; the service has the settings");
+    return link.transport();
+  };
+  return {open, "service:", "the handlers of the service that has started this relay", kOptions};
+}
+
+}  // namespace
+
+int run_for_service(RelayArguments& arguments, Session& session, const std::function<int()>& run) {
+  if (::isatty(STDIN_FILENO) == 1)
+    throw ConfigError("--handlers is not for a terminal: a client package passes it; see docs/concepts/handlers.md");
+  if (arguments.check) throw ConfigError("a relay for handlers can't be checked or reloaded; restart its service");
+  if (arguments.drain) throw ConfigError("a relay for handlers runs as long as its service does; leave --drain out");
+  if (!session.common.listed.empty())
+    throw ConfigError("a relay for handlers serves only its service's store; leave the [[store]] sections out");
+  separate_from_service();
+  StatusAnswers status;
+  transports::ServiceLink link{{take_stream(STDIN_FILENO), take_stream(STDOUT_FILENO)}};
+  const StartMessage start = StartMessage::parse(link.read_line());
+  link.listen(start.handlers, listener_for(status, session.log()));
+
+  session.common.store = start.store;
+  arguments.create_tables = arguments.create_tables || start.create_tables;
+  if (start.create_tables && session.common.preset.empty()) session.common.preset = "production";
+  session.transports.add("service", service_entry(link, start.handlers.timeout));
+  add_service_route(start, arguments, session);
+  arguments.beside = [&](const RelayService& relay) {
+    link.send(object_text({{"kind", "ready"}, {"concurrency", start.handlers.concurrency}}));
+    return status.serve(relay, session, [&](const std::string& line) { link.send(line); });
+  };
+  return run();
+}
+
+}  // namespace waybill::cli

@@ -1,0 +1,37 @@
+#pragma once
+
+#include <condition_variable>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <thread>
+
+#include "session.hpp"
+
+namespace waybill::cli {
+
+/// Answers a service's requests for the status. Thread-safe.
+///
+/// It has a thread and a connection of its own, so that a slow database holds up no answer to a call.
+class StatusAnswers {
+ public:
+  using Send = std::function<void(const std::string& line)>;
+
+  /// Asks for one answer, which may be before serve().
+  void request();
+  /// Answers while the result lives. The arguments must outlive that.
+  [[nodiscard]] std::shared_ptr<void> serve(const RelayService& relay, const Session& session, Send send);
+
+ private:
+  /// Returns the number of requests that wait, or 0 at the end.
+  [[nodiscard]] std::size_t await_requests();
+
+  std::mutex mutex_;
+  std::condition_variable changed_;
+  std::size_t requests_{0};
+  bool ended_{false};
+  std::thread thread_;
+};
+
+}  // namespace waybill::cli

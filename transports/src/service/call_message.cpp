@@ -1,0 +1,77 @@
+#include "service/call_message.hpp"
+
+#include <algorithm>
+#include <nlohmann/json.hpp>
+
+#include "waybill/binary_body.hpp"
+#include "waybill/codec.hpp"
+#include "waybill/fitted.hpp"
+
+namespace waybill::transports {
+namespace {
+
+/// Appends a JSON string and the character after it. Nearly all texts need no escape, and the library is slow to see
+/// it.
+void append_json_text(std::string& out, std::string_view text, char after) {
+  const auto is_plain = [](char c) { return c >= ' ' && c <= '~' && c != '"' && c != '\\'; };
+  if (std::all_of(text.begin(), text.end(), is_plain))
+    ((out += '"') += text) += '"';
+  else
+    out += nlohmann::json(text).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+  out += after;
+}
+
+}  // namespace
+
+void CallMessage::add(const Event& event) {
+  const std::vector<Attribute> attributes = cloudevent_attributes(event);
+  const std::optional<BinaryBody> binary = binary_body(event.event_payload);
+  const auto attribute = [&](std::string_view name, std::string_view otherwise = {}) -> std::string_view {
+    for (const Attribute& one : attributes)
+      if (one.first == name) return one.second;
+    return otherwise;
+  };
+
+  const std::size_t begin = bytes_.size();
+  bytes_ += '{';
+  for (const auto& [name, value] : attributes) {
+    if (name == std::string_view{"datacontenttype"}) continue;
+    append_json_text(bytes_, name, ':');
+    append_json_text(bytes_, value, ',');
+  }
+  bytes_.back() = '}';
+  const std::size_t attributes_bytes = bytes_.size() - begin;
+  const std::string& body = binary ? binary->bytes : event.event_payload;
+  bytes_ += body;
+
+  const auto text = [&](std::string_view value) { append_json_text(events_, value, ','); };
+  const auto null = [&] { events_ += "null,"; };
+  const auto number = [&](auto value) { (events_ += std::to_string(value)) += ','; };
+  events_ += events_.empty() ? "[" : ",[";
+  text(fitted(event.event_no));  // It has to fit into the inbox.
+  text(event.event_type);
+  text(attribute("eventsource", attribute("source")));
+  text(event.aggregate_type);
+  text(event.aggregate_id);
+  event.topic ? text(*event.topic) : null();
+  text(attribute("datacontenttype"));
+  number(std::int64_t{event.retry_count} + 1);
+  const std::string by_trace_id = traceparent_of(event);
+  const std::string_view traceparent = attribute("traceparent", by_trace_id);
+  traceparent.empty() ? null() : text(traceparent);
+  number(attributes_bytes);
+  number(body.size());
+  events_.back() = ']';
+}
+
+std::string CallMessage::text(std::uint64_t call) const {
+  std::string message = R"({"kind":"call","call":)" + std::to_string(call) + R"(,"slice_ms":)" +
+                        std::to_string(kCallSlice.count()) + R"(,"bytes":)" + std::to_string(bytes_.size());
+  message.reserve(2 * message.size() + size());
+  message.append(R"(,"events":[)").append(events_).append("]}\n").append(bytes_);
+  return message;
+}
+
+std::string cancel_message(std::uint64_t call) { return R"({"kind":"cancel","call":)" + std::to_string(call) + "}\n"; }
+
+}  // namespace waybill::transports

@@ -1,0 +1,20 @@
+#pragma once
+
+#include <memory>
+
+#include "service/open_calls.hpp"
+#include "service/parent_pipes.hpp"
+
+namespace waybill::transports {
+
+/// What the transports of all workers share. It must outlive them.
+struct LinkedService {
+  const ServiceHandlers& handlers;
+  ParentPipes& pipes;
+  OpenCalls& calls;
+};
+
+/// Divides each batch into calls of the service's handlers: aggregates side by side, and the events of one in turn.
+[[nodiscard]] std::unique_ptr<ITransport> make_service_transport(LinkedService service);
+
+}  // namespace waybill::transports
