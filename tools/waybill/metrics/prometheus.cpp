@@ -37,18 +37,21 @@ constexpr auto kCounters = std::to_array<Description>({
      "rejected"},
     {"events_dead_total", "This many events became dead, because they were rejected or had no attempts left.",
      Zero::with_each_type, "dead"},
-    {"events_fenced_total", "This many outcomes came after the lease was lost, so the event may be delivered again.",
+    {"events_fenced_total",
+     "This many delivery results were not recorded because the relay had lost its lease, so the events may be "
+     "delivered again.",
      Zero::with_route},
     {"events_unwanted_total", "This many new events matched no subscription."},
     {"destination_unavailable_total", "A destination was found to be down this many times.", Zero::with_route},
     {"leases_recovered_total", "This many expired leases were taken back from relays that crashed or stalled.",
      Zero::with_route},
-    {"leases_extended_total", "Heartbeats have extended this many leases."},
+    {"leases_extended_total", "The relay has extended this many leases during long deliveries."},
     {"relay_steps_total", "The workers have run this many rounds of claiming, delivering and recording."},
     {"store_errors_total", "This many rounds ended with an error of the store."},
 });
-constexpr Description kFailures{"route_failures_total",
-                                "A route has had this many failed, rejected and dead events, of all event types."};
+constexpr Description kFailures{
+    "route_failures_total",
+    "A route has had this many failures of this kind (failed, rejected or dead), summed over all event types."};
 constexpr auto kHistograms = std::to_array<Description>({
     {"delivery_seconds", "Delivering a batch took this long."},
     {"event_age_at_delivery_seconds", "This much time passed between an event's create_time and its delivery."},

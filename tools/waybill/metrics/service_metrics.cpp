@@ -47,13 +47,13 @@ void write_routes(const std::vector<RouteStatus>& routes, const Figures* figures
   gauge("waybill_destination_up", &RouteStatus::up, Combine::least,
         "It is 0 while a route's destination is down, and otherwise 1.");
   gauge("waybill_destination_failing", &RouteStatus::failing, Combine::most,
-        "It is 1 once three different events have failed at a route, until the next is delivered.");
+        "It is 1 once three different events in a row have failed at a route, until a delivery succeeds.");
   gauge("waybill_destination_paused", &RouteStatus::paused, Combine::most,
         "It is 1 while an operator has paused a route.");
   gauge("waybill_destination_auto_paused", &RouteStatus::auto_paused, Combine::most,
-        "It is 1 while a route is paused because it has been down for its pause_after.");
+        "It is 1 while a route is paused because its destination has been down for the time set in pause_after.");
   gauge("waybill_endpoints_paused", &RouteStatus::endpoints_paused, Combine::sum,
-        "This many of a route's addresses are down.");
+        "This many of a route's endpoints are paused because they are down.");
   if (figures == nullptr) return;
   const std::vector<std::uint64_t> counts = backlog_by_route(*figures, filter_of(routes));
   page.metric("waybill_route_backlog_events", kGauge, "This many events of the backlog belong to a route.");
@@ -67,15 +67,16 @@ void write_source_states(const std::vector<SourceState>& sources, Timestamp now,
   if (sources.empty()) return;
   using enum SourceState::Status;
   page.metric("waybill_source_up", kGauge,
-              "It is 0 while a source can't read all or part of its messages, or when nobody reads it.",
+              "It is 0 while some or all of a source's messages can't be fetched, or no process reads the source.",
               Combine::least);
   write_each(page, sources, "source",
              [&](const SourceState& one) { return one.status == lagging || !one.is_fault(now); });
-  page.metric("waybill_source_standby", kGauge, "It is 1 while a source waits for the relay that follows its log.",
+  page.metric("waybill_source_standby", kGauge,
+              "It is 1 while a source is on standby because another relay is reading the same database log.",
               Combine::least);
   write_each(page, sources, "source", [](const SourceState& one) { return one.status == standby; });
-  page.metric("waybill_source_lag_seconds", kGauge, "The source is this far behind. It is 0 while the source keeps up.",
-              Combine::most);
+  page.metric("waybill_source_lag_seconds", kGauge,
+              "Reading a source has fallen this far behind. It is 0 while reading keeps up.", Combine::most);
   write_each(page, sources, "source",
              [&](const SourceState& one) { return in_seconds(age_of(one.since.value_or(now), now)); });
   const auto if_known = [&](std::string_view name, std::optional<std::uint64_t> SourceState::*member,
@@ -85,11 +86,11 @@ void write_source_states(const std::vector<SourceState>& sources, Timestamp now,
       if (const auto& value = source.*member) page.sample(static_cast<double>(*value), {{"source", source.name}});
   };
   if_known("waybill_source_lag_messages", &SourceState::lag,
-           "This many messages wait for a source, if its broker reports that.");
+           "A source has this many messages still to read, if its broker reports that.");
   if_known("waybill_source_lag_bytes", &SourceState::lag_bytes,
            "A source has this much of its database's log still to read.");
   if_known("waybill_source_held_bytes", &SourceState::held_bytes,
-           "PostgreSQL keeps this much log for a source's slot.");
+           "PostgreSQL keeps this much WAL for a source's replication slot.");
 }
 
 void write_source_counters(const std::vector<SourceStatus>& sources, MetricsPage& page) {
@@ -99,14 +100,15 @@ void write_source_counters(const std::vector<SourceStatus>& sources, MetricsPage
   };
   counter("waybill_source_events_total", &SourceStatus::taken, "A source has taken in this many new events.");
   counter("waybill_source_duplicates_total", &SourceStatus::repeated,
-          "A source has dropped this many events because they had come before.");
+          "A source has dropped this many events as duplicates.");
   counter("waybill_source_unreadable_total", &SourceStatus::dead,
           "This many messages could not be read as events, and were stored as dead events.");
 }
 
 void write_own_relay(const StoreStatus& own, const Figures* figures, MetricsPage& page) {
   if (own.routes.empty()) return;
-  page.metric("waybill_relay_ready", kGauge, "It is 1 while this relay can do its work, as /readyz reports.")
+  page.metric("waybill_relay_ready", kGauge,
+              "It is 1 while this relay can do its work, as its readiness check /readyz reports.")
       .sample(own.problem.empty() ? 1 : 0);
   page.metric("waybill_relay_last_step_age_seconds", kGauge, "The slowest worker ended its last round this long ago.")
       .sample(in_seconds(own.since_last_step));

@@ -60,7 +60,7 @@ void read_services(IEventRepository& store, Figures& figures) {
 void write_file_losses(const Stats& stats, MetricsPage& page) {
   if (!stats.dropped_by_class.empty())
     page.metric("waybill_class_dropped_total", Type::counter,
-                "A full buffer has deleted this many undelivered events of a class of its drop_order.");
+                "A full store has deleted this many undelivered events that match this pattern of its drop_order.");
   for (const DroppedClass& one : stats.dropped_by_class)
     page.sample(static_cast<double>(one.events), {{"class", one.pattern}});
   if (!stats.salvages) return;
@@ -231,10 +231,9 @@ void StoreFigures::write_file(MetricsPage& page) const {
   const std::string target = std::filesystem::canonical(file_.path, is_gone).string();  // The path may be a link.
   gauge("waybill_store_wal_bytes", "SQLite's write-ahead log has this size.", is_gone ? 0 : size_of(target + "-wal"));
   if (file_.syncs != nullptr)
-    page.metric(
-            "waybill_store_syncs_total", Type::counter,
-            "This process has made SQLite sync this often. A checkpoint takes three syncs, and a commit one, or none "
-            "with synchronous=normal.")
+    page.metric("waybill_store_syncs_total", Type::counter,
+                "This process has made SQLite sync this often. A checkpoint takes three syncs, and a commit takes one "
+                "(none with synchronous=normal).")
         .sample(static_cast<double>(file_.syncs()));
   const auto figures = last_count();
   const auto limit = [&](std::string_view name, std::uint64_t own) {
@@ -245,18 +244,20 @@ void StoreFigures::write_file(MetricsPage& page) const {
     gauge("waybill_store_limit_events", "The store's max_events allows this many unfinished events.", events);
   if (const double bytes = limit("max_bytes", file_.max_bytes); bytes > 0)
     gauge("waybill_store_limit_bytes",
-          "The store's max_bytes allows this size, three quarters for the file and one for its log.", bytes);
+          "The store's max_bytes allows this size, three quarters for the SQLite file and one quarter for its WAL.",
+          bytes);
 }
 
 void StoreFigures::write(MetricsPage& page, const StoreStatus& own) const {
-  page.metric("waybill_store_up", Type::gauge, "It is 1 if the store answered the last count, and otherwise 0.")
+  page.metric("waybill_store_up", Type::gauge,
+              "It is 1 if the last query that counts the store's events succeeded, and otherwise 0.")
       .sample(problem().empty() ? 1 : 0);
   write_file(page);
   const auto figures = last_count();
   write_services(own, figures.get(), page);
   if (figures == nullptr) return;
   const Stats& stats = figures->stats;
-  page.metric("waybill_events", Type::gauge, "The table holds this many events with a status.");
+  page.metric("waybill_events", Type::gauge, "The table holds this many events with this status.");
   for (const Status status : kAllStatuses)
     page.sample(static_cast<double>(stats.of(status)), {{"status", to_string(status)}});
   const auto count = [&page](std::string_view name, Type type, std::string_view help, std::uint64_t value) {
@@ -265,8 +266,8 @@ void StoreFigures::write(MetricsPage& page, const StoreStatus& own) const {
   count("waybill_dead_events", Type::gauge, "This many failed events will not be retried automatically.", stats.dead);
   count("waybill_archived_events", Type::gauge, "The archive table holds this many events.", stats.archived);
   count("waybill_events_purged_total", Type::counter, "This many finished events have been deleted.", stats.purged);
-  count("waybill_events_dropped_total", Type::counter, "A full buffer has deleted this many undelivered events.",
-        stats.dropped);
+  count("waybill_events_dropped_total", Type::counter,
+        "A full store has deleted this many undelivered events to make room.", stats.dropped);
   write_file_losses(stats, page);
   count("waybill_events_accepted_total", Type::counter,
         "The store has accepted this many events, including those archived, purged, dropped or lost.", accepted(stats));
@@ -277,13 +278,17 @@ void StoreFigures::write(MetricsPage& page, const StoreStatus& own) const {
   count("waybill_backlog_events", Type::gauge, "This many events are pending, in progress or waiting for a retry.",
         figures->backlog.depth());
   count("waybill_unwritten_events", Type::gauge,
-        "This many pending events are delivered but not yet written. They are not in the backlog.", figures->unwritten);
+        "This many events are delivered, but their rows still say pending until a relay with --write-once updates "
+        "them. They are not in the backlog.",
+        figures->unwritten);
   const Duration age = figures->backlog.oldest ? figures->time - *figures->backlog.oldest : Duration{0};
-  page.metric("waybill_backlog_age_seconds", Type::gauge,
-              "The oldest event of the backlog has this age, a scheduled one from its due time. It is 0 without one.")
+  page.metric(
+          "waybill_backlog_age_seconds", Type::gauge,
+          "The backlog's oldest event has this age, or 0 if there is none. A scheduled event ages from its due time.")
       .sample(std::max(0.0, in_seconds(age)));
   page.metric("waybill_table_findings", Type::gauge,
-              "Other programs have made this many kinds of mistake in the table. `waybill doctor` names them.");
+              "Other programs have caused this many kinds of fault in the table, such as an altered column. `waybill "
+              "doctor` names them.");
   for (const Finding::Level level : {Finding::Level::warning, Finding::Level::error}) {
     const auto is_it = [level](const Finding& finding) { return finding.level == level; };
     page.sample(static_cast<double>(std::count_if(figures->findings.begin(), figures->findings.end(), is_it)),

@@ -22,24 +22,24 @@ void write_subscriptions(const std::vector<SubscriptionStats>& all, Timestamp ti
                    {"retrying", &SubscriptionStats::retrying},
                    {"dead", &SubscriptionStats::dead}});
   page.metric("waybill_subscription_finished_total", MetricsPage::Type::counter,
-              "This many of a subscription's deliveries were delivered, cancelled, expired, or lost because the event "
-              "was deleted first.");
+              "This many of a subscription's deliveries were delivered, cancelled, expired (older than its max_age), "
+              "or lost because the event was deleted first.");
   counts("outcome", {{"delivered", &SubscriptionStats::delivered},
                      {"cancelled", &SubscriptionStats::cancelled},
                      {"expired", &SubscriptionStats::expired},
                      {"lost", &SubscriptionStats::lost}});
   gauge("waybill_subscription_backlog_age_seconds",
-        "A subscription's oldest waiting or retrying delivery has this age. It is 0 without one.",
+        "A subscription's oldest waiting or retrying delivery has this age, or 0 if there is none.",
         [time](const SubscriptionStats& one) { return std::max(0.0, in_seconds(time - one.oldest.value_or(time))); });
   gauge("waybill_subscription_up", "It is 0 while a subscription's destination is down, and otherwise 1.",
         [](const SubscriptionStats& one) { return one.down_since || one.outage ? 0 : 1; });
   gauge("waybill_subscription_failing",
-        "It is 1 once three different deliveries to a subscription have failed, until the next succeeds.",
+        "It is 1 once three different deliveries in a row to a subscription have failed, until one succeeds.",
         [](const SubscriptionStats& one) { return one.failing_since ? 1 : 0; });
   gauge("waybill_subscription_paused", "It is 1 while an operator has paused a subscription.",
         [](const SubscriptionStats& one) { return one.subscription.paused ? 1 : 0; });
   gauge("waybill_subscription_auto_paused",
-        "It is 1 while a subscription is paused because it has been down for its pause_after.",
+        "It is 1 while a subscription is paused because its destination has been down for the time set in pause_after.",
         [](const SubscriptionStats& one) { return one.outage ? 1 : 0; });
 }
 

@@ -34,11 +34,12 @@ class CountingStore final : public ForwardingRepository {
 }  // namespace
 
 Traffic::Traffic(LogSink log)
-    : requests_({"waybill_http_requests_total", "This many requests were answered with a status of this class.", "code",
-                 kClasses}),
+    : requests_({"waybill_http_requests_total",
+                 "This many requests were answered with an HTTP status of this class, such as 2xx.", "code", kClasses}),
       events_({"waybill_events_taken_total",
-               "This many events came in over HTTP, and were inserted, a duplicate or a conflict.", "result",
-               kResults}),
+               "This many events came in over HTTP, by result: inserted, duplicate, or conflict (a stored event has "
+               "the same event_no but other content).",
+               "result", kResults}),
       log_(std::move(log)) {}
 
 void Traffic::answered(unsigned status) noexcept { requests_.add(std::clamp(status / 100, 1U, 5U) - 1); }
