@@ -25,7 +25,9 @@ constexpr std::array<OptionSpec, 4> kMemoryOptions{{
      "the largest payload of one event; waybill refuses to store a larger one", "1.."},
     {"max_events", OptionType::integer, "0", "the most events that may be waiting or in delivery; 0: no limit", "0.."},
     {"on_full", OptionType::choice, "reject",
-     "when max_events is reached: refuse new events, or drop the oldest events and count them", "reject|drop_oldest"},
+     "when max_events is reached: refuse new events, or delete the oldest events, which `waybill stats` counts as "
+     "dropped",
+     "reject|drop_oldest"},
 }};
 
 /// The named databases of one registry. They live as long as it does (and its copies). Thread-safe.

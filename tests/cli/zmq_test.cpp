@@ -84,7 +84,7 @@ TEST_CASE("subscribe prints what stdout: would, and a state file makes a restart
   REQUIRE(site.delivered(200));
   // The relay notes its routes in the store now and then.
   CHECK(eventually([&] {
-    return site.cli.ok({"show", "E200"}).find("delivered means handed to ZeroMQ") != std::string::npos;
+    return site.cli.ok({"show", "E200"}).find("delivered even if none receives it") != std::string::npos;
   }));
   const Json line = parse_lines(read_file(site.path("one"))).front();
   CHECK(line.at("data").at("no") == "E1");

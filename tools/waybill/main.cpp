@@ -51,12 +51,12 @@ constexpr auto kVerbs = std::to_array<Verb>({
     {kSetUp, "keygen", "makes keys for ZeroMQ's encryption", define_keygen},
 #endif
     {kTakeIn, "put", "stores events from a file or a pipe", define_put},
-    {kTakeIn, "consume", "takes the messages of a broker into the store, each once", define_consume},
+    {kTakeIn, "consume", "stores a broker's messages as events, without duplicates", define_consume},
 #ifdef WAYBILL_WITH_SERVE
     {kTakeIn, "serve", "takes events over HTTP, and serves the API and the dashboard", define_serve},
 #endif
     {kDeliver, "relay", "delivers events to their destinations", define_relay},
-    {kDeliver, "work", "runs a program for each message of biz_message_event", define_work},
+    {kDeliver, "work", "runs a program for each job in the table biz_message_event", define_work},
 #ifdef WAYBILL_WITH_SUBSCRIPTIONS
     {kDeliver, "subscriptions", "adds, changes, lists and removes subscriptions", define_subscriptions, "relay"},
     {kDeliver, "replay", "sends past events to one subscription again", define_replay},
@@ -67,24 +67,24 @@ constexpr auto kVerbs = std::to_array<Verb>({
     {kInspect, "list", "lists events by status, topic, type, aggregate, age", define_list},
     {kInspect, "show", "shows one event, and what happens to it next", define_show},
     {kInspect, "stats", "counts events by status, or by day", define_stats, "relay"},
-    {kInspect, "who", "lists the relays at work, and who holds leases", define_who},
+    {kInspect, "who", "lists the running relays, and who holds leases", define_who},
     {kInspect, "check", "compares backlog, age and dead events with thresholds", define_check, {}, true},
     {kInspect, "doctor", "looks for what is wrong with a store", define_doctor, {}, true},
-    {kIntervene, "retry", "gives failed events a fresh start", define_retry},
-    {kIntervene, "cancel", "gives events up", define_cancel},
+    {kIntervene, "retry", "queues failed events again, with their attempts reset", define_retry},
+    {kIntervene, "cancel", "cancels events, so that they are not delivered", define_cancel},
     {kIntervene, "send", "sends a scheduled event now, or a finished one again", define_send},
     {kIntervene, "pause", "holds back a route or a subscription, in all relays", define_pause, "relay"},
     {kIntervene, "resume", "lets a paused route or subscription deliver again", define_resume, "relay"},
-    {kIntervene, "try", "tries a destination that is down now", define_try, "relay"},
+    {kIntervene, "try", "retries an unavailable destination at once", define_try, "relay"},
     {kMaintain, "archive", "moves old finished events to the archive table", define_archive},
     {kMaintain, "purge", "removes old finished events", define_purge},
-    {kMaintain, "rollup", "brings the daily counts up to date", define_rollup},
+    {kMaintain, "rollup", "updates the daily counts of events", define_rollup},
     {kMaintain, "backup", "writes the store to a file, while it is in use", define_backup},
-    {kMaintain, "restore", "brings a backup back", define_restore},
+    {kMaintain, "restore", "restores the store from a backup", define_restore},
 #ifdef WAYBILL_WITH_BENCH
-    {kMaintain, "bench", "measures a store on this machine", define_bench},
+    {kMaintain, "bench", "benchmarks a store on this machine", define_bench},
 #endif
-    {kReference, "urls", "lists the stores and transports of this build with their options", define_urls},
+    {kReference, "urls", "lists the kinds of URL that this build knows, with their options", define_urls},
     {kReference, "manual", "prints the man page, or the shell's completion", define_manual},
 });
 

@@ -78,7 +78,8 @@ Session::Session() {
 
 void Session::add_common_options(CLI::App& app) {
   app.add_option("--store", common.store,
-                 "the store: sqlite:PATH, mysql://…, postgres://… (see `waybill urls`), or the name of a [[store]]")
+                 "the store: sqlite:PATH, mysql://…, postgres://… (see `waybill urls`), or the name of a [[store]] "
+                 "section of --config")
       ->type_name("URL")
       ->group(kCommonGroup);
   app.add_option("-c,--config", common.config, "a TOML file of settings; flags take precedence")
@@ -96,8 +97,8 @@ void Session::add_common_options(CLI::App& app) {
 
 void Session::add_otlp_option(CLI::App& app) {
   app.add_option("--otlp", common.otlp,
-                 "export spans and metrics to this OpenTelemetry collector (OTLP/HTTP); env: to that of "
-                 "OTEL_EXPORTER_OTLP_ENDPOINT")
+                 "export spans and metrics to this OpenTelemetry collector (OTLP/HTTP); the value env takes the URL "
+                 "from OTEL_EXPORTER_OTLP_ENDPOINT")
       ->type_name("URL");
 }
 
@@ -105,7 +106,8 @@ void Session::add_preset_option(CLI::App& app) {
   add_choice(app, "--preset", common.preset, "PRESET", std::string{kPresets},
              app.get_option_no_throw("--create-tables") == nullptr
                  ? "production or device: a named set of recommended rules, which the store keeps"
-                 : "production or device, which --create-tables gives to a new store; see `waybill rules`");
+                 : "production or device: the recommended rules that --create-tables gives to a new store; see "
+                   "`waybill rules`");
 }
 
 std::unique_ptr<Observer> Session::observer() const {

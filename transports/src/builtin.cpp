@@ -36,7 +36,8 @@ constexpr std::array<OptionSpec, 4> kExecOptions{{
     {"timeout", OptionType::duration, "30s", "how long one run may take; then it is killed and counts as failed",
      "1ms..24h"},
     {"other", OptionType::choice, "retry",
-     "after an exit status other than 0 and 75: retry the event, or reject it for good", "retry|reject"},
+     "after an exit status other than 0 (done) and 75 (always retried): retry the event, or reject it for good",
+     "retry|reject"},
     {"env", OptionType::text, "all",
      "the environment variables that the program inherits: all, none, or names such as PATH,LC_*"},
 }};
@@ -107,7 +108,7 @@ TransportRegistry::Entry handler_entry(std::shared_ptr<const HandlerMap> handler
             return make_handler_transport(handlers);
           },
           "handler:",
-          "C++ functions of this program, by event type",
+          "calls the function that a C++ program with an embedded relay has registered for the event's type",
           {}};
 }
 

@@ -9,12 +9,11 @@ namespace waybill::backends {
 
 inline constexpr OptionSpec kTableOption{
     "table", OptionType::text, "",
-    "deliver from an existing table: biz_message_event, domain_event_outbox, outbox, debezium, modulith, cap, "
-    "masstransit, or the table that [table] in --config describes"};
-inline constexpr OptionSpec kPresetOption{"preset", OptionType::choice, "",
-                                          "init: recommended settings, kept in the store and read by every relay, "
-                                          "waybill command and user of the C++ library",
-                                          kPresets};
+    "the existing table to deliver from: a layout (biz_message_event, domain_event_outbox, outbox, debezium, modulith, "
+    "cap, masstransit), or the table that [table] in --config describes"};
+inline constexpr OptionSpec kPresetOption{
+    "preset", OptionType::choice, "",
+    "init: recommended settings for a service or a small device, which the store keeps for all processes", kPresets};
 inline constexpr OptionSpec kLayoutOption{
     "layout", OptionType::text, "",
     "the built-in layout of your table, such as debezium; `table` then gives the table's real name"};
@@ -23,7 +22,7 @@ inline constexpr OptionSpec kMaxPayloadOption{"max_payload", OptionType::bytes, 
                                               "1..1GiB"};
 inline constexpr OptionSpec kExistingOption{"existing", OptionType::choice, "deliver",
                                             "for an existing table with no column that says whether a row was sent: "
-                                            "the first init queues the rows that it already has, or skips them",
+                                            "whether the rows that it has at the first `waybill init` are delivered",
                                             "deliver|skip"};
 
 /// Reads the options above, and `indexes`, `attempts` and `time_zone`. Throws ConfigError.

@@ -22,7 +22,8 @@ constexpr std::array<OptionSpec, 8> kLogOptions{{
     {"tables", OptionType::text, "",
      "follow all tables that match this pattern, such as outbox_* or shop_*.outbox, all with the same column layout"},
     {"slot", OptionType::text, "",
-     "the name of the saved log position, and on PostgreSQL of the replication slot; default: waybill_DATABASE_TABLE"},
+     "the name under which waybill saves how far it has read the log; on PostgreSQL also the replication slot's name; "
+     "default: waybill_DATABASE_TABLE"},
     {"existing", OptionType::choice, "deliver",
      "at the first start: deliver the unfinished rows that the table already has, or skip them", "deliver|skip"},
     {"in_flight", OptionType::integer, "1000", "the most rows that are stored in one transaction", "1..10000"},

@@ -38,7 +38,8 @@ constexpr std::array<OptionSpec, 16> kMysqlOptions{{
      "json|text"},
     backends::kExistingOption,
     {"time_zone", OptionType::text, "",
-     "time zone in which other programs write times, such as Asia/Shanghai or +08:00; the database remembers the zone"},
+     "time zone in which your applications write the outbox's times, such as Asia/Shanghai or +08:00; a store "
+     "remembers the zone"},
 }};
 
 constexpr std::array<std::pair<std::string_view, MysqlTls>, 4> kTls{{{"off", MysqlTls::off},

@@ -7,11 +7,12 @@
 namespace waybill::remote {
 
 inline constexpr OptionSpec kConvertOption{"convert", OptionType::boolean, "false",
-                                           "init: alter a table biz_outbox_event that you created so that it matches "
-                                           "waybill's; writers wait while the table is copied"};
-inline constexpr OptionSpec kAttemptsOption{
-    "attempts", OptionType::integer, "10000",
-    "how many failed attempts, of all events together, the store keeps for `waybill show`; 0: none", "0..1000000"};
+                                           "init: if you created the table biz_outbox_event yourself, alter it to "
+                                           "match waybill's definition; writers wait while the table is copied"};
+inline constexpr OptionSpec kAttemptsOption{"attempts", OptionType::integer, "10000",
+                                            "how many failed delivery attempts, of all events together, the store "
+                                            "keeps in the history that `waybill show` prints; 0: none",
+                                            "0..1000000"};
 
 /// Returns the password in the URL or in its `password_file`. Throws ConfigError.
 [[nodiscard]] inline std::optional<std::string> password_in(const Url& url, const Options& given) {

@@ -25,14 +25,15 @@ constexpr std::array<OptionSpec, 18> kSqliteOptions{{
     {"max_bytes", OptionType::bytes, "0",
      "limit on the size of the file and its WAL together, at least 1MiB; 0: no limit", "0.."},
     {"on_full", OptionType::choice, "reject",
-     "when max_events or max_bytes is reached: refuse new events, or drop the oldest events and count them",
+     "when max_events or max_bytes is reached: refuse new events, or delete the oldest events, which `waybill stats` "
+     "counts as dropped",
      "reject|drop_oldest"},
     {"drop_order", OptionType::text, "",
      "with drop_oldest: topic patterns in the order in which their events are dropped, such as debug.*,*,alarm.*; a "
-     "lone * means all other events, which by default go last"},
+     "lone * stands for all other events; without it, those are dropped last"},
     {"reserve", OptionType::bytes, "32MiB",
-     "the most disk space that the file PATH-reserve holds back, so that delivery and purging work on a full disk; 0: "
-     "none",
+     "the most disk space to set aside in the file PATH-reserve, so that events can still be delivered and deleted on "
+     "a full disk; 0: none",
      "0.."},
     {"recover", OptionType::choice, "none",
      "what to do with a damaged file, which is kept as PATH.corrupt-N. salvage: rebuild the store from what is "
@@ -44,8 +45,8 @@ constexpr std::array<OptionSpec, 18> kSqliteOptions{{
     backends::kTableOption,
     backends::kLayoutOption,
     {"attempts", OptionType::integer, "10000",
-     "how many failed attempts, of all events together, the store keeps for `waybill show`; 0: none, which is the "
-     "default with max_bytes or profile=device",
+     "how many failed delivery attempts, of all events together, the store keeps in the history that `waybill show` "
+     "prints; 0: none, which is the default with max_bytes or profile=device",
      "0..1000000"},
     {"checkpoint_pages", OptionType::integer, "1000", "WAL pages (of 4 KiB) after which a checkpoint runs",
      "100..1000000"},

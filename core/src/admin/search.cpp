@@ -173,13 +173,13 @@ void search_payloads(const Input& in) {
 // Terms are applied in this order, and some rely on those before them.
 constexpr auto kSearchTerms = std::to_array<SearchTerm>({
     {"status", "--status", "STATUS:{pending,in_progress,succeeded,failed,cancelled,dead,due,expired,waiting}",
-     "pending, in_progress, succeeded, failed, cancelled (several: failed,pending), or one of: dead, due, expired, "
-     "waiting (the backlog), retrying",
+     "pending, in_progress, succeeded, failed, cancelled (several: failed,pending), or one of: dead, due, expired (the "
+     "lease has run out), waiting (the backlog), retrying (failed, not dead)",
      [](const Input& in) { in.search.set_statuses(in.text); }},
     {"event_no", "--event-no", "NUMBER", "the event with this number", exactly<&EventFilter::event_no>},
     {"topic", "--topic", "TOPIC", "this topic", exactly<&EventFilter::topic>},
     {"event_type", "--type", "TYPE", "this event type", exactly<&EventFilter::event_type>},
-    {"publish_channel", "--channel", "CHANNEL", "this publish channel", exactly<&EventFilter::publish_channel>},
+    {"publish_channel", "--channel", "CHANNEL", "this channel", exactly<&EventFilter::publish_channel>},
     {"aggregate_type", "--aggregate-type", "TYPE", "this aggregate type", exactly<&EventFilter::aggregate_type>},
     {"aggregate_id", "--aggregate-id", "ID", "this aggregate id", exactly<&EventFilter::aggregate_id>},
     {"aggregate", "--aggregate", "TYPE[/ID]", "this aggregate type, or this one aggregate", search_aggregate},
@@ -188,8 +188,8 @@ constexpr auto kSearchTerms = std::to_array<SearchTerm>({
      "this subscription's deliveries instead of the events; a delivery has its own status, failures and reason",
      [](const Input& in) { in.search.set_subscription(in.store, in.text); }},
     {"deliveries", "--deliveries", "include|exclude",
-     "whether --status dead and `retry` also select subscriptions' deliveries; by default include, but exclude for "
-     "`cancel`",
+     "whether `retry`, and any command with --status dead, select subscriptions' deliveries as well as events; by "
+     "default they do, except `cancel`",
      search_deliveries},
     {"search", "--search", "TEXT",
      "text anywhere in the event number, type, aggregate, channel, topic, trace id or failure reason", search_anywhere},
@@ -202,7 +202,8 @@ constexpr auto kSearchTerms = std::to_array<SearchTerm>({
      field_like<&Glance::event_type>},
     {"publish_channel_like", "--channel-like", "PATTERNS", "channels that match these patterns",
      field_like<&Glance::publish_channel>},
-    {"destination_like", "--destination-like", "PATTERNS", "CHANNEL:TOPIC matches these patterns",
+    {"destination_like", "--destination-like", "PATTERNS",
+     "channel and topic, written as CHANNEL:TOPIC, match these patterns",
      pair_like<&Glance::publish_channel, ':', &Glance::topic>},
     {"aggregate_like", "--aggregate-like", "PATTERNS", "the aggregate's TYPE/ID matches these patterns",
      pair_like<&Glance::aggregate_type, '/', &Glance::aggregate_id>},
@@ -216,10 +217,11 @@ constexpr auto kSearchTerms = std::to_array<SearchTerm>({
     {"created_from", "--since", "TIME",
      "created at or after: 2026-11-30, '2026-11-30 17:38' (UTC), RFC 3339, or 2h for two hours ago",
      time_bound<&EventFilter::created_from>},
-    {"created_until", "--until", "TIME", "created before", time_bound<&EventFilter::created_until>},
+    {"created_until", "--until", "TIME", "created before this time, written as for --since",
+     time_bound<&EventFilter::created_until>},
     {"min_retry_count", "--min-retries", "N", "failed at least N times", search_retries},
     {"in_payload", "--in-payload", "TEXT",
-     "anywhere in the payload; looks at the newest 10,000 events, and 64 MiB at most", search_payloads},
+     "text anywhere in the payload; searches only the newest 10,000 events, and at most 64 MiB", search_payloads},
 });
 
 FoundEvents find_in_one(IEventRepository& store, const Search& search, const Page& page) {

@@ -39,31 +39,31 @@ constexpr Measure kMeasures[] = {
     {{"cycle-100", "append, claim and acknowledge, 100 at a time"}, measure_cycle_100},
     {{"cycle-1000", "append, claim and acknowledge, 1000 at a time"}, measure_cycle_1000},
     {{"bytes", "bytes written per event (runs append-1 and cycle-100)"}, measure_bytes},
-    {{"group-commit", "8 producers through one Appender"}, measure_group_commit},
+    {{"group-commit", "8 threads whose appends share transactions"}, measure_group_commit},
     {{"drain", "a relay with and without --write-once, and the server's CPU for each event"},
      measure_drain,
      "sqlite:, mysql: or postgres:"},
-    {{"routes", "three routes beside one whose destination hangs"}, measure_routes},
-    {{"subscriptions", "ten subscriptions beside one: deliveries and bytes"}, measure_subscriptions},
-    {{"many-subscriptions", "a claim with 1,000 subscriptions beside one with 10"}, measure_many_subscriptions},
+    {{"routes", "three routes while a fourth route's destination hangs"}, measure_routes},
+    {{"subscriptions", "ten subscriptions versus one: deliveries and bytes"}, measure_subscriptions},
+    {{"many-subscriptions", "a claim with 1,000 subscriptions versus 10"}, measure_many_subscriptions},
 #ifdef WAYBILL_WITH_HTTP
-    {{"http", "HTTP to nginx beside the bare libcurl, and in batches"}, measure_http},
+    {{"http", "HTTP to nginx versus bare libcurl, and in batches"}, measure_http},
 #endif
     {{"wakeup", "how soon another process sees a commit, and what waiting costs"},
      measure_wakeup,
      "sqlite: or postgres:"},
 #ifdef WAYBILL_WITH_SQLITE
-    {{"contention", "the longest claim beside a tight writer in another process"}, measure_contention, kSqlite},
+    {{"contention", "the longest claim while another process writes nonstop"}, measure_contention, kSqlite},
     {{"ordered", "ordered claim with 10,000 blocked aggregates in front"}, measure_ordered, kSqlite},
-    {{"history", "the cycle at 100 beside 1,000,000 finished rows"}, measure_history, kSqlite},
-    {{"claim", "one claim beside 2,200,000 rows"}, measure_claim, kSqlite},
+    {{"history", "cycle-100 in a table with 1,000,000 finished rows"}, measure_history, kSqlite},
+    {{"claim", "one claim in a table of 2,200,000 rows"}, measure_claim, kSqlite},
     {{"relay", "waybill relay --drain of 1,000,000 events, and its memory"}, measure_relay, kSqlite},
     {{"retention", "30 days of 100,000 events with maintenance; only when named"}, measure_retention, kSqlite, true},
     {{"wear", "bytes and syncs in an event's whole life, with profile=device"}, measure_wear, kSqlite},
 #endif
 #ifdef WAYBILL_WITH_SERVE
-    {{"ingest", "waybill serve with 32 connections beside 32 threads and one Appender"}, measure_ingest, kSqlite},
-    {{"views", "the views with 4,000,000 pending events beside 4,000; only when named"},
+    {{"ingest", "waybill serve with 32 connections versus 32 threads that append directly"}, measure_ingest, kSqlite},
+    {{"views", "monitoring with 4,000,000 pending events versus 4,000; only when named"},
      measure_views,
      "sqlite:, mysql: or postgres:",
      true},
@@ -73,9 +73,9 @@ constexpr Measure kMeasures[] = {
     {{"zmq-latency", "from a commit in another process to a subscriber"}, measure_zmq_latency, kSqlite},
 #endif
 #if defined(WAYBILL_WITH_MYSQL) || defined(WAYBILL_WITH_POSTGRES)
-    {{"two-relays", "two relays on one table beside one"}, measure_server_relays, kServers},
-    {{"partitions", "four relays with partitions beside one relay"}, measure_server_partitions, kServers},
-    {{"mysql-claim", "one claim beside 1,100,000 rows, without and with an old snapshot open"},
+    {{"two-relays", "two relays on one table versus one"}, measure_server_relays, kServers},
+    {{"partitions", "four relays with --partitions versus one relay"}, measure_server_partitions, kServers},
+    {{"mysql-claim", "one claim in a table of 1,100,000 rows, without and with an old snapshot open"},
      measure_server_claim,
      "mysql:"},
     {{"mysql-ordered", "ordered drain with 10,000 blocked aggregates in front"}, measure_server_ordered, "mysql:"},
@@ -93,7 +93,7 @@ constexpr Measure kMeasures[] = {
 #ifdef WAYBILL_WITH_SQLITE
     // The brokers must come last: the threads of their libraries stay, and other measures fork.
     {{"wire", "bytes on the wire for a sensor's readings, over HTTP and to each --broker"}, measure_wire, kSqlite},
-    {{"brokers", "a relay to each --broker beside the bare client; only with that flag"},
+    {{"brokers", "a relay to each --broker versus its bare client library; only with that flag"},
      measure_brokers,
      kSqlite,
      true},

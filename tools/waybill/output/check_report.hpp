@@ -44,10 +44,12 @@ struct CheckOptions {
     visit("down-warn", down.warn,
           "warn when a destination has been down or failing this long; 0s: never, but see check=strict below");
     visit("down-crit", down.crit, "as --down-warn, for the state critical; 0s: never, but see check=strict below");
-    visit("table-warn", table.warn, "warn at this many kinds of mistake that other programs made in the outbox table");
-    visit("table-crit", table.crit, "critical when this many of those kinds of mistake hold up or lose events");
+    visit("table-warn", table.warn,
+          "warn at this many kinds of fault that other programs caused in the outbox table, such as an altered column");
+    visit("table-crit", table.crit,
+          "as --table-warn, for the state critical; counts only faults that hold up or lose events");
     visit("lost-within", lost_within,
-          "warn for so long after events or messages were dropped or lost, or a damaged file was salvaged");
+          "keep warning this long after events or messages were dropped or lost, or a damaged SQLite file was rebuilt");
   }
 };
 

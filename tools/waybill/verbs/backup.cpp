@@ -25,8 +25,9 @@ namespace waybill::cli {
 namespace {
 
 constexpr const char* kBackupExamples =
-    R"(Writes the store as of one moment, while producers and relays go on. Of SQLite that is a copy of the whole
-database, your own tables too; of a server, waybill's tables as SQL. FILE appears when it is complete.
+    R"(Writes the store as of one moment, while producers and relays go on. On SQLite the backup is a copy of the whole
+database, with your own tables. On a database server it is an SQL dump of waybill's tables. FILE appears when it is
+complete.
 
 Examples:
   waybill backup --store sqlite:events.db monday.db

@@ -18,9 +18,8 @@ namespace {
 /// The measures' own table says what there is.
 std::string footer() {
   std::string text =
-      "Measures on a fresh file, database or schema beside the store, never on it. Performance goals are printed;\n"
-      "missing a goal does not fail the command.\n"
-      "Measures:\n";
+      "Measures on a fresh file, database or schema beside the store, never on the store. Performance goals are "
+      "printed;\nmissing a goal does not fail the command.\nMeasures:\n";
   for (const bench::MeasureInfo& measure : bench::measures()) {
     std::string name{measure.name};
     name.resize(std::max<std::size_t>(name.size(), 19), ' ');
@@ -52,14 +51,16 @@ Action define_bench(CLI::App& app, Session& session) {
     std::size_t rounds{0};
   };
   const auto arguments = std::make_shared<Arguments>();
-  add_list(app, "--only", arguments->bench.only, "only these measures: NAME[,NAME…]")
+  add_list(app, "--only", arguments->bench.only, "run only these of the measures listed below: NAME[,NAME…]")
       ->delimiter(',')
       ->type_name("NAMES");
-  add_list(app, "--broker", arguments->bench.brokers, "measure a relay to this topic, which gets many sample events")
+  add_list(app, "--broker", arguments->bench.brokers,
+           "measure delivery to this broker URL, whose topic gets many sample events")
       ->type_name("URL");
   app.add_flag("--quick", arguments->bench.quick,
                "use smaller counts, to finish in under a minute; the results are less reliable");
-  add_count(app, "--rounds", arguments->rounds, "rounds of each measure; 0: 7, with --quick 3", {0, 99});
+  add_count(app, "--rounds", arguments->rounds, "how often each measure runs; 0 means 7 times, or 3 with --quick",
+            {0, 99});
   app.footer(footer());
   return [arguments, &session] {
     arguments->bench.rounds = static_cast<unsigned>(arguments->rounds);

@@ -16,15 +16,16 @@ namespace {
 
 constexpr const char* kCheckExamples =
     R"(A value at or above its threshold warns or is critical; 0 switches a threshold off. Works with Nagios, Icinga,
-Zabbix and whatever else runs monitoring plug-ins. A destination that is down, failing or paused is always named; one
-that is down or failing changes the state at --down-warn and --down-crit. The deliveries of subscriptions count as
-events do.
-These faults are named without changing the state: a missing, lost or conflicting relay; blocked or unroutable events;
-a lease whose relay is gone. A source that fails warns. A source's lag counts as an event's age does, and a source that
-nobody has read for --age-warn warns. A scheduled event ages from its due time.
-With the rule check=strict, which both presets set, the faults that are otherwise only named warn too, except a pause;
-by default a destination that is down or failing then warns at once, and is critical after 10 minutes.
-What other programs have done to the table is named too: it is critical where events are held up or lost by it.
+Zabbix and whatever else runs monitoring plug-ins. A destination that is down, failing or paused is always reported; one
+that is down or failing changes the exit status after --down-warn and --down-crit. The deliveries of subscriptions count
+as events do.
+These faults are reported without changing the exit status: a missing or crashed relay; relays with conflicting
+settings; events that wait behind an earlier one or match no route; a lease whose relay is gone. A source causes a
+warning if it fails, or if no process has read it for --age-warn. A source's lag is compared with --age-warn and
+--age-crit. A scheduled event ages from its due time.
+With the rule check=strict, which both presets set, the faults that are otherwise only reported cause a warning too,
+except a pause; by default a destination that is down or failing then warns at once, and is critical after 10 minutes.
+Faults that other programs caused in the outbox table are reported too, and are critical if they hold up or lose events.
 
 Exit status: 0 ok, 1 warning, 2 critical, 3 unknown (the store can't be asked, or wrong usage).
 
@@ -61,9 +62,9 @@ Action define_check(CLI::App& app, Session& session) {
       add_count(app, std::string{"--"} + name, value, help);
   });
 #ifdef WAYBILL_WITH_SERVE
-  refuse_shared_settings(
-      *app.add_option("--at", arguments->relay, "ask the relay that has this --listen, instead of a store")
-           ->type_name("ADDRESS"));
+  refuse_shared_settings(*app.add_option("--at", arguments->relay,
+                                         "ask the relay whose --listen is this address, instead of opening a store")
+                              ->type_name("ADDRESS"));
 #endif
   app.footer(kCheckExamples);
   return [arguments, &session] {

@@ -25,8 +25,8 @@ constexpr const char* kConsumeExamples =
 that is a CloudEvent is stored as that event. With accept=any in the URL, every other message becomes one event; without
 it, a message must be something that `put` takes. A message that yields no event is kept as a dead event of the type
 waybill.unreadable, and --reread tries those again. Without --drain, `consume` waits out a broker or store outage.
-With the URL of PostgreSQL, MySQL or MariaDB it follows the inserts into an outbox table in the database's log.
-`waybill urls` lists the options of the URLs. Without a URL it reads all [[source]] sections of --config at once.
+With the URL of PostgreSQL, MySQL or MariaDB it reads an outbox table's new rows from the database's log. `waybill urls`
+lists the options of the URLs. Without a URL it reads all [[source]] sections of --config at once.
 
 Examples:
   waybill consume 'kafka://localhost:9092/orders?group=billing&accept=any' --store sqlite:events.db
@@ -187,9 +187,9 @@ Action define_consume(CLI::App& app, Session& session) {
   const auto options = std::make_shared<ConsumeArguments>();
   app.add_option("URL", options->source.url,
                  "a broker with its topic or queue, or a database; by default the [[source]]s of --config");
-  app.add_option(
-         "--inbox", options->source.inbox,
-         "print each new event instead of storing it; the store's inbox NAME records its number, to drop repeats")
+  app.add_option("--inbox", options->source.inbox,
+                 "print each new event instead of storing it; the store keeps only the event numbers, in a list called "
+                 "NAME, to drop repeats")
       ->type_name("NAME")
       ->check([](const std::string& name) -> std::string {
         return name.empty() || utf8_length(name).value_or(SIZE_MAX) > 64 ? "takes 1 to 64 characters" : "";
@@ -199,21 +199,21 @@ Action define_consume(CLI::App& app, Session& session) {
       "exit once a broker has sent nothing for a second, a database's log is read to its end, or an error occurs");
   add_count(app, "--count", options->source.count,
             "end after the batch that brings the number of new events to N; 0: never");
-  app.add_flag(
-      "--reread", options->reread,
-      "instead of connecting, read this source's messages that were kept as dead again, with the URL's options");
+  app.add_flag("--reread", options->reread,
+               "only parse this source's unreadable messages (see below) again, with the options that the URL has now");
   refuse_shared_settings(*app.add_option("--forget", options->forgotten,
                                          "only delete the store's record of a source that you no longer read, to end "
                                          "the warnings about it; `stats` shows the names")
                               ->type_name("NAME"));
   if constexpr (kWithLog) {
-    refuse_shared_settings(*app.add_flag("--remove", options->remove,
-                                         "instead of reading a database's log, drop its slot and forget its position"));
-    refuse_shared_settings(
-        *app.add_flag("--position", options->shows_position, "only show the source's position in the database's log"));
     refuse_shared_settings(*app.add_flag(
-        "--adopt", options->adopts,
-        "only assign the database's log to this store, though the log has fed another store or has moved"));
+        "--remove", options->remove,
+        "instead of reading a database's log, forget how far it was read, and drop PostgreSQL's replication slot"));
+    refuse_shared_settings(
+        *app.add_flag("--position", options->shows_position, "only show how far the database's log has been read"));
+    refuse_shared_settings(*app.add_flag("--adopt", options->adopts,
+                                         "only permit this store to read a database's log that was last read into "
+                                         "another store, or from another server"));
     refuse_shared_settings(*app.add_option("--seek", options->seek,
                                            "only set where the log is read next: GTIDs, FILE:OFFSET, an LSN, a time, "
                                            "end (new commits only) or table (first read the table's unfinished rows)")

@@ -36,18 +36,18 @@ Examples:
   waybill resume --store sqlite:events.db --all)";
 
 constexpr const char* kTryExamples =
-    R"(Running relays send the next waiting event without waiting for their breaker or a Retry-After; `waybill stats`
-shows what came of it. Events that have failed keep their retry time: `waybill retry` is for those.
+    R"(Running relays send the next waiting event at once, even if the circuit breaker or a Retry-After header says to
+wait; `waybill stats` shows the result. Failed events keep their retry time; `waybill retry` makes them due now.
 
-Exit status: 1 when an operator has paused a destination that was named.
+Exit status: 1 when a given route or subscription was paused by an operator.
 
 Examples:
   waybill try --store sqlite:events.db 'order.*')";
 
 constexpr const char* kWhoExamples =
-    R"(A relay is lost when it has ended without signing off; it is listed until another relay starts. A relay with
-profile=device is listed only if it uses --write-once; otherwise only its leases are shown here. `waybill consume` is
-listed with its sources.
+    R"(A relay that ended without an orderly stop is listed as lost until another relay starts. A relay on SQLite with
+the flash-saving setting profile=device is listed only if it uses --write-once; otherwise only its leases are shown
+here. `waybill consume` is listed with its sources.
 
 Examples:
   waybill who --store sqlite:events.db
@@ -91,9 +91,10 @@ Action define_command(CLI::App& app, Session& session, DestinationCommand::Kind 
   const auto options = std::make_shared<CommandOptions>(CommandOptions{{kind}, {}});
   add_operands(app, "ROUTE", options->command.names,
                "a route as `stats` shows it, or its pattern or URL; or the name of a subscription");
-  app.add_flag("--all", options->command.all_routes, "every route; subscriptions have to be named");
+  app.add_flag("--all", options->command.all_routes, "every route, but no subscription");
   if (kind == DestinationCommand::Kind::pause)
-    app.add_option("--reason", options->command.reason, "shown with the pause")->type_name("TEXT");
+    app.add_option("--reason", options->command.reason, "a note on why you pause, shown wherever the pause is reported")
+        ->type_name("TEXT");
   add_list(app, "--to", options->to,
            "a route, written as for `relay --to`; needed only if no relay has run with that route yet")
       ->type_name("[PATTERN=]URL");

@@ -25,11 +25,11 @@ constexpr Duration kLongDelivery = std::chrono::hours{1};
 constexpr int kUnknown = 3;  ///< The other exit statuses are the levels of findings.
 
 constexpr const char* kDoctorExamples =
-    R"(Exit status, as that of check: 0 ok, 1 warning, 2 error, 3 unknown (the store can't be opened, or wrong usage).
-Each finding is printed with the name of its check. The checks named destination, relays, held-up, source and rules
-change the exit status only with --strict; their warnings are printed either way. The checks of a database's log (see
---from) always count. If no relay is running, the check relays says so at once, but warns only when the oldest
-unfinished event is an hour old, because a relay may run on a schedule.
+    R"(Exit status: 0 ok, 1 warning, 2 error, 3 unknown (the store can't be opened, or wrong usage). Each finding is
+printed with the name of its check. The checks named destination, relays, held-up, source and rules change the exit
+status only with --strict; their warnings are printed either way. The checks of a database's log (see --from) always
+affect the exit status. If no relay is running, `doctor` says so at once, but warns only when the oldest unfinished
+event is an hour old, because a relay may run on a schedule.
 
 Examples:
   waybill doctor --store sqlite:events.db

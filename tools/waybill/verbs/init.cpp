@@ -30,13 +30,13 @@ constexpr const char* kInitExamples =
     R"(Creates the tables, brings older ones up to date, re-creates missing parts such as an index, and undoes an ORM's
 changes to the tables, without making a column narrower. It prints each change to an existing table; running it again
 changes nothing. With [[store]]s in --config it initializes every store, or only the one that --store NAME names.
-  --preset NAME    production or device: order, long retries, retention and speed, for every process that opens the
+  --preset NAME    production or device: rules for order, retries, retention and speed, for all users of the
                    store. Give it once; `waybill rules` shows what it has set
   --indexes lean   what delivery needs (default on SQLite and PostgreSQL, and with a preset)
-  --indexes full   also indexes for searching big tables; costs every write (default on MySQL)
+  --indexes full   also indexes for searching big tables; slows every write (default on MySQL)
 
---print-sql gives single statements, an empty line behind each, for the plain client or a migration tool. MySQL and
-MariaDB name their collations differently, so the server is asked which it is, unless --dialect says so. If the server
+--print-sql puts an empty line after each statement; run them with the database's client or a migration tool. MySQL and
+MariaDB name their collations differently, so the server is asked which it is, unless you give --dialect. If the server
 does not answer, or with --dialect any, the SQL has both collations in version comments; Liquibase then needs
 stripComments:false.
 
@@ -191,13 +191,14 @@ int init_each_store(const InitOptions& options, const Session& session) {
 Action define_init(CLI::App& app, Session& session) {
   const auto options = std::make_shared<InitOptions>();
   session.add_preset_option(app);
-  add_choice(app, "--indexes", options->indexes, "SET", "full|lean", "lean or full; default: as the store's URL says");
+  add_choice(app, "--indexes", options->indexes, "SET", "full|lean",
+             "which indexes to create: lean or full (see below); default: the option indexes= of the store's URL");
   app.add_option("--origin", options->origin,
                  "this store's id, sent with its events so that a receiver can tell senders apart; default: random")
       ->type_name("NAME");
   app.add_flag("--print-sql", options->print_sql, "only print the statements for a new store; nothing is changed");
   add_choice(app, "--dialect", options->server, "KIND", "mysql|mariadb|any",
-             "with --print-sql: mysql, mariadb or any; default: as the server says");
+             "with --print-sql: mysql, mariadb or any (SQL for both); default: the server is asked");
   app.add_flag("--dry-run", options->dry_run, "only say what would be changed");
   app.footer(kInitExamples);
   return [options, &session] { return init_each_store(*options, session); };

@@ -15,8 +15,8 @@ namespace {
 
 constexpr const char* kKeygenExamples =
     R"(Makes a pair of keys. --out FILE writes both there (readable by you alone) and prints the public one; without it
-both are printed. A file that is there is not overwritten. The secret key stays where it is made; a subscriber's public
-key goes into the relay's clients_file (one a line), and the relay's into the subscriber's server_key=.
+both are printed. An existing file is not overwritten. Share only public keys. List the subscribers' keys, one a line,
+in the file that clients_file= names in the relay's URL. Give the relay's key as server_key= in each subscriber's URL.
 
 Examples:
   waybill keygen --out relay.key > relay.pub

@@ -135,7 +135,10 @@ Action define_list(CLI::App& app, Session& session) {
   const auto options = std::make_shared<ListOptions>();
   add_filter_options(app, options->filter);
   add_count(app, "--limit", options->limit, "list at most N events; 0: all events");
-  app.add_option("--after", options->after, "continue after the event with this id")->type_name("ID")->check(check_id);
+  app.add_option("--after", options->after,
+                 "continue after the event with this id, from the first column of the previous output")
+      ->type_name("ID")
+      ->check(check_id);
   app.add_flag("--newest", options->newest, "newest first");
   app.add_flag("--no-payload", options->no_payload, "with --json: leave event_payload out");
   app.add_option_function<std::string>(

@@ -31,11 +31,11 @@ with a header; UTF-8 or UTF-16; plain or gzip. The file type is detected, and so
   --format events       keys are the columns of biz_outbox_event; event_no, aggregate_type, aggregate_id, event_type
                         and event_payload are required
   --format cloudevents  CloudEvents 1.0, structured; a subject "TYPE/ID" names the aggregate. An event whose id is
-                        taken by another source gets a number of its own
+                        taken by another sender is stored under a different event number
 
-A bad line is reported as "line N: reason" and the rest goes on. An event that is there already with the same content is
-a duplicate, which is fine: the same input may be put again after a failure. Nothing is stored from a file that is
-refused as a whole, because it is truncated or can be read in two ways (see --backslash).
+A bad line is reported as "line N: reason" and skipped. An event that is there already with the same content is a
+duplicate, which is fine: the same input may be put again after a failure. Nothing is stored from a file that is refused
+as a whole, because it is truncated or can be read in two ways (see --backslash).
 
 Exit status: 0 every event is in the store; 1 `put` failed, and prints the line from which to resume; 2 wrong usage;
 3 the input or some lines were refused or in conflict with what is stored.
@@ -359,14 +359,15 @@ int PutJob::run() {
 Action define_put(CLI::App& app, Session& session) {
   const auto options = std::make_shared<PutOptions>();
   app.add_option("FILE", options->file, "JSON, NDJSON, CSV or TSV file; - is standard input")->capture_default_str();
-  add_choice(app, "--format", options->format, "FORMAT", "auto|events|cloudevents", "what the keys of the input are");
+  add_choice(app, "--format", options->format, "FORMAT", "auto|events|cloudevents",
+             "whether the input's field names are the outbox's columns or CloudEvents attributes");
   app.add_option("--encoding", options->encoding, "the encoding of a file that is not UTF-8 and has no byte-order mark")
       ->type_name("NAME")
       ->check([](const std::string& name) -> std::string {
         return input::is_encoding(name) ? "" : "this encoding is not known; iconv -l lists the names";
       });
   add_choice(app, "--backslash", options->backslash, "MEANING", "auto|escape|text",
-             "what a backslash is in TSV: auto, escape (mysql, jq) or text");
+             "what a backslash is in TSV: auto, escape (as mysql and jq write it) or text (an ordinary character)");
   app.add_flag("--decode-payload", options->decode_payload,
                "a payload that is a string with JSON in it becomes that JSON");
   app.add_flag("--stop-on-error", options->stop_on_error,

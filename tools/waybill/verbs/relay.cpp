@@ -22,18 +22,19 @@ constexpr const char* kRelayExamples =
 ('MQ:order.*', 'HTTP:*'); the first match wins. --to URL takes the events that match no pattern. Events without a route
 stay in the store.
 
-[[route]] sections of --config say the same as --to and, for each destination, its workers, rate, retry policy,
-deadline, breaker and on_dead. Every route has workers of its own: one that is down or hangs holds back no other.
+A [[route]] section of --config defines a route as --to does. It can also set the route's workers, rate limit, retry
+policy, time limit for a batch, circuit breaker, and what becomes of its dead events. Every route has workers of its
+own, so a destination that is down or hangs delays no other route.
 
 [[store]] sections of --config, each with a name, a url and maybe [[store.route]]s, make one relay deliver from all of
 them; a store that is unreachable is tried again and holds up no other store. --store NAME takes just one.
 
-The store's subscriptions (`waybill subscriptions`) are served beside the routes, as far as --allow-destination lets
-them, and so are the [[subscription]] sections of --config. The route --to subscriptions: is for events that go only to
-subscriptions; a relay that has subscriptions and no route uses that route by default.
+The relay also delivers to the [[subscription]] sections of --config, and to those of the store's subscriptions that
+--allow-destination allows. The route `--to subscriptions:` is for events that go only to subscriptions; a relay that
+has subscriptions and no route uses that route by default.
 
---from URL follows the log of a database, or reads a broker, into the store that this relay delivers from. With
---store memory:, no event is written to disk, and the position in the log advances only after the delivery.
+--from URL reads events from a database's log or a broker into this relay's store. With `--store memory:`, no event is
+written to disk, and the saved position in the log moves past an event only after its delivery.
 
 A store's rules (`waybill rules`) replace the defaults above. A flag that you give overrides a rule, except the rules
 for order and retention (archive-after, purge-after), which hold whatever the flags say.
@@ -43,14 +44,14 @@ for order and retention (archive-after, purge-after), which hold whatever the fl
 10%).
 
 Signals: SIGINT and SIGTERM stop claiming, let deliveries end within --shutdown-deadline and release the other claimed
-events without counting an attempt; exec: programs that still run are ended. A second Ctrl-C releases the events under
-way at once; they will be delivered again. If the file of --config has changed, SIGHUP stops the relay as SIGTERM does
-and restarts it with the new file. If that file fails --check, or the restart fails, the relay keeps its old settings.
-With --json the summary is one JSON object on standard error: standard output may carry events.
+events without counting an attempt; programs that an `exec:` destination still runs are ended. A second Ctrl-C releases
+the events under way at once; they will be delivered again. If the file of --config has changed, SIGHUP stops the relay
+as SIGTERM does and restarts it with the new file. If that file fails --check, or the restart fails, the relay keeps its
+old settings. With --json the summary is one JSON object on standard error: standard output may carry events.
 
-Exit status: 0 stopped by a signal, or drained; 1 a destination or one of its endpoints was down at the end of a
---drain, or is gone for good (its reader ended, say); 3 with --fail-on-dead: events died. Whatever was not delivered is
-kept, also when a delivery did not end in time.
+Exit status: 0 stopped by a signal, or drained; 1 a destination or one of its addresses was down at the end of a
+--drain, or is gone for good, like a closed pipe; 3 with --fail-on-dead: an event became dead. Whatever was not
+delivered is kept, also when a delivery did not end in time.
 
 Examples:
   waybill relay --store sqlite:events.db --to stdout:
@@ -60,10 +61,10 @@ Examples:
   waybill relay --from 'postgres://app@localhost/shop?table=debezium' --store memory: --to stdout:)";
 
 constexpr const char* kWorkExamples =
-    R"(Runs PROGRAM once for each message of biz_message_event (or of the table that the store's URL or [table] in
---config names), with the event as one line of JSON on its standard input and WAYBILL_EVENT_NO, WAYBILL_EVENT_TYPE,
-WAYBILL_AGGREGATE_TYPE, WAYBILL_AGGREGATE_ID and WAYBILL_ATTEMPT in its environment. PROGRAM is split at blanks; there
-is no shell.
+    R"(Runs PROGRAM once for each job, which is an event in the table biz_message_event. The store's URL or [table] in
+--config can name another table. PROGRAM gets the event as one line of JSON on its standard input, and WAYBILL_EVENT_NO,
+WAYBILL_EVENT_TYPE, WAYBILL_AGGREGATE_TYPE, WAYBILL_AGGREGATE_ID and WAYBILL_ATTEMPT in its environment. PROGRAM is
+split at blanks; there is no shell.
 
 The program's exit status: 0 done; 75, a signal or the time limit: tried again; any other as --other says. After a
 failure, the last 600 bytes of its standard output and standard error together are kept as the reason.
@@ -180,7 +181,7 @@ void add_delivery_options(CLI::App& app, RelayArguments& arguments) {
                "while one batch is delivered, record the last batch's outcomes and claim the next; a crash then "
                "repeats up to two batches");
   app.add_flag("--partitions", arguments.service.partitions,
-               "divide the aggregates among the relays that have this flag and the same routes");
+               "relays that have this flag and the same routes each deliver a separate share of the aggregates");
   app.add_flag("--write-once", arguments.service.write_once,
                "deliver new events without claiming them, so that an event's row is updated once, after the delivery, "
                "instead of before and after");
@@ -195,11 +196,12 @@ void add_delivery_options(CLI::App& app, RelayArguments& arguments) {
   app.add_flag("--create-tables", arguments.create_tables, kCreateTablesHelp);
   app.add_flag("--drain", arguments.drain,
                "deliver the events that are due, then exit; do not wait for later retries or scheduled events");
-  app.add_flag("--fail-on-dead", arguments.fail_on_dead, "end with status 3 when events died in this run");
+  app.add_flag("--fail-on-dead", arguments.fail_on_dead, "end with status 3 if an event became dead in this run");
   add_choice(app, "--order", arguments.order, "ORDER", "none|aggregate",
              "none, or aggregate: deliver the events of each aggregate in order");
-  add_choice(app, "--dead-head", arguments.dead_head, "RULE", "block|skip",
-             "with --order aggregate: block (later events of the aggregate wait behind a dead event) or skip");
+  add_choice(
+      app, "--dead-head", arguments.dead_head, "RULE", "block|skip",
+      "with --order aggregate: block (later events of the aggregate wait behind a dead event) or skip (they pass it)");
   app.add_option(
          "--retry", arguments.retry,
          "the delays before the second, third and later attempts at an event that fails; the last delay repeats")
@@ -277,15 +279,16 @@ Action define_relay(CLI::App& app, Session& session) {
 
 Action define_work(CLI::App& app, Session& session) {
   const auto arguments = std::make_shared<WorkArguments>();
-  app.add_option("--exec", arguments->program, "the program that handles a message")->type_name("PROGRAM");
+  app.add_option("--exec", arguments->program, "the program that handles a job")->type_name("PROGRAM");
   add_duration(app, "--timeout", arguments->timeout,
                "time limit for one run; then the program and its children are killed",
                {std::chrono::milliseconds{1}, std::chrono::hours{24}});
   add_choice(app, "--other", arguments->other, "RULE", "retry|reject",
-             "after an exit status other than 0 and 75: retry, or reject for good");
+             "after an exit status other than 0 (done) and 75 (always retried): retry, or reject for good");
   add_choice(app, "--format", arguments->format, "FORMAT", "cloudevents|event|payload",
              "the format of the program's standard input: cloudevents, event or payload");
-  app.add_option("--env", arguments->env, "the environment variables it inherits: all (default), none, or PATH,LC_*")
+  app.add_option("--env", arguments->env,
+                 "the environment variables that the program inherits: all (default), none, or names such as PATH,LC_*")
       ->type_name("NAMES");
   add_delivery_options(app, arguments->relay);
   add_timing_options(app, arguments->relay);

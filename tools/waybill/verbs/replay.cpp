@@ -14,9 +14,9 @@ namespace waybill::cli {
 namespace {
 
 constexpr const char* kReplayExamples =
-    R"(Queues the events that match and that the subscription wants, whether or not they were delivered to it before;
-relays deliver them. No other subscription or route sees them again. Archived events are not replayed. --status is about
-the subscription's own deliveries.
+    R"(Queues the events that match both your filter flags and the subscription's own filter, whether or not they were
+delivered to it before; relays deliver them. No other subscription or route sees them again. Archived events are not
+replayed. --status tests the status of an event's delivery to this subscription, not that of the event.
 
 Exit status: 1 when there is no such subscription.
 
@@ -56,7 +56,7 @@ Action define_replay(CLI::App& app, Session& session) {
   app.add_option("NAME", options->name, "the subscription")->required();
   add_filter_options(app, options->filter);
   app.remove_option(app.get_option("--subscription"));
-  app.add_flag("--all", options->all, "every event that is kept, when no filter is given");
+  app.add_flag("--all", options->all, "select all events; required when no filter is given");
   app.add_flag("--dry-run", options->dry_run, "only count the events; change nothing");
   app.footer(kReplayExamples);
   return [options, &session] { return run_replay(*options, session); };

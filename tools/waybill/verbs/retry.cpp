@@ -19,10 +19,10 @@ namespace {
 
 constexpr const char* kRetryExamples =
     R"(Failed events, dead or not, go back to pending: due now, with their count of failed attempts reset. With a filter
-and no event numbers, every failed event that matches is retried. The failed deliveries of subscriptions count too,
-unless --deliveries exclude.
+and no event numbers, every failed event that matches is retried. The failed deliveries of subscriptions are retried
+too, unless you give `--deliveries exclude`.
 
-Exit status: 1 when one of the numbers is not there or not failed.
+Exit status: 1 when a given event does not exist or has not failed.
 
 Examples:
   waybill retry --store sqlite:events.db ORDER-4711-PAID
@@ -34,7 +34,7 @@ constexpr const char* kCancelExamples =
     R"(Pending and failed events are given up: only `waybill send --again` brings them back. Events in progress are
 not touched. Dead deliveries of subscriptions are cancelled with --subscription, or with --deliveries include.
 
-Exit status: 1 when one of the numbers is not there or can't be cancelled.
+Exit status: 1 when a given event does not exist or can't be cancelled.
 
 Examples:
   waybill cancel --store sqlite:events.db ORDER-4711-PAID --reason 'order was deleted'
@@ -43,10 +43,10 @@ Examples:
 
 constexpr const char* kSendExamples =
     R"(Scheduled and failed events become due now, with their count of failed attempts reset. With --again, delivered
-and cancelled events go to their route once more, under their own number; subscriptions have `waybill replay` for that.
-A filter without --status takes only the scheduled events, or with --again only the delivered ones.
+and cancelled events go to their route once more, with the same event number. To resend to a subscription, use
+`waybill replay`. A filter without --status takes only the scheduled events, or with --again only the delivered ones.
 
-Exit status: 1 when one of the numbers is not there or can't be sent.
+Exit status: 1 when a given event does not exist or can't be sent.
 
 Examples:
   waybill send --store sqlite:events.db ORDER-4711-REMINDER

@@ -18,8 +18,8 @@ namespace {
 
 constexpr const char* kRollupExamples =
     R"(Counts events by the day they were created (UTC), type and status, into the table biz_event_stat. Days in which
-nothing has changed are left alone, so that it may run every few minutes. Archived and purged events stay in the numbers
-of their day. On SQLite the first rollup makes an index of the events' days.
+nothing has changed are left alone, so you can run the command every few minutes. Archived and purged events stay in
+their day's counts. On SQLite the first rollup creates an index on the events' day of creation.
 
 Examples:
   waybill rollup --store sqlite:events.db

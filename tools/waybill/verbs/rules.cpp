@@ -17,11 +17,11 @@ namespace {
 
 constexpr const char* kRulesExamples =
     R"(Without an argument it lists the rules, and where each came from. NAME=VALUE sets a rule, and NAME= removes it.
-Running relays follow within 20 seconds, and other programs when they next open the store.
+Running relays apply a change within 20 seconds, and other programs when they next open the store.
 
 The rules for order, size limits, retention and time zone bind every waybill command and every user of the C++ library,
 whatever its flags say, but never stop a plain SQL INSERT; docs/concepts/rules.md has the few exceptions. The other
-rules apply where a process has no flag of its own.
+rules are defaults, which a flag can override.
 
 Examples:
   waybill rules --store sqlite:events.db

@@ -198,9 +198,9 @@ Action define_serve(CLI::App& app, Session& session) {
              "the lowest version of TLS that clients may use; 1.2 is advised");
   add_count(app, "--max-body", arguments->max_body, "the largest request body in bytes, also after decompression",
             {1024, 1 << 30});
-  app.add_option(
-         "--audit", arguments->audit,
-         "file that gets a line of JSON for each change made by hand; without it, these lines go to the log output")
+  app.add_option("--audit", arguments->audit,
+                 "file that gets a line of JSON for each operator's action, such as a retry; without it, these lines "
+                 "go to the log output")
       ->type_name("FILE");
   if constexpr (kWithSubscriptions)
     add_list(app, "--allow-destination", arguments->destinations,

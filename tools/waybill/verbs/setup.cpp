@@ -28,10 +28,10 @@ namespace {
 constexpr const char* kSetupExamples =
     R"(Looks at the database and at the destination, says what it has found, and writes a configuration for `init` and
 `relay`. It changes neither the database nor the destination, and sends no event. Passwords and tokens go to a second
-file beside it, which only you can read.
+file, readable only by you, beside the configuration.
 
-An outbox table that is there is found by its layout. Choose among several with table=NAME in the store's URL, and
-describe one that waybill does not know in the [table] section of --config.
+An existing outbox table is recognised by its columns. If there are several, choose one with table=NAME in the store's
+URL. If waybill does not recognise your table, describe its columns in the [table] section of --config.
 
 Exit status: 0 the file is written, maybe with warnings; 1 the database can't be used; 2 wrong usage, a file to be
 written exists (see --force), or you must choose among several outbox tables.
@@ -236,7 +236,7 @@ class SetupJob {
 
 Action define_setup(CLI::App& app, Session& session) {
   const auto options = std::make_shared<SetupOptions>();
-  add_list(app, "--to", options->to, "where events go, as `relay` takes it; repeat for more routes")
+  add_list(app, "--to", options->to, "where events go, written as for `relay --to`; repeat for more routes")
       ->type_name("[PATTERN=]URL");
   add_choice(app, "--preset", options->preset, "NAME", std::string{kPresets},
              "production, or device; default: device for SQLite to MQTT, else production");

@@ -21,7 +21,7 @@ namespace waybill::cli {
 namespace {
 
 constexpr const char* kShowExamples =
-    R"(The last lines say why an event that has not arrived waits, and what to do about it.
+    R"(For an undelivered event, the output ends with why it waits, and what to do about it.
 
 Exit status: 1 when there is no such event.
 
@@ -159,7 +159,7 @@ int run(const ShowOptions& options, const Session& session) {
 Action define_show(CLI::App& app, Session& session) {
   const auto options = std::make_shared<ShowOptions>();
   app.add_option("EVENT_NO", options->event_no, "the event's number")->required();
-  app.add_flag("--payload", options->payload, "the payload too");
+  app.add_flag("--payload", options->payload, "also print the payload");
   app.footer(kShowExamples);
   return [options, &session] { return run(*options, session); };
 }

@@ -21,17 +21,16 @@ namespace waybill::cli {
 namespace {
 
 constexpr const char* kStatsExamples =
-    R"(Words: backlog is pending, in progress and failed events that will be tried again. Dead events are failed ones
-that nobody tries again by itself. Unroutable are unfinished events no route takes: the routes are those of --to, else
-those of [[route]] in --config, else those of the relay that ran last on this store. The counts of archived, purged,
-dropped and unroutable events, and those of each route, cover the whole store, whatever the filter. A route's
-destination and its last error are as that relay noted them last: within a second of a change. While a destination stays
-down its next try is an estimate.
-The counts of subscriptions ignore the filter too. A destination is "up" only while a relay is seen. The last lines say
-what else is stuck, and what to do about it.
+    R"(The backlog is the events that are pending, in progress or waiting for a retry. Dead events have failed and are
+not retried automatically. Unroutable events are unfinished and match no route. The routes are those of --to, else those
+of [[route]] in --config, else those of the relay that ran last on this store. The counts of archived, purged, dropped
+and unroutable events, and those of each route and subscription, cover the whole store, whatever the filter. A relay
+records each destination's state and last error in the store within a second of a change. For a destination that stays
+down, the time shown for the next try is an estimate. A destination is shown as "up" only while a relay is known to run.
+The output ends with what else is stuck, and what to do about it.
 
-Unwritten are pending events of the whole store that `relay --write-once` has delivered, and whose rows a relay will
-write. They are not in the backlog.
+Unwritten events have been delivered by `relay --write-once`, but their rows still say pending until a relay updates
+them. They are not in the backlog, and their count ignores the filter.
 
 With --daily: events by the day they were created (UTC), as of the last `waybill rollup`, archived and purged ones
 included; --since and --until stand for whole days; the day of --until is included unless that time is exactly 00:00
@@ -203,7 +202,7 @@ Action define_stats(CLI::App& app, Session& session) {
   add_list(app, "--to", options->to,
            "a route, written as for `relay --to`; events that match no such route count as unroutable")
       ->type_name("[PATTERN=]URL");
-  app.add_flag("--daily", options->daily, "by day, as of the last rollup");
+  app.add_flag("--daily", options->daily, "show the counts for each day, as of the last `waybill rollup`");
   app.footer(kStatsExamples);
   return [options, &session] {
     options->daily ? print_daily(*options, session) : print_stats(*options, session);

@@ -15,15 +15,15 @@ namespace waybill::cli {
 namespace {
 
 constexpr const char* kSubscribeExamples =
-    R"(Prints one line of JSON an event, CloudEvents 1.0 as `stdout:` writes them. After an outage it reconnects, and
-fetches missed events from the publisher's replay socket. Events that can't be fetched are reported on standard error.
+    R"(Prints each event as one line of CloudEvents 1.0 JSON. After an outage it reconnects, and fetches missed events
+from a second socket of the publisher, the replay socket. Events that can't be fetched are reported on standard error.
 
---state FILE keeps how far it has come (written after each batch of lines), so that a restart goes on there; after a
-kill the last lines may come again. Without it, or with a new file, it begins now, or with --from start at the oldest
-event the publisher's store still has.
+--state FILE records the position after each batch of lines, so that a restart continues there; after a kill the last
+lines may be printed again. Without a recorded position, --from says where to begin.
 
-Options of the URL: curve_key_file=FILE (own secret key), server_key=KEY or FILE, insecure=yes, hwm=N,
-replay=HOST:PORT or /PATH (if this machine reaches the replay socket at another address than the publisher announces).
+Options of the URL: curve_key_file=FILE (own secret key), server_key=KEY or FILE (the publisher's public key),
+insecure=yes (allow unencrypted TCP to another machine), hwm=N (the most messages queued), replay=HOST:PORT or /PATH (if
+this machine reaches the replay socket at another address than the publisher announces).
 
 Examples:
   waybill subscribe zmq+pub://127.0.0.1:5556
@@ -92,11 +92,12 @@ class SubscribeJob {
 
 Action define_subscribe(CLI::App& app, Session& session) {
   const auto options = std::make_shared<SubscribeOptions>();
-  app.add_option("URL", options->url, "the publisher")->required();
-  add_list(app, "--topic", options->topics, "only topics that begin so; repeat for more")->type_name("PREFIX");
-  app.add_option("--state", options->state, "the file that keeps its position")->type_name("FILE");
+  app.add_option("URL", options->url, "the ZeroMQ address on which a relay publishes")->required();
+  add_list(app, "--topic", options->topics, "only topics with this prefix; repeat for more")->type_name("PREFIX");
+  app.add_option("--state", options->state, "the file that records how far this subscriber has read")
+      ->type_name("FILE");
   add_choice(app, "--from", options->from, "WHERE", "now|start",
-             "where to begin without a state: now, or at the start of the store");
+             "where to begin if --state has no position yet: now, or start (the publisher's oldest event)");
   app.add_option("--name", options->name,
                  "with a zmq+ack URL: the name under which this subscriber acknowledges events")
       ->type_name("NAME");

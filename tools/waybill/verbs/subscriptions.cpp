@@ -25,8 +25,8 @@ namespace waybill::cli {
 namespace {
 
 constexpr const char* kSubscriptionsExamples =
-    R"(Each subscription gets the events that it wants, with a delivery of its own. They are kept in the store,
-where running relays find them; a relay delivers only to what its --allow-destination allows.
+    R"(Each subscription gets its own delivery of every event that it selects. Subscriptions are kept in the store,
+where running relays find them; a relay delivers only to URLs that its --allow-destination allows.
 
   add NAME      needs --to. A webhook gets a secret that signs its requests, and that is shown this once
   change NAME   sets the fields that are given; what is queued stays
@@ -34,10 +34,10 @@ where running relays find them; a relay delivers only to what its --allow-destin
   pause NAME    its events wait, and no attempt is counted; resume NAME lets them go
   test NAME     sends a sample event from here and shows the answer; needs --allow-destination
   rotate NAME   makes a new secret; for --overlap, requests are signed with the old one too
-  remove NAME   with all that it has not delivered
+  remove NAME   removes the subscription and its unfinished deliveries
 
-A subscription that a relay's configuration file defines can be paused, replayed and removed. Fields are taken from the
-command line only: the `to` and `retry` of a configuration file or the environment are the relay's.
+A subscription that a relay's configuration file defines can be paused, replayed and removed. This command reads a
+subscription's settings, such as --to and --retry, only from its flags, never from --config or the environment.
 
 Exit status: 1 when the name is unknown or taken, or the sample was not delivered.
 
@@ -59,10 +59,10 @@ constexpr std::string_view kSaving = "add change";
 
 /// A flag that is named like a key of fields.hpp sets that field.
 constexpr auto kSubscriptionFlags = std::to_array<SubscriptionFlag>({
-    {"to", "URL", kSaving, "where its events go"},
+    {"to", "URL", kSaving, "where the subscription's events go"},
     {"topic", "GLOB", kSaving, "subscribe to these topics; repeat for more; default: all", true},
     {"type", "GLOB", kSaving, "these event types", true},
-    {"channel", "GLOB", kSaving, "these publish channels", true},
+    {"channel", "GLOB", kSaving, "these channels", true},
     {"aggregate-type", "GLOB", kSaving, "these aggregate types", true},
     {"where", "MEMBER=GLOB", kSaving,
      "only events whose payload or headers match, as in payload.customer.tier=gold or headers.tenant=eu-*; all "
@@ -86,23 +86,23 @@ constexpr auto kSubscriptionFlags = std::to_array<SubscriptionFlag>({
      "the circuit breaker's first and longest pause while the destination is down, such as 1s,30s"},
     {"deadline", "DURATION", kSaving, "time limit for delivering one batch"},
     {"order", "ORDER:{none,aggregate}", kSaving,
-     "none, or aggregate: deliver the events of each aggregate in order; default: as the relay does for its routes"},
+     "none, or aggregate: deliver the events of each aggregate in order; default: the relay's --order"},
     {"dead-head", "RULE:{block,skip}", kSaving,
      "with --order aggregate: whether later deliveries of the aggregate wait behind a dead delivery"},
     {"on-dead", "RULE:{keep,cancel}", kSaving, "what becomes of a dead delivery; default: keep"},
     {"max-age", "DURATION", kSaving,
-     "cancel a delivery, even a dead one, that is unfinished this long after it was queued or, if later, scheduled "
-     "for; default: never"},
+     "cancel a delivery, even a dead one, that is still unfinished at this age, counted from when it was queued or, if "
+     "later, from its scheduled time; default: never"},
     {"pause-after", "DURATION", kSaving,
      "pause a destination that has been down this long, until it is back; default: never"},
     {"from", "START", "add",
      "where the subscription begins: now (the default), start (the oldest event kept), or a time"},
-    {"unset", "FIELD", "change", "gives a field its default again, as in --unset where", true},
+    {"unset", "FIELD", "change", "restores a setting's default; `--unset rate` undoes --rate", true},
     {"secret-file", "FILE", "add change rotate",
-     "sign with the whsec_ secret in this file, instead of generating a secret"},
-    {"no-secret", nullptr, kSaving, "do not sign"},
-    {"overlap", "DURATION", "rotate", "how long the old secret signs too; default: 24h"},
-    {"reason", "TEXT", "pause", "shown with the pause"},
+     "sign webhook requests with the secret (whsec_...) in this file, instead of a generated one"},
+    {"no-secret", nullptr, kSaving, "do not sign webhook requests"},
+    {"overlap", "DURATION", "rotate", "how long requests are also signed with the old secret; default: 24h"},
+    {"reason", "TEXT", "pause", "a note on why you pause, shown wherever the pause is reported"},
     {"payload", "JSON", "test", "the payload of the sample event"},
 });
 
@@ -333,9 +333,9 @@ Action define_subscriptions(CLI::App& app, Session& session) {
         if (app.get_help_ptr()->count() > 0) narrow_help(app, action);
       });
   options->action = "list";
-  app.add_option("NAME", options->name, "letters, digits, . _ and -");
+  app.add_option("NAME", options->name, "the subscription's name: letters, digits, . _ and -");
   add_list(app, "--allow-destination", options->allowed,
-           "URL pattern; test sends only to a matching URL; if given, add and change refuse other URLs")
+           "URL pattern; `test` sends only to a matching URL; if given, `add` and `change` refuse other URLs")
       ->type_name("GLOB");
   for (const SubscriptionFlag& flag : kSubscriptionFlags) {
     const std::string name = std::string{"--"} + flag.name;

@@ -15,28 +15,26 @@ namespace {
 constexpr std::array<OptionSpec, 2> kSendingOptions{{
     {"mode", OptionType::choice, "binary",
      "the message's format. binary: CloudEvents attributes as headers; structured: one JSON object; minimal: only "
-     "payload and id; debezium, debezium-json: as Debezium sends",
+     "payload and id; debezium, debezium-json: as Debezium's outbox router with StringConverter or JsonConverter",
      "binary|structured|minimal|debezium|debezium-json"},
     {"in_flight", OptionType::integer, "1000",
-     "the most unconfirmed messages of one worker thread; at most one for each aggregate, except with Kafka's "
-     "pipeline=yes",
+     "how many messages a worker may have sent that the broker has not yet confirmed; only one for each aggregate, "
+     "except with Kafka's pipeline=yes",
      "1..10000"},
 }};
 constexpr std::array<OptionSpec, 6> kReceivingOptions{{
     {"accept", OptionType::choice, "events",
-     "events: a message that is not an event is stored as a dead event; any: every message becomes an event; minimal, "
-     "debezium: read messages that were sent in that mode",
+     "what becomes of a raw message (one not in an event format). events: a dead event; any: a normal event; minimal, "
+     "debezium: it is read as the format of that name, see mode= of the destination",
      "events|any|minimal|debezium"},
     {"number", OptionType::text, "",
-     "the event number for a message that is not an event, such as {header.id}; empty: its topic and position in the "
-     "broker, or a random number if the broker has no positions"},
+     "the event number for a raw message, such as {header.id}; empty: its topic and position in the broker, or a "
+     "random number if the broker has no positions"},
     {"type", OptionType::text, "",
-     "the event type for a message that is not an event, such as {body.kind}; empty: the first that the message has of "
-     "routing key, tag and topic"},
-    {"aggregate_type", OptionType::text, "", "the aggregate type for a message that is not an event; empty: the topic"},
+     "the event type for a raw message, such as {body.kind}; empty: its routing key or tag, or else its topic"},
+    {"aggregate_type", OptionType::text, "", "the aggregate type for a raw message; empty: the topic"},
     {"aggregate_id", OptionType::text, "",
-     "the aggregate id for a message that is not an event; empty: the first that the message has of key, routing key "
-     "and topic"},
+     "the aggregate id for a raw message; empty: its key, or else its routing key, or else its topic"},
     {"in_flight", OptionType::integer, "500", "the most messages that are stored in one transaction", "1..10000"},
 }};
 constexpr std::array<OptionSpec, 3> kConnectingOptions{{

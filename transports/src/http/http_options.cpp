@@ -49,8 +49,8 @@ constexpr std::array<OptionSpec, 28> kHttpOptions{{
     {"deliver_on", OptionType::text, "",
      "HTTP statuses that count as delivered, such as 409,412, or a class such as 3xx"},
     {"retry_on", OptionType::text, "",
-     "HTTP statuses after which the event is retried; the class 4xx excludes 401, 407, 410 and 429, which act as in "
-     "wait_on"},
+     "HTTP statuses after which the event is retried; the class 4xx leaves out 401, 407, 410 and 429, which by default "
+     "pause requests (see wait_on)"},
     {"reject_on", OptionType::text, "", "HTTP statuses that reject the event for good"},
     {"wait_on", OptionType::text, "",
      "HTTP statuses that mean that the destination is unavailable: requests to the address pause, and events wait"},

@@ -12,7 +12,8 @@ constexpr std::array<OptionSpec, 9> kKafkaClientOptions{{
     {"sasl", OptionType::choice, "plain", "how to log in", "plain|scram-sha-256|scram-sha-512|oauthbearer"},
     {"token_file", OptionType::text, "", "oauthbearer: file that holds the token"},
     {"token_command", OptionType::text, "", "oauthbearer: program, with its arguments, that prints the token"},
-    {"token_url", OptionType::text, "", "oauthbearer: token endpoint; user and password are client id and secret"},
+    {"token_url", OptionType::text, "",
+     "oauthbearer: token endpoint; the Kafka URL's user and password are the client id and secret"},
     {"token_ca_file", OptionType::text, "", "PEM file of the authorities to trust for token_url"},
     {"scope", OptionType::text, "", "the OAuth scope to request from token_url"},
     {"sasl_extensions", OptionType::text, "", "oauthbearer: NAME=VALUE,NAME=VALUE, sent with the token"},
@@ -31,7 +32,8 @@ constexpr auto kKafkaProducerOptions = with_client_options<4>({{
     {"key", OptionType::text, "{aggregate_id}", "the record's key, which chooses the partition; empty: none"},
     {"compression", OptionType::choice, "none", "how record batches are compressed", "none|gzip|snappy|lz4|zstd"},
     {"tombstones", OptionType::boolean, "no", "send an event whose payload is null as a record without a value"},
-    {"pipeline", OptionType::boolean, "no", "several records of one key may be unconfirmed at once, still in order"},
+    {"pipeline", OptionType::boolean, "no",
+     "send a key's next records before Kafka has confirmed the previous one; their order is kept"},
 }});
 
 constexpr auto kKafkaConsumerOptions = with_client_options<2>({{

@@ -22,8 +22,8 @@ constexpr OptionSpec kNatsCredentials{
     "credentials file with a user's JWT and NKey seed, as the NATS tool nsc writes it"};
 constexpr std::array<OptionSpec, 2> kNatsProducerOptions{{
     {"message_id", OptionType::text, "{event_no}~{origin}",
-     "the header Nats-Msg-Id, by which a stream drops duplicates; ~{delivery} and the subject are appended to the "
-     "default, but not to a value that you give"},
+     "the header Nats-Msg-Id, by which a stream drops duplicates; only the default is extended by ~{delivery} and the "
+     "subject"},
     kNatsCredentials,
 }};
 constexpr std::array<OptionSpec, 2> kNatsConsumerOptions{{

@@ -16,7 +16,7 @@ constexpr OptionSpec kHighWater{
     "how many messages are queued for one subscriber; further messages to that subscriber are dropped", "1..1000000"};
 constexpr OptionSpec kHighWaterBytes{
     "hwm_bytes", OptionType::bytes, "0",
-    "the most bytes queued for all subscribers together; 0: an eighth of the relay's memory", "0..2GiB"};
+    "the most bytes queued for all subscribers together; 0: an eighth of the memory that the relay may use", "0..2GiB"};
 constexpr OptionSpec kKeyFile{"curve_key_file", OptionType::text, "",
                               "file with the secret key from `waybill keygen`; empty: no encryption"};
 constexpr OptionSpec kClientsFile{"clients_file", OptionType::text, "",
@@ -31,8 +31,10 @@ constexpr OptionSpec kSocketMode{"socket_mode", OptionType::text, "",
 constexpr std::array<OptionSpec, 8> kPubOptions{{
     kHighWater,
     kHighWaterBytes,
-    {"replay", OptionType::text, "", "HOST:PORT or /path of the replay socket; empty: no replay"},
-    {"heartbeat", OptionType::duration, "1s", "the time between two heartbeats", "10ms..1m"},
+    {"replay", OptionType::text, "",
+     "HOST:PORT or /path of a second socket, from which subscribers fetch events that they missed; empty: none"},
+    {"heartbeat", OptionType::duration, "1s",
+     "the time between heartbeat messages, by which subscribers notice missed events", "10ms..1m"},
     kKeyFile,
     kClientsFile,
     kInsecure,
@@ -107,7 +109,7 @@ TransportRegistry::Entry pub_entry(const char* usage, const WouldListen& trial) 
             if (trial) withhold_endpoint(options, trial);
             return make_zmq_pub_transport(std::move(options));
           },
-          usage, "ZeroMQ fan-out to subscribers; delivered means handed to ZeroMQ", kPubOptions};
+          usage, "ZeroMQ fan-out to subscribers; an event counts as delivered even if none receives it", kPubOptions};
 }
 
 TransportRegistry::Entry ack_entry(const char* usage, const WouldListen& trial) {
@@ -121,7 +123,7 @@ TransportRegistry::Entry ack_entry(const char* usage, const WouldListen& trial) 
             if (trial) withhold_endpoint(options, trial);
             return make_zmq_ack_transport(std::move(options));
           },
-          usage, "ZeroMQ to named subscribers that acknowledge", kAckOptions};
+          usage, "ZeroMQ to named subscribers, which acknowledge each event", kAckOptions};
 }
 
 }  // namespace

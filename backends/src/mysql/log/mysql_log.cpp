@@ -16,11 +16,11 @@ std::string place_in_words(const BinlogPlace& place) {
 class MysqlLog final : public logs::ServerLog<MysqlReader, MysqlOptions> {
  public:
   static constexpr const char* kKind = "mysql";
-  static constexpr const char* kSummary = "inserts into an outbox table, from the binary log";
+  static constexpr const char* kSummary = "an outbox table's new rows, read from the binary log";
   static constexpr std::array<OptionSpec, 1> kOwnOptions{{
       {"columns", OptionType::text, "",
-       "the column names of rows that were logged before the table changed, in order; needed only when an error "
-       "message of the source asks for columns="},
+       "the table's former column names, in order, for reading rows that were logged before it was altered; needed "
+       "only when an error message asks for columns="},
   }};
 
   MysqlLog(const logs::LogOptions& options, const OpenContext& context)

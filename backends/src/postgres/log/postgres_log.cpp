@@ -11,7 +11,7 @@ namespace {
 class PostgresLog final : public logs::ServerLog<PostgresReader, PostgresOptions> {
  public:
   static constexpr const char* kKind = "postgres";
-  static constexpr const char* kSummary = "inserts into an outbox table, by logical replication";
+  static constexpr const char* kSummary = "an outbox table's new rows, read by logical replication";
   static constexpr std::array<OptionSpec, 1> kOwnOptions{
       {{"publication", OptionType::text, "",
         "the publication, which is created if it is missing; default: the slot's name"}}};
