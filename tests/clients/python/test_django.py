@@ -7,6 +7,7 @@ from unittest import mock
 
 import django.conf
 import django.test
+import handling
 import stores
 import waybill
 import waybill.testing
@@ -123,3 +124,24 @@ class Transactions(django.test.TransactionTestCase):
                 outbox.append(connections[alias], event())
 
     test_the_next_one_does_too = test_each_test_begins_with_empty_tables
+
+
+class Handlers(django.test.TransactionTestCase):
+    databases = set(KINDS)
+
+    def test_a_transaction_that_is_marked_for_rollback_is_no_success(self) -> None:
+        for alias in KINDS:
+            url, handlers = URLS[alias], waybill.Handlers(connections[alias], **handling.settings())
+            handlers.on("T", inbox="billing")(lambda event, db: db.set_rollback(event.no == "E2"))
+            handling.add(url, "E1", "E2")
+            with self.subTest(alias), handlers:
+                self.assertEqual(handling.outcomes(url), [handling.SUCCEEDED, handling.DEAD])
+                self.assertEqual(handling.column(url, "event_no", "biz_event_inbox"), ["E1"])
+
+    def test_a_broken_connection_is_replaced(self) -> None:
+        statements = {"E1": "SELECT pg_terminate_backend(pg_backend_pid())", "E2": "SELECT 1"}
+        handlers = waybill.Handlers(connections["postgres"], **handling.settings(concurrency=1))
+        handlers.on("T")(lambda event: connections["postgres"].cursor().execute(statements[event.no]))
+        handling.add(URLS["postgres"], *statements)
+        with handlers:
+            self.assertEqual(handling.outcomes(URLS["postgres"]), [handling.DEAD, handling.SUCCEEDED])

@@ -6,6 +6,8 @@ SQLAlchemy. `waybill.asyncio` has the same calls for asyncio.
 
 from ._api import Outbox, consume_once, create_schema
 from ._errors import InvalidEventError, NoTablesError, NoTransactionError, Refusal, RefusedRequestError, WaybillError
+from ._handlers.threads import Handlers
+from ._handlers.values import HandlerEvent, HandlerStatus, Reject
 from ._receive import receive
 from ._sql import Dialect, is_waybill_table, schema_statements
 from ._sqlite import configure_sqlite
@@ -16,6 +18,9 @@ __all__ = [
     "AppendResult",
     "Dialect",
     "Event",
+    "HandlerEvent",
+    "HandlerStatus",
+    "Handlers",
     "InvalidEventError",
     "NoTablesError",
     "NoTransactionError",
@@ -24,6 +29,7 @@ __all__ = [
     "ReceivedEvent",
     "Refusal",
     "RefusedRequestError",
+    "Reject",
     "Status",
     "WaybillError",
     "configure_sqlite",

@@ -233,6 +233,14 @@ _ADAPTERS: dict[str, Callable[[Any], BaseLink]] = {
 }
 
 
+def is_django(connection: Any) -> bool:
+    return adapter_for(connection.__class__) is _Django
+
+
+def is_asyncpg(connection: Any) -> bool:
+    return adapter_for(connection.__class__) is _Asyncpg
+
+
 @lru_cache(maxsize=64)
 def adapter_for(kind: type) -> Callable[[Any], BaseLink] | None:
     """Callers pass `__class__` rather than `type()`, because the proxies of instrumentation forward it."""

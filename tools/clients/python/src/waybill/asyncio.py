@@ -5,13 +5,14 @@ from typing import Any
 
 from . import _steps
 from ._append import append_all
+from ._handlers.tasks import Handlers
 from ._options import OutboxOptions
 from ._row import text, to_rows
 from ._run import run_async
 from ._sqlite import PRAGMAS
 from ._types import AppendResult, Event
 
-__all__ = ["Outbox", "configure_sqlite", "consume_once", "create_schema"]
+__all__ = ["Handlers", "Outbox", "configure_sqlite", "consume_once", "create_schema"]
 
 
 class Outbox(OutboxOptions):

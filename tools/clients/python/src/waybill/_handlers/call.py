@@ -1,0 +1,95 @@
+"""One call of the relay: a list of events, which go to their handlers one after the other."""
+
+import logging
+import threading
+import traceback
+from collections.abc import Callable, Mapping, Sequence
+from time import monotonic
+from typing import Any
+
+from .frameworks import continue_trace, uses_tracing
+from .handler import Handler
+from .inbox import handle_once
+from .values import EventDraft, HandlerEvent, Reject
+
+Routes = Mapping[str, Sequence[Handler]]
+"""The handlers of each event type."""
+
+_LONGEST_REASON = 1000
+
+
+class Call:
+    """One thread or task runs the call and finishes it. Any thread may cancel it."""
+
+    def __init__(self, message: Mapping[str, Any], data: bytes, send: Callable[..., None]) -> None:
+        self.finished = threading.Event()
+        self.interrupt: Callable[[], object] = lambda: None
+        self._message, self._data, self._send = message, data, send
+        self._cancellation = threading.Event()
+        self._answering = threading.Lock()
+        self._handled = 0
+        self._failure: dict[str, str] = {}
+
+    async def run(self, routes: Routes, logger: logging.Logger) -> None:
+        """Logs and records a failure, and raises it again."""
+        try:
+            await self._handle_events(routes)
+        except BaseException as error:
+            self._failure = {"failure": "reject" if isinstance(error, Reject) else "retry", "reason": _reason(error)}
+            row = self._message["events"][self._handled]
+            logger.exception("a handler failed on event %r of type %r, attempt %d", row[0], row[1], row[7])
+            raise
+
+    async def _handle_events(self, routes: Routes) -> None:
+        # This loop sets the highest rate of events, so it calls as few functions as it can.
+        data, cancellation, traces = self._data, self._cancellation, uses_tracing()
+        deadline, start = monotonic() + self._message["slice_ms"] / 1000, 0
+        for row in self._message["events"]:
+            if cancellation.is_set() or (self._handled and monotonic() >= deadline):
+                return
+            event: Any = EventDraft()
+            (event.no, event.type, event.source, event.aggregate_type, event.aggregate_id, event.topic,
+             event.content_type, event.attempt, traceparent, attributes_bytes, body_bytes) = row[:11]
+            body = start + attributes_bytes
+            event._raw_attributes = data[start:body]
+            start = body + body_bytes
+            event.body = data[body:start]
+            event.cancellation = cancellation
+            event.__class__ = HandlerEvent
+            end_trace = traces and traceparent and continue_trace(traceparent, event.attributes.get("tracestate"))
+            try:
+                for handler in routes.get(row[1]) or routes["*"]:
+                    if handler.inbox:
+                        await handle_once(handler, event)
+                        continue
+                    result = await handler.function(event) if handler.is_async else handler.function(event)
+                    if result is not None:
+                        handler.check_result(result)
+            finally:
+                if end_trace:
+                    end_trace()
+            self._handled += 1
+
+    def cancel(self) -> None:
+        with self._answering:
+            if self.finished.is_set():
+                return
+            # A second interruption would hit the handler while it cleans up.
+            is_first = not self._cancellation.is_set()
+            self._cancellation.set()
+            self._send("progress", call=self._message["call"], handled=self._handled)
+        if is_first:
+            self.interrupt()
+
+    def finish(self) -> None:
+        with self._answering:
+            self._send("done", call=self._message["call"], handled=self._handled, **self._failure)
+            self.finished.set()
+            # The function refers to the call, whose events would wait for the garbage collector.
+            self.interrupt = lambda: None
+
+
+def _reason(error: BaseException) -> str:
+    # Unlike str(), this works for an error whose __str__ fails. A lone surrogate is not valid in UTF-8.
+    text = "".join(traceback.format_exception_only(error)).strip()
+    return text[:_LONGEST_REASON].encode(errors="replace").decode()
