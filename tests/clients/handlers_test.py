@@ -51,7 +51,7 @@ class World(contextlib.ExitStack):
         return self.column(no, "publish_status") == "2"
 
     def is_dead(self, no):
-        return no in waybill("list", self.url, "--dead")
+        return no in waybill("list", self.url, "--status", "dead")
 
     def handled(self):
         return self.sql("SELECT event_no FROM handled ORDER BY seq").split()
