@@ -178,6 +178,15 @@ class OnPostgres(OnStore, OnEveryStore):
 
 
 class OnMysql(OnEveryStore):
+    def test_a_relay_that_may_create_the_tables_finishes_what_another_has_begun(self):
+        script = self.ask("init", "--print-sql").stdout
+        for statement in script[:script.index("VALUES (4, ")].split(";\n\n")[:-1]:
+            sql(self.url, statement)
+        words = ("--to", "stdout:", "--drain", "--preset", "production")
+        self.assertIn("has schema version 3", self.ask("relay", *words, status=1).stderr)
+        self.ask("relay", *words, "--create-tables")
+        self.assertEqual(self.rules()["order"]["value"], "aggregate")
+
     def test_a_new_zone_moves_waybills_own_tables(self):
         self.ask("init", query="time_zone=%2B02:00")
         self.assertEqual(self.rules()["time_zone"]["value"], "+02:00")

@@ -40,12 +40,23 @@ Url without_recovery(Url url) {
   return url;
 }
 
+/// MySQL commits each table by itself, so another process may be creating them, or may have died doing so. No release
+/// has left a version below 9 there.
+bool is_half_created(const Session& session, std::string_view error) {
+  constexpr int kFirstReleased = 9;
+  if (const std::string scheme = session.store_url().scheme; scheme != "mysql" && scheme != "mariadb") return false;
+  for (int version = 1; version < kFirstReleased; ++version)
+    if (error.find("has schema version " + std::to_string(version) + ",") != std::string_view::npos) return true;
+  return false;
+}
+
 /// The code `schema` also stands for tables that are too old, too new or unfit; the advice tells them apart.
-bool lacks_tables(const StorageError& error) {
+bool lacks_tables(const Session& session, const StorageError& error) {
   const std::string_view text = error.what();
   const auto advises = [&](std::string_view advice) { return text.find(advice) != std::string_view::npos; };
   return error.code() == ErrorCode::schema &&
-         (advises("create it with `waybill init`") || advises("create them with `waybill init`"));
+         (advises("create it with `waybill init`") || advises("create them with `waybill init`") ||
+          is_half_created(session, text));
 }
 
 /// Opens the store for work, and throws what that throws.
@@ -86,7 +97,7 @@ void create_missing_tables(const Session& session) {
   try {
     give_preset_if_unused(session);
   } catch (const StorageError& error) {
-    if (!lacks_tables(error)) throw;
+    if (!lacks_tables(session, error)) throw;
     const std::string path = store_file(session.store_url()).path;
     if (!path.empty() && is_absent(path) && ::access((path + "-mark").c_str(), F_OK) == 0)
       session.log()(LogLevel::error, "the store that was at '" + path +
@@ -116,7 +127,7 @@ bool check_store(const Session& session, bool create_tables) {
     const auto recovers_by = [&](std::string_view choices) {
       return recover != nullptr && !detail::find_choice(*recover, choices).empty();
     };
-    if (create_tables && lacks_tables(error))
+    if (create_tables && lacks_tables(session, error))
       session.log()(LogLevel::info, "the tables of " + session.store_name() + " will be created");
     else if (error.code() == ErrorCode::corrupt && recovers_by("salvage"))
       session.log()(LogLevel::warning, "'" + path + "' is damaged, and will be salvaged");
