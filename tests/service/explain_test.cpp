@@ -47,6 +47,11 @@ NewEvent due_at(NewEvent event, Timestamp time) {
 
 }  // namespace
 
+TEST_CASE("a handler's failure leads to its service, whatever the exception says") {
+  CHECK_THAT(std::string{cure_for("the handler failed: connection refused")}, Contains("log of the service"));
+  CHECK_THAT(std::string{cure_for("the service has no handler for the type 'PASSWORD'")}, Contains("a handler for"));
+}
+
 TEST_CASE_METHOD(Explaining, "a due event waits for its turn, and one that has arrived has no explanation") {
   append_numbered({"e1"});
   CHECK(kinds("e1") == "queued");

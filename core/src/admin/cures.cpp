@@ -15,6 +15,8 @@ struct Cure {
 
 /// The first one that fits is given.
 constexpr auto kCures = std::to_array<Cure>({
+    {{"the handler ", "running handler", "a handler blocks"}, "see the log of the service that has the handlers"},
+    {{"no handler for"}, "give the service a handler for that type, or for * to ignore all other types"},
     {{"can't start '"}, "install the program, or correct its path and permissions for the relay's user"},
     {{"not an allowed destination"}, "add it to the relay's allowed destinations, or give it another URL"},
     {{"subscribers are"}, "start the subscribers that its URL requires"},

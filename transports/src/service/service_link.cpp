@@ -48,7 +48,8 @@ CallAnswer answer_in(const ServiceMessage& message, bool is_final) {
   if (const std::string failure = message.text("failure"); !failure.empty()) {
     std::string reason = message.text("reason");
     std::replace(reason.begin(), reason.end(), '\n', ' ');
-    reason = reason.empty() ? "the handler failed" : printable_line(reason);
+    // Without these words, an exception such as "connection refused" would read as a fault of the relay.
+    reason = "the handler failed: " + printable_line(reason);
     answer.failure = failure == "reject" ? Outcome::rejected(reason) : Outcome::retry(reason);
   }
   return answer;
