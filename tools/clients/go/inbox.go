@@ -2,6 +2,8 @@ package waybill
 
 import "context"
 
+var consumerColumn = column{"consumer", 64, true}
+
 // Inbox records which events a consumer has handled. Get one from [NewInbox]; it is safe for concurrent use.
 type Inbox struct {
 	dialect Dialect
@@ -17,7 +19,7 @@ func NewInbox(dialect Dialect) *Inbox { return &Inbox{dialect, dialect.statement
 // It returns an [*InvalidEventError], [ErrNoTransaction], [ErrUnsupportedTransaction], [ErrNoTables], or the driver's
 // error unchanged.
 func (i *Inbox) ConsumeOnce(ctx context.Context, tx Executor, consumer, eventNo string) (bool, error) {
-	if fault := (column{"consumer", 64, true}).check(consumer); fault != nil {
+	if fault := consumerColumn.check(consumer); fault != nil {
 		return false, fault.of(eventNo)
 	}
 	if fault := columns[colNo].check(eventNo); fault != nil {

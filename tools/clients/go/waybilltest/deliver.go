@@ -8,11 +8,11 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"regexp"
 	"strings"
 	"time"
 
 	"waybill"
+	"waybill/internal/program"
 )
 
 // Options configure [Deliver].
@@ -23,10 +23,7 @@ type Options struct {
 	Timeout time.Duration
 }
 
-var (
-	inMemory   = regexp.MustCompile(":memory:|^memory:|mode=memory")
-	structured = map[string][]string{"Content-Type": {"application/cloudevents+json"}}
-)
+var structured = map[string][]string{"Content-Type": {"application/cloudevents+json"}}
 
 // Deliver delivers the events that are committed and due, and returns them in order. A later call does not repeat
 // them. The store is a store URL, or the path of an SQLite file. No configuration is read, so no event goes anywhere
@@ -34,8 +31,9 @@ var (
 //
 // Deliver returns an error if the program is missing, fails, or does not end in time.
 func Deliver(ctx context.Context, store string, options Options) ([]waybill.ReceivedEvent, error) {
-	if inMemory.MatchString(store) {
-		return nil, errors.New("waybill: the program cannot open a database in this process's memory; give the test a file")
+	store, err := program.StoreURL(store, "test")
+	if err != nil {
+		return nil, err
 	}
 	if options.Timeout < 0 {
 		return nil, errors.New("waybill: the timeout must not be negative")
@@ -44,7 +42,7 @@ func Deliver(ctx context.Context, store string, options Options) ([]waybill.Rece
 		options.Timeout = 30 * time.Second
 	}
 	if options.Program == "" {
-		options.Program = "waybill"
+		options.Program = program.Name
 	}
 	output, err := run(ctx, store, options)
 	if err != nil {
@@ -59,25 +57,6 @@ func Deliver(ctx context.Context, store string, options Options) ([]waybill.Rece
 		events = append(events, received...)
 	}
 	return events, nil
-}
-
-func storeURL(store string) string {
-	// What may be a connection string stays as it is, since the program hides passwords in a URL but not in a path.
-	if _, err := os.Stat(store); err != nil && strings.ContainsAny(store, ":=") {
-		return store
-	}
-	return "sqlite:" + strings.NewReplacer("%", "%25", "?", "%3F", "#", "%23").Replace(store)
-}
-
-// environment carries the store, because on the command line ps would show a password.
-func environment(store string) []string {
-	variables := []string{"WAYBILL_STORE=" + storeURL(store)}
-	for _, variable := range os.Environ() {
-		if !strings.HasPrefix(variable, "WAYBILL_") || strings.HasPrefix(variable, "WAYBILL_MYSQL_PASSWORD=") {
-			variables = append(variables, variable)
-		}
-	}
-	return variables
 }
 
 func run(ctx context.Context, store string, options Options) ([]byte, error) {
@@ -96,7 +75,9 @@ func run(ctx context.Context, store string, options Options) ([]byte, error) {
 	defer cancel()
 	command := exec.CommandContext(limited, options.Program,
 		"relay", "--to", "stdout:", "--drain", "--fail-on-dead", "--quiet")
-	command.Env, command.Stdout, command.Stderr = environment(store), files[0], files[1]
+	// On the command line, ps would show a password.
+	command.Env = append(program.Environment(), "WAYBILL_STORE="+store)
+	command.Stdout, command.Stderr = files[0], files[1]
 	err := command.Run()
 	if err == nil {
 		return os.ReadFile(files[0].Name())
@@ -110,8 +91,7 @@ func run(ctx context.Context, store string, options Options) ([]byte, error) {
 		return nil, fmt.Errorf("waybill relay did not end within %d ms; commit the test's transaction first, "+
 			"since an open one can block it%s", options.Timeout.Milliseconds(), said)
 	case command.Process == nil:
-		return nil, fmt.Errorf("waybill: cannot start '%s' (%w); unpack the tarball of a release and "+
-			"put waybill on the PATH, as docs/start/install.md describes", options.Program, err)
+		return nil, program.CannotStart(options.Program, err)
 	}
 	return nil, fmt.Errorf("waybill relay failed with status %d%s", command.ProcessState.ExitCode(), said)
 }

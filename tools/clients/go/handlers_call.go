@@ -1,0 +1,96 @@
+package waybill
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime/debug"
+	"sync/atomic"
+	"time"
+)
+
+// handlerCall runs the handlers for the events of one call. Only cancel may be called from another goroutine.
+type handlerCall struct {
+	*relayMessage
+	launch      *launch
+	interrupt   context.CancelFunc
+	handled     atomic.Int64
+	isCancelled atomic.Bool
+}
+
+// cancel returns the progress from before the interruption, so that it names the event that was running.
+func (c *handlerCall) cancel() callAnswer {
+	defer c.interrupt()
+	c.isCancelled.Store(true)
+	return c.answer("progress")
+}
+
+func (c *handlerCall) answer(kind string) callAnswer {
+	return callAnswer{Kind: kind, Call: c.Call, Handled: c.handled.Load()}
+}
+
+// run passes its result to a function, because after runtime.Goexit in a handler it cannot return.
+func (c *handlerCall) run(ctx context.Context, finish func(callAnswer)) {
+	var done callAnswer
+	defer func() {
+		// The value is nil after Goexit, and before Go 1.21 also after panic(nil).
+		if value := recover(); done.Kind == "" {
+			reason := fmt.Sprint("panic: ", value)
+			done = c.failed("retry", reason, reason+"\n"+string(debug.Stack()))
+		}
+		c.interrupt()
+		finish(done)
+	}()
+	err := c.handleAll(ctx)
+	if err == nil {
+		done = c.answer("done")
+		return
+	}
+	failure := "retry"
+	if errors.Is(err, ErrRejected) {
+		failure = "reject"
+	}
+	// Errors that carry a stack trace print it for %+v.
+	done = c.failed(failure, fmt.Sprint(err), fmt.Sprintf("%+v", err))
+}
+
+func (c *handlerCall) handleAll(ctx context.Context) error {
+	begin, slice := time.Now(), time.Duration(c.SliceMs*float64(time.Millisecond))
+	for i := range c.Events {
+		if c.isCancelled.Load() || ctx.Err() != nil || i > 0 && time.Since(begin) >= slice {
+			break
+		}
+		if err := c.handle(ctx, &c.Events[i]); err != nil {
+			return err
+		}
+		c.handled.Add(1)
+	}
+	return nil
+}
+
+func (c *handlerCall) handle(ctx context.Context, event *calledEvent) error {
+	handlers := c.launch.byType[event.Type]
+	if handlers == nil {
+		handlers = c.launch.byType["*"]
+	}
+	if handlers == nil {
+		return fmt.Errorf("the type '%s' has no handler", event.Type)
+	}
+	if c.launch.Trace != nil && event.traceParent != "" {
+		ctx = c.launch.Trace(ctx, Carrier{traceParent: event.traceParent, traceState: event.Attributes()[traceState]})
+	}
+	for _, handler := range handlers {
+		if err := handler(ctx, event.HandlerEvent); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *handlerCall) failed(failure, reason, details string) callAnswer {
+	done := c.answer("done")
+	done.Failure, done.Reason = failure, fmt.Sprintf("%.1000s", reason)
+	event := &c.Events[done.Handled]
+	c.launch.Logger.Warn(fmt.Sprintf("event %q: the handler failed in attempt %d: %s", event.No, event.Attempt, details))
+	return done
+}
