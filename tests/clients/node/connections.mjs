@@ -9,11 +9,17 @@ export const NATIVE = { sqlite: "better-sqlite3", mysql: "mysql2", postgres: "pg
 
 const EVERYWHERE = ["prisma", "drizzle", "kysely", "knex", "typeorm", "sequelize"];
 
-/** The drivers that meet the shared vectors. orms.test.mjs has some more. */
+/** The drivers that meet the shared vectors. */
 export const DRIVERS = {
   sqlite: [NATIVE.sqlite, "libsql", ...EVERYWHERE],
   mysql: [NATIVE.mysql, ...EVERYWHERE],
   postgres: [NATIVE.postgres, ...EVERYWHERE, "postgres.js"],
+};
+
+/** The further drivers of this folder's tests, for each kind of database. */
+export const MORE_DRIVERS = {
+  sqlite: ["knex on sqlite3"], mariadb: ["sequelize on mariadb"], mysql: [],
+  postgres: ["postgres.js 4", "drizzle on postgres.js"],
 };
 
 const withPlainTransactions = (connection, begin = () => connection.run("BEGIN")) => ({

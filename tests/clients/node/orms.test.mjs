@@ -2,14 +2,10 @@
 import assert from "node:assert/strict";
 import { CompiledQuery } from "kysely";
 import { RawJson, viaSequelize, viaTypeOrm } from "waybill";
-import { DRIVERS } from "./connections.mjs";
+import { DRIVERS, MORE_DRIVERS } from "./connections.mjs";
 import { ORMS } from "./orms.mjs";
 import { onEachDatabase, paid } from "./support.mjs";
 
-const MORE = {
-  sqlite: ["knex on sqlite3"], mariadb: ["sequelize on mariadb"], mysql: [],
-  postgres: ["postgres.js 4", "drizzle on postgres.js"],
-};
 const NO_TRANSACTION = { name: "WaybillError", code: "no_transaction" };
 const statusesOf = (results) => results.map(({ status, field }) => field ?? status);
 
@@ -193,7 +189,7 @@ onEachDatabase(async (database, check) => {
   const plain = await open();
   await plain.run("CREATE TABLE locks (id integer PRIMARY KEY)");
   const orms = new Map();
-  for (const name of [...DRIVERS[dialect], ...MORE[kind]]) if (name in ORMS) orms.set(name, await open(name));
+  for (const name of [...DRIVERS[dialect], ...MORE_DRIVERS[kind]]) if (name in ORMS) orms.set(name, await open(name));
   for (const [name, db] of orms) await checkOrm(name, db, database, check);
   await checkSpecialCases(orms, database, check);
   if (dialect !== "sqlite") await (dialect === "mysql" ? checkMysql : checkPostgres)(database, check);

@@ -32,7 +32,7 @@ export async function inFolder(work) {
   }
 }
 
-async function withTables(url, work) {
+async function withTables(url, work, firstDriver) {
   const dialect = dialectOf(url);
   const opened = [];
   const open = async (driver = NATIVE[dialect], options = {}) => {
@@ -40,7 +40,7 @@ async function withTables(url, work) {
     return opened.at(-1);
   };
   try {
-    const first = await open();
+    const first = await open(firstDriver);
     const kind = await kindOf(url);
     for (const statement of schemaStatements(kind)) await first.run(statement);
     await work({ url, dialect, kind, open, outbox: OUTBOXES[dialect]() });
@@ -50,8 +50,8 @@ async function withTables(url, work) {
 }
 
 /** Runs `work` on a new database with Waybill's tables. `server` is a URL, or `sqlite:` for a file. */
-async function withDatabase(server, work) {
-  if (server === "sqlite:") return inFolder((folder) => withTables(`sqlite:${folder}/orders.db`, work));
+export async function withDatabase(server, work, sqliteDriver) {
+  if (server === "sqlite:") return inFolder((folder) => withTables(`sqlite:${folder}/orders.db`, work, sqliteDriver));
   const name = `waybill_node_${randomUUID().slice(0, 8)}`;
   const admin = await connect(NATIVE[dialectOf(server)], server);
   try {

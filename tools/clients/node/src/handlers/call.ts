@@ -1,0 +1,115 @@
+// Runs the handlers for the events of one call.
+import { performance } from "node:perf_hooks";
+import { inspect } from "node:util";
+import { aboutEvent } from "../errors";
+import { inTrace } from "../trace";
+import { type Handler, type HandlerEvent, isPromise, RejectedEventError } from "./event";
+import type { Log } from "./log";
+import type { CallMessage, EventItems } from "./messages";
+
+export type HandlersByType = ReadonlyMap<string, readonly Handler[]>;
+
+/** The attributes and the signal would each cost more than all the rest, so they are made on demand. */
+class CalledEvent implements HandlerEvent {
+  no: string;
+  type: string;
+  source: string;
+  aggregate: [string, string];
+  topic: string | null;
+  contentType: string;
+  attempt: number;
+  body: Buffer;
+  json = (): unknown => JSON.parse(this.body.toString());
+  readonly #attributesText: () => string;
+  #attributes: Record<string, string> | undefined;
+  #controller: AbortController | undefined;
+
+  constructor(items: EventItems, bytes: Buffer, start: number) {
+    const [no, type, source, aggregateType, aggregateId, topic, contentType, attempt, , before, size] = items;
+    this.no = no;
+    this.type = type;
+    this.source = source;
+    this.aggregate = [aggregateType, aggregateId];
+    this.topic = topic;
+    this.contentType = contentType;
+    this.attempt = attempt;
+    this.body = bytes.subarray(start + before, start + before + size);
+    this.#attributesText = () => bytes.toString("utf8", start, start + before);
+  }
+
+  get attributes(): Record<string, string> {
+    return (this.#attributes ??= JSON.parse(this.#attributesText()) as Record<string, string>);
+  }
+
+  get signal(): AbortSignal {
+    return (this.#controller ??= new AbortController()).signal;
+  }
+
+  static abort(event: CalledEvent): void {
+    (event.#controller ??= new AbortController()).abort();
+  }
+}
+
+interface Failure {
+  failure: "retry" | "reject";
+  reason: string;
+}
+
+export class Call {
+  handled = 0;
+  #isCancelled = false;
+  #current: CalledEvent | undefined;
+
+  constructor(private readonly message: CallMessage, private readonly bytes: Buffer) {}
+
+  cancel(): void {
+    this.#isCancelled = true;
+    if (this.#current) CalledEvent.abort(this.#current);
+  }
+
+  /** Never rejects. */
+  async run(byType: HandlersByType, log: Log): Promise<Failure | undefined> {
+    const end = performance.now() + this.message.slice_ms;
+    let start = 0;
+    try {
+      for (const items of this.message.events) {
+        if (this.#isCancelled || (this.handled > 0 && performance.now() >= end)) break;
+        const { 8: traceparent, 9: attributesBytes, 10: bodyBytes } = items;
+        const event = (this.#current = new CalledEvent(items, this.bytes, start));
+        start += attributesBytes + bodyBytes;
+        const handlers = byType.get(event.type) ?? byType.get("*");
+        if (!handlers) throw new Error(`the type '${event.type}' has no handler`);
+        for (const handler of handlers) {
+          const result = inTrace(traceparent, () => event.attributes.tracestate, () => begun(handler(event)));
+          if (result) await (result as Promise<unknown>);
+        }
+        this.handled++;
+      }
+      return undefined;
+    } catch (error) {
+      const { details, ...failure } = describe(error);
+      const what = failure.failure === "reject" ? "rejected it" : `failed in attempt ${this.#current?.attempt}`;
+      log("warn", `${aboutEvent(this.#current?.no)}the handler ${what}: ${details}`);
+      return failure;
+    }
+  }
+}
+
+/** An ORM's query runs only when it is awaited, which has to happen within the event's trace. */
+const begun = (result: unknown) => (isPromise(result) ? Promise.resolve(result) : undefined);
+
+const MAX_REASON = 1000;
+
+function describe(error: unknown): Failure & { details: string } {
+  try {
+    const details = inspect(error);
+    const { name = "Error", message } = Object(error) as Partial<Error>;
+    const text = typeof message === "string" ? `${name}: ${message}` : details;
+    // JSON.stringify would write half a surrogate pair as an escape that is not Unicode.
+    const reason = text.slice(0, MAX_REASON).replace(/\p{Cs}/gu, "\ufffd");
+    return { failure: error instanceof RejectedEventError ? "reject" : "retry", reason, details };
+  } catch {
+    const reason = "the handler threw a value that cannot be shown";
+    return { failure: "retry", reason, details: reason };
+  }
+}

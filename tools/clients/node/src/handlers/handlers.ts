@@ -1,0 +1,128 @@
+import { environment, findProgram, positiveInt32, storeUrl } from "../program";
+import type { Handler, HandlerEvent } from "./event";
+import type { Inbox } from "./inbox";
+import { logTo } from "./log";
+import type { Report } from "./messages";
+import type { HandlersOptions, HandlersStatus } from "./options";
+import type { Launch } from "./relay";
+import { Supervisor } from "./supervisor";
+
+type Types = string | readonly string[];
+type InboxHandler<Transaction> = (event: HandlerEvent, transaction: Transaction) => unknown;
+
+const running = new Set<Handlers>();
+
+/** Calls functions of this process for the events of one table. It runs the real relay as a child process. */
+export class Handlers {
+  private readonly stopTimeoutMs: number;
+  private readonly byType = new Map<string, Handler[]>();
+  private readonly typesByInbox = new Map<string, string[]>();
+  private supervisor: Supervisor | undefined;
+
+  constructor(private readonly options: HandlersOptions) {
+    if (typeof options?.store !== "string" || !options.store) throw new TypeError("store must be a URL or a path");
+    this.stopTimeoutMs = positiveInt32("stopTimeoutMs", options.stopTimeoutMs ?? 30_000);
+    for (const name of ["concurrency", "timeoutMs"] as const) positiveInt32(name, options[name] ?? 1);
+  }
+
+  /** Adds a handler, before the start. The type `*` stands for all types that have no handler of their own. */
+  on(types: Types, handler: Handler): this;
+  /** Adds a handler that runs in one transaction with the inbox, so that its work in that database is done once. */
+  on<Transaction>(types: Types, inbox: Inbox<Transaction>, handler: InboxHandler<Transaction>): this;
+  on(types: Types, ...rest: [Handler] | [Inbox<unknown>, InboxHandler<unknown>]): this {
+    if (running.has(this)) throw new Error("add handlers before start()");
+    const list = [...new Set([types].flat())];
+    if (list.length === 0 || list.some((type) => typeof type !== "string" || !type)) {
+      throw new TypeError("a handler needs an event type, or a list of them");
+    }
+    if (typeof rest.at(-1) !== "function") throw new TypeError("the last argument of on() must be a function");
+    const handler = rest.length === 1 ? rest[0] : rest[0].wrap(rest[1]);
+    if (rest.length === 2) this.reserveInbox(rest[0].name, list);
+    for (const type of list) this.byType.set(type, [...(this.byType.get(type) ?? []), handler]);
+    return this;
+  }
+
+  /**
+   * Starts the relay, and resolves when it is ready or `stop` has ended it. From then on, a relay that dies is
+   * replaced. The relay does not keep this process alive.
+   * @throws WaybillError with the code `relay` if the program is missing, or ends before it is ready.
+   */
+  async start(): Promise<void> {
+    await keepingAlive(this.supervise().started);
+  }
+
+  /** Starts as `start` does, and keeps this process alive until `stop`. It is for a process that only handles. */
+  async run(): Promise<void> {
+    const { started, finished } = this.supervise();
+    await keepingAlive(started.then(() => finished));
+  }
+
+  /**
+   * Lets the running handlers finish, and resolves when the relay has ended. It may be called at any time. A handler
+   * must not await it, or it waits for itself until the relay gives that handler up.
+   */
+  async stop(): Promise<void> {
+    await keepingAlive(this.supervisor?.stop(this.stopTimeoutMs));
+  }
+
+  /** Asks the relay whether events arrive, and waits at most `timeoutMs` for its answer. */
+  async status({ timeoutMs = 5000 } = {}): Promise<HandlersStatus> {
+    positiveInt32("timeoutMs", timeoutMs);
+    const report: Report = this.supervisor && running.has(this) ? await this.supervisor.report(timeoutMs) :
+      { state: "critical", summary: "the handlers are not running" };
+    const { state, summary, backlog = null, dead = null, delivered = 0, retried = 0, rejected = 0 } = report;
+    return {
+      state, summary, backlog, dead, oldestSeconds: report.oldest_seconds ?? null, delivered, retried, rejected,
+      restarts: this.supervisor?.restarts ?? 0,
+    };
+  }
+
+  private reserveInbox(name: string, types: string[]): void {
+    const taken = this.typesByInbox.get(name) ?? [];
+    const shared = types.find((type) => taken.includes(type));
+    if (shared) throw sharedInbox(name, `the type '${shared}'`);
+    this.typesByInbox.set(name, [...taken, ...types]);
+  }
+
+  private supervise(): Supervisor {
+    if (running.has(this)) throw new Error("the handlers are running already");
+    if (this.byType.size === 0) throw new Error("there is no handler; add one with on()");
+    for (const other of running) {
+      const name = [...this.typesByInbox.keys()].find((own) => other.typesByInbox.has(own));
+      if (name && tableOf(other.options) !== tableOf(this.options)) throw sharedInbox(name, "different tables");
+    }
+    this.supervisor = new Supervisor(launchOf(this.options, this.byType), () => running.delete(this));
+    running.add(this);
+    return this.supervisor;
+  }
+}
+
+const tableOf = ({ table }: HandlersOptions) => table || "biz_outbox_event";
+
+function sharedInbox(name: string, what: string): Error {
+  return new Error(`two handlers of ${what} have the inbox name '${name}', so one would hide events from the other`);
+}
+
+function launchOf(options: HandlersOptions, handlers: Launch["handlers"]): Launch {
+  const { user, password, table, match, concurrency, relayArguments = [] } = options;
+  const store = storeUrl(options.store, "service");
+  const start = JSON.stringify({
+    kind: "start", protocol: 1, store, types: [...handlers.keys()], user, password, table,
+    match, concurrency, store_options: options.storeOptions, create_tables: options.createTables,
+    timeout_ms: options.timeoutMs,
+  });
+  return {
+    program: findProgram(options.program), relayArguments: [...relayArguments], cwd: process.cwd(), env: environment(),
+    start, handlers, log: logTo(options.logger),
+  };
+}
+
+/** Node exits when it has only promises to wait for, and the relay's pipes are set not to count. */
+async function keepingAlive(promise: Promise<void> | undefined): Promise<void> {
+  const timer = setInterval(() => {}, 2 ** 30);
+  try {
+    await promise;
+  } finally {
+    clearInterval(timer);
+  }
+}
