@@ -30,6 +30,7 @@ option(WAYBILL_WITH_SERVE "Give the command its HTTP server: `serve`, the dashbo
 option(WAYBILL_WITH_SETUP "Give the command `setup`" ON)
 option(WAYBILL_WITH_BENCH "Give the command `bench`" ON)
 option(WAYBILL_WITH_SUBSCRIPTIONS "Build subscriptions, with the verbs `subscriptions` and `replay`" ON)
+option(WAYBILL_WITH_RECONCILE "Build the comparison with an inbox or a topic, and the verb `reconcile`" ON)
 option(WAYBILL_BUILD_COMMAND "Build the waybill command" ${PROJECT_IS_TOP_LEVEL})
 option(WAYBILL_WITH_MIMALLOC "Give the command the allocator mimalloc, if it is found" ON)
 option(WAYBILL_BUILD_TESTS "Build the tests" ${PROJECT_IS_TOP_LEVEL})

@@ -21,6 +21,9 @@ target_link_libraries(waybill_backends PUBLIC waybill::core)
 if(NOT (WAYBILL_WITH_SUBSCRIPTIONS OR WAYBILL_BUILD_TESTS))
   target_compile_definitions(waybill_backends PRIVATE WAYBILL_WITHOUT_SUBSCRIPTIONS=1)
 endif()
+if(NOT WAYBILL_WITH_RECONCILE)
+  target_compile_definitions(waybill_backends PRIVATE WAYBILL_WITHOUT_RECONCILE=1)
+endif()
 
 if(WAYBILL_WITH_SQLITE)
   if(NOT TARGET SQLiteCpp)  # an outer project may have built it
@@ -125,3 +128,6 @@ waybill_cold_sources(waybill_backends survey/ binlog_columns binlog_history binl
   _clock _upkeep /ages /queries adopted_copies adopted_delivery_key adopted_registration clock_watch mysql_store
   postgres_access postgres_sequences postgres_store remote_dump remote_locks remote_queries remote_sessions remote_table
   sqlite_drop_order stored_ages archive_columns mysql_application_table table_maker)
+if(WAYBILL_WITH_RECONCILE)
+  waybill_feature_sources(waybill_backends reconcile src/reconcile/event_walk.cpp src/reconcile/inbox_arrivals.cpp)
+endif()

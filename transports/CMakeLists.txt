@@ -152,3 +152,8 @@ endif()
 
 waybill_cold_sources(waybill_transports builtin confined/ connectors factory _group handler_relay options _place
   settings amqp_connection bearer_token doorkeeper kafka_client listener nats_connection store_origin survey)
+if(WAYBILL_WITH_RECONCILE AND WAYBILL_WITH_KAFKA)
+  waybill_feature_sources(waybill_transports reconcile src/reconcile/topic_arrivals.cpp src/reconcile/topic_scan.cpp)
+elseif(WAYBILL_WITH_RECONCILE)
+  waybill_feature_sources(waybill_transports reconcile src/reconcile/without_kafka.cpp)
+endif()

@@ -47,6 +47,27 @@ function(waybill_even_units name most)
   set_target_properties(${name} PROPERTIES UNITY_BUILD_BATCH_SIZE ${most})
 endfunction()
 
+# Makes the object library `part` of the further arguments, with the settings that the target has so far.
+function(waybill_objects_like name part)
+  add_library(${part} OBJECT ${ARGN})
+  waybill_target(${part})
+  foreach(property COMPILE_DEFINITIONS COMPILE_OPTIONS INCLUDE_DIRECTORIES LINK_LIBRARIES)
+    get_property(values TARGET ${name} PROPERTY ${property})
+    set_property(TARGET ${part} PROPERTY ${property} ${values})
+  endforeach()
+  get_property(folders TARGET ${name} PROPERTY INCLUDE_DIRECTORIES)
+  foreach(folder IN LISTS folders)
+    string(FIND "${folder}" "${PROJECT_SOURCE_DIR}" own)
+    if(own EQUAL -1)  # Our warnings are not for the headers of others.
+      target_include_directories(${part} SYSTEM PRIVATE "${folder}")
+    endif()
+  endforeach()
+  get_property(prerequisites TARGET ${name} PROPERTY MANUALLY_ADDED_DEPENDENCIES)
+  if(prerequisites)
+    add_dependencies(${part} ${prerequisites})
+  endif()
+endfunction()
+
 # The target's sources whose paths match one of the regular expressions do nothing for each event: they read options,
 # change schemas, or report. They are hardly optimised. The others become the object library NAME_hot, which is linked
 # first, because a linker keeps the first copy of each inline function. Call it when the target is complete.
@@ -61,29 +82,20 @@ function(waybill_cold_sources name)
       list(REMOVE_ITEM hot "${source}")
     endif()
   endforeach()
-  add_library(${name}_hot OBJECT ${hot})
-  waybill_target(${name}_hot)
-  foreach(property COMPILE_DEFINITIONS COMPILE_OPTIONS INCLUDE_DIRECTORIES LINK_LIBRARIES)
-    get_property(values TARGET ${name} PROPERTY ${property})
-    set_property(TARGET ${name}_hot PROPERTY ${property} ${values})
-  endforeach()
-  get_property(folders TARGET ${name} PROPERTY INCLUDE_DIRECTORIES)
-  foreach(folder IN LISTS folders)
-    string(FIND "${folder}" "${PROJECT_SOURCE_DIR}" own)
-    if(own EQUAL -1)  # Our warnings are not for the headers of others.
-      target_include_directories(${name}_hot SYSTEM PRIVATE "${folder}")
-    endif()
-  endforeach()
-  get_property(prerequisites TARGET ${name} PROPERTY MANUALLY_ADDED_DEPENDENCIES)
-  if(prerequisites)
-    add_dependencies(${name}_hot ${prerequisites})
-  endif()
+  waybill_objects_like(${name} ${name}_hot ${hot})
   target_compile_options(${name} PRIVATE $<$<CONFIG:Release>:-Og>)
   set_property(TARGET ${name} PROPERTY SOURCES $<TARGET_OBJECTS:${name}_hot> ${cold})
   get_target_property(batch ${name} UNITY_BUILD_BATCH_SIZE)
   waybill_even_units(${name}_hot ${batch})
   math(EXPR batch "${batch} * 2")  # Cold sources take less time each.
   waybill_even_units(${name} ${batch})
+endfunction()
+
+# Adds a feature's sources as a unit of their own, so that its switch does not regroup the target's other units. Call it
+# after waybill_cold_sources(); they are optimised like the cold ones.
+function(waybill_feature_sources name feature)
+  waybill_objects_like(${name} ${name}_${feature} ${ARGN})
+  target_sources(${name} PRIVATE $<TARGET_OBJECTS:${name}_${feature}>)
 endfunction()
 
 # Adds FOLDER/NAME.cpp for each name.

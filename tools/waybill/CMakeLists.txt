@@ -195,6 +195,10 @@ target_link_libraries(waybill_command PRIVATE
 # All verbs are cold: they leave the work for each event to the libraries, and CLI11 takes long to optimise.
 waybill_cold_sources(waybill_command config/ daemon/ handlers/ relay/ setup/ store/ subscriptions verbs/ main.cpp session.cpp
   "api/(audit|control|operate|pages|survey)" "output/(check_report|daily|finding_table|health_report|new_file|route_json)")
+if(WAYBILL_WITH_RECONCILE)
+  waybill_feature_sources(waybill_command reconcile verbs/reconcile.cpp)
+  target_compile_definitions(waybill_command PRIVATE WAYBILL_WITH_RECONCILE=1)
+endif()
 # As options they stand before the command's own objects, so that the optimised copies of inline functions are kept.
 foreach(library IN ITEMS core backends transports)
   target_link_options(waybill_command PRIVATE "$<$<CONFIG:Release>:$<TARGET_OBJECTS:waybill_${library}_hot>>")

@@ -70,6 +70,9 @@ constexpr auto kVerbs = std::to_array<Verb>({
     {kInspect, "who", "lists the running relays, and who holds leases", define_who},
     {kInspect, "check", "compares backlog, age and dead events with thresholds", define_check, {}, true},
     {kInspect, "doctor", "looks for what is wrong with a store", define_doctor, {}, true},
+#ifdef WAYBILL_WITH_RECONCILE
+    {kInspect, "reconcile", "finds delivered events that an inbox or a Kafka topic lacks", define_reconcile},
+#endif
     {kIntervene, "retry", "queues failed events again, with their attempts reset", define_retry},
     {kIntervene, "cancel", "cancels events, so that they are not delivered", define_cancel},
     {kIntervene, "send", "sends a scheduled event now, or a finished one again", define_send},
@@ -92,6 +95,7 @@ constexpr auto kVerbs = std::to_array<Verb>({
 constexpr auto kVerbSwitches = std::to_array<std::pair<std::string_view, std::string_view>>({
     {"setup", "WAYBILL_WITH_SETUP"},
     {"serve", "WAYBILL_WITH_SERVE"},
+    {"reconcile", "WAYBILL_WITH_RECONCILE"},
     {"bench", "WAYBILL_WITH_BENCH"},
     {"subscriptions", "WAYBILL_WITH_SUBSCRIPTIONS"},
     {"replay", "WAYBILL_WITH_SUBSCRIPTIONS"},

@@ -69,6 +69,7 @@ Action define_backup(CLI::App& app, Session& session);
 Action define_restore(CLI::App& app, Session& session);
 Action define_check(CLI::App& app, Session& session);
 Action define_doctor(CLI::App& app, Session& session);
+Action define_reconcile(CLI::App& app, Session& session);
 Action define_serve(CLI::App& app, Session& session);
 Action define_bench(CLI::App& app, Session& session);
 Action define_subscribe(CLI::App& app, Session& session);

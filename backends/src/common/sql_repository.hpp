@@ -17,6 +17,7 @@
 #include "common/times/stored_ages.hpp"
 #include "common/times/time_zone.hpp"
 #include "common/times/zone_watch.hpp"
+#include "reconcile/event_walk.hpp"
 #include "waybill/consuming_store.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/limits.hpp"
@@ -34,7 +35,13 @@ namespace waybill::backends {
 /// Queries run within read(), findings_of() within guarded(). scan_events() advances its page with each event, so that
 /// repeated work visits none twice. times_of() gets the mode of the opening; for roll_up(), see AuditSchedule.
 template <class Store>
-class SqlRepository final : public IEventRepository, public IOriginStore, public IConsumingStore, public IStoreCare {
+class SqlRepository final : public IEventRepository,
+#ifndef WAYBILL_WITHOUT_RECONCILE
+                            public detail::IEventWalk,
+#endif
+                            public IOriginStore,
+                            public IConsumingStore,
+                            public IStoreCare {
   static constexpr bool kCanDoze = requires(Store & store) { store.has_news(); };
 
  public:
@@ -276,6 +283,16 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
     else
       return IConsumingStore::room(payload_bytes);
   }
+
+#ifndef WAYBILL_WITHOUT_RECONCILE
+  void walk(const EventFilter& filter, const Visitor& visit) override {
+    walk_events(store_, filter, [&](std::span<Event> events) {
+      times_->put_in_units(events);
+      visit(events);
+    });
+  }
+  std::optional<Timestamp> oldest_archived() override { return oldest_in_archive(store_); }
+#endif
 
  private:
   std::vector<Event> in_units(std::vector<Event> events) {

@@ -12,7 +12,6 @@
 
 namespace waybill {
 namespace survey {
-namespace {
 
 std::unique_ptr<ISurveyed> connect_for_survey(const Url& url, [[maybe_unused]] const OpenContext& context) {
 #ifdef WAYBILL_WITH_SQLITE
@@ -27,6 +26,8 @@ std::unique_ptr<ISurveyed> connect_for_survey(const Url& url, [[maybe_unused]] c
   throw ConfigError("'" + url.redacted() +
                     "' is no database that an application writes to; name one, such as sqlite:events.db");
 }
+
+namespace {
 
 /// What was seen of the database's log.
 struct LogSurvey {

@@ -37,6 +37,8 @@ class ISurveyed {
   [[nodiscard]] virtual bool needs_init(const Url& url, const OpenContext& context) = 0;
 };
 
+/// Calls the one of the functions below that suits the URL. Throws ConfigError if none does.
+[[nodiscard]] std::unique_ptr<ISurveyed> connect_for_survey(const Url& url, const OpenContext& context);
 /// Each is defined if its store is built. They throw as opening that store does.
 [[nodiscard]] std::unique_ptr<ISurveyed> surveyed_sqlite(const Url& url, const OpenContext& context);
 [[nodiscard]] std::unique_ptr<ISurveyed> surveyed_mysql(const Url& url, const OpenContext& context);

@@ -261,6 +261,21 @@ std::vector<AttemptWithId> attempts_in_history(IEventRepository& store, std::str
   });
 }
 
+std::map<Id, Timestamp> delivery_times(IEventRepository& store, std::string_view name) {
+  std::map<Id, Timestamp> times;
+  Catalog catalog;
+  read_txn(store, catalog, [&](Transaction& txn) {
+    for_each_history_line(txn, txn.catalog.get(name).id, [&](const HistoryLine& line, std::string_view /*text*/) {
+      if (line.result != AttemptResult::delivered) return;
+      line.for_each_event([&](Id id, std::string_view /*letters*/) {
+        times[id] = std::max(times[id], line.time);
+        return true;
+      });
+    });
+  });
+  return times;
+}
+
 void erase_history(Tables& tables, Id subscription) {
   for (std::size_t ring = 0; ring < kHistoryRings; ++ring)
     tables.erase_history_pages(subscription, pages_of_ring(ring));

@@ -45,6 +45,8 @@ class BatchHistory {
 using AttemptWithId = std::pair<RecentAttempt, Id>;
 /// Returns an attempt for each line of the history, in no order. Throws StorageError `invalid` for an unknown name.
 [[nodiscard]] std::vector<AttemptWithId> attempts_in_history(IEventRepository& store, std::string_view name);
+/// Returns the time of the last successful delivery of each event that the history remembers.
+[[nodiscard]] std::map<Id, Timestamp> delivery_times(IEventRepository& store, std::string_view name);
 /// Erases all pages of a subscription that is being removed.
 void erase_history(Tables& tables, Id subscription);
 

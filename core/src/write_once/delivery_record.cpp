@@ -104,6 +104,10 @@ std::vector<RecordName> pending_record_names(IEventRepository& store) {
   return pending;
 }
 
+Record read_record(IEventRepository& store, const RecordName& name) {
+  return parse_record(name, store.note(name.text).value_or(""));
+}
+
 Record load_record(IEventRepository& store, const RecordName& name) {
   const std::optional<std::string> text = store.note(name.text);
   Record record = parse_record(name, text.value_or(""));
@@ -149,7 +153,7 @@ std::optional<Timestamp> recorded_delivery(IEventRepository& store, const Event&
   if (!is_new_event(event)) return std::nullopt;
   for (const write_once::RecordName& name : write_once::record_names(store)) {
     if (name.first.id > event.id) continue;
-    for (const Completion& one : write_once::parse_record(name, store.note(name.text).value_or("")))
+    for (const Completion& one : write_once::read_record(store, name))
       if (one.id == event.id && one.fingerprint == fingerprint_of_number(event.event_no, event.version))
         return one.delivered;
   }

@@ -30,6 +30,8 @@ void save_record(IEventRepository& store, const Record& record);
 [[nodiscard]] std::vector<RecordName> record_names(IEventRepository& store);
 /// Leaves out the records whose rows somebody else has finished.
 [[nodiscard]] std::vector<RecordName> pending_record_names(IEventRepository& store);
+/// Returns no events if the record is gone or can't be read. It writes nothing.
+[[nodiscard]] Record read_record(IEventRepository& store, const RecordName& name);
 /// Returns no events if the record is gone. One that can't be read is erased, so that its events are delivered again.
 [[nodiscard]] Record load_record(IEventRepository& store, const RecordName& name);
 

@@ -38,6 +38,8 @@ struct KafkaApi {
   WAYBILL_IMPORT(rd_kafka_ConfigResource_destroy);
   WAYBILL_IMPORT(rd_kafka_ConfigResource_new);
   WAYBILL_IMPORT(rd_kafka_consume_queue);
+  WAYBILL_IMPORT(rd_kafka_consume_start_queue);
+  WAYBILL_IMPORT(rd_kafka_consume_stop);
   WAYBILL_IMPORT(rd_kafka_consumer_close_queue);
   WAYBILL_IMPORT(rd_kafka_consumer_closed);
   WAYBILL_IMPORT(rd_kafka_consumer_poll);

@@ -19,6 +19,10 @@ std::string sasl_mechanism(std::string name) {
   return name;
 }
 
+std::string bytes_at(const void* data, std::size_t size) {
+  return data == nullptr ? std::string{} : std::string{static_cast<const char*>(data), size};
+}
+
 }  // namespace
 
 KafkaClient::~KafkaClient() {
@@ -173,6 +177,21 @@ std::string KafkaClient::cluster_setting(rd_kafka_ResourceType_t type, const std
         value != nullptr && api_.rd_kafka_ConfigEntry_name(entry) == name)
       return value;
   return {};
+}
+
+Message KafkaClient::content_of(const rd_kafka_message_t& record) const {
+  Message message{.topic = api_.rd_kafka_topic_name(record.rkt),
+                  .key = bytes_at(record.key, record.key_len),
+                  .body = bytes_at(record.payload, record.len)};
+  rd_kafka_headers_t* headers = nullptr;
+  if (api_.rd_kafka_message_headers(&record, &headers) != RD_KAFKA_RESP_ERR_NO_ERROR) return message;
+  const char* name = nullptr;
+  const void* value = nullptr;
+  std::size_t size = 0;
+  while (api_.rd_kafka_header_get_all(headers, message.headers.size(), &name, &value, &size) ==
+         RD_KAFKA_RESP_ERR_NO_ERROR)
+    message.headers.emplace_back(name, bytes_at(value, size));
+  return message;
 }
 
 void KafkaClient::require_alive() const {

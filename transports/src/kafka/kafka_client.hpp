@@ -28,6 +28,7 @@ class KafkaClient {
 
   /// Returns a configuration with the addresses, TLS and login of the settings, and what the URL passes on.
   [[nodiscard]] KafkaOwned<rd_kafka_conf_t> configuration(const KafkaProperties& own);
+  static void set(rd_kafka_conf_t* conf, const KafkaProperties& properties);
   [[nodiscard]] std::string property(const rd_kafka_conf_t* conf, const char* name) const;
   /// Returns when a broker has answered. Throws TransportError.
   void connect(rd_kafka_type_t type, KafkaOwned<rd_kafka_conf_t> conf);
@@ -38,6 +39,8 @@ class KafkaClient {
   /// Returns a setting of a topic or a broker, or "" if the cluster does not tell it soon, or not to this user.
   [[nodiscard]] std::string cluster_setting(rd_kafka_ResourceType_t type, const std::string& owner,
                                             std::string_view name) const;
+  /// Returns a record's topic, key, headers and body.
+  [[nodiscard]] Message content_of(const rd_kafka_message_t& record) const;
   /// Throws TransportError if this instance will never work again.
   void require_alive() const;
 
@@ -48,7 +51,6 @@ class KafkaClient {
   bool all_down_{false};  ///< All brokers were down at some time since it was reset.
 
  private:
-  static void set(rd_kafka_conf_t* conf, const KafkaProperties& properties);
   void create(rd_kafka_type_t type, KafkaOwned<rd_kafka_conf_t> conf);
   void set_login(rd_kafka_conf_t* conf);
   static void on_token_due(rd_kafka_t* handle, const char* config, void* opaque);

@@ -24,10 +24,6 @@ constexpr std::chrono::milliseconds kSurveyInterval{3'000};
 /// Nobody deletes a topic, makes it anew and fills it within this time.
 constexpr std::chrono::milliseconds kTooShortForNewTopic{100};
 
-std::string bytes_at(const void* data, std::size_t size) {
-  return data == nullptr ? std::string{} : std::string{static_cast<const char*>(data), size};
-}
-
 /// Returns 32-bit FNV-1a, which must be the same in every build. It is the low half of the wider arithmetic.
 std::string digest_of(const Message& message) {
   constexpr std::uint32_t kBasis = 2166136261U, kPrime = 16777619U;
@@ -387,21 +383,11 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
   [[nodiscard]] std::string silence() const { return "its leader does not answer within " + format_duration(timeout_); }
 
   [[nodiscard]] Message message_of(const rd_kafka_message_t& record) const {
+    Message message = content_of(record);
     // The id includes the time, because a recreated topic counts from zero again.
-    Message message{.topic = api_.rd_kafka_topic_name(record.rkt),
-                    .key = bytes_at(record.key, record.key_len),
-                    .id = std::to_string(record.partition) + '-' + std::to_string(record.offset) + '-' +
-                          std::to_string(api_.rd_kafka_message_timestamp(&record, nullptr)),
-                    .body = bytes_at(record.payload, record.len)};
+    message.id = std::to_string(record.partition) + '-' + std::to_string(record.offset) + '-' +
+                 std::to_string(api_.rd_kafka_message_timestamp(&record, nullptr));
     message.position = message.id + '-' + digest_of(message);  // a producer may give every record the same time
-    rd_kafka_headers_t* headers = nullptr;
-    if (api_.rd_kafka_message_headers(&record, &headers) != RD_KAFKA_RESP_ERR_NO_ERROR) return message;
-    const char* name = nullptr;
-    const void* value = nullptr;
-    std::size_t size = 0;
-    while (api_.rd_kafka_header_get_all(headers, message.headers.size(), &name, &value, &size) ==
-           RD_KAFKA_RESP_ERR_NO_ERROR)
-      message.headers.emplace_back(name, bytes_at(value, size));
     return message;
   }
 

@@ -1,0 +1,102 @@
+#include "waybill/backends/inbox_arrivals.hpp"
+
+#include "common/text_lists.hpp"
+#include "survey/surveyed.hpp"
+#include "waybill/detail/wording.hpp"
+#include "waybill/wait.hpp"
+
+namespace waybill::backends {
+namespace {
+
+// These texts are not in sql/, whose statements are part of every build.
+constexpr std::string_view kInboxAmong =
+    "SELECT event_no FROM biz_event_inbox WHERE event_no IN ({places}) AND consumer = ?";
+/// For an IN list, PostgreSQL reads all rows of a consumer that its statistics do not know yet.
+constexpr std::string_view kInboxEach = R"(SELECT wanted FROM unnest(ARRAY[{places}]::text[]) AS wanted,
+    LATERAL (SELECT 1 FROM biz_event_inbox WHERE event_no = wanted AND consumer = ? LIMIT 1) AS found)";
+constexpr std::string_view kInboxAny =
+    "SELECT event_no FROM biz_event_inbox WHERE consumer = ? ORDER BY event_no LIMIT 1";
+constexpr std::string_view kInboxNextConsumer =
+    "SELECT consumer FROM biz_event_inbox WHERE consumer > ? ORDER BY consumer LIMIT 1";
+constexpr std::string_view kInboxOldest =
+    "SELECT /* report */ consume_time FROM biz_event_inbox WHERE consumer = ? ORDER BY consume_time LIMIT 1";
+
+/// Two databases are in use, so an error has to say which one it is about.
+template <class Work>
+auto asking_inbox(Work work) {
+  try {
+    return work();
+  } catch (const StorageError& error) {
+    throw StorageError(error.code(), std::string{"the inbox: "} + error.what());
+  }
+}
+
+class InboxArrivals final : public IArrivals {
+ public:
+  InboxArrivals(const Url& url, std::string consumer) : consumer_(std::move(consumer)) {
+    OpenContext context;
+    context.mode = OpenMode::read_only;
+    database_ = survey::connect_for_survey(url, context);
+    Statements& statements = database_->statements();
+    if (!statements.driver().has_table(statements, "biz_event_inbox"))
+      throw ConfigError("'" + url.redacted() + "' has no table biz_event_inbox that can be read");
+    if (!first_text(statements.get(kInboxAny).add(consumer_)))
+      throw ConfigError("the inbox has no row of the consumer '" + consumer_ + "'; " + advice());
+    lookup_ = render_sql(url.scheme.starts_with("postgres") ? kInboxEach : kInboxAmong,
+                         {{"places", list_of(std::vector<std::string>(kMostPlaces, "?"))}});
+  }
+
+  std::vector<bool> contains(std::span<const std::string> numbers) override {
+    std::vector<bool> found;
+    in_parts(numbers, [&](std::span<const std::string> part) {
+      std::vector<std::string> rows = asking_inbox([&] { return rows_among(part); });
+      std::sort(rows.begin(), rows.end());
+      for (const std::string& number : part) found.push_back(std::binary_search(rows.begin(), rows.end(), number));
+    });
+    return found;
+  }
+
+  // Users delete old rows with SQL of their own, so nothing records a purge. It has not come past the oldest row.
+  Coverage coverage() override {
+    const std::optional<Timestamp> oldest =
+        asking_inbox([&] { return first_time(database_->statements().get(kInboxOldest).add(consumer_)); });
+    // In SQLite, a text or a number of seconds reads as a time in 1970.
+    if (!oldest || *oldest < kEarliestSetClock)
+      return {Timestamp::max(), "the inbox's consume_time does not tell whether it has deleted old rows"};
+    return {oldest, "the inbox may have deleted rows before its oldest, of " + format_short(*oldest) + " UTC"};
+  }
+
+ private:
+  std::vector<std::string> rows_among(std::span<const std::string> numbers) {
+    Statement& rows = database_->statements().get(lookup_);
+    for (std::size_t at = 0; at < kMostPlaces; ++at) rows.add(numbers[std::min(at, numbers.size() - 1)]);
+    return texts_of(rows.add(consumer_));
+  }
+
+  std::string advice() {
+    constexpr std::size_t kMostNames = 50;
+    std::vector<std::string> names;
+    for (std::string last; names.size() < kMostNames; last = names.back()) {
+      std::optional<std::string> next = first_text(database_->statements().get(kInboxNextConsumer).add(last));
+      if (!next) break;
+      names.push_back(std::move(*next));
+    }
+    return names.empty() ? "it is empty" : name_advice(consumer_, names);
+  }
+
+  std::string consumer_;
+  std::string lookup_;  ///< The statement takes kMostPlaces numbers and the consumer.
+  std::unique_ptr<survey::ISurveyed> database_;
+};
+
+}  // namespace
+}  // namespace waybill::backends
+
+namespace waybill {
+
+std::unique_ptr<IArrivals> open_inbox_arrivals(const Url& database, std::string consumer) {
+  return backends::asking_inbox(
+      [&] { return std::make_unique<backends::InboxArrivals>(database, std::move(consumer)); });
+}
+
+}  // namespace waybill

@@ -1,0 +1,25 @@
+#pragma once
+// What a SQL store supplies for reconcile(). This header is internal.
+
+#include <functional>
+#include <span>
+
+#include "waybill/event_filter.hpp"
+
+namespace waybill::detail {
+
+/// Reads what IEventQueries::query() leaves out too: the archive, and the rows of an existing table that have no id.
+/// A store's IStoreCare may implement it, with the same thread rule and errors.
+class IEventWalk {
+ public:
+  using Visitor = std::function<void(std::span<Event>)>;
+
+  virtual ~IEventWalk() = default;
+  /// Shows the events that match the filter's texts, times and retry count, in no order. They have their state, and
+  /// the texts of a Glance. One that is archived meanwhile may come twice. The visitor must not use the store.
+  virtual void walk(const EventFilter& filter, const Visitor& visit) = 0;
+  /// Returns the earliest time at which an event of the archive was finished.
+  [[nodiscard]] virtual std::optional<Timestamp> oldest_archived() = 0;
+};
+
+}  // namespace waybill::detail

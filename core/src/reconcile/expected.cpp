@@ -1,0 +1,165 @@
+#include "reconcile/expected.hpp"
+
+#include <algorithm>
+#include <array>
+#include <cstring>
+#include <deque>
+
+#include "admin/search.hpp"
+#include "subscriptions/deliveries.hpp"
+#include "subscriptions/history.hpp"
+#include "waybill/detail/event_walk.hpp"
+#include "waybill/detail/notes.hpp"
+#include "waybill/detail/route_commands.hpp"
+#include "waybill/fitted.hpp"
+#include "waybill/store_care.hpp"
+#include "write_once/delivery_record.hpp"
+
+namespace waybill::reconciling {
+namespace {
+
+using PackedNumbers = std::array<std::int64_t, 5>;
+
+detail::IEventWalk* walk_of(IEventRepository& store) { return dynamic_cast<detail::IEventWalk*>(store.care()); }
+
+void for_each_event(IEventRepository& store, const EventFilter& filter, const std::function<void(Event&)>& visit) {
+  const auto visit_all = [&](std::span<Event> events) {
+    for (Event& event : events) visit(event);
+  };
+  if (detail::IEventWalk* table = walk_of(store)) return table->walk(filter, visit_all);
+  for (Page page{kEventsAtOnce, false, {}, false};;) {
+    std::vector<Event> events = store.query(filter, page);
+    if (events.empty()) return;
+    page.after_id = events.back().id;
+    visit_all(events);
+  }
+}
+
+/// Holds write-once's delivery records, whose size WriteOnceOptions::most_unwritten bounds. Read them before the rows:
+/// a record is erased only when its rows are written, so no delivery is missed by both.
+class UnwrittenDeliveries {
+ public:
+  explicit UnwrittenDeliveries(IEventRepository& store) {
+    for (const write_once::RecordName& name : write_once::record_names(store))
+      for (const Completion& one : write_once::read_record(store, name))
+        entries_.push_back({{one.id, one.fingerprint}, one.delivered});
+    std::sort(entries_.begin(), entries_.end());
+  }
+
+  /// Gives the event the state that its row is going to get.
+  void apply(Event& event) const {
+    if (!is_new_event(event)) return;
+    const Key key{event.id, fingerprint_of_number(event.event_no, event.version)};
+    const auto found = std::lower_bound(entries_.begin(), entries_.end(), std::pair{key, Timestamp::min()});
+    if (found == entries_.end() || found->first != key) return;
+    event.publish_status = Status::succeeded;
+    event.published_time = found->second;
+  }
+
+ private:
+  using Key = std::pair<std::int64_t, std::uint32_t>;
+  std::deque<std::pair<Key, Timestamp>> entries_;
+};
+
+/// Returns the time from which the grace period runs. It is 0 for an existing table without times.
+Timestamp sent_time(const Event& event) {
+  if (event.publish_status != Status::succeeded)
+    return std::max(event.create_time, event.next_retry_time.value_or(event.create_time));
+  return event.published_time.value_or(
+      event.last_publish_time.value_or(std::max(event.create_time, event.update_time)));
+}
+
+class ExpectedReader {
+ public:
+  ExpectedReader(IEventRepository& store, const ReconcileRequest& request, detail::ExternalSort& by_number)
+      : store_(store), request_(request), by_number_(by_number) {}
+
+  std::uint64_t read_routed() {
+    const UnwrittenDeliveries unwritten(store_);
+    for_each_event(store_, request_.search.filter, [&](Event& event) {
+      unwritten.apply(event);
+      take(event);
+    });
+    return undelivered_;
+  }
+
+  std::uint64_t read_subscribed() {
+    Search search{request_.search.filter, {}, request_.search.subscription};
+    const Subscription subscription = require_subscription(store_, search.subscription);
+    detail::ExternalSort ids;
+    for_each_event(store_, subscribed::content_of(search.filter), [&](Event& event) {
+      if (!event.archived)
+        ids.add(std::to_string(event.id));
+      else if (subscription.wants.wants_kind(event))
+        take(event);
+    });
+    const auto times = subscribed::delivery_times(store_, search.subscription);
+    for (auto id = ids.next(); id;) {
+      std::vector<std::int64_t>& part = search.filter.ids.emplace();
+      for (; id && part.size() < kEventsAtOnce; id = ids.next()) part.push_back(std::stoll(id->first));
+      for (Event& event : admin::query_search(store_, search, {part.size(), false, {}, false})) {
+        if (const auto time = times.find(event.id); time != times.end()) event.published_time = time->second;
+        take(event);
+      }
+    }
+    return undelivered_;
+  }
+
+ private:
+  void take(const Event& event) {
+    if (event.publish_status == Status::cancelled || !request_.search.passes(glance_at(event))) return;
+    if (event.publish_status != Status::succeeded && !request_.include_undelivered) {
+      ++undelivered_;
+      return;
+    }
+    const Timestamp sent = sent_time(event);
+    // A create_time in a zone east of the store's lies after the delivery.
+    const Expected one{{event.id, event.event_no, event.event_type, sent, event.archived},
+                       std::min(event.create_time, sent)};
+    by_number_.add(truncate_with_hash(event.event_no), one.packed());
+  }
+
+  IEventRepository& store_;
+  const ReconcileRequest& request_;
+  detail::ExternalSort& by_number_;
+  std::uint64_t undelivered_{0};
+};
+
+}  // namespace
+
+std::string Expected::packed() const {
+  const PackedNumbers numbers{event.archived ? 0 : 1, event.id,
+                              event.time.value_or(Timestamp{}).time_since_epoch().count(),
+                              earliest.time_since_epoch().count(), std::ssize(event.event_no)};
+  std::string bytes(sizeof numbers, '\0');
+  std::memcpy(bytes.data(), numbers.data(), sizeof numbers);
+  return bytes.append(event.event_no).append(event.event_type);
+}
+
+Expected Expected::unpacked(std::string_view bytes) {
+  PackedNumbers numbers{};
+  std::memcpy(numbers.data(), bytes.data(), sizeof numbers);
+  bytes.remove_prefix(sizeof numbers);
+  const auto [is_live, id, sent, first, number_size] = numbers;
+  const auto size = static_cast<std::size_t>(number_size);
+  Expected one{{id, std::string{bytes.substr(0, size)}, std::string{bytes.substr(size)}, {}, is_live == 0},
+               Timestamp{Duration{first}}};
+  if (sent > 0) one.event.time = Timestamp{Duration{sent}};
+  return one;
+}
+
+std::uint64_t read_expected(IEventRepository& store, const ReconcileRequest& request, detail::ExternalSort& by_number) {
+  ExpectedReader reader(store, request, by_number);
+  return request.search.subscription.empty() ? reader.read_routed() : reader.read_subscribed();
+}
+
+// The note counts archived events as gone too. A purge takes those by age, so it has not come past the oldest one.
+std::optional<Timestamp> purged_until(IEventRepository& store) {
+  detail::IEventWalk* table = walk_of(store);
+  const std::optional<Timestamp> archived = table != nullptr ? table->oldest_archived() : std::nullopt;
+  const std::optional<Position> gone = parse_position(store.note(notes::kGone).value_or(""));
+  if (!gone) return archived;
+  return std::min(gone->time, archived.value_or(gone->time));
+}
+
+}  // namespace waybill::reconciling

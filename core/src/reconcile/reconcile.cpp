@@ -1,0 +1,198 @@
+// The expected events are sorted by number and looked up on the other side. Those that are absent are sorted by id, so
+// that they are sent again in their order, and are judged once the other side has said how far back it remembers.
+
+#include "waybill/reconcile.hpp"
+
+#include <set>
+
+#include "reconcile/expected.hpp"
+#include "waybill/detail/hash.hpp"
+#include "waybill/detail/route_commands.hpp"
+#include "waybill/detail/wording.hpp"
+#include "waybill/store_care.hpp"
+
+namespace waybill::reconciling {
+namespace {
+
+/// The clocks of the producer, the store and the other side may differ by so much.
+constexpr std::chrono::minutes kClockTolerance{5};
+
+void check_request(const ReconcileRequest& request) {
+  const EventFilter& filter = request.search.filter;
+  if (!filter.statuses.empty() || filter.dead || filter.due || filter.lease_expired || filter.ids)
+    throw ConfigError("a reconciliation can't select events by status or by id");
+  if (request.grace < Duration{0} || request.kept_for.value_or(Duration{0}) < Duration{0})
+    throw ConfigError("a reconciliation takes no negative duration");
+  if (request.send_again && request.include_undelivered)
+    throw ConfigError("only delivered events can be sent again; leave out --include-undelivered");
+}
+
+class Comparison {
+ public:
+  Comparison(IEventRepository& store, IArrivals& arrivals, const ReconcileRequest& request)
+      : store_(store), arrivals_(arrivals), request_(request), subscription_(request.search.subscription) {}
+
+  Reconciliation run() {
+    look_up();
+    judge_absent(coverage());
+    const bool is_purged = account_for_purge();
+    if (result_.arrived == 0) explain_no_arrival();
+    if (result_.missing > 0)
+      result_.verdict = Reconciliation::Verdict::missing;
+    else if (result_.arrived > 0 && result_.too_old == 0 && !is_purged)
+      result_.verdict = Reconciliation::Verdict::complete;
+    return std::move(result_);
+  }
+
+ private:
+  void look_up() {
+    detail::ExternalSort expected;
+    result_.undelivered = read_expected(store_, request_, expected);
+    for (auto entry = expected.next(); entry;) {
+      std::vector<std::string> numbers;
+      std::vector<std::string> events;
+      while (entry && numbers.size() < kEventsAtOnce) {
+        numbers.push_back(entry->first);
+        events.push_back(std::move(entry->second));
+        // An event that was archived during the walk was read twice.
+        while (entry && entry->first == numbers.back()) entry = expected.next();
+      }
+      const std::vector<bool> found = arrivals_.contains(numbers);
+      for (std::size_t at = 0; at < numbers.size(); ++at) {
+        if (found.at(at))
+          ++result_.arrived;
+        else
+          absent_.add(detail::hex_digits(static_cast<std::uint64_t>(Expected::unpacked(events[at]).event.id)),
+                      events[at]);
+      }
+    }
+  }
+
+  Coverage coverage() {
+    Coverage known = arrivals_.coverage();
+    result_.notes = known.notes;
+    if (!known.complete_from) return {};
+    if (request_.kept_for == Duration::max()) return known.has_deleted ? known : Coverage{};
+    if (request_.kept_for)
+      return {store_.now() - *request_.kept_for,
+              "the other side keeps only " + format_duration(*request_.kept_for) + "; --since leaves older events out"};
+    return {known.complete_from, known.reason + "; if you know how long it keeps them, say so with --kept-for"};
+  }
+
+  void judge_absent(const Coverage& known) {
+    std::uint64_t forgotten = 0;
+    std::uint64_t unattributed = 0;
+    while (const auto entry = absent_.next()) {
+      const Expected one = Expected::unpacked(entry->second);
+      if (one.event.time && request_.grace > Duration{0} && *one.event.time > start_ - request_.grace)
+        ++result_.too_recent;
+      else if (one.event.archived && !subscription_.empty())
+        ++unattributed;
+      else if (known.complete_from && std::max(one.earliest, Timestamp{}) - kClockTolerance < *known.complete_from)
+        ++forgotten;
+      else
+        report_missing(one.event);
+    }
+    send_batch();
+    result_.too_old = forgotten + unattributed;
+    note(forgotten, " can't be judged: " + known.reason);
+    note(unattributed, " can't be judged: the archive does not record which subscriptions got an event");
+    if (!request_.send_again) return;
+    note(archived_, " not sent again: the archive's events can't be sent");
+    note(result_.missing - archived_ - result_.sent_again,
+         " not sent again: " + (refusal_.empty() ? "changed meanwhile, or no longer wanted" : refusal_));
+  }
+
+  void report_missing(const MissingEvent& event) {
+    ++result_.missing;
+    if (request_.on_missing) request_.on_missing(event);
+    if (event.archived) ++archived_;
+    if (!request_.send_again || event.archived || !refusal_.empty()) return;
+    batch_.emplace(event.id, event.event_no);
+    if (batch_.size() == kEventsAtOnce) send_batch();
+  }
+
+  void send_batch() {
+    if (batch_.empty()) return;
+    ChangeRequest change{.again = true};
+    change.search.filter.statuses = {Status::succeeded};
+    std::vector<std::int64_t>& ids = change.search.filter.ids.emplace();
+    for (const auto& [id, number] : batch_) ids.push_back(id);
+    // After a purge, the id may belong to another event.
+    change.search.tests.emplace_back([this](const Glance& event) {
+      return batch_.contains({event.id, std::string{event.event_no}});
+    });
+    try {
+      result_.sent_again += subscription_.empty()
+                                ? send_events(store_, change).changed
+                                : replay_events(store_, require_subscription(store_, subscription_), change);
+    } catch (const StorageError& error) {
+      if (error.code() != ErrorCode::invalid) throw;
+      refusal_ = error.what();  // The caller still needs the list, to send them in another way.
+    }
+    batch_.clear();
+  }
+
+  /// Returns whether the store's records show that a purge has reached the period that was asked for.
+  bool account_for_purge() {
+    Stats stats;
+    if (IStoreCare* care = store_.care(); care == nullptr || !care->read_counters(stats)) {
+      stats = store_.stats({});
+      note(stats.archived, " not compared: this store's archive can't be listed");
+    }
+    result_.purged = stats.purged;
+    if (stats.purged == 0) return false;
+    const std::optional<Timestamp> until = purged_until(store_);
+    const std::optional<Timestamp>& since = request_.search.filter.created_from;
+    if (since && until && *until < *since) return false;
+    result_.notes.push_back(
+        "the store has purged " + counted(stats.purged, "event") + ", which can't be compared; " +
+        (until ? "none was delivered after " + format_short(*until) + " UTC" : "it has no record of their times"));
+    return since && until;
+  }
+
+  void explain_no_arrival() {
+    if (result_.missing + result_.too_old > 0)
+      result_.notes.emplace_back("none has arrived: is the other side meant to get these events, under these numbers?");
+    else if (result_.too_recent > 0)
+      result_.notes.push_back("nothing was judged: all events are within the --grace of " +
+                              format_duration(request_.grace));
+    else if (result_.undelivered > 0)
+      result_.notes.emplace_back(
+          "nothing was judged: no event is delivered; if another program sends them, add --include-undelivered");
+    else
+      result_.notes.emplace_back("nothing was judged: no event matches");
+  }
+
+  void note(std::uint64_t events, const std::string& text) {
+    if (events > 0) result_.notes.push_back(counted(events, "event") + text);
+  }
+
+  IEventRepository& store_;
+  IArrivals& arrivals_;
+  const ReconcileRequest& request_;
+  const std::string& subscription_;
+  Timestamp start_{store_.now()};
+  detail::ExternalSort absent_;
+  std::set<std::pair<std::int64_t, std::string>> batch_;  ///< These ids and numbers are about to be sent again.
+  std::uint64_t archived_{0};                             ///< So many of the missing events are in the archive.
+  std::string refusal_;                                   ///< Why the store sends nothing again.
+  Reconciliation result_;
+};
+
+}  // namespace
+}  // namespace waybill::reconciling
+
+namespace waybill {
+
+std::string_view to_string(Reconciliation::Verdict verdict) noexcept {
+  if (verdict == Reconciliation::Verdict::complete) return "complete";
+  return verdict == Reconciliation::Verdict::missing ? "missing" : "inconclusive";
+}
+
+Reconciliation reconcile(IEventRepository& store, IArrivals& arrivals, const ReconcileRequest& request) {
+  reconciling::check_request(request);
+  return reconciling::Comparison(store, arrivals, request).run();
+}
+
+}  // namespace waybill

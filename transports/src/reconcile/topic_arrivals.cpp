@@ -1,0 +1,99 @@
+#include "waybill/transports/topic_arrivals.hpp"
+
+#include "broker/message_template.hpp"
+#include "reconcile/topic_scan.hpp"
+#include "waybill/detail/external_sort.hpp"
+#include "waybill/detail/wording.hpp"
+#include "waybill/fitted.hpp"
+#include "waybill/transports/broker.hpp"
+#include "waybill/transports/message_mapping.hpp"
+
+namespace waybill::brokers {
+namespace {
+
+constexpr const char* kWhereNumberIs =
+    "say where it is with the URL's option accept=debezium, accept=minimal, number={header.NAME}, number={key} or "
+    "number={body.PATH}";
+
+Settings scan_settings(const Url& url) {
+  if (url.scheme != "kafka") throw ConfigError("'" + url.redacted() + "': only Kafka's topics can be compared");
+  for (const std::string option : {"group", "from"})
+    if (url.option(option) != nullptr)
+      throw ConfigError("the whole topic is read, without a group; leave out the option " + option);
+  Settings settings = settings_of(kafka_broker(), Role::consumer, url);
+  if (settings.options.text("accept") == "any" && settings.options.text("number").empty())
+    throw ConfigError(std::string{"accept=any finds no event number; "} + kWhereNumberIs);
+  return settings;
+}
+
+class TopicArrivals final : public IArrivals {
+ public:
+  explicit TopicArrivals(const Url& url) : settings_(scan_settings(url)), mapping_(kafka_broker(), url) {}
+
+  std::vector<bool> contains(std::span<const std::string> numbers) override {
+    if (scan_) read();
+    std::vector<bool> found;
+    for (const std::string& number : numbers) {
+      while (head_ && head_->first < number) head_ = numbers_.next();
+      found.push_back(head_ && head_->first == number);
+    }
+    return found;
+  }
+
+  Coverage coverage() override { return coverage_; }
+
+ private:
+  /// The topic is read after the store, so it has every record that the store knew to be delivered.
+  void read() {
+    std::uint64_t numberless = 0;
+    coverage_ = scan_->read([&](const Message& message) {
+      if (std::string number = number_of(message); !number.empty())
+        numbers_.add(std::move(number));
+      else
+        ++numberless;
+    });
+    scan_.reset();
+    head_ = numbers_.next();
+    if (numberless == 0) return;
+    const std::string text = "found no event number in " + counted(numberless, "record") + "; " + kWhereNumberIs;
+    if (!head_) throw ConfigError(text);
+    coverage_.notes.push_back(text);
+  }
+
+  /// A record that lacks what the URL names may be a CloudEvent, as in a topic whose sender was replaced.
+  [[nodiscard]] std::string number_of(const Message& message) const {
+    if (std::string number = mapped_number(message); !number.empty()) return number;
+    std::string number = binary_.fill(message, {});
+    if (number.empty() && content_type_of(kafka_broker().binding, message).starts_with("application/cloudevents"))
+      number = structured_.fill(message, message.body);
+    return truncate_with_hash(std::move(number));
+  }
+
+  [[nodiscard]] std::string mapped_number(const Message& message) const {
+    try {
+      return mapping_.takes_any() ? mapping_.event_of(message, {}).event_no : std::string{};
+    } catch (const InvalidEvent&) {
+      return {};
+    }
+  }
+
+  Settings settings_;
+  MessageMapping mapping_;
+  MessageTemplate binary_{"number", "{header.ce_waybillno|header.ce_id}"};
+  MessageTemplate structured_{"number", "{body.waybillno|body.id}"};
+  std::optional<TopicScan> scan_{std::in_place, settings_};
+  detail::ExternalSort numbers_;
+  std::optional<detail::ExternalSort::Entry> head_;
+  Coverage coverage_;
+};
+
+}  // namespace
+}  // namespace waybill::brokers
+
+namespace waybill {
+
+std::unique_ptr<IArrivals> open_topic_arrivals(const Url& topics) {
+  return std::make_unique<brokers::TopicArrivals>(topics);
+}
+
+}  // namespace waybill

@@ -1,0 +1,148 @@
+#include "reconcile/topic_scan.hpp"
+
+#include <set>
+
+#include "broker/client_support.hpp"
+#include "waybill/detail/text.hpp"
+#include "waybill/detail/wording.hpp"
+
+namespace waybill::brokers {
+namespace {
+
+std::string partition_text(const PartitionName& name) {
+  return "partition " + std::to_string(name.second) + " of topic '" + name.first + "'";
+}
+
+}  // namespace
+
+TopicScan::TopicScan(const Settings& settings) : KafkaClient(settings) {
+  auto conf = configuration({{"auto.offset.reset", "error"},
+                             {"enable.auto.commit", "false"},
+                             {"auto.commit.enable", "false"},
+                             {"enable.auto.offset.store", "false"},
+                             {"enable.partition.eof", "true"},
+                             {"fetch.wait.max.ms", "100"},
+                             {"fetch.max.bytes", "1048576"},
+                             {"max.partition.fetch.bytes", "131072"},
+                             {"queued.min.messages", "20000"},
+                             {"queued.max.messages.kbytes", "8192"}});
+  // These hold whatever the URL passes on.
+  set(conf.get(), {{"isolation.level", "read_committed"}, {"allow.auto.create.topics", "false"}});
+  connect(RD_KAFKA_CONSUMER, std::move(conf));
+  for (const std::string_view name : detail::split_at(',', settings.path)) add_topic(std::string{name});
+}
+
+TopicScan::~TopicScan() {
+  for (const auto& [name, partition] : partitions_)
+    if (partition.is_started) api_.rd_kafka_consume_stop(topics_.find(name.first)->second.get(), name.second);
+}
+
+void TopicScan::add_topic(const std::string& name) {
+  KafkaOwned<rd_kafka_topic_t> topic = topic_named(name);
+  if (!topic || name.empty()) throw ConfigError("'" + name + "' is not the name of a topic");
+  const Metadata cluster = metadata(topic.get());
+  for (const auto& found : elements(cluster->topics, cluster->topic_cnt)) {
+    if (found.err == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART) throw ConfigError("there is no topic '" + name + "'");
+    if (found.err != RD_KAFKA_RESP_ERR_NO_ERROR)
+      throw TransportError("topic '" + name + "': " + api_.rd_kafka_err2str(found.err));
+    for (const auto& partition : elements(found.partitions, found.partition_cnt)) partitions_[{name, partition.id}];
+  }
+  topics_.emplace(name, std::move(topic));
+}
+
+PartitionPlaces TopicScan::ask_for_starts() const {
+  std::vector<PartitionName> names;
+  names.reserve(partitions_.size());
+  for (const auto& [name, partition] : partitions_) names.push_back(name);
+  return GroupOffsets(handle_, {}, settings_.timeout).edges(names, false);
+}
+
+void TopicScan::start() {
+  const PartitionPlaces starts = ask_for_starts();
+  queue_.reset(api_.rd_kafka_queue_new(handle_));
+  for (auto& [name, partition] : partitions_) {
+    if (!starts.contains(name)) throw TransportError("can't find where " + partition_text(name) + " begins");
+    partition.first = partition.next = starts.at(name).next;
+    if (api_.rd_kafka_consume_start_queue(topics_.at(name.first).get(), name.second, partition.first, queue_.get()) !=
+        0)
+      throw TransportError("can't begin to read " + partition_text(name));
+    partition.is_started = true;
+  }
+}
+
+Coverage TopicScan::read(const Visitor& visit) {
+  start();
+  Countdown patience{settings_.timeout};
+  bool was_flowing = false;
+  for (std::size_t unfinished = partitions_.size(); unfinished > 0;) {
+    if (patience.over()) throw TransportError(stall());
+    const KafkaOwned<rd_kafka_message_t> record{api_.rd_kafka_consume_queue(queue_.get(), 20),
+                                                api_.rd_kafka_message_destroy};
+    if (!record) {
+      // Once its queue was full, the library stops fetching for a second, unless a request to the leader wakes it.
+      if (std::exchange(was_flowing, false)) (void)ask_for_starts();
+      api_.rd_kafka_poll(handle_, 0);
+      continue;
+    }
+    was_flowing = true;
+    // The library would go on behind records that it can't decode, and their events would seem to be missing.
+    if (record->err != RD_KAFKA_RESP_ERR_NO_ERROR && record->err != RD_KAFKA_RESP_ERR__PARTITION_EOF)
+      throw TransportError("can't read '" + settings_.path + "': " + api_.rd_kafka_message_errstr(record.get()));
+    const PartitionName name{api_.rd_kafka_topic_name(record->rkt), record->partition};
+    Partition& partition = partitions_.at(name);
+    if (partition.next >= partition.end) continue;
+    advance(name, partition, *record);
+    if (record->err == RD_KAFKA_RESP_ERR_NO_ERROR) visit(content_of(*record));
+    if (partition.next >= partition.end) --unfinished;
+    patience = Countdown{settings_.timeout};
+  }
+  return coverage();
+}
+
+// The library reports an end at the first open transaction, but committed records may lie behind that.
+void TopicScan::advance(const PartitionName& name, Partition& partition, const rd_kafka_message_t& record) const {
+  if (partition.end == INT64_MAX) {
+    std::int64_t low = 0;
+    const auto code =
+        api_.rd_kafka_get_watermark_offsets(handle_, name.first.c_str(), name.second, &low, &partition.end);
+    if (code != RD_KAFKA_RESP_ERR_NO_ERROR || partition.end < 0)
+      throw TransportError("can't find where " + partition_text(name) + " ends");
+  }
+  if (record.offset > partition.next) partition.has_gaps = true;
+  partition.next = record.offset;
+  if (record.err == RD_KAFKA_RESP_ERR__PARTITION_EOF) return;
+  ++partition.next;
+  const std::chrono::milliseconds time{api_.rd_kafka_message_timestamp(&record, nullptr)};
+  const bool is_time = time.count() > 0 && time < std::chrono::floor<std::chrono::milliseconds>(Duration::max());
+  if (!partition.first_time && is_time) partition.first_time = Timestamp{time};
+}
+
+std::string TopicScan::stall() const {
+  const auto stuck = std::find_if(partitions_.begin(), partitions_.end(),
+                                  [](const auto& one) { return one.second.next < one.second.end; });
+  return partition_text(stuck->first) + " can't be read beyond offset " + std::to_string(stuck->second.next) +
+         " within " + format_duration(settings_.timeout) + ": " +
+         (trouble_.empty() ? "a transaction is still open there, or its leader does not answer" : trouble_);
+}
+
+// A partition that begins at offset 0 and has no gaps has lost nothing. Transactions leave gaps too.
+Coverage TopicScan::coverage() const {
+  Coverage known;
+  std::set<std::string> asked;
+  for (const auto& [name, partition] : partitions_) {
+    if (partition.has_gaps && asked.insert(name.first).second) {
+      const std::string policy = cluster_setting(RD_KAFKA_RESOURCE_TOPIC, name.first, "cleanup.policy");
+      if (policy != "delete")
+        return {Timestamp::max(), "topic '" + name.first + "' may have lost records to compaction" +
+                                      (policy.empty() ? " (its cleanup.policy can't be read)" : "")};
+    }
+    const Timestamp from = partition.first_time.value_or(Timestamp::max());
+    if (partition.first == 0 || known.complete_from >= from) continue;
+    known = {from, partition_text(name) + " has deleted its records" +
+                       (partition.first_time ? " before " + format_short(from) + " UTC" : "")};
+    known.has_deleted = true;
+  }
+  return known;
+}
+
+}  // namespace waybill::brokers

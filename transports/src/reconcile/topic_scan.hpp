@@ -1,0 +1,47 @@
+#pragma once
+
+#include <functional>
+#include <map>
+
+#include "kafka/kafka_client.hpp"
+#include "kafka/kafka_group.hpp"
+#include "waybill/reconcile.hpp"
+
+namespace waybill::brokers {
+
+/// Reads Kafka topics once, from their start to their end. Thread-confined. It uses librdkafka's simple consumer,
+/// which has no group: even looking for a group's coordinator needs a right, and may create the topic of offsets.
+class TopicScan final : private KafkaClient {
+ public:
+  using Visitor = std::function<void(const Message&)>;
+
+  /// Connects, and finds the partitions. The settings must outlive it. Throws ConfigError and TransportError.
+  explicit TopicScan(const Settings& settings);
+  ~TopicScan();
+
+  /// Shows each committed record, and returns what the topics may have deleted. Throws TransportError.
+  [[nodiscard]] Coverage read(const Visitor& visit);
+
+ private:
+  struct Partition {
+    bool is_started{false};
+    std::int64_t first{0};
+    std::int64_t next{0};
+    std::int64_t end{INT64_MAX};  ///< The high watermark at the first answer.
+    bool has_gaps{false};
+    std::optional<Timestamp> first_time{};
+  };
+
+  void add_topic(const std::string& name);
+  [[nodiscard]] PartitionPlaces ask_for_starts() const;
+  void start();
+  void advance(const PartitionName& name, Partition& partition, const rd_kafka_message_t& record) const;
+  [[nodiscard]] std::string stall() const;
+  [[nodiscard]] Coverage coverage() const;
+
+  std::map<std::string, KafkaOwned<rd_kafka_topic_t>> topics_;
+  KafkaOwned<rd_kafka_queue_t> queue_{nullptr, api_.rd_kafka_queue_destroy};
+  std::map<PartitionName, Partition> partitions_;
+};
+
+}  // namespace waybill::brokers

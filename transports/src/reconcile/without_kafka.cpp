@@ -1,0 +1,11 @@
+// Takes the place of this folder's other sources in a build without Kafka.
+
+#include "waybill/transports/topic_arrivals.hpp"
+
+namespace waybill {
+
+std::unique_ptr<IArrivals> open_topic_arrivals(const Url& /*topics*/) {
+  throw ConfigError("this build can't read a topic; build with -DWAYBILL_WITH_KAFKA=ON");
+}
+
+}  // namespace waybill
