@@ -2,11 +2,13 @@ package waybill.internal;
 
 import java.lang.reflect.Method;
 import java.sql.SQLException;
+import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Properties;
 import java.util.TreeMap;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import javax.security.auth.callback.PasswordCallback;
 import javax.sql.DataSource;
@@ -67,7 +69,18 @@ record PoolSettings(String url, Map<String, String> properties) {
         if (is(source, DRIVER_BASED)) {
             return of(get(source, "getUrl"), get(source, "getConnectionProperties")).withLogin(source, "getUsername");
         }
-        return is(source, POSTGRES) ? of(get(source, "getUrl"), null).withLogin(source, "getUser") : of(null, null);
+        return is(source, POSTGRES) ? of(postgresUrl(source), null).withLogin(source, "getUser") : of(null, null);
+    }
+
+    /** After setUrl(), pgJDBC's own DataSource lists every option of the driver. This drops those with the default. */
+    private static String postgresUrl(DataSource source) throws ReflectiveOperationException {
+        Class<?> type = Class.forName("org.postgresql.ds.PGSimpleDataSource", true, source.getClass().getClassLoader());
+        DataSource plain = (DataSource) type.getConstructor().newInstance();
+        type.getMethod("setUrl", String.class).invoke(plain, "jdbc:postgresql:unused");
+        List<String> defaults = List.of(get(plain, "getUrl").toString().split("[?&]"));
+        String[] parts = get(source, "getUrl").toString().split("[?&]");
+        return Stream.of(parts).skip(1).filter(option -> !defaults.contains(option))
+                .collect(Collectors.joining("&", parts[0] + "?", ""));
     }
 
     private static PoolSettings of(Object url, Object given) {
