@@ -16,6 +16,7 @@ std::string partition_text(const PartitionName& name) {
 }  // namespace
 
 TopicScan::TopicScan(const Settings& settings) : KafkaClient(settings) {
+  // The queue is short, because each record that waits there takes over 1 kB, and its headers count against no limit.
   auto conf = configuration({{"auto.offset.reset", "error"},
                              {"enable.auto.commit", "false"},
                              {"auto.commit.enable", "false"},
@@ -24,8 +25,8 @@ TopicScan::TopicScan(const Settings& settings) : KafkaClient(settings) {
                              {"fetch.wait.max.ms", "100"},
                              {"fetch.max.bytes", "1048576"},
                              {"max.partition.fetch.bytes", "131072"},
-                             {"queued.min.messages", "20000"},
-                             {"queued.max.messages.kbytes", "8192"}});
+                             {"queued.min.messages", "3000"},
+                             {"queued.max.messages.kbytes", "2048"}});
   // These hold whatever the URL passes on.
   set(conf.get(), {{"isolation.level", "read_committed"}, {"allow.auto.create.topics", "false"}});
   connect(RD_KAFKA_CONSUMER, std::move(conf));
@@ -76,7 +77,7 @@ Coverage TopicScan::read(const Visitor& visit) {
   bool was_flowing = false;
   for (std::size_t unfinished = partitions_.size(); unfinished > 0;) {
     if (patience.over()) throw TransportError(stall());
-    const KafkaOwned<rd_kafka_message_t> record{api_.rd_kafka_consume_queue(queue_.get(), 20),
+    const KafkaOwned<rd_kafka_message_t> record{api_.rd_kafka_consume_queue(queue_.get(), 5),
                                                 api_.rd_kafka_message_destroy};
     if (!record) {
       // Once its queue was full, the library stops fetching for a second, unless a request to the leader wakes it.
