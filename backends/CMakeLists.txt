@@ -72,7 +72,7 @@ if(WAYBILL_WITH_POSTGRES)
   pkg_check_modules(WAYBILL_POSTGRES REQUIRED IMPORTED_TARGET libpq>=14)
   waybill_sources_in(waybill_backends src/postgres postgres_access postgres_backup postgres_claim postgres_connection
     postgres_diagnose postgres_dialect postgres_errors postgres_floors postgres_options postgres_outbox
-    postgres_pipeline postgres_schema postgres_sequences postgres_shape postgres_statement postgres_store)
+    postgres_pipeline postgres_schema postgres_sequences postgres_shape postgres_statement postgres_store postgres_tls)
   target_compile_definitions(waybill_backends PRIVATE WAYBILL_WITH_POSTGRES=1)
   # PUBLIC: a program that uses postgres_outbox.hpp opens the connection itself.
   target_link_libraries(waybill_backends PUBLIC PkgConfig::WAYBILL_POSTGRES PRIVATE $<BUILD_INTERFACE:waybill::sql>)

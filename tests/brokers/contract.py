@@ -10,9 +10,11 @@ import signal
 import socket
 import tempfile
 from pathlib import Path
+from unittest import mock
 
 from peer import Message
 from stage import FAILED, Receiver, Stage, event, stop
+from testkit.certificates import new_certificate
 
 # Where a test is not about them, no time limit shall run out on a busy machine.
 PATIENT = {"timeout": "20s", "connect_timeout": "20s"}
@@ -23,6 +25,7 @@ class Contract:
 
     peer_class = None
     says_missing = says_wrong_password = says_forbidden = None  # patterns
+    uncertified_name = "127.1"  # This names the loopback address, but is not in the server's certificate.
     repeats = True  # after a connection was lost
 
     @classmethod
@@ -239,6 +242,23 @@ class Contract:
 
     def test_unknown_authority(self):
         self.is_refused("certificate|SSL|TLS", **{**self.peer.secure(), "ca_file": ""})
+
+    def test_ca_file_replaces_the_authorities_of_the_system(self) -> None:
+        other, _ = new_certificate(self.stage.folder, "other")
+        self.enterContext(mock.patch.dict(os.environ, SSL_CERT_FILE=str(self.peer.folder / "ca.pem")))
+        self.is_refused("certificate|SSL|TLS", **{**self.peer.secure(), "ca_file": other})
+
+    def test_certificate_of_another_host(self) -> None:
+        host = f"{self.uncertified_name}:{self.peer.number('tls_port')}"
+        self.is_refused("certificate|SSL|TLS", **{**self.peer.secure(), "host": host})
+
+    def test_a_password_file_is_read_again(self) -> None:
+        self.put(range(3))
+        (self.stage.folder / "secret").write_text("outdated\n")
+        relay = self.relay(password_file="secret", **self.peer.secure("waybill"))
+        self.says(self.says_wrong_password)
+        (self.stage.folder / "secret").write_text("waybill\n")
+        self.finish(relay)
 
     def test_there_and_back_over_tls(self):
         self.subscribe()

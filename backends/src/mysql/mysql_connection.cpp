@@ -10,6 +10,7 @@
 #include "mysql/mysql_application_table.hpp"
 #include "mysql/mysql_tls.hpp"
 #include "mysql/mysql_zone.hpp"
+#include "waybill/detail/password_file.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {
@@ -103,9 +104,10 @@ void Connection::connect(const MysqlOptions& options) {
   const unsigned protocol = by_socket ? MYSQL_PROTOCOL_SOCKET : MYSQL_PROTOCOL_TCP;
   mysql_options(mysql, MYSQL_OPT_PROTOCOL, &protocol);
   const std::string where = by_socket ? options.socket : options.host + ":" + std::to_string(options.port);
-  if (mysql_real_connect(mysql, by_socket ? nullptr : options.host.c_str(), or_null(options.user),
-                         or_null(options.password), or_null(options.database), by_socket ? 0 : options.port,
-                         or_null(options.socket), 0) != nullptr)
+  const std::string password = detail::current_password(options.password_file, options.password);
+  if (mysql_real_connect(mysql, by_socket ? nullptr : options.host.c_str(), or_null(options.user), or_null(password),
+                         or_null(options.database), by_socket ? 0 : options.port, or_null(options.socket),
+                         0) != nullptr)
     return;
   const bool greeted = mysql->server_capabilities != 0;
   if (options.tls >= MysqlTls::required && greeted && (mysql->server_capabilities & CLIENT_SSL) == 0)

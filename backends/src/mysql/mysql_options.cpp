@@ -96,6 +96,7 @@ MysqlOptions mysql_options(const Url& url, const OpenContext& context) {
   options.connect_timeout = given.duration("connect_timeout");
   options.text_payload = given.given("payload") ? given.text("payload") == "text" : given.given("preset");
   options.timeout = given.duration("timeout");
+  options.password_file = given.text("password_file");
   options.convert = given.boolean("convert");
   backends::read_shared_options(url, given, context, options);
   return options;

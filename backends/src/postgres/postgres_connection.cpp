@@ -7,8 +7,10 @@
 #include "common/text_lists.hpp"
 #include "common/times/time_zone.hpp"
 #include "postgres/postgres_access.hpp"
+#include "postgres/postgres_tls.hpp"
 #include "remote/remote_writer.hpp"
 #include "waybill/detail/lease.hpp"
+#include "waybill/detail/password_file.hpp"
 #include "waybill_sql_postgres.hpp"
 
 namespace waybill::postgres {
@@ -39,18 +41,31 @@ class Writer final : public remote::BatchWriter {
 }  // namespace
 
 // What the connection text says wins over the keys before it, and those give way to libpq's variables.
+// The keys after it win over the text, unless their values are empty.
 PGconn* connect_to(const PostgresOptions& options) {
   const auto unless_set = [](const char* variable, const char* value) {
     return std::getenv(variable) == nullptr ? value : nullptr;
   };
-  const std::array<const char*, 6> keys{
-      "fallback_application_name", "connect_timeout", "target_session_attrs", "dbname", "client_encoding", nullptr};
-  const std::array<const char*, 6> values{
+  const TlsOverrides tls = tls_overrides(options.connection);
+  const std::string password = detail::current_password(options.password_file, "");
+  const std::array<const char*, 9> keys{"fallback_application_name",
+                                        "connect_timeout",
+                                        "target_session_attrs",
+                                        "dbname",
+                                        "client_encoding",
+                                        "password",
+                                        "sslmode",
+                                        "sslrootcert",
+                                        nullptr};
+  const std::array<const char*, 9> values{
       "waybill",
       unless_set("PGCONNECT_TIMEOUT", "5"),
       unless_set("PGTARGETSESSIONATTRS", options.mode == OpenMode::read_only ? "any" : "read-write"),
       options.connection.c_str(),
       "UTF8",
+      password.c_str(),
+      tls.sslmode.c_str(),
+      tls.sslrootcert.c_str(),
       nullptr};
   StepDetector steps;
   const auto read_clock = [&] { return steps.read(SystemClock{}.now(), steady_time()); };

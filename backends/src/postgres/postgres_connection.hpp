@@ -51,7 +51,7 @@ class Connection final : public remote::Connection {
   std::optional<Duration> next_try_;
 };
 
-/// Returns a connection of libpq, which may have failed. The caller closes it.
+/// Returns a connection of libpq, which may have failed. The caller closes it. Throws as tls_overrides() does.
 [[nodiscard]] PGconn* connect_to(const PostgresOptions& options);
 
 }  // namespace waybill::postgres

@@ -85,6 +85,7 @@ PostgresOptions postgres_options(const Url& url, const OpenContext& context) {
   for (const std::string_view name : kLibpqOptions) add_parameter(options.connection, name, given.text(name));
   options.schema = given.text("schema");
   options.timeout = given.duration("timeout");
+  options.password_file = given.text("password_file");
   options.convert = given.boolean("convert");
   backends::read_shared_options(url, given, context, options);
   return options;

@@ -2,7 +2,7 @@
 // The URL options that all stores on a server have.
 
 #include "common/shared_options.hpp"
-#include "waybill/text_file.hpp"
+#include "waybill/detail/password_file.hpp"
 
 namespace waybill::remote {
 
@@ -18,10 +18,7 @@ inline constexpr OptionSpec kAttemptsOption{"attempts", OptionType::integer, "10
 [[nodiscard]] inline std::optional<std::string> password_in(const Url& url, const Options& given) {
   if (!given.given("password_file")) return url.password;
   if (url.password) throw ConfigError("'" + url.redacted() + "': a password and a password_file; leave one out");
-  const std::string& path = given.text("password_file");
-  const std::string text = read_text_file(path, "password_file");
-  if (text.empty()) throw ConfigError("password_file '" + path + "' is empty");
-  return text.substr(0, text.find('\n'));
+  return detail::read_password_file(given.text("password_file"));
 }
 
 }  // namespace waybill::remote

@@ -210,6 +210,10 @@ void StoreService::describe(StoreStatus& status) const {
   status.sources = sources_.status();
   if (runner_) {
     status.problem = runner_->problem();
+    const auto is_denied = [](const SourceStatus& source) { return source.is_denied; };
+    if (status.problem.empty() && !status.sources.empty() &&
+        std::all_of(status.sources.begin(), status.sources.end(), is_denied))
+      status.problem = status.sources[0].trouble;
     status.since_last_step = runner_->since_last_step();
     status.total = runner_->total();
     status.pace = runner_->pace();

@@ -37,7 +37,10 @@ Collector::Collector(const Target& target, Duration timeout, std::function<bool(
   set(CURLOPT_XFERINFOFUNCTION, on_progress);
   set(CURLOPT_XFERINFODATA, this);
   set(CURLOPT_NOPROGRESS, 0L);
-  if (!target.ca_file.empty()) set(CURLOPT_CAINFO, target.ca_file.c_str());
+  if (!target.ca_file.empty()) {
+    set(CURLOPT_CAINFO, target.ca_file.c_str());
+    set(CURLOPT_CAPATH, nullptr);  // Otherwise the system's authorities are trusted as well.
+  }
   if (!target.certificate_file.empty()) set(CURLOPT_SSLCERT, target.certificate_file.c_str());
   if (!target.key_file.empty()) set(CURLOPT_SSLKEY, target.key_file.c_str());
 }

@@ -5,6 +5,7 @@
 #include <map>
 #include <mutex>
 
+#include "waybill/detail/password_file.hpp"
 #include "waybill/detail/text.hpp"
 #include "waybill/text_file.hpp"
 #include "waybill/transports/broker.hpp"
@@ -83,9 +84,7 @@ std::vector<Host> read_host_list(const Url& url, std::uint16_t port) {
 std::string read_password(const Url& url, const std::string& file) {
   if (file.empty()) return url.password.value_or("");
   if (url.password) throw ConfigError("'" + url.redacted() + "': a password and a password_file; leave one out");
-  const std::string text = read_text_file(file, "password_file");
-  if (text.empty()) throw ConfigError("password_file '" + file + "' is empty");
-  return text.substr(0, text.find('\n'));
+  return detail::read_password_file(file);
 }
 
 }  // namespace

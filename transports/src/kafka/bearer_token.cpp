@@ -2,6 +2,8 @@
 
 #include "kafka/bearer_token.hpp"
 
+#include "waybill/detail/password_file.hpp"
+
 #ifdef WAYBILL_WITH_HTTP
 #include <curl/curl.h>
 #endif
@@ -102,7 +104,8 @@ long ask_for_token(const Settings& settings, std::string& answer) {
   set(CURLOPT_URL, options.text("token_url").c_str());
   set(CURLOPT_POSTFIELDS, form.c_str());
   set(CURLOPT_USERNAME, form_encoded(settings.user).c_str());
-  set(CURLOPT_PASSWORD, form_encoded(settings.password).c_str());
+  const std::string secret = detail::current_password(settings.options.text("password_file"), settings.password);
+  set(CURLOPT_PASSWORD, form_encoded(secret).c_str());
   set(CURLOPT_NOSIGNAL, 1L);
   set(CURLOPT_TIMEOUT_MS, long{whole_milliseconds(settings.connect_timeout)});
   set(CURLOPT_WRITEFUNCTION, &keep_token_answer);

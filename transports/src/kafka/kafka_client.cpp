@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "broker/client_support.hpp"
+#include "waybill/detail/password_file.hpp"
 
 namespace waybill::brokers {
 namespace {
@@ -195,6 +196,10 @@ Message KafkaClient::content_of(const rd_kafka_message_t& record) const {
 }
 
 void KafkaClient::require_alive() const {
+  // The library reconnects by itself, with the password that it was created with.
+  if (refused_ &&
+      detail::current_password(settings_.options.text("password_file"), settings_.password) != settings_.password)
+    throw TransportError("a login was refused, and password_file has changed");
   KafkaErrorText error{};
   if (api_.rd_kafka_fatal_error(handle_, error.data(), error.size()) != RD_KAFKA_RESP_ERR_NO_ERROR)
     throw TransportError(error.data());

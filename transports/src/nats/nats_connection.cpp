@@ -7,9 +7,29 @@
 namespace waybill::brokers {
 namespace {
 
+/// Turns TLS on, with no authority trusted yet. libnats puts the system's authorities into each TLS context, and does
+/// not hand the context out. But the OpenSSL behind it reports a new context to whoever has registered for extra data.
+void secure_without_authorities(natsOptions* options) {
+  constexpr int kContextClass = 1;  // CRYPTO_EX_INDEX_SSL_CTX
+  using OnNew = void (*)(void*, void*, void*, int, long, void*);
+  static thread_local void* newest = nullptr;
+  const OnNew remember = [](void* context, void*, void*, int, long, void*) { newest = context; };
+  const detail::SharedLibrary& ssl = libnats().library;
+  [[maybe_unused]] static const int registered = ssl.function<int (*)(int, long, void*, OnNew, void*, void*)>(
+      "CRYPTO_get_ex_new_index")(kContextClass, 0, nullptr, remember, nullptr, nullptr);
+  newest = nullptr;
+  require_nats(libnats().natsOptions_SetSecure(options, true), "tls");
+  void* none = newest == nullptr ? nullptr : ssl.function<void* (*)()>("X509_STORE_new")();
+  if (none == nullptr) throw TransportError("ca_file: this libnats would trust the system's authorities as well");
+  ssl.function<void (*)(void*, void*)>("SSL_CTX_set_cert_store")(newest, none);
+}
+
 void secure_nats(natsOptions* options, const Tls& tls, const Host& host) {
   const NatsApi& api = libnats();
-  require_nats(api.natsOptions_SetSecure(options, true), "tls");
+  if (tls.ca_file.empty())
+    require_nats(api.natsOptions_SetSecure(options, true), "tls");
+  else
+    secure_without_authorities(options);
   require_nats(api.natsOptions_SetExpectedHostname(options, host.name.c_str()), "tls");
   require_nats(api.natsOptions_SkipServerVerification(options, !tls.verify), "tls");
   if (!tls.ca_file.empty())

@@ -7,6 +7,8 @@
 #include <array>
 #include <utility>
 
+#include "waybill/detail/password_file.hpp"
+
 namespace waybill::brokers::rocketmq {
 
 /// A connection never blocks once it is made. libcurl only resolves names, connects and does TLS.
@@ -102,14 +104,19 @@ class Remoting::Connection {
   std::size_t unanswered_{0};
 };
 
-Remoting::Remoting(const Settings& settings) : settings_(settings) {}
+Remoting::Remoting(const Settings& settings) : settings_(settings), secret_(settings.password) {}
 Remoting::~Remoting() = default;
 
 std::uint32_t Remoting::post(const std::string& address, Request request) {
   auto found = connections_.find(address);
   if (found == connections_.end())
     found = connections_.emplace(address, std::make_unique<Connection>(settings_, address)).first;
-  if (!settings_.user.empty()) sign(request, settings_.user, settings_.password);
+  // There is no login: each request is signed, and a connection outlives a secret that the broker refuses.
+  if (secret_is_fresh_.over()) {
+    secret_ = detail::current_password(settings_.options.text("password_file"), secret_);
+    secret_is_fresh_ = Countdown{std::chrono::seconds{1}};
+  }
+  if (!settings_.user.empty()) sign(request, settings_.user, secret_);
   found->second->post(request, ++last_id_);
   return last_id_;
 }

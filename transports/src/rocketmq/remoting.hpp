@@ -32,6 +32,8 @@ class Remoting {
   void transfer(Duration wait);
 
   const Settings& settings_;
+  std::string secret_;
+  Countdown secret_is_fresh_{Duration{0}};
   std::map<std::string, std::unique_ptr<Connection>> connections_;
   Responses responses_;
   std::uint32_t last_id_{0};

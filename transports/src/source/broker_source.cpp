@@ -66,6 +66,7 @@ class BrokerSource final : public IEventSource {
       } catch (const TransportError& error) {
         save_progress();
         if (drain_) throw;
+        health_.set_denied(dynamic_cast<const SourceDenied*>(&error) != nullptr);
         more = wait_out(error.what());
       }
     }

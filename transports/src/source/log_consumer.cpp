@@ -4,6 +4,7 @@
 #include <thread>
 
 #include "source/log_rows.hpp"
+#include "source/source_health.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/detail/source_notes.hpp"
 #include "waybill/owner.hpp"
@@ -156,6 +157,7 @@ void LogConsumer::with_log(const std::function<void()>& call) try {
   failure_ = of_storage != nullptr ? of_storage->code() : ErrorCode::invalid;
   reader_.reset();
   has_caught_up_ = false;
+  if (failure_ == ErrorCode::denied) throw SourceDenied(sink_.source() + ": " + error.what());
   throw TransportError(sink_.source() + ": " + error.what());
 }
 

@@ -53,6 +53,7 @@ bool SourceHealth::report(const std::string& trouble, std::optional<std::uint64_
                           const std::optional<LogLag>& measured) {
   const std::lock_guard lock(mutex_);
   status_.lag = lag;
+  if (trouble.empty() || stands_by(trouble)) status_.is_denied = false;
   if (measured) std::tie(status_.lag_bytes, status_.held_bytes) = std::tie(measured->bytes, measured->held_bytes);
   const Clock::time_point now = Clock::now();
   if (stands_by(trouble) || (trouble.empty() && (measured ? !measured->is_behind : keeps_up(lag)))) {
@@ -63,6 +64,11 @@ bool SourceHealth::report(const std::string& trouble, std::optional<std::uint64_
     caught_up_ = has_caught_up_ ? std::max(caught_up_, now - *measured->age) : now - *measured->age;
   }
   return std::exchange(status_.trouble, trouble) != trouble;
+}
+
+void SourceHealth::set_denied(bool is_denied) {
+  const std::lock_guard lock(mutex_);
+  status_.is_denied = is_denied;
 }
 
 void SourceHealth::catch_up(const LogLag& measured) {

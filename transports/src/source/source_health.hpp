@@ -9,10 +9,17 @@
 #include <string>
 
 #include "waybill/change_log.hpp"
+#include "waybill/error.hpp"
 #include "waybill/source.hpp"
 #include "waybill/transports/broker_client.hpp"
 
 namespace waybill::input {
+
+/// A source's database refuses the login or a privilege, which waiting alone does not mend.
+class SourceDenied : public TransportError {
+ public:
+  using TransportError::TransportError;
+};
 
 /// Holds the status of one source. status() may be called from any thread, and the rest from the source's.
 class SourceHealth {
@@ -26,6 +33,8 @@ class SourceHealth {
   void received(std::span<const LogEvent> rows) { note_batch(rows.size()); }
   /// Takes the state after a batch or an error. Returns whether the trouble is another one than before.
   bool report(const std::string& trouble, std::optional<std::uint64_t> lag, const std::optional<LogLag>& measured = {});
+  /// Notes whether the latest error was a SourceDenied. A report without trouble ends that.
+  void set_denied(bool is_denied);
   /// Takes the lag of a log that has brought nothing so far. That does not yet show that an error is over.
   void catch_up(const LogLag& measured);
   /// Takes the five counters of `counts`.

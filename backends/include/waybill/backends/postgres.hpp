@@ -35,6 +35,9 @@ struct PostgresOptions {
   std::vector<std::string> named{};
   /// `init` alters a biz_outbox_event that the application made, so that it becomes waybill's own.
   bool convert{false};
+  /// Each connection takes its password from the first line of this file. While the file is missing or empty,
+  /// the password in `connection` is used.
+  std::string password_file{};
 };
 
 /// Throws StorageError `schema` (no database, no tables, or those of another version), `denied` or `unavailable`.

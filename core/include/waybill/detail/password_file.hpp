@@ -1,0 +1,32 @@
+#pragma once
+// The URL option `password_file` of stores, sources and brokers. This header is internal, not meant for users.
+
+#include <sys/stat.h>
+
+#include <string>
+
+#include "waybill/error.hpp"
+#include "waybill/text_file.hpp"
+
+namespace waybill::detail {
+
+/// Returns the file's first line. Throws ConfigError.
+[[nodiscard]] inline std::string read_password_file(const std::string& path) {
+  const std::string text = read_text_file(path, "password_file");
+  if (text.empty()) throw ConfigError("password_file '" + path + "' is empty");
+  return text.substr(0, text.find('\n'));
+}
+
+/// Returns the password for a login that happens now. That is `earlier` if the file gives none: it may be in the middle
+/// of being rewritten, have been removed after the start, or be a pipe. An empty `path` means that there is no file.
+[[nodiscard]] inline std::string current_password(const std::string& path, const std::string& earlier) {
+  struct stat file {};
+  if (::stat(path.c_str(), &file) != 0 || !S_ISREG(file.st_mode)) return earlier;
+  try {
+    return read_password_file(path);
+  } catch (const ConfigError&) {
+    return earlier;
+  }
+}
+
+}  // namespace waybill::detail

@@ -1,0 +1,134 @@
+"""How a store and a log's source log in: passwords that change, and the settings of TLS.
+
+WAYBILL_TEST_ROTATIONS=12 WAYBILL_TEST_ROTATE_SECONDS=10 makes each test of a changing password last two minutes.
+"""
+
+import contextlib
+import http.client
+import os
+import re
+import time
+import unittest
+from collections.abc import Callable
+
+from case import FILE, KIND, Case, new_server, only_on
+from testkit import PATIENCE, WAYBILL, changed, run, unique_name
+from testkit.certificates import new_certificate
+
+ROTATIONS = int(os.environ.get("WAYBILL_TEST_ROTATIONS", "2"))
+SECONDS = float(os.environ.get("WAYBILL_TEST_ROTATE_SECONDS", "0"))
+
+
+class Rotation(Case):
+    def setUp(self) -> None:
+        super().setUp()
+        self.user, self.file, self.written = unique_name(), self.folder / "password", 0
+        if KIND == "postgres":
+            if not self.sql("SELECT 1 FROM pg_roles WHERE rolname = 'with_password'"):
+                self.sql("CREATE ROLE with_password")
+            self.sql(f"CREATE USER {self.user} SUPERUSER IN ROLE with_password")
+        else:
+            self.sql.each(f"CREATE USER {self.user}", f"GRANT ALL ON *.* TO {self.user}")
+        self.change_password("first")
+        self.file.write_text("first\n")
+        self.login = self.url(self.user, password_file=self.file)
+
+    def change_password(self, password: str) -> None:
+        """Changes it on the server only, and cuts the user's connections."""
+        if KIND == "postgres":
+            self.sql(f"ALTER USER {self.user} PASSWORD '{password}'")
+            self.sql("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = %s", self.user)
+            return
+        self.sql(f"ALTER USER {self.user} IDENTIFIED BY '{password}'")
+        for (session,) in self.sql("SELECT id FROM information_schema.processlist WHERE user = %s", self.user):
+            with contextlib.suppress(self.server.errors):  # It may have ended since.
+                self.sql(f"KILL {session}")
+
+    def write(self, seconds: float = 0) -> None:
+        for _ in range(1 + int(10 * seconds)):
+            self.insert(range(self.written, self.written + 5))
+            self.written += 5
+            time.sleep(min(seconds, 0.1))
+
+    def has_all(self) -> bool:
+        return len(set(re.findall(r'"n": ?(\d+)', (self.folder / "out").read_text()))) == self.written
+
+    def answers(self, path: str, status: int) -> Callable[[], bool]:
+        def ask() -> bool:
+            port = int(re.findall(r"on port (\d+)", self.log())[0])
+            with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=PATIENCE)) as connection:
+                connection.request("GET", path)
+                return connection.getresponse().status == status
+        return ask
+
+    def rotate_under(self, *words: str) -> None:
+        relay = self.start("relay", *words, "--to", "stdout:", "--listen", "0", "--lease", "2s", "--recovery", "200ms",
+                           stdout=self.stack.enter_context((self.folder / "out").open("w")))
+        self.write()
+        self.wait(self.has_all, "the first events")
+        for number in range(ROTATIONS):
+            self.change_password(f"secret{number}")
+            self.file.write_text(f"secret{number}\n")
+            self.write(SECONDS)
+            self.wait(self.has_all, "the events after a rotation")
+
+        self.file.write_text("")  # So it is for a moment while it is rewritten.
+        self.change_password("last")
+        self.write()
+        self.wait(self.answers("/readyz", 503), "a denied relay not to be ready")
+        self.wait_for_log("denied|authentication failed|is empty")
+        self.file.write_text("last\n")
+        self.wait(self.has_all, "the events after a denial")
+        self.wait(self.answers("/readyz", 200), "the relay to be ready again")
+        self.stop(relay)
+
+    def test_store_follows_its_password_file(self) -> None:
+        self.waybill("init", "--store", self.login)
+        self.rotate_under("--store", self.login)
+
+    def test_source_follows_its_password_file(self) -> None:
+        self.rotate_under("--from", self.login, "--store", FILE)
+
+    def test_source_without_a_store_follows_its_password_file(self) -> None:
+        self.rotate_under("--from", self.login, "--store", "memory:")
+
+
+@only_on("postgres")
+class Tls(Case):
+    def check(self, url: str, refusal: str = "", **variables: str) -> None:
+        """Connects as a store and as a source."""
+        for words in (("init", "--store", url), ("consume", url, "--store", FILE, "--drain")):
+            done = run(WAYBILL, *words, status=None, cwd=self.folder, env={**os.environ, **variables})
+            self.assertEqual(done.returncode != 0, bool(refusal), done.stderr)
+            if refusal:
+                self.assertRegex(done.stderr, refusal)
+
+    def test_system_authorities_demand_tls_wherever_they_are_named(self) -> None:
+        (self.folder / "services").write_text("[shop]\nsslrootcert=system\n")
+        self.check(self.url(sslrootcert="system"), "SSL was required")
+        self.check(self.url(), "SSL was required", PGSSLROOTCERT="system")
+        self.check(self.url(service="shop"), "SSL was required", PGSERVICEFILE="services")
+        self.check(self.url(sslrootcert="system"), "weak", PGSSLMODE="require")
+
+    def test_variable_of_a_newer_libpq_is_not_ignored(self) -> None:
+        self.check(self.url(), "PGREQUIREAUTH|requirement", PGREQUIREAUTH="scram-sha-256")
+
+    def test_certificate_is_checked_as_the_url_asks(self) -> None:
+        server = new_server(self.stack).start()
+        server.stop()
+        certificate, key = new_certificate(server.folder / "data", "localhost")
+        other, _ = new_certificate(self.folder, "other")
+        for file in (certificate, key):
+            os.chown(file, key.parent.stat().st_uid, -1)
+        self.use(server.start("--ssl=on", f"--ssl-cert-file={certificate}", f"--ssl-key-file={key}"))
+        by_address = self.url(sslrootcert="system")
+        by_name = changed(by_address, host="localhost", hostaddr="127.0.0.1")
+        self.check(by_name, SSL_CERT_FILE=str(certificate))
+        self.check(by_name, "certificate verify failed", SSL_CERT_FILE=str(other))
+        self.check(by_address, "does not match", SSL_CERT_FILE=str(certificate))
+        self.check(self.url(sslmode="require", sslrootcert="missing"), "sslrootcert: can't read")
+        self.check(self.url(sslmode="verify-ca", sslrootcert=certificate, sslcrl="missing"), "sslcrl: can't read")
+
+
+if __name__ == "__main__":
+    unittest.main()
