@@ -66,6 +66,10 @@ final class JsonParser {
     }
 
     private static Object exactNumber(String literal) {
+        // A handler's event has three small integers, and the way through BigDecimal is slow.
+        if (literal.length() < 19 && literal.indexOf('.') < 0 && literal.indexOf('e') < 0 && literal.indexOf('E') < 0) {
+            return Long.valueOf(literal);
+        }
         try {
             BigDecimal number = new BigDecimal(literal);
             if (number.scale() != 0 || number.unscaledValue().bitLength() >= Long.SIZE) return number;
@@ -138,13 +142,13 @@ final class JsonParser {
     private String string() {
         StringBuilder unescaped = null;
         int from = at;
-        while (next() != '"') {
-            if (next() < ' ') throw fault("a control character that is not escaped");
-            if (next() == '\\') {
+        for (char c = next(); c != '"'; c = next()) {
+            if (c < ' ') throw fault("a control character that is not escaped");
+            if (c == '\\') {
                 if (unescaped == null) unescaped = new StringBuilder();
                 unescaped.append(text, from, at++).append(escape());
                 from = at;
-            } else if (!Character.isSurrogate(next())) {
+            } else if (!Character.isSurrogate(c)) {
                 at++;
             } else if (Character.isSupplementaryCodePoint(text.codePointAt(at))) {
                 at += 2;
@@ -187,7 +191,7 @@ final class JsonParser {
     }
 
     private void blanks() {
-        while (next() == ' ' || next() == '\n' || next() == '\r' || next() == '\t') at++;
+        for (char c = next(); c == ' ' || c == '\n' || c == '\r' || c == '\t'; c = next()) at++;
     }
 
     private char next() {
