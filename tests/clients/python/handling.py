@@ -8,7 +8,7 @@ from typing import Any
 import stores
 from support import servers
 
-SUCCEEDED, DEAD = "2", "4"
+SUCCEEDED, DEAD = "2", "3"
 # The tests' handlers fail on purpose.
 logging.getLogger("waybill").addHandler(logging.NullHandler())
 
