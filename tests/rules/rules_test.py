@@ -156,6 +156,11 @@ class OnSqlite(OnStore, OnEveryStore):
         self.assertEqual(self.ask("relay", *words).stderr.count("preset=production, but the store has no preset"), 1)
         self.assertEqual(self.rules()["order"]["value"], "none")
 
+    def test_a_check_of_the_settings_warns_of_a_certificate_without_tls(self):
+        self.ask("init")
+        said = self.ask("relay", "--check", "--to", f"http://127.0.0.1:1/?ca_file={__file__}").stderr
+        self.assertIn("names a certificate, but is not encrypted", said)
+
     def test_a_check_of_the_settings_knows_the_rules(self):
         self.ask("init", "--preset", "production")
         for words in (("relay", "--to", "stdout:"), ("serve", "--listen", "0")):

@@ -367,7 +367,6 @@ TEST_CASE("http: a wrong URL is told with what to write instead") {
   CHECK_THROWS_WITH(open_http("http://h/?mode=xml"), Contains("structured"));
   CHECK_THROWS_WITH(open_http("http://h/?mdoe=batch"), Contains("did you mean 'mode'"));
   CHECK_THROWS_WITH(open_http("http://h/?deliver_on=4O9"), Contains("409,412"));
-  CHECK_THROWS_WITH(open_http("http://h/?ca_file=/dev/null"), Contains("need TLS"));
   CHECK_THROWS_WITH(open_http("https://h/?ca_file=/nowhere.pem"), Contains("ca_file") && Contains("/nowhere.pem"));
   CHECK_THROWS_AS(open_http("http://h/?concurrency=0"), ConfigError);
 }

@@ -62,6 +62,8 @@ void warn_of_url(const LogSink& log, std::string_view text) {
   }
   for (const auto& [option, value] : url.query)
     if (names_secret_file(option)) warn_if_all_may_read(log, value);
+  if (url.scheme == "http" && (url.option("ca_file") != nullptr || url.option("client_cert_file") != nullptr))
+    log(LogLevel::warning, "'" + url.redacted() + "' names a certificate, but is not encrypted; write https://");
   // These refuse a name that they don't know.
   if (url.scheme == "http" || url.scheme == "https" || brokers::find_broker(url.scheme) != nullptr) return;
   std::erase_if(url.query, [](const auto& option) { return option.first == "template"; });

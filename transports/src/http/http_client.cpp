@@ -391,9 +391,6 @@ HttpClient::HttpClient(const HttpOptions& options) {
   require_readable(options.ca_file, "ca_file");
   require_readable(options.client_cert_file, "client_cert_file");
   require_readable(options.client_key_file, "client_key_file");
-  // A user who names a certificate expects the events to travel encrypted.
-  if (options.target.scheme == "http" && !(options.ca_file.empty() && options.client_cert_file.empty()))
-    throw ConfigError("ca_file and client_cert_file need TLS; write https://");
   require_proxy(options.proxy);
   multi_ = std::make_unique<Multi>();
   curl_multi_setopt(multi_->handle, CURLMOPT_MAXCONNECTS, static_cast<long>(options.concurrency));
