@@ -4,7 +4,7 @@ import { runSync, type SqliteDatabase } from "../drivers";
 import { WaybillError } from "../errors";
 import { command, runAsync } from "../link";
 import type { Dialect } from "../sql";
-import { consumeOnce } from "../steps";
+import { consumeOnce, type Steps } from "../steps";
 import { requiredText } from "../validate";
 import { type Handler, type HandlerEvent, isPromise } from "./event";
 import { type MysqlPool, onMysqlPool, onPostgresPool, type PostgresPool, Transactions } from "./transactions";
@@ -34,14 +34,21 @@ export function postgresInbox<T>(name: string, db: PostgresPool<T> | Transaction
   return asyncInbox("postgres", name, db instanceof Transactions ? db : onPostgresPool(db));
 }
 
-// COMMIT reports no error for a transaction that PostgreSQL has aborted, or that MySQL has rolled back at a deadlock.
-// Releasing a savepoint does, and also when another transaction has begun since.
-const SAVEPOINT = "SAVEPOINT waybill_handler";
-const RELEASE = `RELEASE ${SAVEPOINT}`;
-
-function spoiled(cause: unknown): WaybillError {
+/**
+ * Reads the inbox's row back, because COMMIT reports no error for a transaction that PostgreSQL has aborted, or that
+ * MySQL has rolled back at a deadlock. A savepoint can't serve: Prisma 7 would prepare it, which MySQL refuses.
+ */
+function* checkIntact(dialect: Dialect, consumer: string, eventNo: string): Steps<void> {
+  const [first, second] = dialect === "postgres" ? ["$1", "$2"] : ["?", "?"];
+  const sql = `SELECT '=' AS mark FROM biz_event_inbox WHERE consumer = ${first} AND event_no = ${second}`;
+  let options: { cause: unknown } | undefined;
+  try {
+    if (((yield { sql, values: [consumer, eventNo], columns: ["mark"], size: 1 }) as object[]).length > 0) return;
+  } catch (cause) {
+    options = { cause };
+  }
   const message = "the handler returned, but its transaction had failed or ended; it must not swallow an SQL error";
-  return new WaybillError("no_transaction", message, { cause });
+  throw new WaybillError("no_transaction", message, options);
 }
 
 function asyncInbox<T>(dialect: Dialect, name: string, transactions: Transactions<T>): Inbox<T> {
@@ -53,15 +60,14 @@ function asyncInbox<T>(dialect: Dialect, name: string, transactions: Transaction
         const run = async (sql: string) => await link.run(command(sql), false);
         try {
           if (!(await runAsync(link, dialect, false, consumeOnce(dialect, name, event.no)))) return;
-          await run(SAVEPOINT);
           // The time may have run out during the wait for a connection or a lock.
           event.signal.throwIfAborted();
           await handler(event, transaction);
-          await run(RELEASE).catch((error) => Promise.reject(spoiled(error)));
+          await runAsync(link, dialect, false, checkIntact(dialect, name, event.no));
         } catch (error) {
           // SQLite may have rolled back by itself. The ORM's ROLLBACK would then fail, and Prisma would never begin
           // another transaction. A savepoint begins one if there is none.
-          if (dialect === "sqlite" && link.isTransaction?.()) await run(SAVEPOINT).catch(() => {});
+          if (dialect === "sqlite" && link.isTransaction?.()) await run("SAVEPOINT waybill_handler").catch(() => {});
           throw error;
         }
       }
@@ -86,19 +92,13 @@ function syncInbox(name: string, db: SqliteDatabase): Inbox<unknown> {
     throw new TypeError("an inbox needs a Database of better-sqlite3, or an ORM such as onKnex(knex)");
   }
   const run = (sql: string) => db.prepare(sql).run();
-  function guarded(work: () => unknown): void {
-    run(SAVEPOINT);
-    const result = work();
-    if (isPromise(result)) {
-      // A rejection that nobody handles would end the service. An ORM's query is no Promise, and is left unrun.
-      if (types.isPromise(result)) result.catch(() => {});
-      throw notSynchronous();
-    }
-    try {
-      run(RELEASE);
-    } catch (error) {
-      throw spoiled(error);
-    }
+  function handleOnce(event: HandlerEvent, handler: (event: HandlerEvent, db: unknown) => unknown): void {
+    if (!runSync(db, consumeOnce("sqlite", name, event.no))) return;
+    const result = handler(event, db);
+    // A rejection that nobody handles would end the service. An ORM's query is no Promise, and is left unrun.
+    if (types.isPromise(result)) result.catch(() => {});
+    if (isPromise(result)) throw notSynchronous();
+    runSync(db, checkIntact("sqlite", name, event.no));
   }
   return {
     name: requiredText("consumer", name),
@@ -108,7 +108,7 @@ function syncInbox(name: string, db: SqliteDatabase): Inbox<unknown> {
         event.signal.throwIfAborted();
         run("BEGIN IMMEDIATE");
         try {
-          if (runSync(db, consumeOnce("sqlite", name, event.no))) guarded(() => handler(event, db));
+          handleOnce(event, handler);
           run("COMMIT");
         } finally {
           if (db.inTransaction) run("ROLLBACK");
