@@ -25,16 +25,17 @@ def new_store(server):
 
 @contextlib.contextmanager
 def running(url, runner, work, is_heard):
-    """Yields a function that waits for the next event. `runner` is `stdout`, or a language with its variant."""
-    if runner == "stdout":
-        with subprocess.Popen([os.environ["WAYBILL_COMMAND"], "relay", "--quiet", "--store", url, "--to", "stdout:"],
+    """Yields a function that waits for the next event. `runner` is `stdout/WORKERS` or `LANGUAGE/VARIANT`."""
+    language, variant = runner.split("/")
+    if language == "stdout":
+        words = ["relay", "--quiet", "--store", url, "--to", "stdout:", "--workers", variant]
+        with subprocess.Popen([os.environ["WAYBILL_COMMAND"], *words],
                               stdout=subprocess.PIPE if is_heard else subprocess.DEVNULL) as relay:
             try:
                 yield relay.stdout.readline if is_heard else None
             finally:
                 relay.terminate()
         return
-    language, variant = runner.split("/")
     with Service(language, work / language, store=url, variant=variant,
                  mode="report" if is_heard else "nothing") as service:
         yield service.ready().reports.acquire
@@ -76,13 +77,14 @@ def main():
     parser.add_argument("--events", type=int, default=200_000)
     parser.add_argument("--rounds", type=int, default=3)
     options, urls = parser.parse_args(), servers()
-    runners = ["stdout", *(f"{language}/{variant}" for language in options.languages for variant in VARIANTS[language])]
+    runners = ["stdout/1", "stdout/4"]  # A relay has one worker by default, and four for handlers.
+    runners += [f"{language}/{variant}" for language in options.languages for variant in VARIANTS[language]]
     print(f"{'store':9} {'to':13} {'events/s':>9} {'ratio':>6} {'p50 ms':>7}")
     for kind in options.stores:
         rounds = [{runner: rate(urls[kind], runner, options) for runner in runners} for _ in range(options.rounds)]
         rates = {runner: statistics.median(one[runner] for one in rounds) for runner in runners}
         for runner in runners:
-            print(f"{kind:9} {runner:13} {rates[runner]:9.0f} {rates[runner] / rates['stdout']:6.2f} "
+            print(f"{kind:9} {runner:13} {rates[runner]:9.0f} {rates[runner] / rates['stdout/1']:6.2f} "
                   f"{latency(urls[kind], runner, options):7.1f}", flush=True)
 
 

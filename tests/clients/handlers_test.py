@@ -50,6 +50,9 @@ class World(contextlib.ExitStack):
     def is_delivered(self, no):
         return self.column(no, "publish_status") == "2"
 
+    def undelivered(self):
+        return int(self.sql("SELECT count(*) FROM biz_outbox_event WHERE publish_status <> 2"))
+
     def is_dead(self, no):
         return no in waybill("list", self.url, "--status", "dead")
 
@@ -155,7 +158,7 @@ def time_limit(world):
                     *(event(f"after-{n}") for n in range(60))])
     service = world.start(timeout_ms=3000)
     service.expect(lambda: "took longer than 3s" in waybill("show", world.url, "hangs"), "the end of its time")
-    service.expect(lambda: world.sql("SELECT count(*) FROM biz_outbox_event WHERE publish_status <> 2") == "1", "others")
+    service.expect(lambda: world.undelivered() == 1, "the other events")
 
 
 def relay_is_restarted(world):
@@ -208,7 +211,7 @@ def kills(world):
             services[at].kill()
             services[at] = world.start(inbox="billing", mode="quiet")
     put(world.url, events[len(victims) * share - 1:])
-    eventually(lambda: world.sql("SELECT count(*) FROM biz_outbox_event WHERE publish_status <> 2") == "0", "the rest")
+    eventually(lambda: world.undelivered() == 0, "the rest")
     for service in services:
         service.ready().stop()
     written, seen = defaultdict(list), defaultdict(list)
@@ -240,7 +243,7 @@ def main():
     parser.add_argument("--only", default="", help="a part of the printed names, such as 'kills async'")
     whole = int(os.environ.get("WAYBILL_TEST_PERCENT") or 100) >= 100
     parser.add_argument("--events", type=int, default=10_000 if whole else 2000)
-    parser.add_argument("--kills", type=int, default=10 if whole else 2, help="of the service, and as many of its relay")
+    parser.add_argument("--kills", type=int, default=10 if whole else 2, help="of the service, and of its relay")
     parser.add_argument("--seed", type=int, default=int(os.environ.get("WAYBILL_TEST_SEED") or random.randrange(10**6)))
     options, urls = parser.parse_args(), servers()
     chosen = [(name, case, variant, kind) for variant in VARIANTS[options.language]

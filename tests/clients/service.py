@@ -32,8 +32,8 @@ class Service(contextlib.AbstractContextManager):
                     "program": os.environ["WAYBILL_COMMAND"]} | settings
         # Children inherit the mark, so that they can be found after their parent's death.
         self.mark = os.urandom(8).hex()
-        self.process = subprocess.Popen([Path(__file__).parent / language / "run", "service", work, json.dumps(settings)],
-                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+        command = [Path(__file__).parent / language / "run", "service", work, json.dumps(settings)]
+        self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                                         env=os.environ | {"SERVICE_MARK": self.mark})
         self.heard = {"ready": [], "error": [], "log": [], "event": [], "status": []}
         self.reports = threading.Semaphore(0)
