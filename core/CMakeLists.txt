@@ -2,10 +2,11 @@
 add_compile_options($<$<CXX_COMPILER_ID:Clang>:-Wexit-time-destructors>)
 
 waybill_library(core)
-waybill_sources_in(waybill_core src appender change_log database_url delivery_policy endpoint error event event_no
+waybill_sources_in(waybill_core src appender change_log delivery_policy endpoint error event event_no
   event_repository janitor lifecycle limits long_texts memory_budget notes options origin owner product_layouts
   published quoting redaction retry_policy routing shared_library snowflake table_model text_file time url wait wording
-  writer_findings driver_options)
+  writer_findings)
+waybill_sources_in(waybill_core src/driver_urls database_url driver_options)
 waybill_sources_in(waybill_core src/codec binary_body cloudevents codec envelope json json_grammar json_object json_path
   quick_json)
 waybill_sources_in(waybill_core src/relay batch_scheduler blame breaker death_runs dispatcher endpoint_breakers gate
@@ -37,7 +38,7 @@ if(CMAKE_SIZEOF_VOID_P EQUAL 4)
 endif()
 waybill_cold_sources(waybill_core control/ rules/ service/ activity counts cures explain_event health holdups inspection
   losses manual_change delivery_policy janitor memory_budget options outage_ owner partition_lease product_layouts redaction retry_policy stop_on_signals table_model text_file
-  runner_entry shared_library wording writer_findings /subscriptions.cpp subscription_runner database_url
+  runner_entry shared_library wording writer_findings /subscriptions.cpp subscription_runner driver_urls/
   /cause failure_groups /search drain_rounds heartbeat predecessors /expiry /url /notes /error /lease change_log)
 if(WAYBILL_WITH_RECONCILE)
   waybill_feature_sources(waybill_core reconcile

@@ -5,7 +5,7 @@
 #include <functional>
 
 #include "ascii.hpp"
-#include "database_url.hpp"
+#include "driver_urls/database_url.hpp"
 #include "secret.hpp"
 #include "utf8.hpp"
 #include "waybill/options.hpp"

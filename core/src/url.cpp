@@ -6,8 +6,8 @@
 #include <tuple>
 
 #include "ascii.hpp"
-#include "database_url.hpp"
-#include "driver_options.hpp"
+#include "driver_urls/database_url.hpp"
+#include "driver_urls/driver_options.hpp"
 #include "secret.hpp"
 #include "waybill/detail/text.hpp"
 #include "waybill/error.hpp"

@@ -1,8 +1,7 @@
 #pragma once
 // The URL option `password_file` of stores, sources and brokers. This header is internal, not meant for users.
 
-#include <sys/stat.h>
-
+#include <filesystem>
 #include <string>
 
 #include "waybill/error.hpp"
@@ -20,8 +19,7 @@ namespace waybill::detail {
 /// Returns the password for a login that happens now. That is `earlier` if the file gives none: it may be in the middle
 /// of being rewritten, have been removed after the start, or be a pipe. An empty `path` means that there is no file.
 [[nodiscard]] inline std::string current_password(const std::string& path, const std::string& earlier) {
-  struct stat file {};
-  if (::stat(path.c_str(), &file) != 0 || !S_ISREG(file.st_mode)) return earlier;
+  if (std::error_code ignored; !std::filesystem::is_regular_file(path, ignored)) return earlier;
   try {
     return read_password_file(path);
   } catch (const ConfigError&) {

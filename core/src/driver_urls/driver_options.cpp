@@ -1,4 +1,4 @@
-#include "driver_options.hpp"
+#include "driver_urls/driver_options.hpp"
 
 #include <algorithm>
 #include <array>
@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "ascii.hpp"
-#include "driver_tuning.hpp"
+#include "driver_urls/driver_tuning.hpp"
 
 namespace waybill {
 namespace {

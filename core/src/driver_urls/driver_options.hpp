@@ -1,7 +1,7 @@
 #pragma once
 // The options that drivers and ORMs have in the URL of a database.
 
-#include "database_url.hpp"
+#include "driver_urls/database_url.hpp"
 #include "waybill/url.hpp"
 
 namespace waybill {

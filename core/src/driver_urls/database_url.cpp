@@ -1,4 +1,4 @@
-#include "database_url.hpp"
+#include "driver_urls/database_url.hpp"
 
 #include <algorithm>
 #include <optional>
