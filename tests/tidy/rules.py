@@ -42,8 +42,8 @@ MODULE_PREFIXES = ("waybill/backends/", "waybill/transports/", "waybill_sql_")
 # The one header for applications. It includes all modules, so no module may include it.
 UMBRELLA = "waybill/waybill.hpp"
 # The folders of core/src, from the bottom. One may include those of its own layer and of those below.
-LAYERS = (("codec",), ("relay",), ("subscriptions", "write_once"), ("control", "admin"), ("rules", "reconcile"),
-          ("runner",), ("service",))
+LAYERS = (("codec", "driver_urls"), ("relay",), ("subscriptions", "write_once"), ("control", "admin"),
+          ("rules", "reconcile"), ("runner",), ("service",))
 # Users implement and wrap this interface. A new ability of stores goes into an interface of its own, as IStoreCare.
 REPOSITORY, REPOSITORY_METHODS = "core/include/waybill/event_repository.hpp", 42
 
