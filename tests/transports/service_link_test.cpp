@@ -14,6 +14,7 @@
 #include <thread>
 
 #include "support/catch.hpp"
+#include "support/patience.hpp"
 #include "support/rounds.hpp"
 #include "support/seed.hpp"
 #include "waybill/manual_clock.hpp"
@@ -69,6 +70,10 @@ class PlayedService {
     nlohmann::json message = nlohmann::json::parse(line);
     for (int left = message.value("bytes", 0); left > 0; --left) std::fgetc(from_relay_);
     return message;
+  }
+  nlohmann::json hear_call() {
+    while (true)
+      if (nlohmann::json message = hear(); message["kind"] == "call") return message;
   }
   void say(const std::string& line) const { ::dprintf(to_relay_, "%s\n", line.c_str()); }
   void answer(const char* kind, const nlohmann::json& call, std::size_t handled, const std::string& more = "") const {
@@ -184,6 +189,24 @@ TEST_CASE("a service that stands still is down, costs no attempt and blocks no w
   auto signs = service.deliver({"B1"});
   service.answer("done", service.hear(), 1);
   CHECK(signs.get() == "+");
+}
+
+TEST_CASE("a service that answers late still says which event of a call hangs") {
+  PlayedService service{2, std::chrono::milliseconds{50}};
+  // Calls get several events once one was answered quickly. The first such call gets no answer in time.
+  nlohmann::json call;
+  REQUIRE(eventually([&] {
+    auto signs = service.deliver({"A1", "A2", "A3"});
+    for (int answered = 0; answered < 3; ++answered) {
+      call = service.hear_call();
+      if (call["events"].size() > 1) return true;
+      service.answer("done", call, 1);
+    }
+    return false;
+  }));
+  service.answer("progress", call, 1);
+  service.synchronise();
+  CHECK(service.deliver({call["events"][1][0].get<std::string>()}).get() == "-");
 }
 
 TEST_CASE("a line that breaks the protocol ends the link, and no call begins after it") {

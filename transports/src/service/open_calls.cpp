@@ -23,10 +23,10 @@ void OpenCalls::close(Id id) {
   calls_.erase(id);
 }
 
-void OpenCalls::abandon(Id id, std::string event_no) {
+void OpenCalls::abandon(Id id, std::vector<std::string> event_numbers) {
   const std::lock_guard lock(mutex_);
   if (Call& call = calls_.at(id); call.runs())
-    call.abandoned_at = std::move(event_no);
+    call.events = std::move(event_numbers);
   else
     calls_.erase(id);
   announce_change();
@@ -34,8 +34,10 @@ void OpenCalls::abandon(Id id, std::string event_no) {
 
 bool OpenCalls::still_handles(const std::string& event_no) const {
   const std::lock_guard lock(mutex_);
-  return std::any_of(calls_.begin(), calls_.end(),
-                     [&](const auto& one) { return one.second.abandoned_at == event_no; });
+  return std::any_of(calls_.begin(), calls_.end(), [&](const auto& one) {
+    const auto& [answer, events] = one.second;
+    return answer && answer->handled < events.size() && events[answer->handled] == event_no;
+  });
 }
 
 std::string OpenCalls::outage() const {
@@ -43,7 +45,7 @@ std::string OpenCalls::outage() const {
   if (!ended_.empty()) return ended_;
   std::size_t hanging = 0;
   for (const auto& [id, call] : calls_) {
-    if (!call.abandoned_at) continue;
+    if (!call.is_abandoned()) continue;
     if (!call.answer) return kServiceIsSilent;
     ++hanging;
   }
@@ -55,7 +57,7 @@ void OpenCalls::record(Id id, CallAnswer answer) {
   const std::lock_guard lock(mutex_);
   const auto found = calls_.find(id);
   if (found == calls_.end() || !found->second.runs()) return;
-  if (answer.is_final && found->second.abandoned_at)
+  if (answer.is_final && found->second.is_abandoned())
     calls_.erase(found);
   else
     found->second.answer = std::move(answer);
@@ -66,7 +68,7 @@ bool OpenCalls::end(std::string why) {
   const std::lock_guard lock(mutex_);
   ended_ = std::move(why);
   return std::any_of(calls_.begin(), calls_.end(),
-                     [](const auto& one) { return one.second.runs() && !one.second.abandoned_at; });
+                     [](const auto& one) { return one.second.runs() && !one.second.is_abandoned(); });
 }
 
 std::uint64_t OpenCalls::version() const {

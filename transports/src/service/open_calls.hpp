@@ -7,6 +7,7 @@
 #include <mutex>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "waybill/transport.hpp"
 
@@ -32,7 +33,7 @@ class OpenCalls {
   /// Forgets a call that has its final answer, or was never sent.
   void close(Id id);
   /// Leaves a call behind whose handler does not return. It counts as running until its final answer comes.
-  void abandon(Id id, std::string event_no);
+  void abandon(Id id, std::vector<std::string> event_numbers);
   /// Returns whether the event's handler still runs in an abandoned call.
   [[nodiscard]] bool still_handles(const std::string& event_no) const;
   /// Returns why the service can take no event, or an empty text.
@@ -50,8 +51,10 @@ class OpenCalls {
  private:
   struct Call {
     std::optional<CallAnswer> answer{};
-    std::optional<std::string> abandoned_at{};  ///< The number of the event whose handler did not return.
+    /// An abandoned call keeps the numbers of all its events, since the service may say only later which one runs.
+    std::vector<std::string> events{};
 
+    [[nodiscard]] bool is_abandoned() const { return !events.empty(); }
     [[nodiscard]] bool runs() const { return !answer || !answer->is_final; }
   };
 

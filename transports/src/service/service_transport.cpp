@@ -140,7 +140,7 @@ class ServiceBatch {
     if (answer && answer->is_final)
       service_.calls.close(call.id);
     else
-      service_.calls.abandon(call.id, handled < count ? events_[call.events[handled]].event_no : "");
+      service_.calls.abandon(call.id, numbers_of(call));
     const std::optional<Outcome> failure = failure_of(call, answer);
     for (std::size_t place = 0; place < count; ++place) {
       if (place < handled)
@@ -152,6 +152,13 @@ class ServiceBatch {
     }
     const bool was_quick = now - call.begun < kCallSlice;
     call_size_ = std::clamp<std::size_t>(was_quick ? std::max(call_size_, 2 * handled) : handled, 1, kMostEventsOfCall);
+  }
+
+  [[nodiscard]] std::vector<std::string> numbers_of(const SentCall& call) const {
+    std::vector<std::string> numbers;
+    numbers.reserve(call.events.size());
+    for (const std::size_t at : call.events) numbers.push_back(events_[at].event_no);
+    return numbers;
   }
 
   /// Returns the outcome of the first event that was not handled, or nullopt if the service has not begun it.
