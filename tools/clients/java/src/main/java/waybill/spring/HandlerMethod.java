@@ -1,5 +1,6 @@
 package waybill.spring;
 
+import java.io.IOException;
 import java.lang.System.Logger.Level;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
@@ -17,6 +18,7 @@ import org.springframework.core.Ordered;
 import org.springframework.core.annotation.AnnotatedElementUtils;
 import org.springframework.core.annotation.Order;
 import org.springframework.core.env.Environment;
+import org.springframework.core.type.classreading.SimpleMetadataReaderFactory;
 import org.springframework.scheduling.annotation.Async;
 import org.springframework.util.ClassUtils;
 import org.springframework.util.ReflectionUtils;
@@ -36,9 +38,10 @@ record HandlerMethod(ConfigurableListableBeanFactory beans, String beanName, Cla
     }
 
     private static List<HandlerMethod> find(ConfigurableListableBeanFactory beans, String name) {
+        Class<?> type = null;
         try {
             String scoped = ScopedProxyUtils.getTargetBeanName(name);
-            Class<?> type = AutoProxyUtils.determineTargetClass(beans, beans.containsBean(scoped) ? scoped : name);
+            type = AutoProxyUtils.determineTargetClass(beans, beans.containsBean(scoped) ? scoped : name);
             if (type == null) return List.of();
             Class<?> owner = ClassUtils.getUserClass(type);
             if (owner.getName().startsWith("org.springframework.")) return List.of();
@@ -47,9 +50,29 @@ record HandlerMethod(ConfigurableListableBeanFactory beans, String beanName, Cla
             return MethodIntrospector.selectMethods(owner, lookup).entrySet().stream()
                     .map(one -> new HandlerMethod(beans, name, owner, one.getKey(), one.getValue())).toList();
         } catch (RuntimeException | LinkageError unreadable) {
+            if (hasHandlerInClassFile(type)) {
+                throw new IllegalStateException("the bean '" + name + "' has a @WaybillHandler, but the methods of "
+                        + type.getName() + " cannot be read", unreadable);
+            }
             // A library's bean may name classes that the application does not have.
             SpringLogger.INSTANCE.log(Level.DEBUG, "cannot look for handlers in the bean " + name, unreadable);
             return List.of();
+        }
+    }
+
+    /** Unlike reflection, this loads none of the classes that the methods name. It includes inherited methods. */
+    private static boolean hasHandlerInClassFile(Class<?> type) {
+        if (type == null || type.getName().startsWith("java.")) return false;
+        if (hasHandlerInClassFile(type.getSuperclass())
+                || Stream.of(type.getInterfaces()).anyMatch(HandlerMethod::hasHandlerInClassFile)) {
+            return true;
+        }
+        try {
+            return new SimpleMetadataReaderFactory(type.getClassLoader()).getMetadataReader(type.getName())
+                    .getAnnotationMetadata().hasAnnotatedMethods(WaybillHandler.class.getName());
+        } catch (IOException | RuntimeException | LinkageError unreadable) {
+            // A generated class, such as a proxy, has no file.
+            return false;
         }
     }
 

@@ -20,12 +20,14 @@ import javax.sql.DataSource;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.springframework.beans.BeanUtils;
 import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.boot.ApplicationRunner;
 import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.annotation.AnnotationConfigApplicationContext;
 import org.springframework.context.annotation.Bean;
+import org.springframework.core.OverridingClassLoader;
 import org.springframework.core.annotation.Order;
 import org.springframework.core.env.MapPropertySource;
 import org.springframework.dao.DataAccessException;
@@ -177,6 +179,33 @@ class SpringHandlersTest {
             return "";
         } catch (RuntimeException failure) {
             return failure + ": " + failure.getCause();
+        }
+    }
+
+    static class Library {
+        void use(Line line) { }
+    }
+
+    static class Unreadable {
+        @WaybillHandler("A") void on(Line line) { }
+    }
+
+    static class Heir extends Unreadable {
+    }
+
+    @Test
+    void aMissingClassFailsTheStartOnlyInABeanWithHandlers() throws Exception {
+        ClassLoader withoutLine = new OverridingClassLoader(getClass().getClassLoader()) {
+            @Override
+            protected Class<?> loadClassForOverriding(String name) throws ClassNotFoundException {
+                if (name.equals(Line.class.getName())) throw new ClassNotFoundException(name);
+                return name.startsWith("waybill.test.") ? super.loadClassForOverriding(name) : null;
+            }
+        };
+        assertEquals("", refusal(BeanUtils.instantiateClass(withoutLine.loadClass(Library.class.getName())), true));
+        for (Class<?> type : List.of(Unreadable.class, Heir.class)) {
+            String refusal = refusal(BeanUtils.instantiateClass(withoutLine.loadClass(type.getName())), true);
+            assertTrue(refusal.contains(type.getName() + " cannot be read"), refusal);
         }
     }
 
