@@ -4,10 +4,12 @@ import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { chmodSync, readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { context, trace } from "@opentelemetry/api";
 import { AsyncLocalStorageContextManager } from "@opentelemetry/context-async-hooks";
 import { RejectedEventError, sqliteInbox } from "waybill/handlers";
 import { messageReader } from "../node_modules/waybill/dist/handlers/messages.js";
+import { storeOf } from "../node_modules/waybill/dist/handlers/store.js";
 import { fileOf } from "./drivers.mjs";
 import { delivered, until, withHandlers } from "./handling.mjs";
 import { paid, required, withDatabase } from "./support.mjs";
@@ -88,7 +90,43 @@ withEvents("a stop may come early or twice, and a start after it", [{}], async (
 withEvents("a handler that awaits the stop does not hang", [{}], async ({ handlers, signal }) => {
   await handlers.on("*", () => handlers.stop()).run();
   isGone(signal);
-}, { relayArguments: ["--shutdown-deadline", "100ms"] });
+}, { relayArguments: ["--shutdown-deadline", "100ms"], stopTimeoutMs: 500 });
+
+withEvents("a stop waits for an interrupted handler, even of an earlier relay", [{}], async ({ handlers, signal }) => {
+  let hasEnded = false;
+  await handlers.on("*", async () => {
+    signal("SIGKILL");
+    await until(async () => (await handlers.status()).restarts > 0);
+    void handlers.stop();
+    hasEnded = await sleep(300, true);
+  }).run();
+  assert.ok(hasEnded);
+}, { stopTimeoutMs: 600_000 });
+
+withEvents("an event's next handler does not begin after an abort", [{ maxAttempts: 1 }], async (given) => {
+  const { handlers, column } = given;
+  let hasBegun = false;
+  await handlers.on("*", ({ signal }) => once(signal, "abort")).on("*", () => (hasBegun = true)).start();
+  await until(() => column("publish_status")[0] >= 2);
+  await handlers.stop();
+  assert.deepEqual([hasBegun, column("publish_status")], [false, [3]]);
+}, { timeoutMs: 200 });
+
+withEvents("a generator is refused", [], ({ handlers, db }) => {
+  for (const generator of [function* () {}, async function* () {}].flatMap((one) => [one, one.bind(null)])) {
+    assert.throws(() => handlers.on("A", generator), /is a generator/);
+    assert.throws(() => handlers.on("A", sqliteInbox("billing", db.handle), generator), /is a generator/);
+  }
+});
+
+test("ssl=true asks for a check of the certificate, as in pg", () => {
+  const url = "postgres://db/shop?";
+  assert.equal(storeOf({ store: `${url}ssl=true` }), `${url}sslmode=verify-full&sslrootcert=system`);
+  assert.equal(storeOf({ store: `${url}sslrootcert=ca&ssl=1` }), `${url}sslrootcert=ca&sslmode=verify-full`);
+  for (const store of [`${url}ssl=true&sslmode=no-verify`, `${url}ssl=0`, "mysql://db/shop?ssl=true"]) {
+    assert.equal(storeOf({ store }), store);
+  }
+});
 
 withEvents("a relay's death aborts its handlers, and a stop ends the restarts", [{}], async (given) => {
   const { handlers, signal, program } = given;
@@ -128,6 +166,9 @@ withEvents("an inbox name serves a type once, and one table", [], async ({ handl
   handlers.on("A", inbox, () => {}).on("B", inbox, () => {});
   assert.throws(() => handlers.on(["C", "A"], inbox, () => {}), /type 'A' have the inbox name 'billing'/);
   await handlers.start();
-  await withHandlers({ store: url, table: "biz_message_event" },
-    (other) => assert.rejects(other.on("C", inbox, () => {}).start(), /different tables/));
+  const table = "biz_message_event";
+  for (const options of [{ table }, { storeOptions: { table } }, { store: `${url}?table=${table}` }]) {
+    await withHandlers({ store: url, ...options },
+      (other) => assert.rejects(other.on("C", inbox, () => {}).start(), /different tables/));
+  }
 });

@@ -80,6 +80,7 @@ export class Call {
         const handlers = byType.get(event.type) ?? byType.get("*");
         if (!handlers) throw new Error(`the type '${event.type}' has no handler`);
         for (const handler of handlers) {
+          if (this.#isCancelled) event.signal.throwIfAborted();
           const result = inTrace(traceparent, () => event.attributes.tracestate, () => begun(handler(event)));
           if (result) await (result as Promise<unknown>);
         }

@@ -1,10 +1,11 @@
-import { environment, findProgram, positiveInt32, storeUrl } from "../program";
+import { environment, findProgram, positiveInt32 } from "../program";
 import type { Handler, HandlerEvent } from "./event";
 import type { Inbox } from "./inbox";
 import { logTo } from "./log";
 import type { Report } from "./messages";
 import type { HandlersOptions, HandlersStatus } from "./options";
 import type { Launch } from "./relay";
+import { storeOf, tableOf } from "./store";
 import { Supervisor } from "./supervisor";
 
 type Types = string | readonly string[];
@@ -36,6 +37,7 @@ export class Handlers {
       throw new TypeError("a handler needs an event type, or a list of them");
     }
     if (typeof rest.at(-1) !== "function") throw new TypeError("the last argument of on() must be a function");
+    if (isGeneratorFunction(rest.at(-1))) throw new TypeError("the handler is a generator, so a call would not run it");
     const handler = rest.length === 1 ? rest[0] : rest[0].wrap(rest[1]);
     if (rest.length === 2) this.reserveInbox(rest[0].name, list);
     for (const type of list) this.byType.set(type, [...(this.byType.get(type) ?? []), handler]);
@@ -58,8 +60,8 @@ export class Handlers {
   }
 
   /**
-   * Lets the running handlers finish, and resolves when the relay has ended. It may be called at any time. A handler
-   * must not await it, or it waits for itself until the relay gives that handler up.
+   * Waits up to `stopTimeoutMs` for the running handlers and the relay to end. It may be called at any time. A handler
+   * must not await it, or it waits that long for itself.
    */
   async stop(): Promise<void> {
     await keepingAlive(this.supervisor?.stop(this.stopTimeoutMs));
@@ -97,7 +99,8 @@ export class Handlers {
   }
 }
 
-const tableOf = ({ table }: HandlersOptions) => table || "biz_outbox_event";
+/** Node's own function of this name misses a method that went through `bind`. */
+const isGeneratorFunction = (value: unknown) => Object.prototype.toString.call(value).endsWith("GeneratorFunction]");
 
 function sharedInbox(name: string, what: string): Error {
   return new Error(`two handlers of ${what} have the inbox name '${name}', so one would hide events from the other`);
@@ -105,7 +108,7 @@ function sharedInbox(name: string, what: string): Error {
 
 function launchOf(options: HandlersOptions, handlers: Launch["handlers"]): Launch {
   const { user, password, table, match, concurrency, relayArguments = [] } = options;
-  const store = storeUrl(options.store, "service");
+  const store = storeOf(options);
   const start = JSON.stringify({
     kind: "start", protocol: 1, store, types: [...handlers.keys()], user, password, table,
     match, concurrency, store_options: options.storeOptions, create_tables: options.createTables,

@@ -22,7 +22,7 @@ export interface HandlersOptions {
   concurrency?: number | undefined;
   /** How long a handler may take. The default is 30 seconds. */
   timeoutMs?: number | undefined;
-  /** How long `stop` waits before it kills the relay. The default is 30 seconds. */
+  /** How long `stop` waits for the handlers and the relay, which it then kills. The default is 30 seconds. */
   stopTimeoutMs?: number | undefined;
   /** Options that are added to the store's URL. */
   storeOptions?: Readonly<Record<string, string>> | undefined;

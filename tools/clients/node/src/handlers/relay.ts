@@ -34,7 +34,12 @@ export class Relay {
   #isAsked = false;
   #lastReport: Report | undefined;
 
-  constructor(private readonly launch: Launch, private readonly onReady: () => void) {
+  /** Each call is in `unfinished` until its handler returns, which may be after the relay's end. */
+  constructor(
+    private readonly launch: Launch,
+    private readonly unfinished: Set<Promise<void>>,
+    private readonly onReady: () => void,
+  ) {
     this.ended = this.#run().catch(({ code }: NodeJS.ErrnoException) => cannotStart(launch.program, String(code)));
   }
 
@@ -89,7 +94,8 @@ export class Relay {
 
   #take(message: Message, bytes: Buffer): void {
     if (message.kind === "call") {
-      void this.#answer(message, bytes);
+      const answered: Promise<void> = this.#answer(message, bytes).finally(() => this.unfinished.delete(answered));
+      this.unfinished.add(answered);
     } else if (message.kind === "cancel") {
       const call = this.#calls.get(message.call);
       if (call) this.#send({ kind: "progress", call: message.call, handled: call.handled });

@@ -11,12 +11,14 @@ const STEADY_MS = 1000;
 export class Supervisor {
   /** Rejects if the first relay ends unasked before it is ready. */
   readonly started: Promise<void>;
-  /** Resolves when the last relay has ended. It never rejects. */
+  /** Resolves when the last relay has ended, and the handlers have too or are given up. It never rejects. */
   readonly finished: Promise<void>;
   restarts = 0;
   #relay: Relay | undefined;
   #trouble = "no relay is ready";
   readonly #stopping = new AbortController();
+  readonly #unfinished = new Set<Promise<void>>();
+  #stopDeadline = 0;
 
   constructor(launch: Launch, onEnd: () => void) {
     let onReady!: () => void;
@@ -29,9 +31,9 @@ export class Supervisor {
   async #run(launch: Launch, onReady: () => void): Promise<void> {
     const { signal } = this.#stopping;
     for (let waitMs = FIRST_WAIT_MS; !signal.aborted; waitMs = Math.min(2 * waitMs, LONGEST_WAIT_MS)) {
-      this.#relay = new Relay(launch, onReady);
+      this.#relay = new Relay(launch, this.#unfinished, onReady);
       const how = await this.#relay.ended;
-      if (signal.aborted) return;
+      if (signal.aborted) break;
       const { readyAt } = this.#relay;
       if (readyAt === undefined && this.restarts === 0) throw new WaybillError("relay", how);
       if (readyAt !== undefined && performance.now() - readyAt >= STEADY_MS) waitMs = FIRST_WAIT_MS;
@@ -40,6 +42,16 @@ export class Supervisor {
       launch.log("error", `${this.#trouble}; starting another in ${waitMs} ms`);
       await sleep(waitMs, undefined, { signal, ref: false }).catch(() => {});
     }
+    await this.#awaitHandlers();
+    if (this.#unfinished.size > 0) launch.log("warn", "the time for the stop is over, and a handler is still running");
+  }
+
+  async #awaitHandlers(): Promise<void> {
+    let timer: NodeJS.Timeout | undefined;
+    const leftMs = Math.max(0, this.#stopDeadline - performance.now());
+    const late = new Promise((resolve) => (timer = setTimeout(resolve, leftMs)));
+    await Promise.race([Promise.all(this.#unfinished), late]);
+    clearTimeout(timer);
   }
 
   async report(timeoutMs: number): Promise<Report> {
@@ -47,7 +59,9 @@ export class Supervisor {
   }
 
   stop(timeoutMs: number): Promise<void> {
-    if (!this.#stopping.signal.aborted) this.#relay?.stop(timeoutMs);
+    if (this.#stopping.signal.aborted) return this.finished;
+    this.#stopDeadline = performance.now() + timeoutMs;
+    this.#relay?.stop(timeoutMs);
     this.#stopping.abort();
     return this.finished;
   }
