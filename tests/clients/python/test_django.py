@@ -1,5 +1,6 @@
 """One project with a database of each kind. MariaDB's has its tables from `waybill init`, the others by migration."""
 
+import asyncio
 import functools
 import json
 import unittest
@@ -10,7 +11,9 @@ import django.test
 import handling
 import stores
 import waybill
+import waybill.asyncio
 import waybill.testing
+from asgiref.sync import sync_to_async
 from clients import django_database
 from django.core import checks
 from django.core.management import call_command
@@ -145,3 +148,24 @@ class Handlers(django.test.TransactionTestCase):
         handling.add(URLS["postgres"], *statements)
         with handlers:
             self.assertEqual(handling.outcomes(URLS["postgres"]), [handling.DEAD, handling.SUCCEEDED])
+
+    def test_asynchronous_calls_have_their_own_connections_and_close_them(self) -> None:
+        url, used, both = URLS["postgres"], [], asyncio.Barrier(2)
+        handlers = waybill.asyncio.Handlers(url, **handling.settings())
+
+        @handlers.on("T")
+        async def handle(event: waybill.HandlerEvent) -> None:
+            cursor = await sync_to_async(lambda: connections["postgres"].cursor())()
+            used.append(cursor.connection)
+            if event.no == "E1":
+                await asyncio.to_thread(handling.add, url, "E2")
+            await both.wait()
+            await sync_to_async(cursor.execute)("SELECT 1")
+
+        async def serve() -> list[str]:
+            async with handlers:
+                return await asyncio.to_thread(handling.outcomes, url)
+
+        handling.add(url, "E1")
+        self.assertEqual(asyncio.run(serve()), [handling.SUCCEEDED] * 2)
+        self.assertEqual([one.closed for one in set(used)], [True, True])

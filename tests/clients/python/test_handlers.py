@@ -55,13 +55,17 @@ class Registration(unittest.TestCase):
         self.assertRaisesRegex(WaybillError, "no handler", threads.start)
 
     def test_an_inbox_name_hides_no_event_from_another_handler(self) -> None:
-        engine = alchemy_engine(new_store(self))
-        outbox, messages = (waybill.Handlers(engine, **settings(table=name)) for name in (None, "biz_message_event"))
-        for handlers, name in ((outbox, "A"), (outbox, "B"), (messages, "C")):
-            handlers.on(name, inbox="billing")(plain)
+        url, table = new_store(self), {"table": "biz_message_event"}
+        engine = alchemy_engine(url)
+        outbox = waybill.Handlers(engine, **settings())
+        for name in "AB":
+            outbox.on(name, inbox="billing")(plain)
         self.assertRaisesRegex(WaybillError, "two handlers of B", outbox.on("B", inbox="billing"), plain)
         with outbox:
-            self.assertRaisesRegex(WaybillError, "two tables", messages.start)
+            for query, options in (("", table), ("", {"store_options": table}), ("?table=biz_message_event", {})):
+                messages = waybill.Handlers(url + query, **settings(database=engine, **options))
+                messages.on("C", inbox="billing")(plain)
+                self.assertRaisesRegex(WaybillError, "two tables", messages.start)
 
 
 class WithStore(unittest.TestCase):

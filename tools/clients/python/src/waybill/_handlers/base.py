@@ -8,6 +8,7 @@ from concurrent.futures import Future
 from dataclasses import KW_ONLY, dataclass, field
 from datetime import timedelta
 from typing import Any, ClassVar, TypeVar
+from urllib.parse import parse_qsl
 
 from .._errors import WaybillError
 from .._program import find_program, program_environment
@@ -117,11 +118,13 @@ class BaseHandlers:
         return {handler.inbox for handlers in self._routes.values() for handler in handlers if handler.inbox}
 
     def _check_other_tables(self, launch: Launch) -> None:
+        database, table = _database_and_table(launch)
         for other in _started.copy():
             running = other._running()
-            if (running and running.launch.start_message["store"] == launch.start_message["store"]
-                    and (other.table or "biz_outbox_event") != (self.table or "biz_outbox_event")
-                    and (shared := self._inboxes() & other._inboxes())):
+            if not running:
+                continue
+            other_database, other_table = _database_and_table(running.launch)
+            if other_database == database and other_table != table and (shared := self._inboxes() & other._inboxes()):
                 raise WaybillError(f"handlers of two tables have the inbox name '{min(shared)}', "
                                    "so an event would hide the other table's event of the same number")
 
@@ -169,6 +172,14 @@ class BaseHandlers:
         answer = supervisor.ask_status()
         await self._wait(answer, timeout)
         return answer.result() if answer.done() else supervisor.own_status("unknown", "the relay does not answer")
+
+
+def _database_and_table(launch: Launch) -> tuple[str, str]:
+    """As in the relay, the setting `table` wins over the store options, and those win over the URL."""
+    start: Mapping[str, Any] = launch.start_message
+    database, _, query = start["store"].partition("?")
+    options = dict(parse_qsl(query)) | start["store_options"]
+    return database, start["table"] or options.get("table") or "biz_outbox_event"
 
 
 def _check_duration(name: str, value: object) -> None:

@@ -1,8 +1,8 @@
 """What OpenTelemetry and Django need around a handler. Neither is imported unless the application has done so."""
 
 import sys
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager, suppress
 
 
 def continue_trace(traceparent: str, tracestate: str | None) -> Callable[[], None]:
@@ -36,11 +36,22 @@ def close_old_connections() -> None:
             db.close_old_connections()
 
 
-async def close_old_connections_async() -> None:
-    if _uses_django():
-        from asgiref.sync import sync_to_async
+@asynccontextmanager
+async def own_connections() -> AsyncIterator[None]:
+    """Gives a task its own thread for Django's queries, and so its own connections, as ASGI does for a request."""
+    if not _uses_django():
+        yield
+        return
+    from asyncio import shield
 
-        await sync_to_async(close_old_connections)()
+    from asgiref.sync import ThreadSensitiveContext, sync_to_async
+
+    async with ThreadSensitiveContext():
+        try:
+            yield
+        finally:
+            # This also waits for a query that a cancelled handler has left running on the thread.
+            await shield(sync_to_async(close_connections)())
 
 
 def close_connections() -> None:

@@ -10,7 +10,7 @@ from typing import Any, Self
 
 from .base import BaseHandlers
 from .call import Call
-from .frameworks import close_old_connections_async
+from .frameworks import own_connections
 from .supervisor import Supervisor, working_for
 from .values import HandlerStatus
 
@@ -73,8 +73,8 @@ class Handlers(BaseHandlers):
 
     async def _work(self, supervisor: Supervisor, call: Call) -> None:
         working_for.set(supervisor)
-        await close_old_connections_async()
         # The call has logged and recorded what it raises. KeyboardInterrupt and SystemExit go on to the loop, because
         # they may come from the service's signal handlers.
         with suppress(Exception):
-            await call.run(self._routes, self.logger)
+            async with own_connections():
+                await call.run(self._routes, self.logger)
