@@ -85,4 +85,13 @@ func TestHandlersShareAnInboxNameOnlyWhereItHidesNothing(t *testing.T) {
 	mentions(t, start("", "billing", "A", "B", "A"), "type 'A' have the inbox name 'billing'")
 	check(t, start("", "billing", "A", "B"))
 	mentions(t, start("biz_message_event", "billing", "C"), "different tables")
+	for _, o := range []waybill.HandlersOptions{
+		{Store: s.URL + "?table=biz_message_event"},
+		{Store: s.URL, StoreOptions: map[string]string{"table": "biz_message_event"}},
+	} {
+		h := waybill.NewHandlers(o)
+		t.Cleanup(func() { check(t, h.Stop(ctx)) })
+		h.HandleOnce("C", billing("billing", s))
+		mentions(t, h.Start(ctx), "different tables")
+	}
 }

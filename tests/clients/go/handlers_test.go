@@ -193,7 +193,9 @@ func TestHandlersAreInterruptedWhenTheirRelayDies(t *testing.T) {
 		return ctx.Err()
 	})
 	check(t, h.Start(ctx))
-	h.until(func(s waybill.HandlersStatus) bool { return s.Restarts > 1 && strings.Contains(h.log.String(), "canceled") })
+	h.until(func(s waybill.HandlersStatus) bool {
+		return s.Restarts > 1 && strings.Contains(h.log.String(), "canceled")
+	})
 	mentions(t, h.Status(ctx), "critical waybill relay ended with exit status 3: broken")
 	check(t, h.Stop(ctx))
 	t.Setenv("PATH", t.TempDir())

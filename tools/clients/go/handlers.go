@@ -151,7 +151,7 @@ func (h *Handlers) supervise() (*supervisor, error) {
 	if err != nil {
 		return nil, err
 	}
-	release, err := reserveInboxes(orElse(h.options.Table, "biz_outbox_event"), h.registered)
+	release, err := reserveInboxes(h.options.servedTable(), h.registered)
 	if err != nil {
 		return nil, err
 	}

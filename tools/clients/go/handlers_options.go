@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"log"
+	"net/url"
 	"os"
 	"sort"
+	"strings"
 	"time"
 
 	"waybill/internal/program"
@@ -40,6 +42,13 @@ type HandlersOptions struct {
 	// Trace returns the handler's context for an event that has a trace context. With OpenTelemetry, it returns
 	// propagation.TraceContext{}.Extract(ctx, carrier).
 	Trace func(ctx context.Context, carrier Carrier) context.Context
+}
+
+// servedTable follows the relay: Table wins over StoreOptions, and those win over the URL.
+func (o HandlersOptions) servedTable() string {
+	// A DSN's password may hold a question mark. A malformed option is for the relay to report.
+	query, _ := url.ParseQuery(o.Store[strings.LastIndex(o.Store, "?")+1:])
+	return orElse(orElse(o.Table, o.StoreOptions["table"]), orElse(query.Get("table"), "biz_outbox_event"))
 }
 
 // Logger is the part of *slog.Logger that this package uses. It must be safe for concurrent use.
