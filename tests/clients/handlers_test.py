@@ -202,9 +202,9 @@ def kills(world):
     for turn, victim in enumerate(victims):
         at = chance.randrange(2)
         services[at].ready()
-        before = handled()
+        least = max(handled(), (turn - 1) * share)
         put(world.url, events[turn * share:(turn + 1) * share])
-        eventually(lambda least=max(before, (turn - 1) * share): handled() > least, "progress")
+        eventually(lambda least=least: handled() > least, "progress")
         if victim == "relay":
             services[at].kill_relay()
         else:

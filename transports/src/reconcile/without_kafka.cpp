@@ -2,6 +2,7 @@
 
 #include "waybill/transports/topic_arrivals.hpp"
 
+#ifdef WAYBILL_WITHOUT_KAFKA  // The linter reads all sources of a folder as one unit.
 namespace waybill {
 
 std::unique_ptr<IArrivals> open_topic_arrivals(const Url& /*topics*/) {
@@ -9,3 +10,4 @@ std::unique_ptr<IArrivals> open_topic_arrivals(const Url& /*topics*/) {
 }
 
 }  // namespace waybill
+#endif
