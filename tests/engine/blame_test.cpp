@@ -160,6 +160,18 @@ TEST_CASE_METHOD(Blaming, "an event that a gateway refuses lets others pass, and
   CHECK(get("bad").retry_count == 1);
 }
 
+TEST_CASE_METHOD(Blaming, "two refused events that take turns as the probe let others pass") {
+  append({"bad", "worse", "good"});
+  destination->answer = [](std::span<const Event> events) {
+    Outcome outcome = events.front().event_no == "good" ? Outcome::delivered() : Outcome::unavailable("HTTP 401");
+    outcome.in_doubt = events.size() == 1;
+    return std::vector(events.size(), outcome);
+  };
+  Relay routes = make_relay();
+  run_for(routes, 15min);
+  CHECK(get("good").publish_status == Status::succeeded);
+}
+
 TEST_CASE_METHOD(Blaming, "an event whose refusal never counts is put off, and then costs the others nothing") {
   const EndpointFields endpoint{.topic = GENERATE(false, true)};
   bool refuses_all = false;

@@ -63,12 +63,16 @@ std::vector<DoubtfulFailures::StepBack> DoubtfulFailures::judge(std::span<const 
     AtEndpoint& endpoint = endpoints_[Endpoint::of(outcome.endpoint, events[at])];
     const auto [failure, is_first] = endpoint.failed.try_emplace(events[at].id, Failure{endpoint.deliveries});
     if (is_first) ++remembered_;
-    endpoint.in_a_row = std::exchange(endpoint.last, events[at].id) == events[at].id ? endpoint.in_a_row + 1 : 1;
-    if (std::exchange(failure->second.deliveries, endpoint.deliveries) < endpoint.deliveries) {
+    endpoint.last = events[at].id;
+    Failure& own = failure->second;
+    if (std::exchange(own.deliveries, endpoint.deliveries) < endpoint.deliveries) {
+      own.count = 1;
       outcome.kind = Outcome::Kind::retry;
       outcome.maybe_all = false;
-    } else if (endpoint.in_a_row >= endpoint.patience) {
-      endpoint.in_a_row = 0;
+    } else if (++own.count >= (own.has_stepped_back ? endpoint.patience : endpoint.first_patience)) {
+      own.count = 0;
+      if (!std::exchange(own.has_stepped_back, true))
+        endpoint.first_patience = std::min(2 * endpoint.first_patience, kMostPatience);
       endpoint.patience = std::min(2 * endpoint.patience, kMostPatience);
       stepping_back.push_back({at});
     }

@@ -38,13 +38,19 @@ class DoubtfulFailures {
   struct Failure {
     std::uint64_t deliveries{0};  ///< The endpoint had taken so many when the event last failed.
     Duration put_off{0};          ///< The event was last put off for so long.
+    /// So often it has failed since it last stepped back. Others may have failed in between, because probes take turns
+    /// between new events and those that are due again.
+    int count{0};
+    bool has_stepped_back{false};
   };
   struct AtEndpoint {
     std::uint64_t deliveries{0};
     std::map<std::int64_t, Failure> failed{};  ///< The key is the event's id.
     std::int64_t last{0};
-    int in_a_row{0};               ///< So often the last event has failed.
-    int patience{kFirstPatience};  ///< At so many it steps back. It doubles, since each step back is a write.
+    /// At so many failures an event steps back. The number doubles, since each step back is a write.
+    int patience{kFirstPatience};
+    /// The same for an event's first step back, which the repeated ones of another event must not keep putting off.
+    int first_patience{kFirstPatience};
   };
 
   /// Returns for how long to put off an event that was refused before, if its endpoint has taken another one since.
