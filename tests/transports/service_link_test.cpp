@@ -33,7 +33,7 @@ class PlayedService {
     to_relay_ = answers[1];
     link = std::make_unique<transports::ServiceLink>(transports::ServiceLink::Descriptors{answers[0], calls[1]});
     link->listen({{"PAID"}, concurrency, timeout},
-                 {[this](std::string_view) { link->send("{}"); },
+                 {[own = link.get()](std::string_view) { own->send("{}"); },
                   [this](const std::string&, bool has_unanswered_calls) { ended.set_value(has_unanswered_calls); }});
     transport_ = link->transport();
   }
