@@ -3,61 +3,46 @@
 The real one needs a build of its own. This one's script runs the next `waybill` on the PATH.
 """
 
-import importlib
-import io
 import json
 import sys
-import tarfile
-import zipfile
 from pathlib import Path
 
+sys.path.append(str(Path(__file__).resolve().parents[2] / "tools/packaging/release"))
+import archives  # noqa: E402
+from files import File, Release  # noqa: E402
+
+# npm's command is a script that leads back to this one.
 NEXT_ON_PATH = """#!/usr/bin/env bash
-while read -r program; do [ "$program" -ef "$0" ] || break; done < <(type -ap waybill)
+while read -r program; do [[ $program -ef $0 || $program == */node_modules/* ]] || break; done < <(type -ap waybill)
 exec "$program" "$@"
 """
+MANIFEST = Path(__file__).resolve().parents[2] / "tools/clients/node/package.json"
+RELEASE = Release(json.loads(MANIFEST.read_text(encoding="utf-8"))["version"], "", 1_000_000_000)
 
 
-def version() -> str:
-    manifest = Path(__file__).resolve().parents[2] / "tools/clients/node/package.json"
-    return str(json.loads(manifest.read_text(encoding="utf-8"))["version"])
+def programs(script):
+    files = {"bin/waybill": File(script.encode(), executable=True),
+             "lib/waybill/waybill": File(b"another file of that name"),
+             "lib/waybill/zoneinfo/Etc/GMT+8": File(b"a name that a URL may mangle")}
+    return {"linux-amd64": files, "linux-arm64": files}
 
 
-def wheel(folder: Path, script: str) -> Path:
-    name = f"waybill_bin-{version()}"
-    # The script is not the only file of that name.
-    files = {f"{name}.data/data/a/waybill": "", f"{name}.data/scripts/waybill": script,
-             f"{name}.dist-info/METADATA": f"Metadata-Version: 2.1\nName: waybill-bin\nVersion: {version()}\n",
-             f"{name}.dist-info/WHEEL": "Wheel-Version: 1.0\nRoot-Is-Purelib: false\nTag: py3-none-any\n",
-             f"{name}.dist-info/RECORD": ""}
-    files[f"{name}.dist-info/RECORD"] = "".join(f"{path},,\n" for path in files)
-    with zipfile.ZipFile(folder / f"{name}-py3-none-any.whl", "w") as archive:
-        for path, text in files.items():
-            member = zipfile.ZipInfo(path)
-            member.external_attr = 0o100755 << 16
-            archive.writestr(member, text)
-    return folder / f"{name}-py3-none-any.whl"
+def written(folder, name, data):
+    (folder / name).write_bytes(data)
+    return folder / name
 
 
-def tarball(folder: Path, script: str) -> Path:
-    manifest = {"name": "waybill-bin", "version": version(), "bin": {"waybill": "bin/waybill"}}
-    with tarfile.open(folder / f"waybill-bin-{version()}.tgz", "w:gz") as archive:
-        for path, text in {"package.json": json.dumps(manifest), "bin/waybill": script}.items():
-            member = tarfile.TarInfo(f"package/{path}")
-            member.size, member.mode = len(text.encode()), 0o755
-            archive.addfile(member, io.BytesIO(text.encode()))
-    return folder / f"waybill-bin-{version()}.tgz"
+def wheel(folder, script):
+    return written(folder, *archives.wheel(programs(script)["linux-amd64"], RELEASE, "any"))
 
 
-def jar(folder: Path, script: str) -> Path:
-    """Uses the release's own packer, so that the Java package is tested against the real index and POM."""
-    sys.path.append(str(Path(__file__).resolve().parents[2] / "tools/packaging/release"))
-    archives = importlib.import_module("archives")
-    release = archives.Release(version(), "", 1_000_000_000)
-    files = {"bin/waybill": archives.File(script.encode(), executable=True),
-             "lib/waybill/zoneinfo/Etc/GMT+8": archives.File(b"a name that a URL may mangle")}
-    for name, data in (archives.jar({"linux-amd64": files, "linux-arm64": files}, release), archives.pom(release)):
-        (folder / name).write_bytes(data)
-    return folder / f"waybill-bin-{version()}.jar"
+def tarball(folder, script):
+    return written(folder, *archives.npm_package(programs(script), RELEASE))
+
+
+def jar(folder, script):
+    written(folder, *archives.pom(RELEASE))
+    return written(folder, *archives.jar(programs(script), RELEASE))
 
 
 if __name__ == "__main__":

@@ -2,10 +2,11 @@
 
 A build's folder is packed first; a folder of tools/release is taken as it is. The main job also runs in each ROOT, such
 as one that debootstrap made, which stays unchanged. WAYBILL_EVENTS may name an NDJSON file to take the events from.
-Takes root or sudo, and runs in namespaces of its own with servers of its own.
+Takes root or sudo, and runs in namespaces of its own with servers of its own. ARM programs run under qemu-user.
 """
 
 import contextlib
+import ctypes
 import hashlib
 import itertools
 import json
@@ -15,6 +16,7 @@ import shutil
 import signal
 import socket
 import ssl
+import struct
 import subprocess
 import sys
 import tarfile
@@ -22,6 +24,7 @@ import tempfile
 import threading
 import unittest
 import urllib.request
+import zipfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -32,6 +35,7 @@ TOOLS = Path(__file__).resolve().parents[2] / "tools"
 NAME = "hooks.shop.test"
 INSTALLED = "/my tools:waybill"  # The C library splits its lists of folders at blanks and colons.
 NUMBERS = itertools.count()
+EMULATORS = {"amd64": [], "arm64": ["qemu-aarch64"], "armhf": ["qemu-arm"]}
 UNPACK = """class Unpack {
     public static void main(String[] words) {
         var folder = java.nio.file.Path.of(words[0]);
@@ -60,6 +64,18 @@ def lines_of(events):
     return "".join(json.dumps(event) + "\n" for event in events)
 
 
+def deny_write_execute():
+    """As systemd's MemoryDenyWriteExecute does before Linux 6.3: a filter fails each mprotect() with PROT_EXEC."""
+    load, if_equal, if_set, answer = 0x20, 0x15, 0x45, 0x06
+    mprotect, execute, refuse, allow = 10, 4, 0x50001, 0x7fff0000
+    steps = [(load, 0, 0, 0), (if_equal, 0, 3, mprotect), (load, 0, 0, 32), (if_set, 0, 1, execute),
+             (answer, 0, 0, refuse), (answer, 0, 0, allow)]
+    code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *step) for step in steps))
+    prctl, set_seccomp, set_mdwe = ctypes.CDLL(None).prctl, 22, 65
+    assert prctl(set_seccomp, 2, struct.pack("HP", len(steps), ctypes.addressof(code))) == 0
+    prctl(set_mdwe, 1, 0, 0, 0)  # systemd's way on newer kernels
+
+
 def serve_names():
     """Without resolv.conf the C library asks 127.0.0.1. This server answers that each name has that address."""
     server = socket.socket(type=socket.SOCK_DGRAM)
@@ -84,9 +100,11 @@ class World:
         if (given / "CMakeCache.txt").exists():
             self.release = self.new_folder()
             run(sys.executable, "-B", TOOLS / "packaging/release/pack.py", given, "amd64", self.release)
-        self.unpacked = self.new_folder()
-        run("tar", "-C", self.unpacked, "-xf", self.file("waybill-*-amd64.tar.gz"))
-        [self.top] = self.unpacked.iterdir()
+        self.tops = {}  # The unpacked tarballs, by their parts of tools/release.
+        for tarball in self.release.glob("waybill-*-linux-*.tar.gz"):
+            top = self.tops[tarball.name.partition("-linux-")[2].removesuffix(".tar.gz")] = self.new_folder()
+            run("tar", "-C", top, "--strip-components=1", "-xf", tarball)
+        self.top, self.whole = self.tops["amd64"], sorted({"amd64", "arm64"} & set(self.tops))
         serve_names()
         run("openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", f"/CN={NAME}", "-addext",
             f"subjectAltName=DNS:{NAME}", "-keyout", folder / "key.pem", "-out", folder / "ca.pem")
@@ -110,8 +128,11 @@ class World:
 class Root:
     """A folder in which the program sees nothing else of this machine."""
 
-    def __init__(self, path, command, user="0:0", home="/tmp", environment=()):
-        self.path, self.command = path, command
+    def __init__(self, path, command, user="0:0", home="/tmp", environment=(), architecture="amd64"):
+        emulator = [shutil.which(name) for name in EMULATORS[architecture]]
+        for program in emulator:  # Its libraries are of no use to an ARM program.
+            run("cp", "--parents", program, *re.findall(r"/\S+", run("ldd", program)), path)
+        self.path, self.command, self.restrict = path, [*emulator, *command], None
         self.start = [shutil.which("unshare"), f"--root={path}", f"--wd={home}",
                       *map("--set{}={}".format, ("uid", "gid"), user.split(":"))]
         self.environment = dict(pair.split("=", 1) for pair in environment)
@@ -121,14 +142,14 @@ class Root:
             run("mount", "--bind", f"/{name}", path / name)
 
     @classmethod
-    def with_tarball(cls, base=None):
+    def with_tarball(cls, base=None, architecture="amd64"):
         path = world.new_folder()
         if base:
             changes, work = (tempfile.mkdtemp(dir=world.folder) for _ in range(2))
             run("mount", "-t", "overlay", "overlay", "-o", f"lowerdir={base},upperdir={changes},workdir={work}", path)
             (path / "etc/resolv.conf").unlink(missing_ok=True)
-        shutil.copytree(world.top, path / INSTALLED[1:])
-        return cls(path, [f"{INSTALLED}/bin/waybill"])
+        shutil.copytree(world.tops[architecture], path / INSTALLED[1:])
+        return cls(path, [f"{INSTALLED}/bin/waybill"], architecture=architecture)
 
     def write(self, name, data):
         file = self.path / name.lstrip("/")
@@ -136,12 +157,13 @@ class Root:
         file.write_bytes(data if isinstance(data, bytes) else data.encode())
 
     def waybill(self, *words, text=""):
-        return run(*self.start, *self.command, *words, text=text, env=self.environment)
+        return run(*self.start, *self.command, *words, text=text, env=self.environment, preexec_fn=self.restrict)
 
     @contextlib.contextmanager
     def running(self, *words):
         with tempfile.NamedTemporaryFile("r") as log, \
-                subprocess.Popen([*self.start, *self.command, *words], env=self.environment, stderr=log) as process:
+                subprocess.Popen([*self.start, *self.command, *words], env=self.environment, stderr=log,
+                                 preexec_fn=self.restrict) as process:
             process.log = Path(log.name).read_text
             try:
                 yield process
@@ -188,34 +210,41 @@ class Portable(unittest.TestCase):
                     self.assert_delivered(deliver(root, root.store_with(events, store), len(events)), events)
 
     def test_the_main_job_needs_nothing_of_the_system(self):
-        for base in (None, *world.roots):
-            with self.subTest(root=base):
-                self.do_main_job(Root.with_tarball(base))
+        for base, architecture in [*((None, one) for one in world.whole), *((one, "amd64") for one in world.roots)]:
+            with self.subTest(root=base, architecture=architecture):
+                root = Root.with_tarball(base, architecture)
+                root.restrict = deny_write_execute if architecture == "amd64" else None  # An emulator writes code.
+                self.do_main_job(root)
 
     def test_the_image_does_the_main_job_by_its_own_settings(self):
-        with tarfile.open(world.file("*.oci.tar")) as image:
+        with tarfile.open(world.file("*-linux.oci.tar" if len(world.whole) > 1 else "*-linux-amd64.oci.tar")) as image:
             def blob(entry):
                 data = image.extractfile("blobs/" + entry["digest"].replace(":", "/")).read()
                 self.assertEqual((f"sha256:{hashlib.sha256(data).hexdigest()}", len(data)),
                                  (entry["digest"], entry["size"]))
                 return data
 
-            [entry] = json.load(image.extractfile("index.json"))["manifests"]
-            manifest = json.loads(blob(entry))
-            settings, path = json.loads(blob(manifest["config"]))["config"], world.new_folder()
-            for layer in manifest["layers"]:
-                subprocess.run(["tar", "-C", path, "-xz"], input=blob(layer), check=True)
-        self.assertNotEqual(settings["User"].partition(":")[0], "0")
-        self.do_main_job(Root(path, settings["Entrypoint"], settings["User"], settings["WorkingDir"], settings["Env"]))
+            [named] = json.load(image.extractfile("index.json"))["manifests"]
+            entries = json.loads(blob(named)).get("manifests", [named])
+            self.assertEqual([entry["platform"]["architecture"] for entry in entries], world.whole)
+            for entry, architecture in zip(entries, world.whole, strict=True):
+                manifest, path = json.loads(blob(entry)), world.new_folder()
+                config = json.loads(blob(manifest["config"]))
+                self.assertEqual(config["architecture"], architecture)
+                for layer in manifest["layers"]:
+                    subprocess.run(["tar", "-C", path, "-xz"], input=blob(layer), check=True)
+                (name,), user, home, variables = map(config["config"].get, ("Entrypoint", "User", "WorkingDir", "Env"))
+                self.assertNotEqual(user.partition(":")[0], "0")
+                # qemu does not search the PATH.
+                command = [name if architecture == "amd64" else Path("/usr/local/bin", name)]
+                self.do_main_job(Root(path, command, user, home, variables, architecture))
 
     def test_each_tarball_delivers_a_file_in_another_encoding(self):
-        emulators = {"amd64": [], "arm64": ["qemu-aarch64"], "armhf": ["qemu-arm"]}
-        for tarball in world.release.glob("waybill-*-linux-*.tar.gz"):
-            with self.subTest(tarball.name):
+        for part, top in world.tops.items():
+            with self.subTest(part):
                 folder, event = world.new_folder(), new_events(1)[0] | {"event_payload": {"city": "上海"}}
-                run("tar", "-C", folder, "--strip-components=1", "-xf", tarball)
                 (folder / "events.ndjson").write_text(json.dumps(event, ensure_ascii=False), "gbk")
-                command = [*emulators[tarball.name[-12:-7]], folder / "bin/waybill"]
+                command = [*EMULATORS[part.removesuffix("-device")], top / "bin/waybill"]
                 for words in ("init", "put --encoding gbk events.ndjson", "relay --to mqtt://127.0.0.1:1/t --check",
                               "relay --to stdout: --drain"):
                     printed = run(*command, *words.split(), "--store", "sqlite:events.db", cwd=folder)
@@ -244,9 +273,14 @@ class Portable(unittest.TestCase):
                 self.assertTrue(is_trusted(), file)
 
     def test_time_zones_encodings_brokers_and_the_dashboard_are_there(self):
-        root = Root.with_tarball()
-        run(TOOLS / "mysql-server", "client", "mysql9", world.folder / "mysql", "-e", "CREATE DATABASE zoned")
-        root.waybill("init", "--store", world.mysql.rpartition("/")[0] + "/zoned?time_zone=Asia/Shanghai")
+        for architecture in world.whole:
+            with self.subTest(architecture):
+                self.use_the_bundled_parts(Root.with_tarball(architecture=architecture), f"zoned_{architecture}")
+
+    def use_the_bundled_parts(self, root, database):
+        run(TOOLS / "mysql-server", "client", "mysql9", world.folder / "mysql", "-e", f"CREATE DATABASE {database}")
+        # Debian 13 has the older names of zones in a package of their own.
+        root.waybill("init", "--store", world.mysql.rpartition("/")[0] + f"/{database}?time_zone=Asia/Chongqing")
         event = new_events(1)[0] | {"event_payload": {"city": "上海"}}
         root.write("/tmp/events.ndjson", json.dumps(event, ensure_ascii=False).encode("gbk"))
         store = root.store_with([])
@@ -293,27 +327,86 @@ class Portable(unittest.TestCase):
         self.assertEqual(done.returncode, 127)
         self.assertIn("keep bin/ and lib/ of the archive together", done.stderr)
 
-    def test_pip_and_npm_install_the_same_program(self):
-        version = run(world.top / "bin/waybill", "--version")
-        self.assertRegex(version, r"^waybill \d+\.\d+\.\d+ \([0-9a-f]{8,}(-modified)?\)$")
-        folder = Path(tempfile.mkdtemp(dir=world.folder))  # A virtual environment refuses a colon.
-        run(sys.executable, "-m", "venv", folder)
-        run(folder / "bin/pip", "install", "--no-index", world.file("waybill_bin-*.whl"))
-        self.assertEqual(run(folder / "bin/waybill", "--version"), version)
-        (folder / "package.json").write_text("{}")
-        run("npm", "install", "--offline", "--cache", "cache", shutil.copy(world.file("waybill-bin-*.tgz"), folder),
-            cwd=folder)
-        self.assertEqual(run(folder / "node_modules/.bin/waybill", "--version"), version)
+    def test_a_capability_opens_a_low_port_for_an_ordinary_user(self):
+        path = world.new_folder()
+        shutil.copytree(world.top, path / "my tools")
+        # The loader must ignore this variable now. Otherwise it would complain that the root lacks the library.
+        preload = "LD_PRELOAD=/lib/x86_64-linux-gnu/libm.so.6"
+        root = Root(path, ["/my tools/bin/waybill"], user="65534:65534",
+                    environment=["TMPDIR=/tmp", preload, "WAYBILL_STORE=sqlite:events.db"])
+        (path / "tmp").chmod(0o1777)
+        run("setcap", "cap_net_bind_service=ep", path / "my tools/bin/waybill", env={"PATH": "/usr/sbin:/sbin"})
+        event = new_events(1)[0] | {"event_payload": {"city": "上海"}}
+        root.write("/tmp/events.ndjson", json.dumps(event, ensure_ascii=False).encode("gbk"))
+        root.waybill("put", "--store", root.store_with([]), "--encoding", "gbk", "events.ndjson")
+        root.write("/etc/pki/tls/certs/ca-bundle.crt", world.authority)
+        with Receiver(tls=world.tls) as receiver, root.running(
+                "relay", "--to", f"https://{NAME}:{receiver.port}/?mode=structured", "--listen", "80") as relay:
+            self.assert_delivered([eventually(lambda: receiver.requests, relay.log)[0].body], [event])
+            eventually(lambda: "port 80" in relay.log(), relay.log)
+            self.assertNotIn("LD_PRELOAD", relay.log())
+
+
+class Packages(unittest.TestCase):
+    def setUp(self):
+        self.folder = Path(tempfile.mkdtemp(dir=world.folder))  # Neither venv nor a class path takes a colon.
+        self.version = run(world.top / "bin/waybill", "--version")
+        self.assertRegex(self.version, r"^waybill \d+\.\d+\.\d+ \([0-9a-f]{8,}(-modified)?\)$")
+
+    def test_pip_installs_on_every_platform_and_the_client_finds_the_program(self):
+        run(sys.executable, "-m", "venv", self.folder)
+        (self.folder / "release").symlink_to(world.release)
+        install = [self.folder / "bin/pip", "install", "--no-index", "-f", self.folder / "release", "waybill-bin"]
+        run(*install)
+        self.assertEqual(run(self.folder / "bin/waybill", "--version"), self.version)
+        for platform, architecture in (("musllinux_1_1_x86_64", "amd64"), ("manylinux_2_17_aarch64", "arm64"),
+                                       ("macosx_14_0_arm64", None), ("win_amd64", None)):
+            with self.subTest(platform):
+                target = self.folder / platform
+                run(*install, "--target", target, "--platform", platform, "--only-binary=:all:")
+                found = run(sys.executable, "-Bc", "import waybill._program as p; print(p.find_program(None))",
+                            env={"PYTHONPATH": f"{target}:{TOOLS}/clients/python/src"})
+                self.assertEqual(found, str(target / "bin/waybill") if architecture in world.whole else "waybill")
+                if architecture in world.whole:
+                    self.assertEqual(run(*EMULATORS[architecture], found, "--version"), self.version)
+
+    def test_a_link_into_an_unpacked_wheel_works_as_uv_makes_it(self):
+        with zipfile.ZipFile(world.file("waybill_bin-*x86_64.whl")) as wheel:
+            wheel.extractall(self.folder)
+        (self.folder / "waybill").symlink_to(*self.folder.glob("*.data/scripts/waybill"))
+        (self.folder / "waybill").chmod(0o755)
+        self.assertEqual(run(self.folder / "waybill", "--version"), self.version)
+
+    def test_npm_installs_on_every_platform_and_the_command_says_what_it_lacks(self):
+        npm, package = ["npm", "--offline", "--cache", "cache"], self.folder / "node_modules/waybill-bin"
+        command = self.folder / "node_modules/.bin/waybill"
+        (self.folder / "package.json").write_text("{}")
+        run(*npm, "install", shutil.copy(world.file("waybill-bin-*.tgz"), self.folder), cwd=self.folder)
+        (self.folder / "mac.cjs").write_text('Object.defineProperty(process, "platform", { value: "darwin" });')
+        run(*npm, "ci", cwd=self.folder, env=os.environ | {"NODE_OPTIONS": "--require ./mac.cjs"})
+        self.assertEqual(run(command, "--version", env={"PATH": "/nowhere"}), self.version)
+        for one in world.whole:
+            self.assertEqual(run(*EMULATORS[one], package / f"linux-{one}/bin/waybill", "--version"), self.version)
+
+        elsewhere = [shutil.which("setarch"), "i686", command, "--version"]
+        done = subprocess.run(elsewhere, env={"PATH": str(command.parent)}, capture_output=True, text=True)
+        self.assertEqual(done.returncode, 127)
+        self.assertIn("no program for Linux i686", done.stderr)
+        (self.folder / "waybill").symlink_to(world.top / "bin/waybill")
+        self.assertEqual(run(*elsewhere, env={"PATH": f"{command.parent}:{self.folder}"}), self.version)
 
     def test_java_processes_share_one_copy_of_the_jars_program(self):
-        classes, folder = Path(tempfile.mkdtemp(dir=world.folder)), world.new_folder()  # A class path has no colons.
+        classes, folder = self.folder, world.new_folder()
         (classes / "Unpack.java").write_text(UNPACK)
         run("javac", "-d", classes, "-sourcepath", TOOLS / "clients/java/src/main/java", classes / "Unpack.java")
         unpack = ["java", "-cp", f"{classes}:{shutil.copy(world.file('waybill-bin-*.jar'), classes)}", "Unpack", folder]
         with ThreadPoolExecutor(3) as threads:
             [program] = set(threads.map(lambda _: run(*unpack), range(3)))
         run("diff", "--recursive", "--exclude=lock", world.top, Path(program).parents[1])
-        self.assertEqual(run(program, "--version"), run(world.top / "bin/waybill", "--version"))
+        self.assertEqual(run(program, "--version"), self.version)
+        if "arm64" in world.whole:
+            program = run("java", "-Dos.arch=aarch64", *unpack[1:])
+            self.assertEqual(run(*EMULATORS["arm64"], program, "--version"), self.version)
         run("mount", "-t", "tmpfs", "-o", "noexec", "none", folder)
         self.assertRegex(subprocess.run(unpack, capture_output=True, text=True).stderr, "noexec.*unpack-folder")
 
@@ -326,6 +419,20 @@ class Portable(unittest.TestCase):
         for name, (notice, terms) in listed.items():
             self.assertTrue((documents / "licenses" / notice).read_bytes(), name)
             self.assertNotRegex(terms, r"^A?GPL\S*$", name)
+
+    def test_the_sbom_names_the_libraries_that_run_and_they_are_current(self):
+        documents = world.top / "share/doc/waybill"
+        self.assertEqual(world.file("*-amd64.cdx.json").read_bytes(), (documents / "sbom.cdx.json").read_bytes())
+        versions = {one["name"]: one["version"].partition("-")[0]
+                    for one in json.loads((documents / "sbom.cdx.json").read_text())["components"]}
+        self.assertEqual(set(versions), {path.name for path in (documents / "licenses").iterdir()} - {"common"})
+        for name, least in {"libsqlite3-0": [3, 46], "libpq5": [17], "libssl3t64": [3, 5], "libcurl4t64": [8, 14],
+                            "librdkafka1": [2, 8]}.items():
+            self.assertGreaterEqual(list(map(int, versions[name].split("."))), least, name)
+        # SQLite writes its version into the file's header. This machine has an older one, which must not be used.
+        run(world.top / "bin/waybill", "init", "--store", "sqlite:events.db", cwd=self.folder)
+        used = int.from_bytes((self.folder / "events.db").read_bytes()[96:100], "big")
+        self.assertEqual(f"{used // 10**6}.{used // 1000 % 1000}.{used % 1000}", versions["libsqlite3-0"])
 
 
 if __name__ == "__main__":

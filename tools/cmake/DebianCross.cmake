@@ -1,7 +1,7 @@
 # Toolchain file: Debian's cross compiler for WAYBILL_TRIPLET, with the libraries under CMAKE_SYSROOT.
 list(APPEND CMAKE_TRY_COMPILE_PLATFORM_VARIABLES WAYBILL_TRIPLET)
 if(NOT EXISTS "${CMAKE_SYSROOT}/usr/lib/${WAYBILL_TRIPLET}")
-  message(FATAL_ERROR "No libraries for ${WAYBILL_TRIPLET} in ${CMAKE_SYSROOT}; `tools/device build ARCH` fetches them")
+  message(FATAL_ERROR "No libraries for ${WAYBILL_TRIPLET} in ${CMAKE_SYSROOT}; `tools/sysroot ARCH` fetches them")
 endif()
 
 set(CMAKE_SYSTEM_NAME Linux)

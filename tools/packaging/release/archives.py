@@ -1,37 +1,22 @@
-"""The portable program as a tarball, a wheel, an npm package, a jar and an image. Equal files give equal bytes."""
+"""The portable program as a tarball, a wheel, an npm package and a jar. Equal files give equal bytes."""
 
 import base64
 import gzip
 import hashlib
 import io
-import json
-import re
 import tarfile
 import time
 import zipfile
 import zlib
-from dataclasses import dataclass
-from pathlib import PurePosixPath
+from pathlib import Path, PurePosixPath
 
-from portable import DOCUMENTS, HERE, File, Files
+from files import DOCUMENTS, HERE, File, Files, Release, as_json, under
 
 SUMMARY = "The waybill command: transactional outbox and event delivery"
 LICENSE_NOTICE = f"{DOCUMENTS}/THIRD-PARTY"
-
-
-@dataclass(frozen=True)
-class Release:
-    version: str
-    commit: str
-    time: int  # That of the commit, for all files.
-
-
-def as_json(value: object) -> File:
-    return File(json.dumps(value, indent=2).encode() + b"\n")
-
-
-def under(folder: str, files: Files) -> Files:
-    return {f"{folder}/{path}": file for path, file in files.items()}
+# No library of the system is used, so the tags of both C libraries hold.
+WHEEL_TAGS = {"amd64": ("manylinux_2_17_x86_64", "musllinux_1_1_x86_64"),
+              "arm64": ("manylinux_2_17_aarch64", "musllinux_1_1_aarch64"), "any": ("any",)}
 
 
 def tar(files: Files, release: Release, folders: dict[str, tuple[int, int]] | None = None) -> bytes:
@@ -66,16 +51,26 @@ def zipped(members: Files, release: Release) -> bytes:
     return buffer.getvalue()
 
 
-def tarball(files: Files, release: Release, architecture: str) -> tuple[str, bytes]:
-    name = f"waybill-{release.version}-linux-{architecture}"
+def tarball(files: Files, release: Release, part: str) -> tuple[str, bytes]:
+    name = f"waybill-{release.version}-linux-{part}"
     return f"{name}.tar.gz", packed(tar(under(name, files), release))
 
 
-def wheel(files: Files, release: Release) -> tuple[str, bytes]:
-    """Installs bin/, lib/ and share/ into the environment. No library of the system is used, so all tags hold."""
-    name, platforms = f"waybill_bin-{release.version}", ("manylinux_2_17_x86_64", "musllinux_1_1_x86_64")
-    members = {f"{name}.data/" + (f"scripts/{path[4:]}" if path.startswith("bin/") else f"data/{path}"): file
-               for path, file in sorted(files.items())}
+def files_in(path: Path) -> Files:
+    """Reads what tarball() has made."""
+    with tarfile.open(path, "r|gz") as archive:
+        return {entry.name.partition("/")[2]: File(content.read(), executable=entry.mode == 0o755)
+                for entry in archive if (content := archive.extractfile(entry))}
+
+
+def wheel(files: Files, release: Release, architecture: str) -> tuple[str, bytes]:
+    """Installs bin/, libexec/ and share/ into the environment. `pip install --target` would drop a folder lib/."""
+    name, platforms = f"waybill_bin-{release.version}", WHEEL_TAGS[architecture]
+    places = {"bin": "scripts", "lib": "data/libexec", "share": "data/share"}
+    members: Files = {}
+    for path, file in sorted(files.items()):
+        top, _, rest = path.partition("/")
+        members[f"{name}.data/{places[top]}/{rest}"] = file
     texts = {
         "METADATA": ["Metadata-Version: 2.1", "Name: waybill-bin", f"Version: {release.version}", f"Summary: {SUMMARY}",
                      f"License: MIT; for the bundled libraries see {LICENSE_NOTICE}"],
@@ -91,13 +86,16 @@ def wheel(files: Files, release: Release) -> tuple[str, bytes]:
     return f"{name}-py3-none-{'.'.join(platforms)}.whl", zipped(members, release)
 
 
-def npm_package(files: Files, release: Release) -> tuple[str, bytes]:
-    """The package runs no script when it is installed, and Node.js does not stand between the user and the command."""
+def npm_package(programs: dict[str, Files], release: Release) -> tuple[str, bytes]:
+    """Takes the files by platform. The package names no `os` or `cpu`, which would fail `npm ci` on any other."""
     manifest = {"name": "waybill-bin", "version": release.version, "description": SUMMARY,
-                "license": f"SEE LICENSE IN {LICENSE_NOTICE}", "os": ["linux"], "cpu": ["x64"],
-                "bin": {"waybill": "bin/waybill"}, "preferUnplugged": True}
-    members = under("package", files | {"package.json": as_json(manifest)})
-    return f"waybill-bin-{release.version}.tgz", packed(tar(members, release))
+                "license": "SEE LICENSE IN THIRD-PARTY", "bin": {"waybill": "bin/waybill"}, "preferUnplugged": True}
+    members = {"package.json": as_json(manifest),
+               "THIRD-PARTY": File(f"Each platform's folder has its licenses in {LICENSE_NOTICE}.\n".encode()),
+               "bin/waybill": File((HERE / "npm_command.sh").read_bytes(), executable=True)}
+    for platform, files in programs.items():
+        members |= under(platform, files)
+    return f"waybill-bin-{release.version}.tgz", packed(tar(under("package", members), release))
 
 
 def jar(programs: dict[str, Files], release: Release) -> tuple[str, bytes]:
@@ -135,49 +133,3 @@ def pom(release: Release) -> tuple[str, bytes]:
   </dependencies>
 </project>
 """.encode()
-
-
-def dockerfile_says(instruction: str) -> str:
-    """Both images start alike, so this one takes its settings from the last stage of the other's Dockerfile."""
-    stage = (HERE.parent / "container/Dockerfile").read_text().partition("FROM scratch")[2]
-    return str(re.findall(rf"^{instruction} (.*)", stage, re.MULTILINE)[0])
-
-
-def image(files: Files, release: Release) -> tuple[str, bytes]:
-    """An OCI image layout in a tar file, with the manifest.json by which Docker before version 25 loads it."""
-    kind, tag = "application/vnd.oci.image", f"waybill:{release.version}"
-    members: Files = {"oci-layout": as_json({"imageLayoutVersion": "1.0.0"})}
-
-    def blob(media_type: str, data: bytes) -> dict[str, object]:
-        digest = hashlib.sha256(data).hexdigest()
-        members[f"blobs/sha256/{digest}"] = File(data)
-        return {"mediaType": f"{kind}.{media_type}", "digest": f"sha256:{digest}", "size": len(data)}
-
-    home, user = dockerfile_says("WORKDIR"), dockerfile_says("USER")
-    accounts = {"etc/passwd": File(f"root:x:0:0::/:\nnobody:x:{user}::{home}:\n".encode()),
-                "etc/group": File(f"root:x:0:\nnogroup:x:{user.partition(':')[2]}:\n".encode())}
-    # The home's group is 0, which is the group of any other --user.
-    folders = {home[1:]: (0o770, int(user.partition(":")[0])), "tmp": (0o1777, 0)}
-    layer = tar(under("usr/local", files) | accounts, release, folders)
-    config = {
-        "created": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(release.time)),
-        "architecture": "amd64",
-        "os": "linux",
-        "config": {
-            "User": user, "WorkingDir": home, "Env": dockerfile_says("ENV").split(),
-            "Entrypoint": json.loads(dockerfile_says("ENTRYPOINT")), "Cmd": json.loads(dockerfile_says("CMD")),
-            "Volumes": {dockerfile_says("VOLUME"): {}}, "ExposedPorts": {dockerfile_says("EXPOSE") + "/tcp": {}},
-            "Labels": {"org.opencontainers.image.version": release.version,
-                       "org.opencontainers.image.revision": release.commit},
-        },
-        "rootfs": {"type": "layers", "diff_ids": [f"sha256:{hashlib.sha256(layer).hexdigest()}"]},
-    }
-    blobs = blob("config.v1+json", as_json(config).data), blob("layer.v1.tar+gzip", packed(layer))
-    manifest = {"schemaVersion": 2, "mediaType": f"{kind}.manifest.v1+json", "config": blobs[0], "layers": blobs[1:]}
-    names = {"org.opencontainers.image.ref.name": release.version,
-             "io.containerd.image.name": f"docker.io/library/{tag}"}
-    entry = blob("manifest.v1+json", as_json(manifest).data) | {"annotations": names}
-    members["index.json"] = as_json({"schemaVersion": 2, "mediaType": f"{kind}.index.v1+json", "manifests": [entry]})
-    paths = ["blobs/" + str(one["digest"]).replace(":", "/") for one in blobs]
-    members["manifest.json"] = as_json([{"Config": paths[0], "RepoTags": [tag], "Layers": paths[1:]}])
-    return f"waybill-{release.version}-linux-amd64.oci.tar", tar(members, release)

@@ -1,4 +1,4 @@
-// Preloaded into the portable program. The bundled libraries are Debian's, and look for their modules and data at
+// The portable program's first library. The bundled libraries are Debian's, and look for their modules and data at
 // Debian's paths. This library leads them to the bundled files, and to the certificates of the system that it runs on.
 //
 // Environment variables could do most of that, but programs that waybill starts would inherit them, and load modules

@@ -25,21 +25,44 @@ using Path = std::array<char, PATH_MAX + 64>;
 using Segment = ElfW(Phdr);
 using Word = std::uintptr_t;
 
+// A tarball and a wheel of different releases may share /usr/local, so neither looks in the other's folder.
+#ifdef WAYBILL_FOR_WHEEL
+/// The first is in a wheel that is only unpacked, as in the cache to which uv links.
+constexpr std::array kFolders{"data/libexec/waybill", "libexec/waybill"};
+constexpr const char* kWhenMissing = "install the wheel waybill-bin again, and link to its bin/waybill";
+#else
+constexpr std::array kFolders{"lib/waybill"};
+constexpr const char* kWhenMissing = "keep bin/ and lib/ of the archive together, and link to bin/waybill";
+#endif
+
 /// The exit status is the one that a shell gives for a program that can't be started.
 [[noreturn]] void fail(const char* file, const char* advice) {
   std::fprintf(stderr, "waybill: can't use %s: %s; %s\n", file, std::strerror(errno), advice);
   ::_exit(127);
 }
 
-/// Returns the path of `name` in lib/waybill. A symbolic link to the launcher leads there too.
+/// Returns the path of `name` beside the libraries. A symbolic link to the launcher leads there too.
 Path bundled(const char* name) {
   Path own{};
   if (::readlink("/proc/self/exe", own.data(), PATH_MAX) < 0) fail("/proc/self/exe", "mount /proc");
   for (int level = 0; level < 2; ++level)
     if (char* slash = std::strrchr(own.data(), '/')) *slash = '\0';
   const std::size_t length = std::strlen(own.data());
-  std::snprintf(own.data() + length, own.size() - length, "/lib/waybill/%s", name);
+  for (const char* folder : kFolders) {
+    std::snprintf(own.data() + length, own.size() - length, "/%s/%s", folder, name);
+    if (::access(own.data(), F_OK) == 0) break;
+  }
   return own;
+}
+
+/// The loader splits its list of folders at characters that a folder's name may have, and replaces $ORIGIN later.
+/// But it ignores $ORIGIN for a program with capabilities.
+const char* library_path(const Path& folder) {
+  if (::getauxval(AT_SECURE) == 0) return "$ORIGIN";
+  errno = EINVAL;
+  if (std::strpbrk(folder.data(), ":;$") != nullptr)
+    fail(folder.data(), "a program with capabilities needs a path without ':', ';' and '$'");
+  return folder.data();
 }
 
 int protection_of(const Segment& segment) {
@@ -47,17 +70,18 @@ int protection_of(const Segment& segment) {
          ((segment.p_flags & PF_X) != 0 ? PROT_EXEC : 0);
 }
 
-/// The pages from `base` on are anonymous, so those behind the file's part are zero already.
+/// systemd's MemoryDenyWriteExecute forbids mprotect() to make pages executable, so they are mapped with their rights.
 bool map_segment(char* base, const Segment& segment, int file) {
   const Word page = ::getauxval(AT_PAGESZ);
   const Word before = segment.p_vaddr % page;
   char* const begin = base + segment.p_vaddr - before;
   const Word in_file = before + segment.p_filesz;
-  if (::mprotect(begin, before + segment.p_memsz, protection_of(segment)) != 0 ||
+  const bool has_zeros = segment.p_memsz > segment.p_filesz;  // Only data has. The pages from `base` on are zero.
+  if ((has_zeros && ::mprotect(begin, before + segment.p_memsz, protection_of(segment)) != 0) ||
       ::mmap(begin, in_file, protection_of(segment), MAP_PRIVATE | MAP_FIXED, file,
              static_cast<off_t>(segment.p_offset - before)) == MAP_FAILED)
     return false;
-  if (segment.p_memsz > segment.p_filesz) std::memset(begin + in_file, 0, (page - in_file % page) % page);
+  if (has_zeros) std::memset(begin + in_file, 0, (page - in_file % page) % page);
   return true;
 }
 
@@ -100,24 +124,22 @@ int main(int argc, char** argv) {
   const Path loader = bundled("ld.so");
   const Path program = bundled("waybill");
   const int file = ::open(loader.data(), O_RDONLY | O_CLOEXEC);
-  const Word entry = file < 0 ? 0 : map_loader(file);
-  if (entry == 0) fail(loader.data(), "keep bin/ and lib/ of the archive together, and link to bin/waybill");
+  if (file < 0) fail(loader.data(), kWhenMissing);
+  const Word entry = map_loader(file);
+  if (entry == 0) fail(loader.data(), "the file is damaged, or its file system is mounted with noexec");
   ::close(file);
 
-  // The loader's lists are split at colons and blanks, which a folder's name may have. $ORIGIN is replaced later.
-  const std::array<const char*, 8> options{loader.data(),
-                                           "--library-path",
-                                           "$ORIGIN",
-                                           "--preload",
-                                           "libwaybill-defaults.so",
-                                           "--argv0",
-                                           argc > 0 ? argv[0] : "waybill",
-                                           program.data()};
+  const Path folder = bundled("");
+  const char* const name = argc > 0 ? argv[0] : "waybill";
+  const std::array options{loader.data(), "--library-path", library_path(folder), "--argv0", name, program.data()};
 
   // The kernel has left the arguments, the environment and the auxiliary vector one after the other on the stack.
   const auto* const given = reinterpret_cast<const Word*>(argv + std::min(argc, 1));
-  const auto* vector = reinterpret_cast<const Word*>(argv + argc + 1);
-  while (*vector++ != 0) continue;
+  const auto* given_end = reinterpret_cast<const Word*>(argv + argc + 1);
+  while (*given_end++ != 0) continue;
+  // For a program with capabilities the C library has removed variables such as TMPDIR, which leaves a gap of zeros.
+  const Word* vector = given_end;
+  while (*vector == 0) ++vector;
   const Word* end = vector;
   while (*end != AT_NULL) end += 2;
   end += 2;
@@ -127,7 +149,7 @@ int main(int argc, char** argv) {
   auto* const stack = static_cast<Word*>(__builtin_alloca_with_align(words * sizeof(Word), kStackAlignmentBits));
   stack[0] = options.size() + static_cast<Word>(std::max(argc, 1) - 1);
   std::memcpy(stack + 1, options.data(), sizeof options);
-  Word* const copy_end = std::copy(given, end, stack + 1 + options.size());
+  Word* const copy_end = std::copy(vector, end, std::copy(given, given_end, stack + 1 + options.size()));
   // By its own entry point in the vector the loader knows that it runs as a command, and reads its options.
   for (Word* pair = copy_end - (end - vector); pair != copy_end; pair += 2)
     if (pair[0] == AT_ENTRY) pair[1] = entry;

@@ -1,5 +1,6 @@
 // Finds the program `waybill` and prepares what it is given, by the steps of tools/clients/README.md.
 import { existsSync } from "node:fs";
+import { join } from "node:path";
 import { WaybillError } from "./errors";
 
 export function storeUrl(store: string, user: "test" | "service"): string {
@@ -13,19 +14,26 @@ export function storeUrl(store: string, user: "test" | "service"): string {
 }
 
 function packagedProgram(): string | undefined {
+  let manifest: string;
   try {
     // A package that is installed as a link does not lie in the project, so the working directory counts too.
-    return require.resolve("waybill-bin/bin/waybill", { paths: [process.cwd(), __dirname] });
+    manifest = require.resolve("waybill-bin/package.json", { paths: [process.cwd(), __dirname] });
   } catch {
     return undefined;
   }
+  // The package's own bin/waybill needs a shell. A package for a single platform has the program itself there.
+  const platform = `${process.platform}-${process.arch.replace("x64", "amd64")}`;
+  const isForOnePlatform = existsSync(join(manifest, "../lib/waybill"));
+  const program = join(manifest, "..", isForOnePlatform ? "" : platform, "bin/waybill");
+  return existsSync(program) ? program : undefined;
 }
 
 export const findProgram = (chosen: string | undefined): string => chosen || packagedProgram() || "waybill";
 
 export function cannotStart(program: string, code: string): string {
   return `cannot start '${program}' (${code}) on ${process.platform} ${process.arch}; install the package ` +
-    "waybill-bin of a release, or put waybill on the PATH, as docs/start/install.md describes";
+    "waybill-bin, which has programs for Linux on amd64 and arm64, or put waybill on the PATH, " +
+    "as docs/start/install.md describes";
 }
 
 /** Leaves out the variables that would make the program read a configuration or another store. */

@@ -19,8 +19,8 @@ def program_environment() -> dict[str, str]:
 
 def cannot_start(program: str, error: OSError) -> WaybillError:
     return WaybillError(f"cannot start '{program}' ({error.strerror}) on {platform.system()} {platform.machine()}; "
-                        "install the wheel waybill-bin of a release, or put waybill on the PATH, "
-                        "as docs/start/install.md describes")
+                        "install the wheel waybill-bin, which has programs for Linux on amd64 and arm64, "
+                        "or put waybill on the PATH, as docs/start/install.md describes")
 
 
 def _packaged_program() -> Path | None:
@@ -29,8 +29,10 @@ def _packaged_program() -> Path | None:
     import importlib.metadata
 
     try:
-        files = importlib.metadata.files("waybill-bin") or []
+        wheel = importlib.metadata.distribution("waybill-bin")
     except importlib.metadata.PackageNotFoundError:
         return None
-    paths = (Path(file.locate()) for file in files if file.parts[-2:] == ("bin", "waybill"))
+    recorded = [file for file in wheel.files or [] if file.parts[-2:] == ("bin", "waybill")]
+    # `pip install --target` moves the program to bin/ beside the packages, and leaves the record as it was.
+    paths = (Path(str(wheel.locate_file(file))) for file in ["bin/waybill", *map(str, recorded)])
     return next((path for path in paths if path.is_file()), None)

@@ -36,8 +36,9 @@ public final class Program {
             return command.start();
         } catch (IOException error) {
             throw new IllegalStateException("cannot start '" + command.command().get(0) + "' on "
-                    + BundledProgram.platform() + "; add the dependency waybill:waybill-bin, which is for linux-amd64,"
-                    + " or put waybill on the PATH, as docs/start/install.md describes", error);
+                    + BundledProgram.platform() + "; add the dependency waybill:waybill-bin, which has programs for"
+                    + " Linux on amd64 and arm64, or put waybill on the PATH, as docs/start/install.md describes",
+                    error);
         }
     }
 
