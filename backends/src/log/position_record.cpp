@@ -74,7 +74,9 @@ std::string PositionRecord::write_row(const std::string& text) try {
   if (!text_ && connection_.is_read_only()) return kReadOnly;
   if (lacks_table_) {
     if (std::string why = objection(); !why.empty()) return why;
-    statements.driver().execute(std::string(sql_.create), "create the table waybill_log_position");
+    sql_.change_schema(connection_, [&] {
+      statements.driver().execute(std::string(sql_.create), "create the table waybill_log_position");
+    });
     lacks_table_ = false;
   }
   const std::size_t changed = text_ ? statements.get(sql_.update).add(text, slot_, *text_).run()

@@ -18,6 +18,8 @@ class PositionRecord {
     std::string_view update;  ///< Its third parameter is the position that the row must still have.
     /// If it is not empty, the query returns why the table must not be created. It takes the source's publication.
     std::string_view objection;
+    /// Runs the creation so that other sessions can attempt it at the same moment.
+    void (*change_schema)(remote::Connection& connection, const std::function<void()>& change);
   };
 
   PositionRecord(remote::Connection& connection, const LogOptions& options, Sql sql);

@@ -1,6 +1,8 @@
 // Creates the tables, and finds what a database lacks of them. `init` runs no DDL for what is there, since even
 // CREATE INDEX IF NOT EXISTS would wait for writers, and hold up those behind it.
 
+#include "postgres/postgres_schema.hpp"
+
 #include "common/backups.hpp"
 #include "common/schema/init_run.hpp"
 #include "common/schema/table_maker.hpp"
@@ -129,26 +131,35 @@ void bring_up_to_date(backends::InitRun& run, Connection& connection, const Post
   renew_function(run);
 }
 
+void lock_schema(Statements& statements) {
+  statements.driver().execute(render(sql::postgres::lock_init), "wait for another change of the schema");
+}
+
 }  // namespace
 
-// One transaction holds it all.
+void change_schema(remote::Connection& connection, const std::function<void()>& change) {
+  const remote::Transaction transaction(connection);
+  lock_schema(connection.statements());
+  change();
+  connection.commit();
+}
+
 void Store::migrate() {
   Connection connection(remote::patient(options_, std::chrono::hours{24}));  // An index may take long to build.
   Statements& statements = connection.statements();
   connection.pipeline().use_savepoints();  // Setting up a user's table goes on after some errors.
-  remote::Transaction transaction(connection);
-  connection.pipeline().execute(render(sql::postgres::lock_init));
-  if (lacks_schema(statements, options_.schema))
-    statements.driver().execute("CREATE SCHEMA " + dialect().quoted(options_.schema), "create the schema");
-  backends::InitRun run(statements, options_.log, nullptr);
-  bring_up_to_date(run, connection, options_);
-  // The rows that a table has at its first `init` are copied only then.
-  if (options_.table && !has_table(statements, options_.table->delivery_table))
-    require_all_rows(statements, tables_of(statements, *options_.table), OpenMode::read_only);
-  create_delivery_tables(
-      statements, options_.table, options_.log,
-      [&](const std::string& script) { return missing_of(statements, script); }, [](const auto& work) { work(); });
-  connection.commit();
+  change_schema(connection, [&] {
+    if (lacks_schema(statements, options_.schema))
+      statements.driver().execute("CREATE SCHEMA " + dialect().quoted(options_.schema), "create the schema");
+    backends::InitRun run(statements, options_.log, nullptr);
+    bring_up_to_date(run, connection, options_);
+    // The rows that a table has at its first `init` are copied only then.
+    if (options_.table && !has_table(statements, options_.table->delivery_table))
+      require_all_rows(statements, tables_of(statements, *options_.table), OpenMode::read_only);
+    create_delivery_tables(
+        statements, options_.table, options_.log,
+        [&](const std::string& script) { return missing_of(statements, script); }, [](const auto& work) { work(); });
+  });
 }
 
 std::vector<MissingPart> missing_parts(backends::Table& table) {
@@ -156,8 +167,11 @@ std::vector<MissingPart> missing_parts(backends::Table& table) {
 }
 
 void create_subscription_tables(Store& store) {
+  const auto missing = [&] { return missing_of(store.rows(), std::string(sql::postgres::create_subscription_tables)); };
   store.write("subscriptions", [&] {
-    make_parts(store.rows(), missing_of(store.rows(), std::string(sql::postgres::create_subscription_tables)), {});
+    if (missing().empty()) return;  // An `init` that builds an index may hold the lock for long.
+    lock_schema(store.rows());
+    make_parts(store.rows(), missing(), {});
   });
 }
 

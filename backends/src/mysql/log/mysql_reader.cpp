@@ -30,7 +30,9 @@ constexpr logs::PositionRecord::Sql kRecordSql{
     .update =
         "REPLACE INTO waybill_log_position (position, slot) SELECT ?, slot FROM waybill_log_position "
         "WHERE slot = ? AND position = ? AND CONCAT(@@read_only) IN ('0', 'OFF')",
-    .objection = {}};
+    .objection = {},
+    // The server locks a table's name before it looks whether the table exists.
+    .change_schema = [](remote::Connection& /*unused*/, const std::function<void()>& change) { change(); }};
 
 }  // namespace
 

@@ -1,6 +1,7 @@
 #include "postgres/log/postgres_sql.hpp"
 
 #include "postgres/postgres_dialect.hpp"
+#include "postgres/postgres_schema.hpp"
 
 namespace waybill::postgres {
 namespace {
@@ -48,7 +49,8 @@ SELECT /* report */ reason FROM (
     UNION ALL SELECT 'publication ' || pubname || ' would pass a new table on to subscribers that lack it'
     FROM pg_publication WHERE pubname <> ? AND (puballtables OR
         NOT EXISTS (SELECT FROM pg_publication_rel WHERE prpubid = pg_publication.oid) AND
-        EXISTS (SELECT FROM pg_get_publication_tables(pubname::text)))) AS reasons)"};
+        EXISTS (SELECT FROM pg_get_publication_tables(pubname::text)))) AS reasons)",
+    .change_schema = change_schema};
 
 }  // namespace
 

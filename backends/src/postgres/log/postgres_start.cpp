@@ -4,6 +4,7 @@
 
 #include "postgres/log/postgres_reader.hpp"
 #include "postgres/log/postgres_sql.hpp"
+#include "postgres/postgres_schema.hpp"
 
 namespace waybill::postgres {
 namespace {
@@ -207,7 +208,7 @@ void PostgresReader::claim_with_marker(const ReplicationSlot::State& state) {
 bool PostgresReader::publish() {
   coverage_ = slot_.coverage(tables_);
   if (coverage_.missing.empty()) return coverage_.is_later_than(position_.publication);
-  slot_.publish(coverage_);
+  change_schema(session(), [&] { slot_.publish(tables_); });
   coverage_ = slot_.coverage(tables_);
   return true;
 }

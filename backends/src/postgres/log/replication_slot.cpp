@@ -127,9 +127,13 @@ std::string ReplicationSlot::publishing_sql(const Coverage& coverage, bool has_p
   return "ALTER PUBLICATION " + name + " ADD TABLE " + tables;
 }
 
-void ReplicationSlot::publish(const Coverage& coverage) {
+void ReplicationSlot::publish(logs::LogTables& tables) {
+  const Coverage covered = coverage(tables);
+  if (covered.missing.empty()) return;
+  const State now = state();
+  if (now.has_publication) logs::require_no_error({publication_finding(tables, now, true)});
   const std::string comment = "; COMMENT ON PUBLICATION " + enclosed(publication_, '"') + " IS " + literal(comment_);
-  statements_.driver().execute(publishing_sql(coverage, state().has_publication) + comment, "publish the table");
+  statements_.driver().execute(publishing_sql(covered, now.has_publication) + comment, "publish the table");
 }
 
 Finding ReplicationSlot::publication_finding(logs::LogTables& tables, const State& now, bool is_known) {

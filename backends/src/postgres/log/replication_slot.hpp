@@ -53,7 +53,9 @@ class ReplicationSlot {
   /// Returns what must hold before the log can be followed. `is_known` says that the source has a record.
   [[nodiscard]] std::vector<Finding> requirements(logs::LogTables& tables, bool is_known);
 
-  void publish(const Coverage& coverage);
+  /// Publishes the tables that are still missing. Call it within change_schema(). Throws as for an unmet requirement if
+  /// another source has created the publication without them.
+  void publish(logs::LogTables& tables);
   void create_marker();
   void drop_marker();
   void drop_slot();

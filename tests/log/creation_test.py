@@ -1,0 +1,78 @@
+"""Processes that create the same thing on a server at the same moment."""
+
+import unittest
+from collections.abc import Sequence
+
+from case import KIND, MEMORY, Case, only_on
+from testkit import PATIENCE
+
+GATE = """
+CREATE FUNCTION gate() RETURNS event_trigger LANGUAGE plpgsql SET lock_timeout = 0
+    AS 'BEGIN PERFORM pg_advisory_xact_lock_shared(1); END';
+CREATE EVENT TRIGGER gate ON ddl_command_end EXECUTE FUNCTION gate();
+SELECT pg_advisory_lock(1)"""
+WAITING = "SELECT 1 FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'"
+
+
+class Creation(Case):
+    def race(self, *commands: Sequence[str]) -> list[int]:
+        """Returns the exit statuses. On PostgreSQL, the first command's first DDL stays uncommitted until all the
+        others wait for it, so each of them has found the thing missing. MySQL has no such trigger."""
+        if KIND == "postgres":
+            self.sql(GATE)
+        processes = []
+        for words in commands:
+            processes.append(self.start(*words))
+            self.wait(lambda: KIND != "postgres" or len(self.sql(WAITING)) == len(processes), "a wait for a lock")
+        if KIND == "postgres":
+            self.sql("SELECT pg_advisory_unlock(1)")
+        return [process.wait(PATIENCE) for process in processes]
+
+    def source(self, slot: str, **options: str) -> list[str]:
+        return ["relay", "--from", self.url(slot=slot, timeout="120s", **options), "--store", MEMORY,
+                "--to", "stdout:", "--drain"]
+
+    def store(self, table: str | None = None, **options: str) -> list[str]:
+        return ["--store", self.url(table=table, timeout="120s", **options)]
+
+    def test_sources_create_the_table_of_positions(self) -> None:
+        self.assertEqual(self.race(*map(self.source, "abc")), [0, 0, 0], self.log())
+        self.assertEqual(self.sql("SELECT slot FROM waybill_log_position ORDER BY slot"), [("a",), ("b",), ("c",)])
+
+    @only_on("postgres")
+    def test_publication_belongs_to_the_first_source_that_creates_it(self) -> None:
+        self.drain()
+        self.sql("CREATE TABLE other (LIKE outboxevent INCLUDING ALL)")
+        statuses = self.race(self.source("a", publication="shared"), self.source("b", publication="shared"),
+                             self.source("c", publication="shared", table="other", layout="debezium"))
+        self.assertEqual(statuses, [0, 0, 1], self.log())
+        self.assertRegex(self.log(), "publication shared lacks the inserts of .*other")
+        self.assertEqual(self.sql("SELECT obj_description(oid) FROM pg_publication WHERE pubname = 'shared'"),
+                         [("Waybill follows this publication with the slot a",)])
+        self.insert([1])
+        self.assertEqual([self.drained(MEMORY, slot=slot, publication="shared") for slot in "ab"], [[1], [1]])
+
+    def test_inits_create_a_store_for_an_existing_table(self) -> None:
+        self.insert([1])
+        store = self.store("debezium")
+        self.assertEqual(self.race(*[["init", *store]] * 3), [0, 0, 0], self.log())
+        self.assertEqual(self.waybill("relay", *store, "--to", "stdout:", "--drain").stdout.count("\n"), 1)
+
+    @only_on("postgres")
+    def test_inits_create_a_schema(self) -> None:
+        self.assertEqual(self.race(*[["init", *self.store(schema="apart")]] * 3), [0, 0, 0], self.log())
+        self.assertEqual(self.sql("SELECT * FROM apart.biz_outbox_event"), [])
+
+    def test_subscriptions_and_init_create_the_tables_of_subscriptions(self) -> None:
+        init = ["init", *self.store()]
+        self.waybill(*init)
+        self.sql("DROP TABLE waybill_subscription, waybill_subscription_mark, waybill_subscription_queue, "
+                 "waybill_subscription_held")
+        adds = [["subscriptions", "add", name, "--to", "stdout:", *self.store()] for name in "ab"]
+        self.assertEqual(self.race(*adds, init), [0, 0, 0], self.log())
+        self.assertEqual(self.sql("SELECT name FROM waybill_subscription WHERE name IN ('a', 'b') ORDER BY name"),
+                         [("a",), ("b",)])
+
+
+if __name__ == "__main__":
+    unittest.main()
