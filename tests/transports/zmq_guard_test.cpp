@@ -206,6 +206,29 @@ TEST_CASE("a client that asks for a replay and does not read it does not fill th
   }
 }
 
+// libzmq aborts if a heartbeat of its own is due on a connection that has ended while its queue was full.
+TEST_CASE("a client that leaves a full queue of requests behind while the store is slow does not abort the relay") {
+  std::atomic<bool> is_slow{false};
+  std::atomic<bool> is_waiting{false};
+  PublisherBed bed;
+  bed.options.open_store = [&, open = bed.options.open_store] {
+    for (; is_slow; std::this_thread::sleep_for(5ms)) is_waiting = true;
+    return open();
+  };
+  bed.restart();
+  bed.publish("E", 1, 10);
+  {
+    Stranger stranger(zmq::socket_type::dealer, bed.path("replay"));
+    is_slow = true;
+    stranger.say({R"({"type":"replay","request":"r","after":"0.0","credit":1})"});
+    CHECK(eventually([&] { return is_waiting.load(); }));
+    for (int number = 0; number < 50; ++number) stranger.say({R"({"type":"credit","request":"r","credit":1})"});
+  }
+  std::this_thread::sleep_for(2500ms);  // Nothing shows that a timer of libzmq has not fired.
+  is_slow = false;
+  CHECK(Reader(bed.url(), from_start()).get(10));
+}
+
 TEST_CASE("closing does not wait for a subscriber that does not read") {
   PublisherBed bed;
   Stranger stranger(zmq::socket_type::xsub, bed.path("pub"), 1);

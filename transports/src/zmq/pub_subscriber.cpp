@@ -36,7 +36,7 @@ PubSubscriber::PubSubscriber(SubscriberUrl url, SubscriberOptions options, Subsc
       answer_patience_(kFirstAnswer) {
   if (!bookmark_ && options_.from_start) bookmark_ = Bookmark{};
   // With a limit on what goes out it drops what does not fit of its own subscriptions.
-  set_receiver_options(live_, url_, {.outgoing = 0, .incoming = url_.high_water, .may_be_full = true});
+  set_receiver_options(live_, url_, {.outgoing = 0, .incoming = url_.high_water});
   set_receiver_options(replay_, url_, {.outgoing = kMostWaiting, .incoming = 0});  // no more comes than it asked for
   replay_.set(zmq::sockopt::linger, 0);
   for (const std::string& topic : options_.topics) live_.set(zmq::sockopt::subscribe, topic);

@@ -33,10 +33,7 @@ Publisher::Publisher(Premises& premises, const ZmqPubOptions& options, Head head
       heartbeat_(options.heartbeat),
       unsent_(queue_budget(options.high_water_bytes), options.high_water),
       listener_(premises, zmq::socket_type::xpub, options.endpoint,
-                {.outgoing = options.high_water,
-                 .incoming = 1,
-                 .largest_frame = kLargestSubscriptionFrame,
-                 .may_be_full = true}),
+                {.outgoing = options.high_water, .incoming = 1, .largest_frame = kLargestSubscriptionFrame}),
       head_(std::move(head)) {
   thread_ = std::thread([this] { run(); });
 }

@@ -18,6 +18,9 @@ inline constexpr std::chrono::seconds kSilence{5};  ///< then something may be w
 inline void set_receiver_options(zmq::socket_t& socket, const SubscriberUrl& url, SocketLimits limits) {
   limits.largest_frame = std::int64_t{1} << 30;  // the largest max_payload there is
   set_common_options(socket, limits);
+  // Keep-alive rests while a hello or a request is unacknowledged, so a cut link needs this limit in milliseconds too.
+  // The relay has none, because it would also end the connection of a subscriber that is only slow to read.
+  socket.set(zmq::sockopt::tcp_maxrt, 11'000);
   socket.set(zmq::sockopt::ipv6, true);
   socket.set(zmq::sockopt::reconnect_ivl, 50);
   socket.set(zmq::sockopt::reconnect_ivl_max, 1000);

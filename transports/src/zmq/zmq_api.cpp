@@ -31,15 +31,11 @@ void set_common_options(zmq::socket_t& socket, const SocketLimits& limits) {
   socket.set(zmq::sockopt::maxmsgsize, limits.largest_frame);
   socket.set(zmq::sockopt::linger, 1 * kMilliseconds);
   socket.set(zmq::sockopt::handshake_ivl, 5 * kMilliseconds);
-  // A link that was cut without a word is noticed by these, and by nothing else.
+  // A link that was cut without a word is noticed by these while it is idle.
   socket.set(zmq::sockopt::tcp_keepalive, 1);
   socket.set(zmq::sockopt::tcp_keepalive_idle, 5);
   socket.set(zmq::sockopt::tcp_keepalive_intvl, 2);
   socket.set(zmq::sockopt::tcp_keepalive_cnt, 3);
-  if (limits.may_be_full) return;
-  socket.set(zmq::sockopt::heartbeat_ivl, 2 * kMilliseconds);
-  socket.set(zmq::sockopt::heartbeat_timeout, 6 * kMilliseconds);
-  socket.set(zmq::sockopt::heartbeat_ttl, 6 * kMilliseconds);
 }
 
 bool receive(zmq::socket_t& socket, Frames& frames) {

@@ -20,14 +20,13 @@ struct SocketLimits {
   int outgoing{1000};                  ///< messages waiting for each peer; 0: no limit
   int incoming{1000};                  ///< … and from each
   std::int64_t largest_frame{65'536};  ///< bytes of a frame that is taken; the peer of a larger one is cut off
-  /// Of the socket or its peer: a queue of incoming messages that may be full for long. Then there are no heartbeats of
-  /// ZeroMQ's: who has a full queue answers none, loses the connection for it, and makes libzmq abort when it reads on
-  /// (libzmq's issue 3937).
-  bool may_be_full{false};
 };
 
-/// High-water marks, heartbeats (a peer that is silent for 6 s is given up) and TCP's keep-alive (after 11 s), a
-/// bounded handshake and a bounded wait at closing. Before bind or connect.
+/// Sets high-water marks, TCP's keep-alive (a silent peer is given up after 11 s), a bounded handshake and a bounded
+/// wait at closing. Call it before bind or connect.
+///
+/// No socket may use ZMQ_HEARTBEAT_IVL. When a connection ends while its incoming queue is full, libzmq aborts the
+/// process at the next PING that it sends or answers (its issues 3937 and 4364). That endangers the peer, too.
 void set_common_options(zmq::socket_t& socket, const SocketLimits& limits);
 
 /// The frames of one message without waiting, at most `kMostFrames` of them; false: none is there.
