@@ -20,3 +20,14 @@ if(is_whole AND WAYBILL_BUILD_COMMAND AND WAYBILL_INSTALL AND NOT WAYBILL_SANITI
   add_test(NAME portable COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/portable_test.py ${PROJECT_BINARY_DIR})
   set_tests_properties(portable PROPERTIES TIMEOUT 1500 COST 100)
 endif()
+
+# The Helm chart. The programs of Kubernetes are pinned for amd64.
+if(is_whole AND WAYBILL_BUILD_COMMAND AND NOT WAYBILL_SANITIZE AND CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
+  set(kubernetes ${CMAKE_CURRENT_BINARY_DIR}/kubernetes)
+  waybill_packages(package COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/helm/fetch ${kubernetes})
+  add_test(NAME helm COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/helm/chart_test.py
+    $<TARGET_FILE:waybill_command> ${kubernetes})
+  set_tests_properties(helm PROPERTIES TIMEOUT 1500)
+else()
+  waybill_packages(package)
+endif()
