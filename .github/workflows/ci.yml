@@ -52,6 +52,8 @@ jobs:
           path: /var/cache/ccache
           key: ccache-${{ matrix.group }}-${{ github.sha }}
           restore-keys: ccache-${{ matrix.group }}-
+      - uses: mamba-org/setup-micromamba@v2 # It fetches helm and the API server for the chart's test.
+        if: matrix.group == 'packages'
       - run: .ci/run "$GROUP"
         env:
           GROUP: ${{ matrix.group }}
