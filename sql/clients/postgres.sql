@@ -17,8 +17,8 @@ ON CONFLICT DO NOTHING
 
 -- name: insert_list
 -- Returns the numbers that were written. An id that is taken is an error. OFFSET 0 keeps the planner from making
--- a join, which could reorder the rows before they get their ids.
-INSERT INTO biz_outbox_event ({columns}) SELECT * FROM (VALUES {rows}) AS given
+-- a join, which could reorder the rows before they get their ids. Druid's SQL parser needs a column after the alias.
+INSERT INTO biz_outbox_event ({columns}) SELECT * FROM (VALUES {rows}) AS given (column1)
 WHERE NOT EXISTS (SELECT FROM biz_outbox_event_archive WHERE event_no = column1 OFFSET 0)
 ON CONFLICT (event_no) DO NOTHING RETURNING event_no
 

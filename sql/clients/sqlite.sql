@@ -37,6 +37,12 @@ FROM biz_outbox_event ORDER BY id
 INSERT INTO biz_event_inbox (consumer, event_no, consume_time)
 VALUES (?, ?, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER)) ON CONFLICT DO NOTHING
 
+-- name: consume_pooled
+-- For Java's pools, since Druid's SQL parser does not know ON CONFLICT. It is slower, but with one writer as safe.
+INSERT INTO biz_event_inbox (consumer, event_no, consume_time)
+SELECT *, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER) FROM (VALUES (?, ?))
+WHERE NOT EXISTS (SELECT 1 FROM biz_event_inbox WHERE consumer = column1 AND event_no = column2)
+
 -- name: content
 -- What tells a duplicate from a conflict. It is filled into the statements above.
 event_no, aggregate_type, aggregate_id, event_type, CAST(event_version AS TEXT) AS event_version, event_source,
