@@ -17,7 +17,8 @@ public final class Inbox {
     public static boolean consumeOnce(Connection connection, String consumer, String eventNo) throws SQLException {
         validate(consumer, eventNo);
         Session session = Session.inTransaction(connection);
-        return session.change(session.dialect().sql("consume"), consumer, eventNo);
+        String name = session.isPooledSqlite() ? "consume_pooled" : "consume";
+        return session.change(session.dialect().sql(name), consumer, eventNo);
     }
 
     /** Runs the handler in a transaction that records the event, unless this consumer has seen it. */

@@ -92,7 +92,7 @@ record RowWriter(Session session) {
 
     /** Settles the rows that get written. Returns the error if a unique key refused them all, and else null. */
     private SQLException insert(List<Row> rows) throws SQLException {
-        boolean isList = rows.size() > 1 || rows.get(0).id != null;
+        boolean isList = rows.size() > 1 || rows.get(0).id != null || session.isPooledSqlite();
         try {
             if (isList) {
                 insertList(rows);

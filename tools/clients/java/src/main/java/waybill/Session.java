@@ -20,6 +20,11 @@ record Session(Connection connection, Dialect dialect) {
         return new Session(connection, Dialect.of(connection));
     }
 
+    /** A pool may parse what it runs, and Druid's wall filter refuses SQLite's ON CONFLICT. */
+    boolean isPooledSqlite() {
+        return dialect == Dialect.SQLITE && !SqliteStatements.serves(connection);
+    }
+
     /** Returns whether the statement changed a row. */
     boolean change(String sql, String... values) throws SQLException {
         boolean isKept = SqliteStatements.serves(connection);
