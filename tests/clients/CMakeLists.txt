@@ -37,6 +37,8 @@ foreach(language IN LISTS client_languages)
   client_test(${language} ${run} test ${client_work}/${language})
   client_test(${language}.vectors ${vectors} ${language} ${client_work}/${language})
   client_test(${language}.receiving ${receiving} ${language} ${client_work}/${language})
+  client_test(${language}.recipes ${run} offline ${client_work}/${language}
+    ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/recipes_test.py ${language} ${client_work}/${language})
   client_test(${language}.deliver
     Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/deliver_test.py ${language} ${client_work}/${language})
   if(WAYBILL_WITH_HANDLERS)

@@ -7,6 +7,7 @@ import java.nio.file.Path;
 import java.util.Map;
 import org.apache.ibatis.annotations.Insert;
 import org.apache.ibatis.annotations.Mapper;
+import org.slf4j.LoggerFactory;
 import org.springframework.beans.factory.annotation.Value;
 import org.springframework.http.ResponseEntity;
 import org.springframework.transaction.annotation.Transactional;
@@ -50,5 +51,12 @@ class Billing {
     @ExceptionHandler
     ResponseEntity<String> refuse(RefusedRequestException refusal) {
         return ResponseEntity.status(refusal.status()).body(refusal.getMessage());
+    }
+
+    /** The relay retries after a 500. The application's own advice might answer 200 or 404, which are final. */
+    @ExceptionHandler
+    ResponseEntity<Void> fail(Exception error) {
+        LoggerFactory.getLogger(Billing.class).error("cannot bill", error);
+        return ResponseEntity.internalServerError().build();
     }
 }
