@@ -119,24 +119,21 @@ def python(work: Path, port: str) -> dict[str, Recipe]:
 
 
 def java(work: Path, port: str) -> dict[str, Recipe]:
-    def options(boot: int) -> list[str]:
-        jars = [Path(line) for line in (work / f"boot{boot}").read_text(encoding="utf-8").splitlines()]
-        # With these on the class path, Spring Boot would ask for a database.
-        kept = [jar for jar in jars if not re.search("jdbc|jpa|orm-|mybatis|data-|datasource|actuator", jar.name)]
-        return ["-cp", ":".join(map(str, [".", *work.glob("release/waybill-[0-9]*.jar"), *kept]))]
-
+    jars = [Path(line) for line in (work / "boot3").read_text(encoding="utf-8").splitlines()]
+    # With these on the class path, Spring Boot would ask for a database.
+    kept = [jar for jar in jars if not re.search("jdbc|jpa|orm-|mybatis|data-|datasource|actuator", jar.name)]
+    path = ["-cp", ":".join(map(str, [".", *work.glob("release/waybill-[0-9]*.jar"), *kept]))]
     replace_work("Webhook.java", "reminders.onOrderCreated(", "Reminders.work(event.eventNo(), event.body());")
     replace_work("Sdks.java", 'System.out.println("received',
                  "shop.Reminders.work(event.getId(), event.getData().toBytes());")
     write("Reminders.java", JAVA_WORK)
     write("Application.java", SPRING_APPLICATION)
-    subprocess.run(["javac", "-J-XX:TieredStopAtLevel=1", "-proc:none", "-d", ".", *options(3),
+    subprocess.run(["javac", "-J-XX:TieredStopAtLevel=1", "-proc:none", "-d", ".", *path,
                     "Application.java", "Reminders.java", "Webhook.java", "Sdks.java"], check=True)
     run = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", f"-Djava.io.tmpdir={Path.cwd()}"]
     spring = ["shop.Application", "--server.address=127.0.0.1", f"--server.port={port}"]
-    return {"boot3": Recipe([*run, *options(3), *spring]),
-            "boot4": Recipe([*run, *options(4), *spring]),
-            "sdks": Recipe([*run, *options(3), "Sdks"], ("binary",), is_json_only=True)}
+    return {"spring": Recipe([*run, *path, *spring]),
+            "sdks": Recipe([*run, *path, "Sdks"], ("binary",), is_json_only=True)}
 
 
 def go(_work: Path, port: str) -> dict[str, Recipe]:

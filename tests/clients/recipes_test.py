@@ -136,7 +136,8 @@ def check(name: str, recipe: Recipe, port: str) -> None:
         for mode in recipe.modes:
             print(f"{name}, {mode} mode", flush=True)
             url = f"http://127.0.0.1:{port}/?mode={mode}&concurrency=4&timeout={PATIENCE}s"
-            check_failures(url)
+            if mode != "structured":  # A request with one event fails in the same way in both modes.
+                check_failures(url)
             check_bodies(url, recipe)
             if mode == "batch":
                 check_gzip(url, recipe)
