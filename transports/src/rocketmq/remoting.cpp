@@ -1,69 +1,32 @@
 #include "rocketmq/remoting.hpp"
 
-#include <curl/curl.h>
 #include <poll.h>
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
+#include "broker/curl_socket.hpp"
 #include "waybill/detail/password_file.hpp"
 
 namespace waybill::brokers::rocketmq {
 
-/// A connection never blocks once it is made. libcurl only resolves names, connects and does TLS.
+/// Exchanges frames with one server, and never blocks once it is connected.
 class Remoting::Connection {
  public:
-  Connection(const Settings& settings, std::string address) : address_(std::move(address)) {
-    if (!curl_) fail("libcurl does not start");
-    const Tls& tls = settings.tls;
-    set(CURLOPT_URL, ((tls.on ? "https://" : "http://") + bracketed(address_)).c_str());
-    set(CURLOPT_CONNECT_ONLY, 1L);
-    set(CURLOPT_PROXY, "");
-    set(CURLOPT_NOSIGNAL, 1L);
-    set(CURLOPT_ERRORBUFFER, error_.data());
-    set(CURLOPT_CONNECTTIMEOUT_MS, long{whole_milliseconds(settings.connect_timeout)});
-    set(CURLOPT_SSL_ENABLE_ALPN, 0L);
-    set(CURLOPT_SSL_VERIFYPEER, tls.verify ? 1L : 0L);
-    set(CURLOPT_SSL_VERIFYHOST, tls.verify ? 2L : 0L);
-    if (!tls.ca_file.empty()) {
-      set(CURLOPT_CAINFO, tls.ca_file.c_str());
-      set(CURLOPT_CAPATH, nullptr);  // else the system's authorities are trusted as well
-    }
-    if (!tls.cert_file.empty()) set(CURLOPT_SSLCERT, tls.cert_file.c_str());
-    if (!tls.key_file.empty()) set(CURLOPT_SSLKEY, tls.key_file.c_str());
-    require(curl_easy_perform(curl_.get()));
-    require(curl_easy_getinfo(curl_.get(), CURLINFO_ACTIVESOCKET, &socket_));
-  }
+  Connection(const Settings& settings, const std::string& address)
+      : socket_(settings, bracketed(address), " (" + address + ')') {}
 
   void post(const Request& request, std::uint32_t id) {
-    append_frame(request, id, posted_);
+    append_frame(request, id, socket_.output());
     ++unanswered_;
   }
 
   [[nodiscard]] bool idle() const { return unanswered_ == 0; }
 
-  /// Writes as much as the socket takes, and returns what to poll for.
-  pollfd write() {
-    while (!unsent_.empty() || !posted_.empty()) {
-      if (unsent_.empty()) unsent_ = sending_ = std::exchange(posted_, {});
-      std::size_t sent = 0;
-      const CURLcode code = curl_easy_send(curl_.get(), unsent_.data(), unsent_.size(), &sent);
-      if (code == CURLE_AGAIN) return {socket_, POLLIN | POLLOUT, 0};
-      require(code);
-      unsent_.remove_prefix(sent);
-    }
-    return {socket_, POLLIN, 0};
-  }
+  pollfd write() { return socket_.write(); }
 
-  /// Reads once, into a buffer that holds a whole TLS record, so that nothing stays where poll() can't see it.
   void read(Responses& responses) {
-    std::size_t size = 0;
-    const CURLcode code = curl_easy_recv(curl_.get(), piece_.data(), piece_.size(), &size);
-    if (code == CURLE_AGAIN) return;
-    require(code);
-    if (size == 0) fail("the server closed the connection");
-    std::string_view rest = received_.append(piece_.data(), size);
+    std::string_view rest = received_.append(socket_.read());
     while (auto response = take_response(rest)) {
       const std::uint32_t id = response->id;
       responses.emplace(id, std::move(*response));
@@ -80,26 +43,7 @@ class Remoting::Connection {
     return '[' + address.substr(0, port) + ']' + address.substr(port);
   }
 
-  template <class Value>
-  void set(CURLoption option, Value value) {
-    require(curl_easy_setopt(curl_.get(), option, value));
-  }
-
-  void require(CURLcode code) const {
-    if (code == CURLE_COULDNT_CONNECT) fail("can't connect");  // libcurl's text differs each time
-    if (code != CURLE_OK) fail(error_[0] != '\0' ? error_.data() : curl_easy_strerror(code));
-  }
-
-  [[noreturn]] void fail(const std::string& reason) const { throw TransportError(reason + " (" + address_ + ')'); }
-
-  std::string address_;
-  std::array<char, CURL_ERROR_SIZE> error_{};
-  std::unique_ptr<CURL, void (*)(CURL*)> curl_{curl_easy_init(), curl_easy_cleanup};
-  curl_socket_t socket_{CURL_SOCKET_BAD};
-  std::string posted_;
-  std::string sending_;  ///< The buffer is separate because TLS repeats an unfinished write from the same address.
-  std::string_view unsent_;
-  std::array<char, 65536> piece_{};
+  CurlSocket socket_;
   std::string received_;
   std::size_t unanswered_{0};
 };
