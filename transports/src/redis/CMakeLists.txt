@@ -1,0 +1,1 @@
+target_sources(waybill_transports PRIVATE redis_broker.cpp redis_connection.cpp)
