@@ -1,4 +1,4 @@
-"""A broker as a client that shares no code with waybill sees it: what the five kinds have in common."""
+"""A broker as a client that shares no code with waybill sees it: what all kinds have in common."""
 
 import signal
 import subprocess
@@ -29,6 +29,7 @@ class Peer:
 
     kind = prefix = address = None
     login = ""
+    is_source = True  # whether `waybill consume` can read it
     has_positions = True  # of the topics that create() makes
     crash_signal = signal.SIGKILL
 

@@ -52,8 +52,11 @@ def main():
     parser.add_argument("--consume", action="store_true",
                         help="the other way: an independent client writes, and `waybill consume` is killed")
     options = parser.parse_args()
+    kinds = [kind for kind, peer in PEERS.items() if peer.is_source or not options.consume]
+    if options.kind not in [*kinds, "all"]:
+        parser.error(f"{options.kind} is only a destination")
     passed = True
-    for kind in PEERS if options.kind == "all" else [options.kind]:
+    for kind in kinds if options.kind == "all" else [options.kind]:
         with contextlib.ExitStack() as stack:
             peer = PEERS[kind](stack.enter_context(tempfile.TemporaryDirectory(prefix="waybill-trial.")))
             if options.sigkill:

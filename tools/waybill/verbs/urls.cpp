@@ -72,6 +72,7 @@ void print_json(const char* kind, const FactoryRegistry<Interface>& registry) {
 TransportRegistry sources_of_consume() {
   TransportRegistry sources{"source"};
   for (const brokers::Broker* broker : brokers::builtin_brokers()) {
+    if (broker->consumer.connect == nullptr) continue;
     const std::string scheme{broker->scheme};
     sources.add(scheme, {{},
                          scheme + "://" + std::string{broker->consumer.usage},

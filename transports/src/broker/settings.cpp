@@ -45,7 +45,7 @@ constexpr std::array<OptionSpec, 3> kConnectingOptions{{
     {"password_file", OptionType::text, "", "file whose first line is the password"},
 }};
 constexpr std::array<OptionSpec, 5> kBrokerTlsOptions{{
-    {"tls", OptionType::boolean, "no", "use TLS; the schemes amqps: and mqtts: always use TLS"},
+    {"tls", OptionType::boolean, "no", "use TLS; the schemes amqps:, mqtts: and rediss: always use TLS"},
     {"ca_file", OptionType::text, "", "PEM file of the authorities to trust instead of the system's"},
     {"client_cert_file", OptionType::text, "", "PEM file of the certificate for mutual TLS"},
     {"client_key_file", OptionType::text, "", "PEM file of the client certificate's private key"},
@@ -106,6 +106,8 @@ std::span<const OptionSpec> options_of(const Broker& broker, Role role) {
 
 Settings settings_of(const Broker& broker, Role role, const Url& url) {
   const bool sends = role == Role::producer;
+  if (!sends && broker.consumer.connect == nullptr)
+    throw ConfigError(std::string{broker.name} + " is only a destination; Waybill can't consume from it");
   const auto lacking = [&](const std::string& what) {
     std::string_view usage = sends ? broker.producer.usage : broker.consumer.usage;
     if (const std::size_t login = usage.find("@]"); login != std::string_view::npos)
