@@ -106,12 +106,14 @@ if(WAYBILL_WITH_HTTP)
     src/http/webhook_signature.cpp)
   target_compile_definitions(waybill_transports PRIVATE WAYBILL_WITH_HTTP=1)
   target_link_libraries(waybill_transports PRIVATE CURL::libcurl OpenSSL::Crypto)
+  waybill_broker(REDIS HEADER hiredis/hiredis.h PACKAGE libhiredis-dev)  # connects with libcurl
   waybill_broker(ROCKETMQ HEADER zlib.h PACKAGE zlib1g-dev)  # connects and signs with the same libraries
   if(WAYBILL_WITH_ROCKETMQ)
     find_package(ZLIB REQUIRED)
     target_link_libraries(waybill_transports PRIVATE ZLIB::ZLIB nlohmann_json::nlohmann_json)
   endif()
 else()
+  set(WAYBILL_WITH_REDIS OFF PARENT_SCOPE)
   set(WAYBILL_WITH_ROCKETMQ OFF PARENT_SCOPE)
 endif()
 

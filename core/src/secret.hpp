@@ -36,8 +36,9 @@ inline constexpr std::string_view kHeaderOption = "header";
 }
 
 [[nodiscard]] inline bool takes_host_list(std::string_view scheme) {
-  constexpr std::array<std::string_view, 11> kClustered{"amqp",  "amqps", "kafka",    "mariadb",    "mqtt",    "mqtts",
-                                                        "mysql", "nats",  "postgres", "postgresql", "rocketmq"};
+  constexpr std::array<std::string_view, 13> kClustered{"amqp",  "amqps",  "kafka",   "mariadb",  "mqtt",
+                                                        "mqtts", "mysql",  "nats",    "postgres", "postgresql",
+                                                        "redis", "rediss", "rocketmq"};
   return std::find(kClustered.begin(), kClustered.end(), scheme) != kClustered.end();
 }
 

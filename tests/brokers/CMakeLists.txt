@@ -1,7 +1,7 @@
 # One contract for all brokers, each against a server of its own.
 set(broker_server "${PROJECT_SOURCE_DIR}/tools/broker-server")
 set(kinds)
-foreach(broker Kafka Amqp Nats Mqtt Rocketmq)
+foreach(broker Kafka Amqp Nats Mqtt Redis Rocketmq)
   string(TOLOWER ${broker} kind)
   string(TOUPPER ${broker} switch)
   # ThreadSanitizer does not know of threads that C11's thrd_create starts, as librdkafka's are.
@@ -17,6 +17,12 @@ endforeach()
 # tests/readme builds the program of docs/concepts/consuming.md, except with a sanitizer.
 if(WAYBILL_WITH_NATS AND NOT WAYBILL_SANITIZE)
   set_property(TEST brokers.nats APPEND PROPERTY ENVIRONMENT "WAYBILL_SOURCE_EXAMPLE=$<TARGET_FILE:readme_consuming_1>")
+endif()
+
+if(WAYBILL_WITH_REDIS)
+  set(host waybill_embedded_relay)  # of tests/soak
+  set_property(TEST brokers.redis APPEND PROPERTY ENVIRONMENT
+    "$<$<TARGET_EXISTS:${host}>:WAYBILL_EMBEDDED_RELAY=$<TARGET_FILE:${host}>>")
 endif()
 
 if(kinds)

@@ -8,9 +8,10 @@ from amqp_peer import Amqp
 from kafka_peer import Kafka
 from mqtt_peer import Mqtt
 from nats_peer import Nats
+from redis_peer import Redis
 from rocketmq_peer import Rocketmq
 
-PEERS = {peer.kind: peer for peer in (Kafka, Amqp, Nats, Mqtt, Rocketmq)}
+PEERS = {peer.kind: peer for peer in (Kafka, Amqp, Nats, Mqtt, Redis, Rocketmq)}
 
 
 def main(verb, folder, topic):

@@ -12,7 +12,7 @@ MYSQL, POSTGRES = "db.example.com:3306", "db.example.com:5432"
 # The kind of server that stands in for each address.
 SERVERS = {MYSQL: "mysql9", POSTGRES: "postgres", "kafka.example.com:9092": "kafka", "mqtt.example.com:1883": "mqtt",
            "rabbitmq.example.com:5672": "amqp", "nats.example.com:4222": "nats",
-           "rocketmq.example.com:9876": "rocketmq"}
+           "redis.example.com:6379": "redis", "rocketmq.example.com:9876": "rocketmq"}
 
 _EXAMPLE = re.compile(r"(?<![\w.*-])(?:[\w*-]+\.)*example\.(?:com|org|net)\b(?::\d+)?", re.I)
 _MAILBOX = re.compile(r"(?<![\w.+:/@%-])[\w.+-]+@example\.(?:com|org|net)\b(?![:/])")

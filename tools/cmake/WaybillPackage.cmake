@@ -13,7 +13,7 @@ set(CPACK_DEBIAN_COMMAND_PACKAGE_SECTION database)
 set(CPACK_DEBIAN_COMMAND_PACKAGE_DEPENDS ca-certificates)  # libcurl only recommends it, and no https: works without
 set(CPACK_DEBIAN_COMMAND_PACKAGE_RECOMMENDS tzdata)  # for time_zone=NAME
 # Each is loaded when its broker is first used.
-set(CPACK_DEBIAN_COMMAND_PACKAGE_SUGGESTS "librdkafka1, librabbitmq4, libnats3.4, libmosquitto1")
+set(CPACK_DEBIAN_COMMAND_PACKAGE_SUGGESTS "librdkafka1, librabbitmq4, libnats3.4, libmosquitto1, libhiredis0.14")
 set(CPACK_DEBIAN_COMMAND_DESCRIPTION "transactional outbox and event delivery
  Keeps events beside the data they tell of, in SQLite, MySQL or PostgreSQL, and
  delivers each of them at least once: over HTTP or ZeroMQ, to a message broker

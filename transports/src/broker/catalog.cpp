@@ -20,6 +20,9 @@ std::span<const Broker* const> builtin_brokers() {
 #ifdef WAYBILL_WITH_NATS
       &nats_broker(),
 #endif
+#ifdef WAYBILL_WITH_REDIS
+      &redis_broker(),
+#endif
 #ifdef WAYBILL_WITH_ROCKETMQ
       &rocketmq_broker(),
 #endif

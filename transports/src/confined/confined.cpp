@@ -19,7 +19,7 @@ constexpr std::string_view kHarmlessOptions =
     " batch_events batch_bytes method query hide_path concurrency deliver_on retry_on reject_on wait_on"
     " retry_after_max gone_pause response_limit header bearer_token"
     " in_flight tls exchange routing_key key compression tombstones sasl retain no_subscriber message_id tag"
-    " heartbeat required quorum resend ";
+    " heartbeat required quorum replicas resend ";
 
 /// Each is a socket of the relay, which has about a thousand for all destinations.
 constexpr std::int64_t kMostConfinedRequests = 64;

@@ -188,6 +188,7 @@ struct Broker {
 [[nodiscard]] const Broker& kafka_broker();
 [[nodiscard]] const Broker& mqtt_broker();
 [[nodiscard]] const Broker& nats_broker();
+[[nodiscard]] const Broker& redis_broker();
 [[nodiscard]] const Broker& rocketmq_broker();
 
 }  // namespace waybill::brokers
