@@ -26,6 +26,7 @@ class Contract:
     peer_class = None
     says_missing = says_wrong_password = says_forbidden = None  # patterns
     uncertified_name = "127.1"  # This names the loopback address, but is not in the server's certificate.
+    logs_in = True  # Otherwise it signs each request.
     repeats = True  # after a connection was lost
 
     @classmethod
@@ -250,13 +251,27 @@ class Contract:
 
     def test_certificate_of_another_host(self) -> None:
         host = f"{self.uncertified_name}:{self.peer.number('tls_port')}"
-        self.is_refused("certificate|SSL|TLS", **{**self.peer.secure(), "host": host})
+        self.is_refused("certificate|SSL|TLS|host name verification", **{**self.peer.secure(), "host": host})
 
     def test_a_password_file_is_read_again(self) -> None:
         self.put(range(3))
         (self.stage.folder / "secret").write_text("outdated\n")
         relay = self.relay(password_file="secret", **self.peer.secure("waybill"))
         self.says(self.says_wrong_password)
+        (self.stage.folder / "secret").write_text("waybill\n")
+        self.finish(relay)
+
+    def test_a_password_command_is_run_again(self) -> None:
+        script = self.stage.folder / "password.sh"
+        script.write_text("#!/bin/sh\ncat secret\n")
+        script.chmod(0o700)
+        options = {"password_command": script, **self.peer.secure("waybill")}
+        if not self.logs_in:
+            self.assertIn("use password_file", self.consume(self.stage, status=2, **options).stderr)
+            return
+        self.put(range(3))
+        relay = self.relay(**options)
+        self.says("password_command ended with status 1")
         (self.stage.folder / "secret").write_text("waybill\n")
         self.finish(relay)
 

@@ -125,7 +125,7 @@ class KafkaLogin:
                 self.assertNotIn("hunter2", said)
 
     def test_a_subscription_has_neither_tokens_nor_settings(self):
-        for option in "token_file", "token_command", "token_url", "librdkafka", "librdkafka_file":
+        for option in "password_command", "token_file", "token_command", "token_url", "librdkafka", "librdkafka_file":
             with self.subTest(option):
                 said = self.stage.waybill("subscriptions", "add", "copy", "--to", self.peer.url("t", **{option: "x"}),
                                           status=2).stderr

@@ -10,6 +10,7 @@ from source_contract import SourceContract
 
 class Rocketmq(Contract, Partitioned, SourceContract, unittest.TestCase):
     peer_class = rocketmq_peer.Rocketmq
+    logs_in = False
     says_missing, says_wrong_password, says_forbidden = "no such topic", "signature", "has no permission"
     uncertified_name = "other.localhost"  # libcurl rewrites 127.1 to 127.0.0.1, and resolves this name by itself.
     says_source_missing, takes_empty_bodies = says_missing, False

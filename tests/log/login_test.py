@@ -12,6 +12,7 @@ import unittest
 from collections.abc import Callable
 
 from case import FILE, KIND, Case, new_server, only_on
+from cleartext_server import cleartext_server
 from testkit import PATIENCE, WAYBILL, changed, run, unique_name
 from testkit.certificates import new_certificate
 
@@ -76,7 +77,7 @@ class Rotation(Case):
         self.change_password("last")
         self.write()
         self.wait(self.answers("/readyz", 503), "a denied relay not to be ready")
-        self.wait_for_log("denied|authentication failed|is empty")
+        self.wait_for_log("denied|authentication failed|is empty|gave no password")
         self.file.write_text("last\n")
         self.wait(self.has_all, "the events after a denial")
         self.wait(self.answers("/readyz", 200), "the relay to be ready again")
@@ -92,9 +93,15 @@ class Rotation(Case):
     def test_source_without_a_store_follows_its_password_file(self) -> None:
         self.rotate_under("--from", self.login, "--store", "memory:")
 
+    def test_store_follows_its_password_command(self) -> None:
+        self.waybill("init", "--store", self.login)
+        self.rotate_under("--store", self.url(self.user, password_command="cat password"))
 
-@only_on("postgres")
-class Tls(Case):
+    def test_source_follows_its_password_command(self) -> None:
+        self.rotate_under("--from", self.url(self.user, password_command="cat password"), "--store", FILE)
+
+
+class Connecting(Case):
     def check(self, url: str, refusal: str = "", **variables: str) -> None:
         """Connects as a store and as a source."""
         for words in (("init", "--store", url), ("consume", url, "--store", FILE, "--drain")):
@@ -102,7 +109,81 @@ class Tls(Case):
             self.assertEqual(done.returncode != 0, bool(refusal), done.stderr)
             if refusal:
                 self.assertRegex(done.stderr, refusal)
+            self.assertNotIn("hunter2", done.stdout + done.stderr)
 
+
+class PasswordCommand(Connecting):
+    def test_failure_is_named_without_arguments_or_output(self) -> None:
+        for script, refusal in [("echo $1; echo $1 >&2; exit 3", "ended with status 3"),
+                                ("echo $1; kill $$", "ended with signal 15"),
+                                ("echo Token:; echo $1", "gave no password"),
+                                ("head -c 70000 /dev/zero", "printed more than 64 KiB")]:
+            (self.folder / "token").write_text(script)
+            self.check(self.url("shop", password_command="sh token hunter2", connect_timeout=100),
+                       "password_command " + refusal)
+        self.check(self.url("shop", password_command="sleep 1000", connect_timeout=1), "did not end within 1s")
+        self.check(self.url("shop", password_command="./absent hunter2"), "names no program")
+        self.check(self.url("shop:hunter2", password_command="true"), "leave one out")
+
+
+@only_on("mariadb", "mysql9")
+class MysqlTls(Connecting):
+    def test_certificates_of_both_sides(self) -> None:
+        authority, server_key = new_certificate(self.folder, "localhost")
+        certificate, key = new_certificate(self.folder, "client")
+        other, other_key = new_certificate(self.folder, "other")
+        server = new_server(self.stack, f"--ssl-ca={certificate}", f"--ssl-cert={authority}", f"--ssl-key={server_key}")
+        self.use(server.start())
+        self.sql.each("CREATE USER shop REQUIRE X509", "GRANT ALL ON *.* TO shop")
+        by_address = self.url("shop", client_cert_file=certificate, client_key_file=key)
+        by_name = by_address.replace("127.0.0.1", "localhost")
+
+        self.check(by_address)
+        self.insert([1])
+        self.assertEqual(len(self.drain(FILE, "--from", changed(by_name, tls="verify", tls_ca=authority))), 1)
+        self.check(self.url("shop", ssl_cert=certificate, ssl_key=key))
+        self.check(self.url("shop"), "client certificate")
+        self.check(self.url("shop", client_cert_file=other, client_key_file=other_key), "connect to")
+        self.check(self.url("shop", client_cert_file=certificate), "need each other")
+        self.check(changed(by_address, tls="off"), "needs TLS")
+
+        for mode in "preferred", "required":
+            self.check(changed(by_address, tls=mode, tls_ca=authority))
+            self.check(changed(by_address, tls=mode, tls_ca=other), "TLS failed")
+        self.check(changed(by_address, tls="verify", tls_ca=authority), "TLS failed")
+        self.check(changed(by_name, tls="verify", tls_ca=other), "TLS failed",
+                   MARIADB_TLS_DISABLE_PEER_VERIFICATION="1")
+        self.check(self.url(tls="verify"), "TLS failed")
+
+    @only_on("mariadb")
+    def test_certificate_requires_tls_unless_the_url_says_otherwise(self) -> None:
+        certificate, key = new_certificate(self.folder, "client")
+        self.use(new_server(self.stack, "--skip-ssl").start())
+        for url in self.url(tls_ca=certificate), self.url(client_cert_file=certificate, client_key_file=key):
+            self.check(url, "offers no TLS")
+            self.check(changed(url, tls="preferred"))
+
+    @only_on("mariadb")
+    def test_token_is_handed_only_to_a_verified_server_unless_the_url_says_otherwise(self) -> None:
+        certificate, key = new_certificate(self.folder, "localhost")
+        token = "db:3306/?Action=connect&X-Amz-Security-Token=" + "hunter2%2F" * 500
+        (self.folder / "token").write_text(token + "\r\n")
+        heard: list[str] = []
+        port = self.stack.enter_context(cleartext_server(certificate, key, heard))
+        url = f"mysql://shop@localhost:{port}/shop?password_command=cat token"
+        verified = f"&tls=verify&tls_ca={certificate}"
+        for options in "", "&tls=off", "&tls=required", verified + "&cleartext=no":
+            self.check(url + options, "cleartext=yes")
+        self.check(url + "&tls=verify", "TLS failed")
+        self.assertEqual(heard, [])
+        for options in verified, "&tls=off&cleartext=yes", "&allowCleartextPasswords=true":
+            self.check(url + options, "Access denied")
+            self.assertEqual(set(heard), {token})
+            heard.clear()
+
+
+@only_on("postgres")
+class PostgresTls(Connecting):
     def test_system_authorities_demand_tls_wherever_they_are_named(self) -> None:
         (self.folder / "services").write_text("[shop]\nsslrootcert=system\n")
         self.check(self.url(sslrootcert="system"), "SSL was required")
@@ -124,6 +205,7 @@ class Tls(Case):
         by_address = self.url(sslrootcert="system")
         by_name = changed(by_address, host="localhost", hostaddr="127.0.0.1")
         self.check(by_name, SSL_CERT_FILE=str(certificate))
+        self.check(changed(by_name, sslmode="prefer"), SSL_CERT_FILE=str(certificate))
         self.check(by_name, "certificate verify failed", SSL_CERT_FILE=str(other))
         self.check(by_address, "does not match", SSL_CERT_FILE=str(certificate))
         self.check(self.url(sslmode="require", sslrootcert="missing"), "sslrootcert: can't read")

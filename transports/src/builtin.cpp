@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "common/event_line.hpp"
-#include "exec/child_process.hpp"
+#include "waybill/detail/child_process.hpp"
 #ifdef WAYBILL_WITH_HTTP
 #include "http/http_factory.hpp"
 #endif
@@ -64,11 +64,11 @@ std::vector<std::string> inherited_by(std::string env) {
   if (env == "none") return {};
   if (env.find('=') != std::string::npos) throw ConfigError("exec: env= takes names such as PATH,LC_*, and no values");
   std::replace(env.begin(), env.end(), ',', ' ');
-  return transports::words_of(env);
+  return detail::words_of(env);
 }
 
 void warn_of_program(const std::string& program, const Options& given, const LogSink& log) {
-  if (!transports::is_program(program))
+  if (!detail::is_program(program))
     log(LogLevel::warning, "exec: '" + program + "' is not found or not executable; its events wait until it is");
   if (given.given("env")) return;
   for (char** entry = environ; *entry != nullptr; ++entry) {
@@ -88,7 +88,7 @@ TransportRegistry::Entry exec_entry() {
                                 redacted_with_unknown(url, {}) + "'");
             const Options given(url, kExecOptions);
             ExecOptions options;
-            options.command = transports::words_of(url.path);
+            options.command = detail::words_of(url.path);
             options.time_limit = given.duration("timeout");
             options.reject_others = given.text("other") == "reject";
             options.format = transports::line_format(given.text("format"));

@@ -1,16 +1,13 @@
 #include "mysql/mysql_connection.hpp"
 
-#include <fcntl.h>
-
 #include <algorithm>
 #include <cstdio>
 #include <tuple>
 
 #include "common/schema/drift.hpp"
 #include "mysql/mysql_application_table.hpp"
-#include "mysql/mysql_tls.hpp"
 #include "mysql/mysql_zone.hpp"
-#include "waybill/detail/password_file.hpp"
+#include "waybill/backends/detail/mysql_login.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {
@@ -28,12 +25,6 @@ constexpr const char* kIsolation = "SET SESSION TRANSACTION ISOLATION LEVEL READ
 /// early.
 constexpr const char* kCatchUpFirst = "SET wsrep_sync_wait = @@wsrep_sync_wait | 1";
 
-unsigned whole_seconds(Duration duration) {
-  return static_cast<unsigned>(std::max<std::int64_t>(1, std::chrono::ceil<std::chrono::seconds>(duration).count()));
-}
-
-const char* or_null(const std::string& text) { return text.empty() ? nullptr : text.c_str(); }
-
 bool is_galera_node(Statements& statements) {
   const Query row(statements.get(texts::galera_switch));
   return row->next() && row->text(1) == "ON";
@@ -41,11 +32,12 @@ bool is_galera_node(Statements& statements) {
 
 }  // namespace
 
+unsigned whole_seconds(Duration duration) {
+  return static_cast<unsigned>(std::max<std::int64_t>(1, std::chrono::ceil<std::chrono::seconds>(duration).count()));
+}
+
 Connection::Connection(const MysqlOptions& options)
-    : remote::Connection(options.clock), handle_(mysql_init(nullptr)), statements_(driver_of(handle_.get())) {
-  if (handle_ == nullptr) throw StorageError(ErrorCode::unavailable, "connect: out of memory");
-  log_in(on_primary(options));
-  (void)::fcntl(handle_->net.fd, F_SETFD, FD_CLOEXEC);  // no program that this one starts inherits the login
+    : remote::Connection(options.clock), handle_(log_in(on_primary(options))), statements_(driver_of(handle_.get())) {
   set_session(options);
   statements_ =
       Statements(driver_in_zone(handle_.get(), options.time_zone, clock() ? clock()->now() : SystemClock{}.now()));
@@ -71,48 +63,6 @@ MysqlOptions on_primary(MysqlOptions options) {
   }
   if (replica) return *replica;
   throw remote::ServerError(*code, errors, {.breaks_connection = true});
-}
-
-// The client library loads a plugin, such as that of MySQL's passwords, when a login first needs it. Of two threads
-// that do so at once, the slower one fails, with the code of a wrong password. Its next try finds the plugin.
-void Connection::log_in(const MysqlOptions& options) {
-  constexpr int kMostPlugins = 3;  // A login can lose this race once for each plugin that it needs.
-  for (int races = 0;; ++races) {
-    try {
-      return connect(options);
-    } catch (const StorageError&) {
-      const std::string_view reason = mysql_error(handle_.get());
-      if (races == kMostPlugins || !reason.ends_with("it is already loaded")) throw;
-    }
-    decltype(handle_) fresh(mysql_init(nullptr));
-    if (fresh == nullptr) throw StorageError(ErrorCode::unavailable, "connect: out of memory");
-    statements_ = Statements(driver_of(fresh.get()));
-    handle_ = std::move(fresh);
-  }
-}
-
-void Connection::connect(const MysqlOptions& options) {
-  MYSQL* mysql = handle_.get();
-  const unsigned connect_timeout = whole_seconds(options.connect_timeout);
-  const unsigned timeout = whole_seconds(options.timeout);
-  mysql_options(mysql, MYSQL_OPT_CONNECT_TIMEOUT, &connect_timeout);
-  mysql_options(mysql, MYSQL_OPT_READ_TIMEOUT, &timeout);
-  mysql_options(mysql, MYSQL_OPT_WRITE_TIMEOUT, &timeout);
-  mysql_options(mysql, MYSQL_SET_CHARSET_NAME, "utf8mb4");
-  set_tls(mysql, options);
-  const bool by_socket = !options.socket.empty();
-  const unsigned protocol = by_socket ? MYSQL_PROTOCOL_SOCKET : MYSQL_PROTOCOL_TCP;
-  mysql_options(mysql, MYSQL_OPT_PROTOCOL, &protocol);
-  const std::string where = by_socket ? options.socket : options.host + ":" + std::to_string(options.port);
-  const std::string password = detail::current_password(options.password_file, options.password);
-  if (mysql_real_connect(mysql, by_socket ? nullptr : options.host.c_str(), or_null(options.user), or_null(password),
-                         or_null(options.database), by_socket ? 0 : options.port, or_null(options.socket),
-                         0) != nullptr)
-    return;
-  const bool greeted = mysql->server_capabilities != 0;
-  if (options.tls >= MysqlTls::required && greeted && (mysql->server_capabilities & CLIENT_SSL) == 0)
-    throw_error(kTlsError, "connect to " + where, "the server offers no TLS");
-  throw_last_error(mysql, "connect to " + where);
 }
 
 void Connection::set_session(const MysqlOptions& options) {

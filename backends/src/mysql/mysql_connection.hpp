@@ -52,8 +52,6 @@ class Connection final : public remote::Connection {
   struct Close {
     void operator()(MYSQL* mysql) const noexcept { mysql_close(mysql); }
   };
-  void log_in(const MysqlOptions& options);
-  void connect(const MysqlOptions& options);
   void set_session(const MysqlOptions& options);
   [[nodiscard]] bool attempt(std::string_view sql) noexcept;
   [[nodiscard]] const InsertFacts& facts() { return facts_ ? *facts_ : facts_.emplace(statements_); }
@@ -65,6 +63,9 @@ class Connection final : public remote::Connection {
   bool in_galera_{false};
   bool has_exact_times_{true};
 };
+
+/// The client libraries and the server take their time limits in whole seconds, from 1.
+[[nodiscard]] unsigned whole_seconds(Duration duration);
 
 /// Returns the options for one of their hosts, as MysqlOptions::other_hosts says. Throws StorageError.
 [[nodiscard]] MysqlOptions on_primary(MysqlOptions options);

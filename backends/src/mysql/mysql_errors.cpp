@@ -49,7 +49,8 @@ constexpr Row kRows[] = {
     {2006, ErrorCode::unavailable, "the connection is gone"},
     {2013, ErrorCode::unavailable, "the connection was lost"},
     {kTlsError, ErrorCode::unavailable, "TLS failed; check tls= and tls_ca=, and that the server runs"},
-    {1045, ErrorCode::denied, "check user and password, and whether the user or the server demands TLS"},
+    {1045, ErrorCode::denied,
+     "check user and password, and whether the user or the server demands TLS or a client certificate"},
     {1130, ErrorCode::denied, "the server admits nobody from this machine; create the user for it"},
     {1698, ErrorCode::denied, "check user and password"},
     {1820, ErrorCode::denied, kExpired},
@@ -58,6 +59,8 @@ constexpr Row kRows[] = {
     {3955, ErrorCode::denied, kLockedOut},
     {4151, ErrorCode::denied, kLockedOut},
     {2059, ErrorCode::denied, "the client library lacks the plugin that this user logs in with; install it"},
+    {kPluginNotAllowed, ErrorCode::denied,
+     "the server may ask for the password itself only with tls=verify or cleartext=yes"},
     {3159, ErrorCode::denied, "the server demands TLS (require_secure_transport); write tls=required"},
     {kStatementLog, ErrorCode::denied,
      "waybill writes at READ COMMITTED, which needs ROW or MIXED: SET GLOBAL binlog_format = 'ROW', on replicas first, "

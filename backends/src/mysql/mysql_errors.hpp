@@ -14,6 +14,7 @@ inline constexpr unsigned kLockWaitTimeout = 1205;
 inline constexpr unsigned kDeadlock = 1213;
 inline constexpr unsigned kStatementLog = 1665;
 inline constexpr unsigned kTlsError = 2026;
+inline constexpr unsigned kPluginNotAllowed = 5010;
 inline constexpr unsigned kCannotConvertString = 3854;
 
 /// A StorageError that remembers the number.

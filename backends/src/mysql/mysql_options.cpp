@@ -6,6 +6,7 @@
 
 #include "remote/remote_options.hpp"
 #include "waybill/backends/mysql.hpp"
+#include "waybill/detail/password_file.hpp"
 #include "waybill/detail/text.hpp"
 
 namespace waybill {
@@ -13,16 +14,25 @@ namespace {
 
 constexpr const char* kPasswordVariable = "WAYBILL_MYSQL_PASSWORD";
 
-constexpr std::array<OptionSpec, 16> kMysqlOptions{{
+constexpr std::array<OptionSpec, 20> kMysqlOptions{{
     backends::kPresetOption,
     {"password_file", OptionType::text, "",
      "file whose first line is the password; without it, the variable WAYBILL_MYSQL_PASSWORD is read"},
+    detail::kPasswordCommandOption,
     {"socket", OptionType::text, "", "path of the server's Unix socket, instead of host and port"},
     {"tls", OptionType::choice, "preferred",
      "preferred: use TLS if the server offers it; required: always use TLS; verify: also check the certificate and "
      "host name",
      "off|preferred|required|verify"},
-    {"tls_ca", OptionType::text, "", "PEM file of the authority that signed the server's certificate"},
+    {"tls_ca", OptionType::text, "",
+     "PEM file of the authority that signed the server's certificate; it makes required the default of tls"},
+    {"client_cert_file", OptionType::text, "",
+     "PEM file of the client certificate; it makes required the default of tls"},
+    {"client_key_file", OptionType::text, "", "PEM file of the client certificate's private key"},
+    {"cleartext", OptionType::choice, "auto",
+     "whether the server may ask for the password itself, as for IAM, PAM and LDAP. auto: that of a password_command "
+     "only with tls=verify or a socket",
+     "auto|yes|no"},
     {"connect_timeout", OptionType::duration, "5s", "how long to try to connect", "1s..10m"},
     {"timeout", OptionType::duration, "30s", "how long to wait for the answer to a statement", "1s..1h"},
     backends::kTableOption,
@@ -48,7 +58,7 @@ constexpr std::array<std::pair<std::string_view, MysqlTls>, 4> kTls{{{"off", Mys
                                                                      {"verify", MysqlTls::verify}}};
 
 std::string password_of(const Url& url, const Options& given) {
-  if (const auto password = remote::password_in(url, given)) return *password;
+  if (const auto password = detail::password_in(url, given)) return *password;
   const char* variable = std::getenv(kPasswordVariable);
   return variable == nullptr ? "" : variable;
 }
@@ -75,6 +85,25 @@ void read_hosts(const Url& url, MysqlOptions& options) {
   hosts.erase(hosts.begin());
 }
 
+void read_tls_options(const Options& given, MysqlOptions& options) {
+  for (const auto& [name, tls] : kTls)
+    if (given.text("tls") == name) options.tls = tls;
+  options.tls_ca = given.text("tls_ca");
+  options.client_cert_file = given.text("client_cert_file");
+  options.client_key_file = given.text("client_key_file");
+  const bool has_certificate = !options.client_cert_file.empty();
+  if (has_certificate == options.client_key_file.empty())
+    throw ConfigError("client_cert_file and client_key_file need each other");
+  // A user who names a certificate expects TLS.
+  if (!given.given("tls") && (has_certificate || !options.tls_ca.empty())) options.tls = MysqlTls::required;
+  if (!has_certificate) return;
+  if (options.tls == MysqlTls::off) throw ConfigError("client_cert_file needs TLS; leave out tls=off");
+  (void)read_text_file(options.client_cert_file, "client_cert_file");
+  // OpenSSL would ask for the passphrase on the terminal, and wait.
+  if (read_text_file(options.client_key_file, "client_key_file").find("ENCRYPTED") != std::string::npos)
+    throw ConfigError("client_key_file: the key has a passphrase; `openssl pkey` writes a copy without one");
+}
+
 }  // namespace
 
 std::span<const OptionSpec> mysql_option_specs() noexcept { return kMysqlOptions; }
@@ -90,13 +119,13 @@ MysqlOptions mysql_options(const Url& url, const OpenContext& context) {
   options.user = url.user;
   options.password = password_of(url, given);
   options.database = database_of(url);
-  for (const auto& [name, tls] : kTls)
-    if (given.text("tls") == name) options.tls = tls;
-  options.tls_ca = given.text("tls_ca");
+  read_tls_options(given, options);
+  if (const std::string& choice = given.text("cleartext"); choice != "auto") options.cleartext = choice == "yes";
   options.connect_timeout = given.duration("connect_timeout");
   options.text_payload = given.given("payload") ? given.text("payload") == "text" : given.given("preset");
   options.timeout = given.duration("timeout");
   options.password_file = given.text("password_file");
+  options.password_command = given.text("password_command");
   options.convert = given.boolean("convert");
   backends::read_shared_options(url, given, context, options);
   return options;

@@ -2,6 +2,7 @@
 
 #include <array>
 
+#include "mysql/mysql_certificate.hpp"
 #include "mysql/mysql_errors.hpp"
 
 #ifdef MARIADB_PACKAGE_VERSION
@@ -9,6 +10,18 @@
 #endif
 
 namespace waybill::mysql {
+namespace {
+
+void set_tls_files(MYSQL* mysql, const MysqlOptions& options) {
+  const auto set = [&](mysql_option option, const std::string& path) {
+    if (!path.empty()) mysql_options(mysql, option, path.c_str());
+  };
+  set(MYSQL_OPT_SSL_CA, options.tls_ca);
+  set(MYSQL_OPT_SSL_CERT, options.client_cert_file);
+  set(MYSQL_OPT_SSL_KEY, options.client_key_file);
+}
+
+}  // namespace
 
 #ifdef MARIADB_PACKAGE_VERSION
 namespace {
@@ -23,7 +36,10 @@ int settle_tls(MYSQL_PLUGIN_VIO* channel, MYSQL* mysql) {
     if (Mode == MysqlTls::required) return CR_ERROR;
     const Flag no = 0;
     mysql_options(mysql, MYSQL_OPT_SSL_ENFORCE, &no);
-    mysql_options(mysql, MYSQL_OPT_SSL_CA, nullptr);  // A CA would turn TLS on again.
+    // Each of these would turn TLS on again.
+    mysql_options(mysql, MYSQL_OPT_SSL_VERIFY_SERVER_CERT, &no);
+    for (const auto file : {MYSQL_OPT_SSL_CA, MYSQL_OPT_SSL_CERT, MYSQL_OPT_SSL_KEY})
+      mysql_options(mysql, file, nullptr);
   }
   return channel->write_packet(channel, nullptr, 0) == 0 ? CR_OK : CR_ERROR;
 }
@@ -42,11 +58,15 @@ struct AuthenticationPlugin {
 }  // namespace
 
 void set_tls(MYSQL* mysql, const MysqlOptions& options) {
-  // From version 3.4 on this is the default, and turns TLS on.
-  const Flag verify = options.tls == MysqlTls::verify ? 1 : 0;
+  // From version 3.4 on, verifying is the default, and turns TLS on.
+  const Flag verify = 0;
   mysql_options(mysql, MYSQL_OPT_SSL_VERIFY_SERVER_CERT, &verify);
   if (options.tls == MysqlTls::off) return;
-  mysql_ssl_set(mysql, nullptr, nullptr, options.tls_ca.empty() ? nullptr : options.tls_ca.c_str(), nullptr, nullptr);
+  const Flag yes = 1;
+  mysql_options(mysql, MYSQL_OPT_SSL_ENFORCE, &yes);
+  set_tls_files(mysql, options);
+  if (options.tls == MysqlTls::verify || !options.tls_ca.empty())
+    demand_trusted_certificate(mysql, options.tls == MysqlTls::verify);
   if (options.tls == MysqlTls::verify) return;
   static AuthenticationPlugin preferred("waybill_tls_preferred", settle_tls<MysqlTls::preferred>);
   static AuthenticationPlugin required("waybill_tls_required", settle_tls<MysqlTls::required>);
@@ -60,9 +80,13 @@ void set_tls(MYSQL* mysql, const MysqlOptions& options) {
 void set_tls(MYSQL* mysql, const MysqlOptions& options) {
   constexpr std::array<unsigned, 4> kModes{SSL_MODE_DISABLED, SSL_MODE_PREFERRED, SSL_MODE_REQUIRED,
                                            SSL_MODE_VERIFY_IDENTITY};
-  const unsigned mode = kModes[static_cast<std::size_t>(options.tls)];
+  unsigned mode = kModes[static_cast<std::size_t>(options.tls)];
+  if (options.tls != MysqlTls::off) {
+    set_tls_files(mysql, options);
+    // In the weaker modes this library ignores the authority.
+    if (!options.tls_ca.empty() && options.tls != MysqlTls::verify) mode = SSL_MODE_VERIFY_CA;
+  }
   mysql_options(mysql, MYSQL_OPT_SSL_MODE, &mode);
-  if (!options.tls_ca.empty()) mysql_options(mysql, MYSQL_OPT_SSL_CA, options.tls_ca.c_str());
   // In plain text caching_sha2_password wants the server's key; MariaDB's library asks for it by itself.
   const bool ask_for_key = options.tls < MysqlTls::required;
   mysql_options(mysql, MYSQL_OPT_GET_SERVER_PUBLIC_KEY, &ask_for_key);

@@ -8,9 +8,10 @@
 #include "common/times/time_zone.hpp"
 #include "postgres/postgres_access.hpp"
 #include "postgres/postgres_tls.hpp"
+#include "remote/remote_password.hpp"
 #include "remote/remote_writer.hpp"
 #include "waybill/detail/lease.hpp"
-#include "waybill/detail/password_file.hpp"
+#include "waybill/detail/text.hpp"
 #include "waybill_sql_postgres.hpp"
 
 namespace waybill::postgres {
@@ -46,8 +47,10 @@ PGconn* connect_to(const PostgresOptions& options) {
   const auto unless_set = [](const char* variable, const char* value) {
     return std::getenv(variable) == nullptr ? value : nullptr;
   };
-  const TlsOverrides tls = tls_overrides(options.connection);
-  const std::string password = detail::current_password(options.password_file, "");
+  const auto settings = effective_settings(options.connection);
+  const TlsOverrides tls = tls_overrides(settings);
+  const int seconds = detail::parse_number<int>(settings.at("connect_timeout")).value_or(0);
+  const std::string password = remote::password_now(options, "", std::chrono::seconds{seconds > 0 ? seconds : 5});
   const std::array<const char*, 9> keys{"fallback_application_name",
                                         "connect_timeout",
                                         "target_session_attrs",

@@ -2,6 +2,7 @@
 // One connection of ours: how it is opened, what its session is set to, and how it hears of commits.
 
 #include "postgres/postgres_floors.hpp"
+#include "waybill/backends/detail/postgres_login.hpp"
 #include "waybill/backends/postgres.hpp"
 
 namespace waybill::postgres {
@@ -50,8 +51,5 @@ class Connection final : public remote::Connection {
   /// The pause is set while an open writer keeps this connection from getting the lock.
   std::optional<Duration> next_try_;
 };
-
-/// Returns a connection of libpq, which may have failed. The caller closes it. Throws as tls_overrides() does.
-[[nodiscard]] PGconn* connect_to(const PostgresOptions& options);
 
 }  // namespace waybill::postgres

@@ -83,7 +83,7 @@ ServerError failed_connection(PGconn* connection) {
   const auto says = [&](std::string_view words) { return message.find(words) != std::string::npos; };
   const ServerError::Traits broken{.breaks_connection = true};
   if (PQconnectionNeedsPassword(connection) != 0 || says("authentication failed") || says("pg_hba.conf") ||
-      says("permission denied for") || says("FATAL:  role "))
+      says("authentication method requirement") || says("permission denied for") || says("FATAL:  role "))
     return {ErrorCode::denied, message + " (check the user, the password and the server's pg_hba.conf)", broken};
   if (says("FATAL:  database ") && says("does not exist"))
     return {ErrorCode::schema, message + " (create it: CREATE DATABASE)", broken};

@@ -7,15 +7,17 @@
 #include "common/text_lists.hpp"
 #include "remote/remote_options.hpp"
 #include "waybill/backends/postgres.hpp"
+#include "waybill/detail/password_file.hpp"
 
 namespace waybill {
 namespace {
 
-constexpr std::array<OptionSpec, 12> kOwnOptions{{
+constexpr std::array<OptionSpec, 13> kOwnOptions{{
     backends::kPresetOption,
     {"schema", OptionType::text, "", "schema of the tables; by default the role's search_path decides"},
     {"password_file", OptionType::text, "",
      "file whose first line is the password; without it, PGPASSWORD or .pgpass is read"},
+    detail::kPasswordCommandOption,
     {"timeout", OptionType::duration, "30s", "how long to wait for the answer to a statement", "1s..1h"},
     backends::kTableOption,
     backends::kLayoutOption,
@@ -80,12 +82,13 @@ PostgresOptions postgres_options(const Url& url, const OpenContext& context) {
   PostgresOptions options;
   add_hosts(options.connection, url);
   add_parameter(options.connection, "user", url.user);
-  add_parameter(options.connection, "password", remote::password_in(url, given).value_or(""));
+  add_parameter(options.connection, "password", detail::password_in(url, given).value_or(""));
   add_parameter(options.connection, "dbname", url.path.substr(url.path.starts_with('/') ? 1 : 0));
   for (const std::string_view name : kLibpqOptions) add_parameter(options.connection, name, given.text(name));
   options.schema = given.text("schema");
   options.timeout = given.duration("timeout");
   options.password_file = given.text("password_file");
+  options.password_command = given.text("password_command");
   options.convert = given.boolean("convert");
   backends::read_shared_options(url, given, context, options);
   return options;

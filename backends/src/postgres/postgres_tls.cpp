@@ -32,8 +32,23 @@ constexpr std::array<NewerVariable, 3> kNewerVariables{{{"PGREQUIREAUTH", "requi
   throw ServerError(ErrorCode::denied, reason, {.breaks_connection = true});
 }
 
-/// Returns every setting that this libpq knows. Only a connection object merges the text with the service file and the
-/// variables, so this makes one with an invalid value, which fails before it looks up a host.
+/// To an older libpq, "system" is the name of a missing file. A newer one looks where its OpenSSL was built to look,
+/// which is wrong if it was built for another distribution.
+std::string system_authorities() {
+  const bool knows_system = PQlibVersion() >= kFirstWithSystemRoots;
+  if (knows_system && std::getenv("SSL_CERT_DIR") != nullptr) return "system";
+  if (const char* named = std::getenv("SSL_CERT_FILE"); named != nullptr && *named != 0) return named;
+  for (const char* file : {"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt",
+                           "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem"})
+    if (::access(file, F_OK) == 0) return file;
+  if (knows_system) return "system";
+  refuse_to_connect("sslrootcert=system: the system's authorities were not found; name their file in SSL_CERT_FILE");
+}
+
+}  // namespace
+
+// Only a connection object merges the text with the service file and the variables, so this makes one with an invalid
+// value, which fails before it looks up a host.
 std::map<std::string, std::string> effective_settings(const std::string& connection) {
   const std::array<const char*, 4> keys{"dbname", "target_session_attrs", "password", nullptr};
   const std::array<const char*, 4> values{connection.c_str(), "invalid", "so that .pgpass is not read", nullptr};
@@ -47,18 +62,7 @@ std::map<std::string, std::string> effective_settings(const std::string& connect
   return settings;
 }
 
-std::string system_authorities() {
-  if (const char* named = std::getenv("SSL_CERT_FILE"); named != nullptr && *named != 0) return named;
-  for (const char* file : {"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt",
-                           "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem"})
-    if (::access(file, F_OK) == 0) return file;
-  refuse_to_connect("sslrootcert=system: the system's authorities were not found; name their file in SSL_CERT_FILE");
-}
-
-}  // namespace
-
-TlsOverrides tls_overrides(const std::string& connection) {
-  auto settings = effective_settings(connection);
+TlsOverrides tls_overrides(std::map<std::string, std::string> settings) {
   for (const auto& [name, keyword, default_value] : kNewerVariables)
     if (const char* value = std::getenv(name);
         value != nullptr && *value != 0 && value != default_value && !settings.contains(keyword))
@@ -74,8 +78,8 @@ TlsOverrides tls_overrides(const std::string& connection) {
           !path.empty() && !(trusts_system && keyword == "sslrootcert") && ::access(path.c_str(), R_OK) != 0)
         refuse_to_connect(std::string{keyword}.append(": can't read '").append(path).append("'"));
 
-  // To an older libpq, "system" is the name of a missing file. "prefer" is its default.
-  if (!trusts_system || PQlibVersion() >= kFirstWithSystemRoots) return {};
+  // "prefer" is the default of a libpq that does not know "system".
+  if (!trusts_system) return {};
   if (mode != "prefer" && mode != "verify-full")
     refuse_to_connect("sslmode=" + mode + " is too weak for sslrootcert=system; use verify-full");
   return {"verify-full", system_authorities()};

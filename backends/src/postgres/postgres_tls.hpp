@@ -1,6 +1,7 @@
 #pragma once
 // The settings of security that libpq would pass over in silence. Each is honoured or refused.
 
+#include <map>
 #include <string>
 
 namespace waybill::postgres {
@@ -11,8 +12,10 @@ struct TlsOverrides {
   std::string sslrootcert{};
 };
 
-/// Looks at the connection text, its service file and libpq's variables, and connects nowhere.
-/// Throws StorageError `denied` if a connection would be less safe than they ask.
-[[nodiscard]] TlsOverrides tls_overrides(const std::string& connection);
+/// Returns every setting that this libpq knows, from the text, its service file and the variables. Connects nowhere.
+[[nodiscard]] std::map<std::string, std::string> effective_settings(const std::string& connection);
+
+/// Throws StorageError `denied` if a connection would be less safe than the effective settings ask.
+[[nodiscard]] TlsOverrides tls_overrides(std::map<std::string, std::string> settings);
 
 }  // namespace waybill::postgres

@@ -2,7 +2,6 @@
 // The URL options that all stores on a server have.
 
 #include "common/shared_options.hpp"
-#include "waybill/detail/password_file.hpp"
 
 namespace waybill::remote {
 
@@ -13,12 +12,5 @@ inline constexpr OptionSpec kAttemptsOption{"attempts", OptionType::integer, "10
                                             "how many failed delivery attempts, of all events together, the store "
                                             "keeps in the history that `waybill show` prints; 0: none",
                                             "0..1000000"};
-
-/// Returns the password in the URL or in its `password_file`. Throws ConfigError.
-[[nodiscard]] inline std::optional<std::string> password_in(const Url& url, const Options& given) {
-  if (!given.given("password_file")) return url.password;
-  if (url.password) throw ConfigError("'" + url.redacted() + "': a password and a password_file; leave one out");
-  return detail::read_password_file(given.text("password_file"));
-}
 
 }  // namespace waybill::remote

@@ -47,7 +47,7 @@ constexpr std::array<Translation, 18> kPostgres{{
     {"kerberosServerName", "", "krbsrvname", ""},
 }};
 
-constexpr std::array<Translation, 18> kMysql{{
+constexpr std::array<Translation, 22> kMysql{{
     {kMysqlModes, "disabled|disable", "tls", "off"},
     {kMysqlModes, "preferred", "tls", "preferred"},
     {kMysqlModes, "required|require|trust", "tls", "required"},
@@ -60,10 +60,14 @@ constexpr std::array<Translation, 18> kMysql{{
     {"requireSSL|verifyServerCertificate|ssl_verify_cert|ssl_verify_identity", kNo, "", ""},
     {"sslaccept", "strict", "tls", "verify"},
     {"sslaccept", "accept_invalid_certs", "tls", "required"},
-    {"ssl_ca|ssl-ca|sslcert|serverSslCert", "", "tls_ca", ""},
+    {"ssl_ca|ssl-ca|sslca|sslcert|serverSslCert", "", "tls_ca", ""},
+    {"ssl_cert|ssl-cert", "", "client_cert_file", ""},
+    {"ssl_key|ssl-key|sslkey", "", "client_key_file", ""},
+    {"allowCleartextPasswords|enable_cleartext_plugin", kYes, "cleartext", "yes"},
+    {"allowCleartextPasswords|enable_cleartext_plugin", kNo, "cleartext", "no"},
     {"unix_socket|socketPath|localSocket", "", "socket", ""},
     // These permit something, so it is safe to drop them.
-    {"allowPublicKeyRetrieval|allowCleartextPasswords|allowNativePasswords|allowOldPasswords", kYes, "", ""},
+    {"allowPublicKeyRetrieval|allowNativePasswords|allowOldPasswords", kYes, "", ""},
     {"trustServerCertificate|disableSslHostnameVerification|allowFallbackToPlaintext", "", "", ""},
     {"permitMysqlScheme", "", "", ""},
     {"useConfigs", "maxPerformance", "", ""},
@@ -144,6 +148,8 @@ void translate_for_mysql(const Url& given, UrlDialect dialect, Url& url) {
     if (dialect == UrlDialect::go && (name == "timeout" || (name == "time_zone" && value.starts_with('\'')))) continue;
     if (name == "user")
       url.user = value;
+    else if (is_among(name, "sslcert") && has_option(given, "sslkey|sslca"))
+      set_option(url, "client_cert_file", value);  // So Rails means it. Alone, it is Prisma's name for the authority.
     else if (name == "connect_timeout" && is_digits(value))
       set_option(url, name, value + "s");
     else

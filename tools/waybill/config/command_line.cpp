@@ -43,7 +43,8 @@ std::string command_for(const Session& session, std::string_view verb) {
   if (session.common.store.empty()) return command;
   if (!session.common.listed_as.empty()) return command + " --store " + session.common.listed_as;
   const Url store = session.store_url();
-  if (store.password && !is_among_arguments(session.common.store)) return command;  // the file has it
+  const bool is_redacted = store.password || store.option("password_command") != nullptr;
+  if (is_redacted && !is_among_arguments(session.common.store)) return command;  // the file has it
   // With *** the command could never work; without a password it takes that of the environment.
   std::string shown = store.redacted();
   const std::string_view stars = ":***@";

@@ -31,7 +31,8 @@ std::string store_of_start(const nlohmann::json& message) {
   // Pools have a login also for a file, which takes none.
   if (url.has_authority && url.scheme != "sqlite") {
     if (url.user.empty() && url.option("user") == nullptr) url.user = text("user");
-    if (!url.password && url.option("password_file") == nullptr && !text("password").empty())
+    if (!url.password && url.option("password_file") == nullptr && url.option("password_command") == nullptr &&
+        !text("password").empty())
       url.password = text("password");
   }
   return url.to_string();

@@ -70,6 +70,8 @@ std::string with_absolute_paths(const std::string& text) {
                          option == "passfile" || option == "sslcert" || option == "sslkey" ||
                          (option == "sslrootcert" && value != "system");
     if (is_path && !value.empty()) value = absolute_path(value);
+    if (const std::size_t end = value.find(' '); option.ends_with("_command") && value.find('/') < end)
+      value.replace(0, end, absolute_path(value.substr(0, end)));
   }
   return Url::parse(url.to_string()).to_string();
 }

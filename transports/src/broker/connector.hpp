@@ -114,6 +114,7 @@ class Connector {
     patience_ = Countdown{longest_attempt()};
     thread_ = std::thread([attempt = attempt_, open = connect_] {
       try {
+        run_password_command(attempt->settings);
         attempt->client = open(attempt->settings);
       } catch (const std::exception& error) {
         attempt->failure = error.what();

@@ -38,11 +38,12 @@ constexpr std::array<OptionSpec, 6> kReceivingOptions{{
      "the aggregate id for a raw message; empty: its key, or else its routing key, or else its topic"},
     {"in_flight", OptionType::integer, "500", "the most messages that are stored in one transaction", "1..10000"},
 }};
-constexpr std::array<OptionSpec, 3> kConnectingOptions{{
+constexpr std::array<OptionSpec, 4> kConnectingOptions{{
     {"timeout", OptionType::duration, "4s",
      "how long to wait for an answer from the broker before it counts as unavailable", "10ms..1h"},
     {"connect_timeout", OptionType::duration, "3s", "how long to try to connect and log in", "10ms..10m"},
     {"password_file", OptionType::text, "", "file whose first line is the password"},
+    detail::kPasswordCommandOption,
 }};
 constexpr std::array<OptionSpec, 5> kBrokerTlsOptions{{
     {"tls", OptionType::boolean, "no", "use TLS; the schemes amqps:, mqtts: and rediss: always use TLS"},
@@ -81,10 +82,10 @@ std::vector<Host> read_host_list(const Url& url, std::uint16_t port) {
   return hosts;
 }
 
-std::string read_password(const Url& url, const std::string& file) {
-  if (file.empty()) return url.password.value_or("");
-  if (url.password) throw ConfigError("'" + url.redacted() + "': a password and a password_file; leave one out");
-  return detail::read_password_file(file);
+/// A broker's check asks only whether there is a password, so a command need not run for it.
+Settings as_if_logged_in(Settings settings) {
+  if (settings.options.given("password_command")) settings.password = "from the command";
+  return settings;
 }
 
 }  // namespace
@@ -125,12 +126,19 @@ Settings settings_of(const Broker& broker, Role role, const Url& url) {
   if (settings.path.empty() && broker.topic_option.empty()) throw lacking("topic");
   if (!sends && settings.path.find("{topic}") != std::string::npos) throw lacking("topic but a placeholder");
   settings.user = url.user;
-  settings.password = read_password(url, given.text("password_file"));
+  settings.password = detail::password_in(url, given).value_or("");
   settings.connect_timeout = given.duration("connect_timeout");
   settings.timeout = given.duration("timeout");
   settings.in_flight = static_cast<std::size_t>(given.integer("in_flight"));
-  if (const auto check = sends ? broker.producer.check : broker.consumer.check) check(settings);
+  if (const auto check = sends ? broker.producer.check : broker.consumer.check) check(as_if_logged_in(settings));
   return settings;
+}
+
+void run_password_command(Settings& settings) try {
+  if (const std::string& command = settings.options.text("password_command"); !command.empty())
+    settings.password = detail::password_from_command(command, settings.connect_timeout);
+} catch (const ConfigError& error) {
+  throw TransportError(error.what());
 }
 
 }  // namespace waybill::brokers

@@ -6,8 +6,8 @@
 
 #include "common/event_line.hpp"
 #include "common/shortest_try.hpp"
-#include "exec/child_process.hpp"
 #include "waybill/binary_body.hpp"
+#include "waybill/detail/child_process.hpp"
 #include "waybill/in_order.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/quoting.hpp"
@@ -55,9 +55,8 @@ class ExecTransport final : public ITransport {
       const bool as_bytes = binary && options_.format == LineFormat::payload;
       const std::string input = as_bytes ? binary->bytes : transports::encode_line(event, options_.format) + '\n';
       const Duration limit = std::min(options_.time_limit, left);
-      const transports::RunResult result = transports::run_program(
-          options_.command, transports::environment_with(variables_of(event, binary), options_.inherited), input,
-          limit);
+      const detail::RunResult result = detail::run_program(
+          options_.command, detail::environment_with(variables_of(event, binary), options_.inherited), input, limit);
       if (result.ended) return Outcome::not_attempted("the relay stopped before the program ended");
       if (result.timed_out && limit < options_.time_limit && !first)
         return Outcome::not_attempted("the batch's time was up before the program ended");
@@ -80,7 +79,7 @@ class ExecTransport final : public ITransport {
             "WAYBILL_ATTEMPT=" + std::to_string(std::int64_t{event.retry_count} + 1)};
   }
 
-  [[nodiscard]] Outcome judge(const transports::RunResult& result, Duration limit) const {
+  [[nodiscard]] Outcome judge(const detail::RunResult& result, Duration limit) const {
     const std::string& program = options_.command.front();
     if (result.start_error != 0)
       return Outcome::unavailable("can't start '" + program +
@@ -108,5 +107,7 @@ class ExecTransport final : public ITransport {
 std::unique_ptr<ITransport> make_exec_transport(ExecOptions options) {
   return std::make_unique<ExecTransport>(std::move(options));
 }
+
+bool end_programs() { return detail::end_running_programs(); }
 
 }  // namespace waybill

@@ -10,14 +10,13 @@
 
 #include <algorithm>
 #include <array>
-#include <cstring>
 #include <nlohmann/json.hpp>
 #include <optional>
 #include <sstream>
 
 #include "broker/client_support.hpp"
-#include "exec/child_process.hpp"
 #include "waybill/binary_body.hpp"
+#include "waybill/detail/secret_command.hpp"
 #include "waybill/text_file.hpp"
 
 namespace waybill::brokers {
@@ -60,23 +59,9 @@ BearerToken token_of(std::string text, const std::string& option, std::optional<
   return {std::move(text), now + std::chrono::ceil<Duration>(std::min(life ? Seconds{*life} : most, most))};
 }
 
-std::vector<std::string> token_command(const Settings& settings) {
-  return transports::words_of(settings.options.text("token_command"));
-}
-
 BearerToken token_from_command(const Settings& settings) {
-  const transports::RunResult run =
-      transports::run_program(token_command(settings), transports::environment_with({}, {"*"}), "",
-                              settings.connect_timeout, {.bytes = kLongestToken + 2, .errors = false});
-  if (run.start_error != 0)
-    throw TransportError(std::string{"token_command does not start: "} + std::strerror(run.start_error));
-  if (run.timed_out)
-    throw TransportError("token_command did not end within " + format_duration(settings.connect_timeout) +
-                         "; raise connect_timeout");
-  if (run.exit_status != 0)
-    throw TransportError("token_command ended with " + (run.signal != 0 ? "signal " + std::to_string(run.signal)
-                                                                        : "status " + std::to_string(run.exit_status)));
-  return token_of(run.output_end, "token_command");
+  const std::string option = "token_command";
+  return token_of(detail::run_secret_command(option, settings.options.text(option), settings.connect_timeout), option);
 }
 
 #ifdef WAYBILL_WITH_HTTP
@@ -170,9 +155,7 @@ void check_token_options(const Settings& settings) {
   if (!settings.user.empty() || !settings.password.empty())
     throw ConfigError("the token says who logs in; leave out the user and the password");
   if (has("token_file")) return (void)read_text_file(settings.options.text("token_file"), "token_file");
-  const std::vector<std::string> command = token_command(settings);
-  if (command.empty() || !transports::is_program(command.front()))
-    throw ConfigError("token_command names no program that may be run; it is not given to a shell");
+  detail::check_secret_command("token_command", settings.options.text("token_command"));
 }
 
 BearerToken fetch_token(const Settings& settings) try {

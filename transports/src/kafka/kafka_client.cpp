@@ -197,6 +197,7 @@ Message KafkaClient::content_of(const rd_kafka_message_t& record) const {
 
 void KafkaClient::require_alive() const {
   // The library reconnects by itself, with the password that it was created with.
+  if (refused_ && settings_.options.given("password_command")) throw TransportError(trouble_);
   if (refused_ &&
       detail::current_password(settings_.options.text("password_file"), settings_.password) != settings_.password)
     throw TransportError("a login was refused, and password_file has changed");

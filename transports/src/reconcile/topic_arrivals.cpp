@@ -23,6 +23,7 @@ Settings scan_settings(const Url& url) {
   Settings settings = settings_of(kafka_broker(), Role::consumer, url);
   if (settings.options.text("accept") == "any" && settings.options.text("number").empty())
     throw ConfigError(std::string{"accept=any finds no event number; "} + kWhereNumberIs);
+  run_password_command(settings);
   return settings;
 }
 

@@ -19,6 +19,8 @@ constexpr std::array<OptionSpec, 1> kRocketmqConsumerOptions{{
 void check_rocketmq(const Settings& settings) {
   if (settings.path.empty() || settings.options.text("group").empty())
     throw ConfigError("name a topic and a group: rocketmq://NAMESRV/TOPIC?group=waybill");
+  if (settings.options.given("password_command"))
+    throw ConfigError("RocketMQ has no login at which a password_command could run again; use password_file");
   if (settings.user.empty() != settings.password.empty())
     throw ConfigError("a login to RocketMQ needs both keys: rocketmq://ACCESS_KEY@NAMESRV/TOPIC?password_file=FILE");
 }

@@ -20,7 +20,7 @@ namespace waybill {
 enum class MysqlTls {
   off,        ///< plain text
   preferred,  ///< TLS when the server offers it
-  required,   ///< TLS or nothing; the certificate is not checked
+  required,   ///< TLS or nothing; the certificate is only checked against `tls_ca`, if there is one
   verify,     ///< TLS, and the certificate is for this host and signed by `tls_ca` (or the system's authorities)
 };
 
@@ -60,6 +60,15 @@ struct MysqlOptions {
   /// Each connection takes its password from the first line of this file. While the file is missing or empty,
   /// `password` is used.
   std::string password_file{};
+  /// A program and its arguments, divided by blanks, which prints the password for each new connection. It replaces the
+  /// other passwords, and must end within connect_timeout.
+  std::string password_command{};
+  /// The PEM files of the client's certificate and of its key, which each new connection reads.
+  std::string client_cert_file{};
+  std::string client_key_file{};
+  /// Whether the server may ask for the password itself, as for IAM, PAM and LDAP. If it is empty, the server may with
+  /// MysqlTls::verify or a socket. With MariaDB's client library it also may if there is no password_command.
+  std::optional<bool> cleartext{};
 };
 
 /// Throws StorageError: `schema` (no database, no tables, old, future), `denied`, `unavailable`. Throws

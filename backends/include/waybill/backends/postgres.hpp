@@ -38,6 +38,9 @@ struct PostgresOptions {
   /// Each connection takes its password from the first line of this file. While the file is missing or empty,
   /// the password in `connection` is used.
   std::string password_file{};
+  /// A program and its arguments, divided by blanks, which prints the password for each new connection. It replaces the
+  /// other passwords, and must end within connect_timeout.
+  std::string password_command{};
 };
 
 /// Throws StorageError `schema` (no database, no tables, or those of another version), `denied` or `unavailable`.

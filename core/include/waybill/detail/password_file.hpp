@@ -2,8 +2,10 @@
 // The URL option `password_file` of stores, sources and brokers. This header is internal, not meant for users.
 
 #include <filesystem>
+#include <optional>
 #include <string>
 
+#include "waybill/detail/secret_command.hpp"
 #include "waybill/error.hpp"
 #include "waybill/text_file.hpp"
 
@@ -14,6 +16,20 @@ namespace waybill::detail {
   const std::string text = read_text_file(path, "password_file");
   if (text.empty()) throw ConfigError("password_file '" + path + "' is empty");
   return text.substr(0, text.find('\n'));
+}
+
+/// Returns the password in the URL or in its `password_file`. A `password_command` is checked, but not run.
+/// Throws ConfigError.
+[[nodiscard]] inline std::optional<std::string> password_in(const Url& url, const Options& given) {
+  const std::string& file = given.text("password_file");
+  if (given.given("password_command")) {
+    if (url.password || !file.empty())
+      throw ConfigError("'" + url.redacted() + "': a password_command and another password; leave one out");
+    check_secret_command("password_command", given.text("password_command"));
+  }
+  if (file.empty()) return url.password;
+  if (url.password) throw ConfigError("'" + url.redacted() + "': a password and a password_file; leave one out");
+  return read_password_file(file);
 }
 
 /// Returns the password for a login that happens now. That is `earlier` if the file gives none: it may be in the middle

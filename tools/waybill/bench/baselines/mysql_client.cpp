@@ -2,20 +2,19 @@
 
 #include <stdexcept>
 
-#include "waybill/backends/mysql.hpp"
+#include "waybill/backends/detail/mysql_login.hpp"
 
 namespace waybill::bench {
 
-MysqlClient::MysqlClient(const Url& url) : handle_(mysql_init(nullptr)) {
+MysqlClient::MysqlClient(const Url& url) {
   Url named = url;
   if (named.path.empty()) named.path = "/none";
-  const MysqlOptions options = mysql_options(named, {});
-  mysql_options(handle_.get(), MYSQL_SET_CHARSET_NAME, "utf8mb4");
-  const bool by_socket = !options.socket.empty();
-  if (mysql_real_connect(handle_.get(), by_socket ? nullptr : options.host.c_str(), options.user.c_str(),
-                         options.password.c_str(), url.path.empty() ? nullptr : options.database.c_str(),
-                         by_socket ? 0 : options.port, by_socket ? options.socket.c_str() : nullptr, 0) == nullptr)
-    throw std::runtime_error(std::string("connect: ") + mysql_error(handle_.get()));
+  MysqlOptions options = mysql_options(named, {});
+  if (url.path.empty()) options.database.clear();
+  // The baseline is the cheapest client, so it encrypts only if the URL asks for that.
+  if (options.tls == MysqlTls::preferred && url.option("tls") == nullptr) options.tls = MysqlTls::off;
+  options.timeout = std::chrono::hours{1};  // One statement may fill a large table.
+  handle_.reset(mysql::log_in(options));
   run("SET time_zone = '+00:00'");
   run("SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED");
 }

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "waybill/backends/postgres.hpp"
+#include "waybill/backends/detail/postgres_login.hpp"
 
 namespace waybill::bench {
 
@@ -19,7 +19,7 @@ class PostgresClient {
 
   explicit PostgresClient(const Url& url) : handle_(nullptr, &PQfinish) {
     const PostgresOptions options = postgres_options(url, {});
-    handle_.reset(PQconnectdb((options.connection + " client_encoding=UTF8").c_str()));
+    handle_.reset(postgres::connect_to(options));
     if (PQstatus(handle_.get()) != CONNECTION_OK)
       throw std::runtime_error(std::string("connect: ") + PQerrorMessage(handle_.get()));
     PQsetNoticeProcessor(

@@ -24,7 +24,8 @@ double bare_client_rate(const Url& url, std::size_t count) {
   Samples samples{static_cast<std::uint64_t>(SystemClock{}.now().time_since_epoch().count())};
   const std::vector<Event> events = samples.claimed(count);
   const std::vector<brokers::Message> messages = brokers::messages_of(broker, url, events);
-  const brokers::Settings settings = brokers::settings_of(broker, brokers::Role::producer, url);
+  brokers::Settings settings = brokers::settings_of(broker, brokers::Role::producer, url);
+  brokers::run_password_command(settings);
   const auto start = std::chrono::steady_clock::now();
   const auto producer = broker.producer.connect(settings);
   std::vector<brokers::Receipt> receipts;

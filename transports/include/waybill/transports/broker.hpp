@@ -28,6 +28,8 @@ enum class Role { producer, consumer };
 [[nodiscard]] std::span<const OptionSpec> options_of(const Broker& broker, Role role);
 /// Reads the URL and the files that it names, and loads the client library. Throws ConfigError.
 [[nodiscard]] Settings settings_of(const Broker& broker, Role role, const Url& url);
+/// Sets the password if the URL has a `password_command`. Call it just before connecting. Throws TransportError.
+void run_password_command(Settings& settings);
 
 /// Makes a consumer that connects at its first receive(), and at the next after a TransportError. Throws ConfigError.
 [[nodiscard]] std::unique_ptr<IConsumer> make_consumer(const Broker& broker, const Url& url);

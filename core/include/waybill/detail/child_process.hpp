@@ -7,7 +7,7 @@
 
 #include "waybill/time.hpp"
 
-namespace waybill::transports {
+namespace waybill::detail {
 
 struct RunResult {
   int start_error{0};     ///< errno when it could not be started; the rest is then empty
@@ -38,4 +38,7 @@ struct KeptOutput {
 [[nodiscard]] RunResult run_program(const std::vector<std::string>& command, std::vector<std::string> environment,
                                     const std::string& input, Duration limit, KeptOutput kept = {});
 
-}  // namespace waybill::transports
+/// Does the work of waybill::end_programs().
+bool end_running_programs();
+
+}  // namespace waybill::detail

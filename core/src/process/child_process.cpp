@@ -1,4 +1,4 @@
-#include "exec/child_process.hpp"
+#include "waybill/detail/child_process.hpp"
 
 #include <fcntl.h>
 #include <poll.h>
@@ -26,11 +26,10 @@
 #include "waybill/detail/text.hpp"
 #include "waybill/routing.hpp"
 #include "waybill/transport.hpp"
-#include "waybill/transports/exec.hpp"
 
 extern char** environ;  // NOLINT: POSIX gives it no header of its own
 
-namespace waybill::transports {
+namespace waybill::detail {
 namespace {
 
 using SteadyClock = std::chrono::steady_clock;
@@ -374,6 +373,6 @@ RunResult run_program(const std::vector<std::string>& command, std::vector<std::
   return result;
 }
 
-}  // namespace waybill::transports
+bool end_running_programs() { return Runs::all().end(); }
 
-bool waybill::end_programs() { return transports::Runs::all().end(); }
+}  // namespace waybill::detail

@@ -1,0 +1,20 @@
+#pragma once
+// The password with which a store or a log's source opens a connection.
+
+#include <string>
+
+#include "remote/remote_connection.hpp"
+#include "waybill/detail/password_file.hpp"
+
+namespace waybill::remote {
+
+/// Asks the options' command or file, and returns `fixed` if they have neither. Throws StorageError `denied`.
+template <class StoreOptions>
+[[nodiscard]] std::string password_now(const StoreOptions& options, const std::string& fixed, Duration limit) try {
+  if (options.password_command.empty()) return detail::current_password(options.password_file, fixed);
+  return detail::password_from_command(options.password_command, limit);
+} catch (const ConfigError& error) {
+  throw ServerError(ErrorCode::denied, error.what(), {.breaks_connection = true});
+}
+
+}  // namespace waybill::remote
