@@ -128,6 +128,9 @@ waybill_cold_sources(waybill_backends survey/ binlog_columns binlog_history binl
   _clock _upkeep /ages /queries adopted_copies adopted_delivery_key adopted_registration clock_watch mysql_store
   postgres_access postgres_sequences postgres_store remote_dump remote_locks remote_queries remote_sessions remote_table
   sqlite_drop_order stored_ages archive_columns mysql_application_table table_maker)
+if(WAYBILL_WITH_MYSQL)
+  waybill_feature_sources(waybill_backends mysql_login src/mysql/mysql_certificate.cpp src/mysql/mysql_login.cpp)
+endif()
 if(WAYBILL_WITH_RECONCILE)
   waybill_feature_sources(waybill_backends reconcile src/reconcile/event_walk.cpp src/reconcile/inbox_arrivals.cpp)
 endif()

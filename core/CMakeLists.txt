@@ -40,6 +40,7 @@ waybill_cold_sources(waybill_core control/ rules/ service/ activity counts cures
   losses manual_change delivery_policy janitor memory_budget options outage_ owner partition_lease product_layouts redaction retry_policy stop_on_signals table_model text_file
   runner_entry shared_library wording writer_findings /subscriptions.cpp subscription_runner driver_urls/
   /cause failure_groups /search drain_rounds heartbeat predecessors /expiry /url /notes /error /lease change_log)
+waybill_feature_sources(waybill_core process src/process/child_process.cpp src/process/secret_command.cpp)
 if(WAYBILL_WITH_RECONCILE)
   waybill_feature_sources(waybill_core reconcile
     src/reconcile/expected.cpp src/reconcile/external_sort.cpp src/reconcile/reconcile.cpp)

@@ -19,7 +19,6 @@ waybill_library(transports SOURCES
   src/confined/confined.cpp
   src/confined/ip_address.cpp
   src/connectors.cpp
-  src/exec/child_process.cpp
   src/exec/exec_transport.cpp
   src/handler/handler_relay.cpp
   src/handler/handler_transport.cpp
