@@ -138,6 +138,11 @@ class HttpClient::Transfer {
     request_ = std::move(request);
     if (options_.debug) show_request();
     link_headers();
+    if (request_.aws_signer) {
+      set_text(CURLOPT_AWS_SIGV4, "aws:amz:" + request_.aws_signer->scope);
+      set_text(CURLOPT_USERNAME, request_.aws_signer->key_id);
+      set_text(CURLOPT_PASSWORD, request_.aws_signer->secret);
+    }
     set(CURLOPT_URL, request_.url.c_str());
     set(CURLOPT_HTTPHEADER, headers_.data());
     set(CURLOPT_POSTFIELDSIZE_LARGE, static_cast<curl_off_t>(request_.sent_body().size()));
@@ -175,7 +180,10 @@ class HttpClient::Transfer {
       describe(code, ended);
       return ended;
     }
-    if (!head_.empty()) ended.reason = shown_body();
+    if (request_.wants_body)
+      ended.body = head_;
+    else if (!head_.empty())
+      ended.reason = shown_body();
     ended.retry_after = header("Retry-After");
     if (ended.status < 200 || ended.status > 299) ended.location = masked(header("Location"), false);
     return ended;
@@ -232,6 +240,8 @@ class HttpClient::Transfer {
     for (std::size_t at = 0; at < request_.headers.size(); ++at)
       headers_[at] = {request_.headers[at].data(), &headers_[at + 1]};
     headers_.back() = {no_expect_.data(), nullptr};
+    // libcurl 7.88 would sign that last header, which is never sent.
+    if (request_.aws_signer && !request_.headers.empty()) headers_[request_.headers.size() - 1].next = nullptr;
   }
 
   void set_up() {
@@ -289,8 +299,8 @@ class HttpClient::Transfer {
   static std::size_t take_body(char* bytes, std::size_t, std::size_t count, void* self) {
     Transfer& transfer = *static_cast<Transfer*>(self);
     const std::size_t limit = transfer.options_.response_limit;
-    const std::size_t most = std::min(
-        is_html(transfer.head_.empty() ? std::string_view{bytes, count} : transfer.head_) ? kHeadOfPage : kHead, limit);
+    const bool is_page = is_html(transfer.head_.empty() ? std::string_view{bytes, count} : transfer.head_);
+    const std::size_t most = transfer.request_.wants_body ? limit : std::min(is_page ? kHeadOfPage : kHead, limit);
     transfer.head_.append(bytes, std::min(count, most - std::min(most, transfer.head_.size())));
     transfer.received_ += count;
     return transfer.received_ <= limit ? count : 0;
@@ -413,7 +423,8 @@ void HttpClient::start(std::size_t tag, Request request, std::chrono::millisecon
 }
 
 // Moves the transfers on only when none has ended: curl looks at all of them each time.
-std::optional<Ended> HttpClient::next() {
+std::optional<Ended> HttpClient::next(Duration most) {
+  const Duration begun = steady_time();
   for (bool waited = true;; waited = !waited) {
     int count = 0;
     if (const CURLMsg* message = curl_multi_info_read(multi_->handle, &count)) {
@@ -434,7 +445,10 @@ std::optional<Ended> HttpClient::next() {
       abandon();
       return std::nullopt;
     } else {
-      curl_multi_poll(multi_->handle, nullptr, 0, static_cast<int>(kInterruptLook.count()), nullptr);
+      const Duration left = std::min<Duration>(most - (steady_time() - begun), kInterruptLook);
+      if (left <= Duration{0}) return std::nullopt;
+      const auto wait = std::chrono::ceil<std::chrono::milliseconds>(left);
+      curl_multi_poll(multi_->handle, nullptr, 0, static_cast<int>(wait.count()), nullptr);
     }
   }
 }

@@ -24,7 +24,8 @@ class HttpClient {
   [[nodiscard]] bool idle() const noexcept;
   void start(std::size_t tag, Request request, std::chrono::milliseconds timeout);
   /// Waits until a request has ended; not when idle. nullopt: the delivery was interrupted, and all are abandoned.
-  [[nodiscard]] std::optional<Ended> next();
+  /// It also returns nullopt once `most` has passed, and then the requests go on.
+  [[nodiscard]] std::optional<Ended> next(Duration most = Duration::max());
   /// Connects, with TLS and through the proxy as a request would, and sends nothing. Returns why it failed, or an empty
   /// text. It uses the client up.
   [[nodiscard]] std::string try_connection(std::string url, Duration timeout) &&;

@@ -2,6 +2,7 @@
 // Events as HTTP requests.
 
 #include <functional>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -15,12 +16,21 @@
 
 namespace waybill::transports {
 
+/// What libcurl needs for AWS Signature Version 4.
+struct AwsSigner {
+  std::string scope;  ///< `REGION:SERVICE`
+  std::string key_id;
+  std::string secret;
+};
+
 struct Request {
   std::string url;
   std::vector<std::string> headers;  ///< "Name: value"
   std::string body;
-  std::size_t own_headers{0};  ///< so many of the last headers are the route's, whose values are secrets
-  std::string compressed{};    ///< Unless this is empty, it is sent in place of `body`.
+  std::size_t own_headers{0};             ///< so many of the last headers are the route's, whose values are secrets
+  std::string compressed{};               ///< Unless this is empty, it is sent in place of `body`.
+  std::optional<AwsSigner> aws_signer{};  ///< One HttpClient must sign all its requests or none.
+  bool wants_body{false};  ///< The answer's body goes unmasked into Ended::body, and not into Ended::reason.
 
   [[nodiscard]] const std::string& sent_body() const noexcept { return compressed.empty() ? body : compressed; }
 };

@@ -23,6 +23,7 @@ struct Ended {
   long status{0};             ///< answered
   std::string retry_after{};  ///< answered; empty: none
   std::string location{};     ///< answered; empty: none
+  std::string body{};         ///< See Request::wants_body.
 };
 
 struct Verdict {
