@@ -254,7 +254,8 @@ TEST_CASE("each broker's binding gives back the event that went in") {
       R"({"X-Request-Id":"r 1","count":5,"id":"x","ce-id":"y","Nats-Rollup":"all","Content-Type":"a/b"})";
   for (const brokers::Broker* broker : brokers::builtin_brokers()) {
     CAPTURE(broker->name);
-    const Url url = Url::parse(std::string{broker->scheme} + "://localhost/orders");
+    const char* path = broker->name.starts_with("Amazon") ? "123456789012/orders?region=eu-west-1" : "orders";
+    const Url url = Url::parse(std::string{broker->scheme} + "://localhost/" + path);
     const Message message = brokers::messages_of(*broker, url, {&sent, 1}).front();
     CHECK(content_difference(sent, brokers::binary_event(broker->binding, message).value()).empty());
     const std::map<std::string, std::string> named(message.headers.begin(), message.headers.end());

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "aws/pasted_address.hpp"
 #include "waybill/transports/exec.hpp"
 
 namespace waybill {
@@ -48,7 +49,10 @@ Connectors connectors_of(TransportRegistry transports, [[maybe_unused]] const Al
   connectors.open_route = [shared](const std::string& url, const OpenContext& context) {
     return shared->open(url, context);
   };
-  connectors.check_url = [shared](const std::string& url) { shared->check(url); };
+  connectors.check_url = [shared](const std::string& url) {
+    brokers::aws::refuse_pasted_address(url, *shared);
+    shared->check(url);
+  };
   connectors.check_address = [shared](const std::string& url, const Event& event) {
     shared->check_address(url, event);
   };

@@ -5,6 +5,7 @@
 #include "config/arguments.hpp"
 #include "waybill/detail/choice.hpp"
 #include "waybill/detail/route_state.hpp"
+#include "waybill/transports/connectors.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -13,6 +14,7 @@ bool is_bare_url(std::string_view text, const TransportRegistry& transports) {
   const auto colon = text.find(':');
   if (colon == std::string_view::npos) return false;
   if (transports.knows(text.substr(0, colon))) return true;
+  if (text.starts_with("arn:aws") && text.find('?') <= text.find('=')) return true;  // Its check says what to write.
   return text.substr(colon).starts_with("://") && text.find('=') > colon;
 }
 
@@ -52,7 +54,7 @@ std::vector<RouteOptions> given_routes(const std::vector<std::string>& to, const
 std::vector<RouteOptions> chosen_routes(const std::vector<std::string>& to, const Session& session) {
   std::vector<RouteOptions> routes =
       to.empty() || session.common.has_own_routes ? session.common.routes : given_routes(to, session.transports);
-  arrange_routes(routes, [&](const std::string& url) { session.transports.check(url); });
+  arrange_routes(routes, connectors_of(session.transports).check_url);
   return routes;
 }
 

@@ -17,8 +17,8 @@ namespace waybill::cli {
 namespace {
 
 bool names_secret_file(std::string_view option) {
-  constexpr std::array<std::string_view, 6> kEndings{"password_file", "token_file",  "secret_file",
-                                                     "key_file",      "header_file", "creds_file"};
+  constexpr std::array<std::string_view, 7> kEndings{"password_file", "token_file", "secret_file",     "key_file",
+                                                     "header_file",   "creds_file", "credentials_file"};
   return std::any_of(kEndings.begin(), kEndings.end(), [&](std::string_view end) { return option.ends_with(end); });
 }
 

@@ -92,7 +92,8 @@ MessageWriter::MessageWriter(const Broker& broker, const Settings& settings)
       needs_topic_(broker.topic_option.empty()),
       topic_(needs_topic_ ? settings.path : template_of(settings, broker.topic_option)),
       routing_key_(template_of(settings, broker.routing_key_option)),
-      key_(key_template_of(broker, settings)) {}
+      key_(key_template_of(broker, settings)),
+      id_(broker.id_option.empty() ? "{event_no}" : template_of(settings, broker.id_option)) {}
 
 EndpointFields MessageWriter::fields() const {
   return {addresses_by("{topic}"), addresses_by("{event_type}"), addresses_by("{routing_key}")};
@@ -107,7 +108,7 @@ Message MessageWriter::write(const Event& event, std::string_view origin) const 
   Message message{.topic = topic_.fill(event, origin, needs_topic_),
                   .routing_key = routing_key_.fill(event, origin),
                   .key = key_.fill(event, origin),
-                  .id = event.event_no,
+                  .id = id_.fill(event, origin),
                   .type = event.event_type};
   if (message.topic.find('\0') != std::string::npos) throw InvalidEvent("topic", "its address holds a NUL character");
   if (mode_ == Mode::minimal) {

@@ -45,6 +45,7 @@ class MessageWriter {
   NameTemplate topic_;
   NameTemplate routing_key_;
   NameTemplate key_;
+  NameTemplate id_;
 };
 
 }  // namespace waybill::brokers

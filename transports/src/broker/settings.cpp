@@ -102,6 +102,8 @@ std::span<const OptionSpec> options_of(const Broker& broker, Role role) {
   role == Role::producer ? add(kSendingOptions) : add(kReceivingOptions);
   add(kConnectingOptions);
   if (broker.tls_port != 0) add(kBrokerTlsOptions);
+  for (OptionSpec& spec : table)
+    if (broker.tls_by_default && spec.name == "tls") spec = {"tls", OptionType::boolean, "yes", "use TLS"};
   return table;
 }
 

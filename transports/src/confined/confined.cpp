@@ -1,5 +1,6 @@
 #include "waybill/transports/confined.hpp"
 
+#include "aws/pasted_address.hpp"
 #include "confined/web_scheme.hpp"
 #ifdef WAYBILL_WITH_HTTP
 #include "http/http_factory.hpp"
@@ -16,6 +17,7 @@ namespace {
 /// it stands here.
 constexpr std::string_view kHarmlessOptions =
     " fields template content_type format mode timeout connect_timeout other"
+    " region group_id deduplication_id attributes"
     " batch_events batch_bytes method query hide_path concurrency deliver_on retry_on reject_on wait_on"
     " retry_after_max gone_pause response_limit header bearer_token"
     " in_flight tls exchange routing_key key compression tombstones sasl retain no_subscriber message_id tag"
@@ -53,6 +55,7 @@ void require_sound_address(const Url& url, std::span<const OptionSpec> specs) {
 }  // namespace
 
 void check_confined(const TransportRegistry& registry, std::string_view url, const AllowedDestinations* allowed) {
+  brokers::aws::refuse_pasted_address(url, registry);
   registry.check(url);
   Url parsed = Url::parse(url);
   require_harmless_options(parsed);  // first: what follows would read the files that options name

@@ -181,6 +181,9 @@ struct Broker {
   bool (*lacks_headers)(const Settings&){nullptr};
   /// With placeholders: follows the default of `key_option`, but not a value that the URL gives.
   std::string_view default_key_suffix{};
+  /// The option, with placeholders, from which Message::id is made. Empty: it is the event number.
+  std::string_view id_option{};
+  bool tls_by_default{false};  ///< TLS is used unless the URL says `tls=no`.
 };
 
 /// Each is defined if its switch is on.
@@ -190,5 +193,7 @@ struct Broker {
 [[nodiscard]] const Broker& nats_broker();
 [[nodiscard]] const Broker& redis_broker();
 [[nodiscard]] const Broker& rocketmq_broker();
+[[nodiscard]] const Broker& sns_broker();
+[[nodiscard]] const Broker& sqs_broker();
 
 }  // namespace waybill::brokers

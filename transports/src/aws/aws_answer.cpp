@@ -1,0 +1,107 @@
+#include "aws/aws_answer.hpp"
+
+#include <algorithm>
+#include <array>
+#include <nlohmann/json.hpp>
+
+#include "waybill/detail/text.hpp"
+
+namespace waybill::brokers::aws {
+namespace {
+
+/// Returns the content of the next such element, and removes all up to its end. The elements that are read here have
+/// no attributes and don't nest in themselves, so this needs no XML library.
+std::string_view cut_element(std::string_view& xml, const std::string& name) {
+  const std::size_t begin = xml.find("<" + name + ">");
+  const std::size_t end = xml.find("</" + name + ">", begin);
+  const std::string_view content =
+      end == std::string_view::npos ? "" : xml.substr(0, end).substr(begin + name.size() + 2);
+  xml.remove_prefix(std::min(end, xml.size()));
+  return content;
+}
+
+std::string element_text(std::string_view xml, const std::string& name) {
+  constexpr std::array<std::pair<std::string_view, char>, 5> kEntities{
+      {{"&lt;", '<'}, {"&gt;", '>'}, {"&amp;", '&'}, {"&quot;", '"'}, {"&apos;", '\''}}};
+  std::string text;
+  for (std::string_view rest = detail::trim(cut_element(xml, name)); !rest.empty();) {
+    const auto* entity = std::ranges::find_if(kEntities, [&](const auto& one) { return rest.starts_with(one.first); });
+    text += entity == kEntities.end() ? rest.front() : entity->second;
+    rest.remove_prefix(entity == kEntities.end() ? 1 : entity->first.size());
+  }
+  return text;
+}
+
+std::string member_text(const nlohmann::json& object, const std::string& name) {
+  const auto found = object.find(name);
+  if (found == object.end()) return {};
+  if (found->is_boolean()) return found->dump();
+  return found->is_string() ? found->get<std::string>() : "";
+}
+
+bool has_any(const std::string& text, std::initializer_list<std::string_view> parts) {
+  return std::ranges::any_of(parts, [&](std::string_view part) { return text.find(part) != std::string::npos; });
+}
+
+}  // namespace
+
+std::string field_of(std::string_view answer, const std::string& name) {
+  const auto json = nlohmann::json::parse(answer, nullptr, false);
+  return json.is_object() ? member_text(json, name) : element_text(answer, name);
+}
+
+Refusal refusal_of(long status, std::string_view answer) {
+  const std::string type = field_of(answer, "__type");  // such as com.amazonaws.sqs#QueueDoesNotExist
+  Refusal refusal{type.empty() ? field_of(answer, "Code") : type.substr(type.rfind('#') + 1),
+                  field_of(answer, "message")};
+  if (refusal.code.empty()) refusal.code = "HTTP " + std::to_string(status);
+  if (refusal.message.empty()) refusal.message = field_of(answer, "Message");
+  return refusal;
+}
+
+std::map<std::string, std::optional<Refusal>> results_of(std::string_view answer) {
+  std::map<std::string, std::optional<Refusal>> results;
+  const auto json = nlohmann::json::parse(answer, nullptr, false);
+  for (const std::string list : {"Successful", "Failed"}) {
+    const auto take = [&](const auto& field) {
+      std::optional<Refusal>& result = results[field("Id")];
+      if (list == "Failed") result = Refusal{field("Code"), field("Message"), field("SenderFault") == "true"};
+    };
+    if (json.contains(list)) {
+      for (const nlohmann::json& member : json.at(list))
+        take([&](const char* name) { return member_text(member, name); });
+    } else if (std::string_view xml = answer; json.is_discarded()) {
+      for (std::string_view members = cut_element(xml, list); !members.empty();)
+        take([member = cut_element(members, "member")](const char* name) { return element_text(member, name); });
+    }
+  }
+  return results;
+}
+
+Meaning meaning_of(const Refusal& refusal) {
+  using Kind = Receipt::Kind;
+  const std::string code = detail::folded(refusal.code);
+  const std::string message = detail::folded(refusal.message);
+  // These come first because AWS calls them the sender's fault too, though nothing is wrong with the message.
+  if (has_any(code, {"throttl", "limitexceeded", "overlimit", "toomanyrequests", "http 429"}))
+    return {Kind::no_topic, "throttled by AWS"};
+  if (has_any(code, {"kms"})) return {Kind::no_topic, "its KMS key can't be used"};
+  if (has_any(code, {"accessdenied", "authorization"})) return {Kind::no_topic, "not authorized"};
+  if (has_any(code, {"queuedoesnotexist", "nonexistentqueue", "notfound"}))
+    return {Kind::no_topic, "no such queue or topic"};
+  if (has_any(code, {"requestexpired", "skewed"}) ||
+      (has_any(code, {"signature"}) && has_any(message, {"signature expired", "not yet current"})))
+    return {Kind::no_broker, "the relay's clock differs from that of AWS"};
+  if (has_any(code, {"token", "signature", "unrecognizedclient", "invalidsecurity", "accesskey"}))
+    return {Kind::no_broker, "authentication failed"};
+
+  const Kind bad = refusal.blames_entry ? Kind::rejected : Kind::suspect;
+  if (has_any(code, {"toolong", "toolarge", "http 413"}) ||
+      (has_any(code, {"parameter"}) && has_any(message, {"message too long", "must be shorter"})))
+    return {bad, "the message is too large"};
+  if (refusal.blames_entry || has_any(code, {"invalidmessagecontents"})) return {bad, "the message is invalid"};
+  // An invalid parameter of a whole request may be the topic's ARN, and no event should die of that.
+  return {Kind::no_topic, "not accepted"};
+}
+
+}  // namespace waybill::brokers::aws

@@ -1,0 +1,181 @@
+#include "aws/aws_credentials.hpp"
+
+#include <algorithm>
+#include <array>
+#include <filesystem>
+#include <map>
+
+#include "aws/aws_address.hpp"
+#include "aws/aws_answer.hpp"
+#include "aws/aws_request.hpp"
+#include "broker/client_support.hpp"
+#include "http/answer_text.hpp"
+#include "http/http_client.hpp"
+#include "waybill/detail/text.hpp"
+#include "waybill/text_file.hpp"
+
+namespace waybill::brokers::aws {
+namespace {
+
+/// Secrets that were made with `echo` end in a line feed. One in the middle would end the header that carries them.
+std::string header_value(std::string_view text, const std::string& source) {
+  text = detail::trim(text);
+  if (!std::ranges::all_of(text, [](char c) { return c >= ' ' && c <= '~'; }))
+    throw ConfigError(source + " has a key or token that is not one line of ASCII");
+  return std::string{text};
+}
+
+Credentials checked(Credentials credentials, const std::string& source) {
+  for (std::string* part : {&credentials.key_id, &credentials.secret, &credentials.token})
+    *part = header_value(*part, source);
+  if (credentials.key_id.empty() || credentials.secret.empty())
+    throw ConfigError(source + " lacks the access key id or the secret access key");
+  return credentials;
+}
+
+std::string token_in_file(const char* name) { return header_value(read_text_file(variable(name), name), name); }
+
+std::string shared_file(const Options& options) {
+  const std::string& given = options.text("credentials_file");
+  const std::string path = given.empty() ? variable("AWS_SHARED_CREDENTIALS_FILE", "~/.aws/credentials") : given;
+  return path.starts_with("~/") ? variable("HOME") + path.substr(1) : path;
+}
+
+bool names_profile(const Options& options) {
+  return !options.text("profile").empty() || !options.text("credentials_file").empty();
+}
+
+Credentials from_profile(const Options& options) {
+  const std::string path = shared_file(options);
+  const std::string profile =
+      options.text("profile").empty() ? variable("AWS_PROFILE", "default") : options.text("profile");
+  std::map<std::string, std::string> values;
+  std::string section;
+  for (const std::string& text : read_setting_lines(path, "credentials_file")) {
+    std::string_view line = text;
+    if (line.starts_with('[')) {
+      section = detail::trim(detail::cut_word(line, ']').substr(1));
+    } else if (section == profile || section == "profile " + profile) {
+      const std::string name = detail::folded(detail::cut_word(line, '='));
+      values[name] = line;
+    }
+  }
+  const std::string source = "the profile '" + profile + "' in '" + path + "'";
+  if (values.empty()) throw ConfigError(source + " is missing");
+  for (const char* name : {"role_arn", "credential_process", "sso_session", "sso_start_url"})
+    if (values.contains(name))
+      throw ConfigError(source + " has " + name + ", but Waybill reads only access keys there");
+  return checked({values["aws_access_key_id"], values["aws_secret_access_key"], values["aws_session_token"]}, source);
+}
+
+/// A service that hands out temporary credentials.
+struct Issuer {
+  std::string name;
+  Countdown time;
+  bool is_local{false};  ///< A proxy would reach its own metadata service, so none is used.
+
+  /// Returns the body of a successful answer. `secret` is the one that the request carries.
+  [[nodiscard]] std::string ask(const char* method, transports::Request request, std::string_view secret) const {
+    HttpOptions options;
+    options.method = method;
+    options.concurrency = 1;
+    options.connect_timeout = time.left();
+    options.ca_file = variable("AWS_CA_BUNDLE");
+    if (is_local) options.refuse_address = [](std::string_view) { return std::string{}; };
+    transports::HttpClient client(options);
+    request.wants_body = true;
+    client.start(0, std::move(request), std::chrono::milliseconds{std::max(1, whole_milliseconds(time.left()))});
+    const std::optional<transports::Ended> ended = client.next();
+    if (!ended) throw ConfigError(name + ": interrupted");
+    if (ended->kind != transports::Ended::Kind::answered) throw ConfigError(name + ": " + ended->reason);
+    if (ended->status == 200) return ended->body;
+    const Refusal refusal = refusal_of(ended->status, ended->body);
+    transports::MaskedAnswer answer(refusal.code + " " + refusal.message, false);
+    answer.hide_secret(secret);
+    throw ConfigError(name + " answered " + answer.shown());
+  }
+
+  /// They are renewed by the middle of their life, which leaves time for an outage of the issuer.
+  [[nodiscard]] Credentials read(std::string_view answer, const std::string& token_field) const {
+    Credentials found{field_of(answer, "AccessKeyId"), field_of(answer, "SecretAccessKey"),
+                      field_of(answer, token_field)};
+    if (const std::optional<Timestamp> end = parse_time(field_of(answer, "Expiration")))
+      found.renew_after =
+          std::clamp<Duration>((*end - SystemClock{}.now()) / 2, std::chrono::seconds{1}, std::chrono::minutes{15});
+    return checked(std::move(found), "the answer of " + name);
+  }
+};
+
+Credentials from_web_identity(const std::string& region, Duration timeout) {
+  if (variable("AWS_ROLE_ARN").empty()) throw ConfigError("AWS_WEB_IDENTITY_TOKEN_FILE needs AWS_ROLE_ARN");
+  const std::string token = token_in_file("AWS_WEB_IDENTITY_TOKEN_FILE");
+  std::string form = "Action=AssumeRoleWithWebIdentity&Version=2011-06-15";
+  add_field(form, "RoleArn", variable("AWS_ROLE_ARN"));
+  add_field(form, "RoleSessionName", variable("AWS_ROLE_SESSION_NAME", "waybill"));
+  add_field(form, "WebIdentityToken", token);
+  const std::string url =
+      variable("AWS_ENDPOINT_URL_STS", variable("AWS_ENDPOINT_URL", "https://" + regional_host("sts", region)));
+  const Issuer sts{"STS", Countdown{timeout}};
+  return sts.read(sts.ask("POST", {url, {kFormType}, form}, token), "SessionToken");
+}
+
+Credentials from_container(Duration timeout) {
+  const std::string path = variable("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI");
+  const std::string url =
+      path.starts_with('/') ? "http://169.254.170.2" + path : variable("AWS_CONTAINER_CREDENTIALS_FULL_URI");
+  if (url.empty()) throw ConfigError("metadata=container needs AWS_CONTAINER_CREDENTIALS_RELATIVE_URI or _FULL_URI");
+  const std::string token = variable("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE").empty()
+                                ? header_value(variable("AWS_CONTAINER_AUTHORIZATION_TOKEN"), "the environment")
+                                : token_in_file("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE");
+  transports::Request request{url, {}, {}};
+  if (!token.empty()) request.headers.push_back("Authorization: " + token);
+  const Issuer agent{"the container's metadata service", Countdown{timeout}, true};
+  return agent.read(agent.ask("GET", std::move(request), token), "Token");
+}
+
+/// Speaks IMDSv2.
+Credentials from_instance(Duration timeout) {
+  if (detail::folded(variable("AWS_EC2_METADATA_DISABLED")) == "true")
+    throw ConfigError("AWS_EC2_METADATA_DISABLED forbids metadata=instance");
+  const std::string server{detail::trim(variable("AWS_EC2_METADATA_SERVICE_ENDPOINT", "http://169.254.169.254"), "/")};
+  const Issuer imds{"the instance's metadata service", Countdown{timeout}, true};
+  const std::string token = header_value(
+      imds.ask("PUT", {server + "/latest/api/token", {"X-aws-ec2-metadata-token-ttl-seconds: 600"}, {}}, {}),
+      imds.name);
+  transports::Request request{
+      server + "/latest/meta-data/iam/security-credentials/", {"X-aws-ec2-metadata-token: " + token}, {}};
+  const std::string role = header_value(imds.ask("GET", request, token), imds.name);
+  request.url += role;
+  return imds.read(imds.ask("GET", std::move(request), token), "Token");
+}
+
+}  // namespace
+
+void check_credential_options(const Settings& settings) {
+  const Options& options = settings.options;
+  if (settings.user.empty() != settings.password.empty())
+    throw ConfigError("an access key in the URL needs both parts: its id as the user, and its secret in password_file");
+  if (std::ranges::count(std::array{!settings.user.empty(), names_profile(options), options.text("metadata") != "no"},
+                         true) > 1)
+    throw ConfigError("name only one source of credentials: a user, a profile or metadata");
+  if (names_profile(options)) (void)from_profile(options);
+}
+
+Credentials fetch_credentials(const Settings& settings, const std::string& region, Duration timeout) try {
+  const Options& options = settings.options;
+  if (!settings.user.empty()) return checked({settings.user, settings.password}, "the URL");
+  if (names_profile(options)) return from_profile(options);
+  if (options.text("metadata") == "container") return from_container(timeout);
+  if (options.text("metadata") == "instance") return from_instance(timeout);
+  if (const std::string key_id = variable("AWS_ACCESS_KEY_ID"); !key_id.empty())
+    return checked({key_id, variable("AWS_SECRET_ACCESS_KEY"), variable("AWS_SESSION_TOKEN")}, "the environment");
+  if (!variable("AWS_WEB_IDENTITY_TOKEN_FILE").empty()) return from_web_identity(region, timeout);
+  if (std::error_code ignored; std::filesystem::exists(shared_file(options), ignored)) return from_profile(options);
+  throw ConfigError(
+      "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or add credentials_file=FILE, metadata=container (ECS, EKS Pod "
+      "Identity) or metadata=instance (EC2) to the URL");
+} catch (const ConfigError& error) {
+  throw TransportError(std::string{"no AWS credentials: "} + error.what());
+}
+
+}  // namespace waybill::brokers::aws

@@ -1,0 +1,91 @@
+#include "aws/aws_entry.hpp"
+
+#include <openssl/sha.h>
+
+#include <algorithm>
+#include <array>
+#include <nlohmann/json.hpp>
+
+#include "waybill/binary_body.hpp"
+#include "waybill/detail/text.hpp"
+#include "waybill/limits.hpp"
+#include "waybill/quoting.hpp"
+
+namespace waybill::brokers::aws {
+namespace {
+
+constexpr std::string_view kOtherHeaders = "waybill-headers";
+constexpr std::string_view kBodyEncoding = "waybill-encoding";
+constexpr std::size_t kMostChosenAttributes = 8;  // The two above make it ten.
+
+/// SQS takes the characters of XML 1.0 and no empty text. SNS is held to the same, since it passes messages to queues.
+bool is_message_text(std::string_view text) {
+  const auto is_control = [](unsigned char c) { return c < ' ' && c != '\t' && c != '\n' && c != '\r'; };
+  return !text.empty() && std::ranges::none_of(text, is_control) && utf8_length(text) &&
+         text.find("\xEF\xBF\xBE") == std::string_view::npos && text.find("\xEF\xBF\xBF") == std::string_view::npos;
+}
+
+bool is_attribute_name(std::string_view name) {
+  static constexpr PlainCharacters kPlain("");
+  const std::string lower = detail::folded(name);
+  return name.size() <= 256 && std::ranges::all_of(name, [](char c) { return kPlain.has(c) && c != '~'; }) &&
+         ("." + lower + ".").find("..") == std::string::npos && !lower.starts_with("aws.") &&
+         !lower.starts_with("amazon.") && name != kOtherHeaders && name != kBodyEncoding;
+}
+
+/// An id that AWS would refuse is hashed. Cutting it could make two events one, and the second would be dropped.
+std::string fitted_id(const std::string& id) {
+  if (!id.empty() && id.size() <= 128 && std::ranges::all_of(id, [](char c) { return c > ' ' && c <= '~'; })) return id;
+  std::array<unsigned char, SHA256_DIGEST_LENGTH> digest{};
+  if (SHA256(reinterpret_cast<const unsigned char*>(id.data()), id.size(), digest.data()) == nullptr)
+    throw TransportError("OpenSSL has no SHA-256");
+  constexpr std::string_view kDigits = "0123456789abcdef";
+  std::string hex;
+  for (const unsigned byte : digest) hex.append({kDigits[byte / 16], kDigits[byte % 16]});
+  return hex;
+}
+
+}  // namespace
+
+std::size_t Entry::bytes() const {
+  std::size_t sum = body.size();
+  for (const auto& [name, value] : attributes) sum += name.size() + std::string_view{"String"}.size() + value.size();
+  return sum;
+}
+
+EntryWriter::EntryWriter(const Options& options)
+    : always_groups_(options.given("group_id") && !options.text("group_id").empty()) {
+  std::string_view list = options.text("attributes");
+  if (!options.given("attributes") && options.text("mode") != "binary") list = "id,content-type,traceparent";
+  while (!list.empty())
+    if (!is_attribute_name(names_.emplace_back(detail::trim(detail::cut_word(list, ',')))))
+      throw ConfigError("attributes: '" + printable_line(names_.back()) + "' is reserved, or not a valid name in AWS");
+  if (names_.size() > kMostChosenAttributes)
+    throw ConfigError("attributes takes at most 8 names: AWS allows 10, and Waybill needs 2 of them");
+}
+
+Entry EntryWriter::write(std::size_t tag, const Message& message) const {
+  Entry entry{.tag = tag};
+  if (is_message_text(message.body)) {
+    entry.body = message.body;
+  } else {
+    entry.body = message.body.empty() ? "-" : base64_encode(message.body);
+    entry.attributes.emplace_back(kBodyEncoding, message.body.empty() ? "empty" : "base64");
+  }
+  nlohmann::json others;
+  for (const auto& header : message.headers) {
+    if (std::ranges::find(names_, header.first) == names_.end() || !is_message_text(header.second))
+      others[header.first] = header.second;
+    else if (std::ranges::none_of(entry.attributes, [&](const auto& one) { return one.first == header.first; }))
+      entry.attributes.push_back(header);
+  }
+  if (!others.empty())
+    entry.attributes.emplace_back(
+        kOtherHeaders, others.dump(-1, ' ', /*ensure_ascii=*/true, nlohmann::json::error_handler_t::replace));
+  const bool is_fifo = message.topic.ends_with(".fifo");
+  if (is_fifo || always_groups_) entry.group_id = fitted_id(message.key);
+  if (is_fifo) entry.deduplication_id = fitted_id(message.id);
+  return entry;
+}
+
+}  // namespace waybill::brokers::aws

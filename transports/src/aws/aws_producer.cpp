@@ -1,0 +1,168 @@
+#include "aws/aws_producer.hpp"
+
+#include <algorithm>
+#include <deque>
+#include <map>
+
+#include "aws/aws_answer.hpp"
+#include "aws/aws_request.hpp"
+#include "broker/client_support.hpp"
+#include "http/answer_text.hpp"
+#include "http/http_client.hpp"
+
+namespace waybill::brokers::aws {
+namespace {
+
+constexpr std::size_t kMostEntries = 10;
+/// A topic takes this much in one request by default. A larger message goes alone, and AWS decides on it.
+constexpr std::size_t kMostBatchBytes = std::size_t{256} << 10U;
+/// No queue or topic can be set to take more.
+constexpr std::size_t kLargestMessage = std::size_t{1} << 20U;
+
+HttpOptions http_options_of(const Settings& settings) {
+  HttpOptions options;
+  options.connect_timeout = settings.connect_timeout;
+  options.verify = settings.tls.verify;
+  options.ca_file = settings.tls.ca_file.empty() ? variable("AWS_CA_BUNDLE") : settings.tls.ca_file;
+  options.client_cert_file = settings.tls.cert_file;
+  options.client_key_file = settings.tls.key_file;
+  return options;
+}
+
+/// Sends batch requests, several at once. Thread-compatible.
+/// It does not offer keeps_order_behind(): AWS may refuse one entry of a FIFO group and still store the next.
+class BatchProducer final : public IProducer {
+ public:
+  BatchProducer(Service service, const Settings& settings)
+      : settings_(settings),
+        address_(address_of(service, settings)),
+        writer_(settings.options),
+        credentials_(fetch_credentials(settings, address_.region, settings.connect_timeout)),
+        http_options_(http_options_of(settings)) {
+    const std::string why =
+        transports::HttpClient(http_options_).try_connection(address_.server, settings.connect_timeout);
+    if (!why.empty()) throw TransportError(why);
+  }
+
+  void send(std::size_t tag, const Message& message) override {
+    if (std::string fault = fault_of_name(address_.service, message.topic); !fault.empty())
+      return receipts_.push_back({tag, Receipt::Kind::no_topic, std::move(fault)});
+    Entry entry = writer_.write(tag, message);
+    const std::size_t bytes = entry.bytes();
+    if (bytes > kLargestMessage)
+      return receipts_.push_back(
+          {tag, Receipt::Kind::rejected,
+           "the message is too large: " + std::to_string(bytes) + " bytes with its attributes, and AWS takes 1 MiB"});
+    const auto open = std::ranges::find_if(waiting_, [&](const Batch& one) {
+      return one.entries.size() < kMostEntries && one.bytes + bytes <= kMostBatchBytes && one.path == message.topic;
+    });
+    Batch& batch = open != waiting_.end() ? *open : waiting_.emplace_back(Batch{message.topic});
+    batch.bytes += bytes;
+    batch.entries.push_back(std::move(entry));
+  }
+
+  void collect(Duration wait, std::vector<Receipt>& receipts) override {
+    while (failure_.empty() && !waiting_.empty() && flying_.size() < http_options_.concurrency) start_request();
+    while (!http_.idle()) {
+      const std::optional<transports::Ended> ended = http_.next(receipts_.empty() ? wait : Duration{0});
+      if (!ended) break;
+      take_answer(*ended, flying_.extract(ended->tag).mapped());
+    }
+    receipts.insert(receipts.end(), receipts_.begin(), receipts_.end());
+    receipts_.clear();
+    // The other requests were waited for, since giving them up would repeat their messages.
+    if (!failure_.empty() && flying_.empty()) throw TransportError(failure_);
+  }
+
+  [[nodiscard]] std::string trouble() const override { return failure_; }
+
+ private:
+  struct Batch {
+    std::string path;
+    std::vector<Entry> entries{};
+    std::size_t bytes{0};
+    Credentials signed_with{};
+  };
+
+  /// If this fails, the old credentials serve until AWS refuses them. The next producer then reports the failure.
+  void renew_credentials() {
+    try {
+      credentials_ =
+          fetch_credentials(settings_, address_.region, std::min(settings_.connect_timeout, settings_.timeout / 2));
+      renewal_ = Countdown{credentials_.renew_after};
+    } catch (const TransportError&) {
+      renewal_ = Countdown{kCredentialsLook};
+    }
+  }
+
+  void start_request() {
+    if (renewal_.over()) renew_credentials();
+    Batch& batch = flying_.emplace(++requests_, std::move(waiting_.front())).first->second;
+    waiting_.pop_front();
+    batch.signed_with = credentials_;
+    http_.start(requests_, batch_request(address_, batch.path, batch.entries, credentials_),
+                std::chrono::milliseconds{whole_milliseconds(settings_.connect_timeout + settings_.timeout)});
+  }
+
+  void take_answer(const transports::Ended& ended, const Batch& batch) {
+    if (ended.kind != transports::Ended::Kind::answered) {
+      failure_ = ended.reason;
+      return;
+    }
+    if (ended.status != 200) return refuse(batch, batch.entries, refusal_of(ended.status, ended.body));
+    const auto results = results_of(ended.body);
+    for (const Entry& entry : batch.entries) {
+      const auto found = results.find(std::to_string(entry.tag));
+      if (found == results.end())
+        refuse(batch, {&entry, 1}, {"HTTP 200", "the answer does not confirm the message"});
+      else if (found->second)
+        refuse(batch, {&entry, 1}, *found->second);
+      else
+        receipts_.push_back({entry.tag});
+    }
+  }
+
+  void refuse(const Batch& batch, std::span<const Entry> entries, const Refusal& refusal) {
+    transports::MaskedAnswer answer(refusal.code + (refusal.message.empty() ? "" : ": " + refusal.message), false);
+    answer.hide_secret(batch.signed_with.secret);
+    answer.hide_secret(batch.signed_with.token);  // AWS quotes the request's headers when a signature is wrong.
+    for (const Entry& entry : entries) answer.hide_body(entry.body);
+    const Meaning meaning = meaning_of(refusal);
+    const std::string reason = batch.path + ": " + std::string{meaning.words} + " (" + answer.shown() + ")";
+    if (meaning.kind == Receipt::Kind::no_broker) {
+      failure_ = reason;
+      return;
+    }
+    for (const Entry& entry : entries) receipts_.push_back({entry.tag, meaning.kind, reason});
+    if (meaning.kind == Receipt::Kind::no_topic) give_up_waiting(batch.path, reason);
+  }
+
+  /// A queue that throttles is not sent the rest.
+  void give_up_waiting(const std::string& path, const std::string& reason) {
+    for (const Batch& batch : waiting_)
+      if (batch.path == path)
+        for (const Entry& entry : batch.entries) receipts_.push_back({entry.tag, Receipt::Kind::no_topic, reason});
+    std::erase_if(waiting_, [&](const Batch& batch) { return batch.path == path; });
+  }
+
+  const Settings& settings_;
+  Address address_;
+  EntryWriter writer_;
+  Credentials credentials_;
+  Countdown renewal_{credentials_.renew_after};
+  HttpOptions http_options_;
+  transports::HttpClient http_{http_options_};
+  std::deque<Batch> waiting_;
+  std::map<std::size_t, Batch> flying_;  ///< The key is the request's number.
+  std::size_t requests_{0};
+  std::vector<Receipt> receipts_;
+  std::string failure_;  ///< Once it is set, no request begins.
+};
+
+}  // namespace
+
+std::unique_ptr<IProducer> connect_producer(Service service, const Settings& settings) {
+  return std::make_unique<BatchProducer>(service, settings);
+}
+
+}  // namespace waybill::brokers::aws
