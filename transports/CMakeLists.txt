@@ -106,6 +106,7 @@ if(WAYBILL_WITH_HTTP)
   target_compile_definitions(waybill_transports PRIVATE WAYBILL_WITH_HTTP=1)
   target_link_libraries(waybill_transports PRIVATE CURL::libcurl OpenSSL::Crypto)
   waybill_broker(REDIS HEADER hiredis/hiredis.h PACKAGE libhiredis-dev)  # connects with libcurl
+  waybill_broker(AWS)  # sqs: and sns:
   waybill_broker(ROCKETMQ HEADER zlib.h PACKAGE zlib1g-dev)  # connects and signs with the same libraries
   if(WAYBILL_WITH_ROCKETMQ)
     find_package(ZLIB REQUIRED)
@@ -113,6 +114,7 @@ if(WAYBILL_WITH_HTTP)
   endif()
 else()
   set(WAYBILL_WITH_REDIS OFF PARENT_SCOPE)
+  set(WAYBILL_WITH_AWS OFF PARENT_SCOPE)
   set(WAYBILL_WITH_ROCKETMQ OFF PARENT_SCOPE)
 endif()
 

@@ -14,6 +14,13 @@ foreach(broker Kafka Amqp Nats Mqtt Redis Rocketmq)
     ENVIRONMENT "WAYBILL_COMMAND=$<TARGET_FILE:waybill_command>" TIMEOUT 900 COST 200)
 endforeach()
 
+# Its server, moto, is installed with the clients and runs within the test.
+if(WAYBILL_WITH_AWS)
+  add_test(NAME brokers.aws COMMAND ${broker_server} python ${CMAKE_CURRENT_SOURCE_DIR}/aws_test.py)
+  set_tests_properties(brokers.aws PROPERTIES
+    ENVIRONMENT "WAYBILL_COMMAND=$<TARGET_FILE:waybill_command>" TIMEOUT 900 COST 100)
+endif()
+
 # tests/readme builds the program of docs/concepts/consuming.md, except with a sanitizer.
 if(WAYBILL_WITH_NATS AND NOT WAYBILL_SANITIZE)
   set_property(TEST brokers.nats APPEND PROPERTY ENVIRONMENT "WAYBILL_SOURCE_EXAMPLE=$<TARGET_FILE:readme_consuming_1>")

@@ -155,12 +155,12 @@ TEST_CASE("urls lists the stores and transports of this build with their options
     CHECK_THAT(text.out, Contains(word));
   const auto lines = parse_lines(cli.run({"urls", "--json"}).out);
   CHECK(column(lines, "scheme") ==
-        std::vector<std::string>{"mariadb",       "memory",  "mysql",       "postgres", "postgresql",
-                                 "sqlite",        "amqp",    "amqps",       "exec",     "handler",
-                                 "http",          "https",   "kafka",       "mqtt",     "mqtts",
-                                 "nats",          "redis",   "rediss",      "rocketmq", "stdout",
-                                 "subscriptions", "zmq+ack", "zmq+ack+ipc", "zmq+pub",  "zmq+pub+ipc"});
-  CHECK(lines.at(19).at("options").at(0).at("name") == "format");
+        std::vector<std::string>{"mariadb",     "memory",  "mysql",      "postgres", "postgresql",    "sqlite",
+                                 "amqp",        "amqps",   "exec",       "handler",  "http",          "https",
+                                 "kafka",       "mqtt",    "mqtts",      "nats",     "redis",         "rediss",
+                                 "rocketmq",    "sns",     "sqs",        "stdout",   "subscriptions", "zmq+ack",
+                                 "zmq+ack+ipc", "zmq+pub", "zmq+pub+ipc"});
+  CHECK(lines.at(21).at("options").at(0).at("name") == "format");
 }
 
 }  // namespace

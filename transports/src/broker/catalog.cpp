@@ -26,6 +26,9 @@ std::span<const Broker* const> builtin_brokers() {
 #ifdef WAYBILL_WITH_ROCKETMQ
       &rocketmq_broker(),
 #endif
+#ifdef WAYBILL_WITH_AWS
+      &sns_broker(),      &sqs_broker(),
+#endif
   };
   return kBuilt;
 }
