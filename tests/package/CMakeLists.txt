@@ -9,7 +9,7 @@ endif()
 
 # The portable program, which has every store and transport. With the system's Python, like the other tests of servers.
 set(is_whole ON)
-foreach(part IN ITEMS SQLITE MYSQL POSTGRES HTTP ZMQ SERVE KAFKA AMQP MQTT NATS)
+foreach(part IN ITEMS SQLITE MYSQL POSTGRES HTTP ZMQ SERVE KAFKA AMQP MQTT NATS REDIS)
   if(NOT WAYBILL_WITH_${part})
     set(is_whole OFF)
   endif()

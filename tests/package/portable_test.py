@@ -286,12 +286,17 @@ class Portable(unittest.TestCase):
         store = root.store_with([])
         root.waybill("put", "--store", store, "--encoding", "gbk", "events.ndjson")
         self.assert_delivered([root.waybill("relay", "--store", store, "--to", "stdout:", "--drain")], [event])
-        for scheme in ("amqp", "kafka", "mqtt", "nats"):
+        for scheme in ("amqp", "kafka", "mqtt", "nats", "redis"):
             root.waybill("relay", "--store", store, "--to", f"{scheme}://127.0.0.1:1/orders", "--check")
         with root.running("serve", "--store", store, "--listen", "0") as server:
             address = eventually(lambda: re.search(r"http://127\.0\.0\.1:\d+", server.log()), server.log)[0]
             with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(address) as page:
                 self.assertIn(b"<title>Waybill", page.read())
+
+    def test_the_bundled_database_clients_check_certificates_as_the_older_ones_do(self):
+        for kind, cases in (("mariadb", "MysqlTls"), ("postgres", "PostgresTls")):
+            run(sys.executable, "-B", TOOLS.parent / "tests/log/login_test.py", cases,
+                env=os.environ | {"WAYBILL_COMMAND": str(world.top / "bin/waybill"), "WAYBILL_TEST_DATABASE": kind})
 
     def test_the_process_looks_like_any_other_and_reloads(self):
         root, events = Root.with_tarball(), new_events(1)

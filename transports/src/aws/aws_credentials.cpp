@@ -153,6 +153,8 @@ Credentials from_instance(Duration timeout) {
 
 void check_credential_options(const Settings& settings) {
   const Options& options = settings.options;
+  if (options.given("password_command"))
+    throw ConfigError("AWS has no login at which a password_command could run again; use credentials_file");
   if (settings.user.empty() != settings.password.empty())
     throw ConfigError("an access key in the URL needs both parts: its id as the user, and its secret in password_file");
   if (std::ranges::count(std::array{!settings.user.empty(), names_profile(options), options.text("metadata") != "no"},
