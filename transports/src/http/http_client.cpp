@@ -139,6 +139,7 @@ class HttpClient::Transfer {
     if (options_.debug) show_request();
     link_headers();
     if (request_.aws_signer) {
+      set(CURLOPT_PATH_AS_IS, 0L);  // libcurl 8.14 refuses to sign with it.
       set_text(CURLOPT_AWS_SIGV4, "aws:amz:" + request_.aws_signer->scope);
       set_text(CURLOPT_USERNAME, request_.aws_signer->key_id);
       set_text(CURLOPT_PASSWORD, request_.aws_signer->secret);
