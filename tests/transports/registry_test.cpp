@@ -15,6 +15,18 @@ TransportRegistry registry(std::shared_ptr<const HandlerMap> handlers = {}) {
   return transports;
 }
 
+TEST_CASE("a program keeps its own transport for Redis or AWS, added before or after the built-in ones") {
+  TransportRegistry registry{"transport"};
+  const TransportRegistry::Entry own{{}, "the program's own", ""};
+  registry.add("redis", own);
+  register_builtin_transports(registry);
+  for (const char* scheme : {"rediss", "sns", "sqs"}) registry.add(scheme, own);
+  for (const char* scheme : {"redis", "rediss", "sns", "sqs"}) {
+    CHECK(registry.entries().at(scheme).usage == own.usage);
+    CHECK_THROWS_AS(registry.add(scheme, own), ConfigError);
+  }
+}
+
 TEST_CASE("stdout: opens with each of its formats") {
   for (const char* url : {"stdout:", "stdout:?format=cloudevents", "stdout:?format=event", "stdout:?format=payload"})
     CHECK(registry().open(url) != nullptr);

@@ -159,13 +159,21 @@ void register_senders(TransportRegistry& registry, [[maybe_unused]] const WouldL
 void register_all(TransportRegistry& registry, std::shared_ptr<const HandlerMap> handlers, const WouldListen& trial) {
   registry.add("handler", handler_entry(std::move(handlers)));
   registry.add("subscriptions", subscriptions_entry());
-#ifdef WAYBILL_WITH_SHAPING
+  // A program that is older than these transports may have its own under their names.
+  constexpr std::array<std::string_view, 4> kReplaceable{"redis", "rediss", "sns", "sqs"};
   TransportRegistry senders{"transport"};
   register_senders(senders, trial);
-  for (const auto& [scheme, entry] : senders.entries()) registry.add(scheme, transports::with_shaping(entry));
+  for (const auto& [scheme, plain] : senders.entries()) {
+#ifdef WAYBILL_WITH_SHAPING
+    const TransportRegistry::Entry entry = transports::with_shaping(plain);
 #else
-  register_senders(registry, trial);
+    const TransportRegistry::Entry& entry = plain;
 #endif
+    if (std::ranges::count(kReplaceable, scheme) > 0)
+      registry.add_default(scheme, entry);
+    else
+      registry.add(scheme, entry);
+  }
 }
 
 }  // namespace

@@ -65,8 +65,14 @@ class FactoryRegistry {
 
   /// Throws ConfigError when the scheme is taken.
   void add(const std::string& scheme, Entry entry) {
+    if (std::erase(defaults_, scheme) > 0) entries_.erase(scheme);
     if (!entries_.emplace(scheme, std::move(entry)).second)
       throw ConfigError(kind_ + " scheme '" + scheme + "' is registered twice");
+  }
+
+  /// Adds an entry that gives way to an add() of the same scheme, whether that comes before or after.
+  void add_default(const std::string& scheme, Entry entry) {
+    if (entries_.emplace(scheme, std::move(entry)).second) defaults_.push_back(scheme);
   }
 
   [[nodiscard]] bool knows(std::string_view scheme) const { return entries_.find(scheme) != entries_.end(); }
@@ -106,6 +112,7 @@ class FactoryRegistry {
 
   std::string kind_;
   std::map<std::string, Entry, std::less<>> entries_;
+  std::vector<std::string> defaults_;
 };
 
 }  // namespace waybill
