@@ -221,6 +221,7 @@ class Sqs(Sending, AwsCase):
                 ("sqs://127.0.0.1/orders", "/ACCOUNT/NAME"), (self.url(region=""), "needs a region"),
                 (self.url("order.paid"), "not a valid name"), (self.url(deduplication_id="x"), "needs {event_no}"),
                 (self.url(attributes=",".join("abcdefghi")), "at most 8"), (self.url(attributes="aws.x"), "reserved"),
+                (self.url(password_command="true"), "use credentials_file"),
                 (self.url(profile="a", metadata="instance"), "only one source")]:
             self.assertIn(words, self.stage.waybill("relay", "--check", "--to", url, status=2).stderr)
         self.assertIn("only a destination", self.stage.waybill("consume", self.url(), status=2).stderr)

@@ -113,6 +113,8 @@ class KafkaLogin:
             ("librdkafka=hunter2", "setting 1 is not NAME=VALUE"),
             ("librdkafka=lingre.ms=1", "No such configuration property"),
             ("librdkafka=max.in.flight=6", "<= 5"),
+            (f"librdkafka=ssl.ca.pem=x&tls=yes&ca_file={self.peer.folder}/ca.pem", "beside ca_file"),
+            ("password_command=true", "needs a user"),
             ("sasl=oauthbearer", "exactly one of"),
             ("token_command=true", "sasl=oauthbearer"),
             ("sasl=oauthbearer&token_command=./absent", "no program"),

@@ -193,6 +193,19 @@ class Tls(unittest.TestCase):
         self.assertIsNone(self.reason(trust, "127.0.0.1:7", https_proxy=address))
         self.assertEqual(proxy.asked, ["CONNECT shop.invalid:443 HTTP/1.1", "CONNECT 127.0.0.1:7 HTTP/1.1"])
 
+    def test_no_variable_bypasses_the_proxy_of_the_url(self):
+        self.certificate("server")
+        self.serve("server")
+        proxy = ConnectProxy(self.port)
+        self.addCleanup(proxy.close)
+        self.assertIsNone(self.reason(f"ca_file=ca.pem&proxy=http://127.0.0.1:{proxy.port}", no_proxy="*"))
+        self.assertEqual(len(proxy.asked), 1)
+
+    def test_a_key_without_its_certificate_is_refused(self):
+        self.certificate("device")
+        said = self.world.waybill("relay", "--check", "--to", "https://127.0.0.1/?client_key_file=device.key", status=2)
+        self.assertIn("needs a client_cert_file", said.stderr)
+
     def test_a_server_that_offers_http_2_as_well_takes_every_event(self):
         self.certificate("server")
         self.serve("server", listen="http2")

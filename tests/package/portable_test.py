@@ -298,6 +298,10 @@ class Portable(unittest.TestCase):
             run(sys.executable, "-B", TOOLS.parent / "tests/log/login_test.py", cases,
                 env=os.environ | {"WAYBILL_COMMAND": str(world.top / "bin/waybill"), "WAYBILL_TEST_DATABASE": kind})
 
+    def test_the_bundled_curl_signs_for_aws(self):
+        run(TOOLS / "broker-server", "python", TOOLS.parent / "tests/brokers/aws_test.py", "-k", "arrive_unchanged",
+            env=os.environ | {"WAYBILL_COMMAND": str(world.top / "bin/waybill")})
+
     def test_the_process_looks_like_any_other_and_reloads(self):
         root, events = Root.with_tarball(), new_events(1)
         store = root.store_with([])

@@ -73,11 +73,15 @@ NamedTexts pairs_in(const std::string& name, Faults& faults) {
   return pairs;
 }
 
-std::string file_in(const std::string& name, Faults& faults) {
+/// A file that can't be read stays named, so that the export fails rather than trust the system's authorities.
+std::string file_in(const std::string& name, const std::string& url, Faults& faults) {
   std::string path = variable(name);
-  if (path.empty() || ::access(path.c_str(), R_OK) == 0) return path;
-  faults.insert(name + " is ignored: can't read '" + path + "'");
-  return {};
+  if (path.empty()) return path;
+  if (!url.starts_with("https://"))
+    faults.insert(name + " is ignored: the collector's URL does not begin with https://");
+  else if (::access(path.c_str(), R_OK) != 0)
+    faults.insert(name + ": can't read '" + path + "', so the export will fail");
+  return path;
 }
 
 /// Adds `path` to the URL's own. Throws ConfigError, whose text begins with `origin`.
@@ -112,7 +116,7 @@ std::optional<Target> target_of(const std::string& signal, std::string_view path
   const std::string url = detail::find_choice(flag, "env").empty() ? collector_url(flag, path, "--otlp")
                                                                    : url_in_environment(signal, path, faults);
   if (url.empty()) return std::nullopt;
-  const auto file = [&](const char* what) { return file_in(exporter_variable(signal, what), faults); };
+  const auto file = [&](const char* what) { return file_in(exporter_variable(signal, what), url, faults); };
   return Target{url, pairs_in(exporter_variable(signal, "HEADERS"), faults), file("CERTIFICATE"),
                 file("CLIENT_CERTIFICATE"), file("CLIENT_KEY")};
 }

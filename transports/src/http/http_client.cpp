@@ -270,6 +270,7 @@ class HttpClient::Transfer {
     set_text(CURLOPT_SSLCERT, options_.client_cert_file);
     set_text(CURLOPT_SSLKEY, options_.client_key_file);
     set_text(CURLOPT_PROXY, options_.proxy);
+    if (!options_.proxy.empty()) set(CURLOPT_NOPROXY, "");  // Otherwise the variable no_proxy overrides the option.
     set_text(CURLOPT_USERNAME, options_.target.user);
     if (options_.target.password) set_text(CURLOPT_PASSWORD, *options_.target.password);
     if (!options_.refuse_address) return;

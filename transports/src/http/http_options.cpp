@@ -147,6 +147,8 @@ HttpOptions http_options(const Url& url) {
   options.ca_file = given.text("ca_file");
   options.client_cert_file = given.text("client_cert_file");
   options.client_key_file = given.text("client_key_file");
+  if (!options.client_key_file.empty() && options.client_cert_file.empty())
+    throw ConfigError("client_key_file needs a client_cert_file");
   options.verify = given.boolean("verify");
   options.proxy = given.text("proxy");
   read_meanings(given, options);

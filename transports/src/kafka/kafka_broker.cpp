@@ -44,8 +44,8 @@ constexpr auto kKafkaConsumerOptions = with_client_options<2>({{
 
 void check_kafka(const Settings& settings) {
   check_token_options(settings);
-  if (settings.options.text("sasl") != "oauthbearer" &&
-      (settings.user.empty() ? settings.options.given("sasl") : settings.password.empty()))
+  const bool logs_in = settings.options.given("sasl") || !settings.user.empty() || !settings.password.empty();
+  if (logs_in && settings.options.text("sasl") != "oauthbearer" && (settings.user.empty() || settings.password.empty()))
     throw ConfigError("a login to Kafka needs a user and a password: kafka://USER@HOST/TOPIC?password_file=FILE");
   rdkafka();
 }

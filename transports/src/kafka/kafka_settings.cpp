@@ -62,6 +62,7 @@ std::string_view objection_to(std::string_view name, std::string_view value, con
   for (const GuardedProperty& guarded : kGuardedProperties)
     if (is_among(name, guarded.names) || is_among(bare, guarded.names))
       return is_among(value, guarded.tolerated) ? "" : guarded.cause;
+  if (name == "ssl.ca.pem" && !settings.tls.ca_file.empty()) return "it would be trusted beside ca_file";
   return name.starts_with("ssl.") && !settings.tls.on ? "it needs TLS; add tls=yes" : "";
 }
 
