@@ -226,6 +226,10 @@ class Sqs(Sending, AwsCase):
             self.assertIn(words, self.stage.waybill("relay", "--check", "--to", url, status=2).stderr)
         self.assertIn("only a destination", self.stage.waybill("consume", self.url(), status=2).stderr)
 
+    def test_a_subscription_cannot_choose_the_host_of_sts_by_a_region(self):
+        said = self.stage.waybill("subscriptions", "add", "copy", "--to", self.url(), status=2).stderr
+        self.assertIn("option region is for routes", said)
+
 
 class Metadata(BaseHTTPRequestHandler):
     """Plays the metadata services of an instance and of a container."""

@@ -62,6 +62,12 @@ class ScopedVariable {
   std::optional<std::string> before_;
 };
 
+TEST_CASE("a program's own transport under a broker's scheme is not held to that broker's URLs") {
+  TransportRegistry registry = builtin_registry();
+  registry.add("sqs", {{}, "sqs://QUEUE", ""});
+  CHECK_NOTHROW(check_confined(registry, "sqs://orders", nullptr));
+}
+
 TEST_CASE("confined: without a glob nothing is allowed, and the refusal names one that would do") {
   const auto [url, glob] = GENERATE(table<std::string, std::string>({
       {"https://Hooks.Example.com/a/b", "https://hooks.example.com"},

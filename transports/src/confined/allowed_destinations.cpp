@@ -116,7 +116,8 @@ bool host_reaches(const std::string& host, const transports::IpAddress& address)
 
 /// The advice leaves out the path of a URL with a host, because it may be secret.
 std::string glob_advice(Url place) {
-  if (!place.host.empty()) place.path.clear();
+  // One host of AWS serves all accounts.
+  if (!place.host.empty() && place.scheme != "sqs" && place.scheme != "sns") place.path.clear();
   if (is_web(place) && place.port == (place.scheme == "http" ? 80 : 443)) place.port.reset();
   const std::string glob = place.host.empty() ? place.redacted() : place.to_string();
   return "; --allow-destination " + shell_word(glob) + " would allow it";

@@ -17,7 +17,7 @@ namespace {
 /// it stands here.
 constexpr std::string_view kHarmlessOptions =
     " fields template content_type format mode timeout connect_timeout other"
-    " region group_id deduplication_id attributes"
+    " group_id deduplication_id attributes"
     " batch_events batch_bytes method query hide_path concurrency deliver_on retry_on reject_on wait_on"
     " retry_after_max gone_pause response_limit header bearer_token"
     " in_flight tls exchange routing_key key compression tombstones sasl retain no_subscriber message_id tag"
@@ -36,14 +36,17 @@ void require_harmless_options(const Url& url) {
 }
 
 /// What its factory would refuse.
-void require_sound_address(const Url& url, std::span<const OptionSpec> specs) {
+void require_sound_address(const Url& url, const TransportRegistry::Entry& entry) {
+  const brokers::Broker* broker = brokers::find_broker(url.scheme);
+  // A program may have registered a transport of its own under a broker's scheme.
+  const bool is_broker = broker != nullptr && entry.usage.ends_with(broker->producer.usage);
   if (transports::is_web(url)) {
-    if (Options(url, specs).integer("concurrency") > kMostConfinedRequests)
+    if (Options(url, entry.options).integer("concurrency") > kMostConfinedRequests)
       throw ConfigError("concurrency may be at most " + std::to_string(kMostConfinedRequests) + " here");
 #ifdef WAYBILL_WITH_HTTP
     transports::check_confined_http(url);
 #endif
-  } else if (const brokers::Broker* broker = brokers::find_broker(url.scheme)) {
+  } else if (is_broker) {
     (void)brokers::messages_of(*broker, url, {});
   } else if (url.scheme == "exec") {
     if (url.has_authority || url.path.empty()) throw ConfigError("exec: names no program; write exec:PROGRAM");
@@ -62,7 +65,7 @@ void check_confined(const TransportRegistry& registry, std::string_view url, con
 #ifdef WAYBILL_WITH_SHAPING
   transports::check_and_remove_shaping(parsed);
 #endif
-  require_sound_address(parsed, registry.entries().find(parsed.scheme)->second.options);
+  require_sound_address(parsed, registry.entries().find(parsed.scheme)->second);
   if (allowed == nullptr) return;
   if (const std::string why = allowed->refusal(parsed); !why.empty()) throw ConfigError(why);
 }
