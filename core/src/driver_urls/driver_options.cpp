@@ -47,7 +47,7 @@ constexpr std::array<Translation, 18> kPostgres{{
     {"kerberosServerName", "", "krbsrvname", ""},
 }};
 
-constexpr std::array<Translation, 22> kMysql{{
+constexpr std::array<Translation, 21> kMysql{{
     {kMysqlModes, "disabled|disable", "tls", "off"},
     {kMysqlModes, "preferred", "tls", "preferred"},
     {kMysqlModes, "required|require|trust", "tls", "required"},
@@ -62,7 +62,6 @@ constexpr std::array<Translation, 22> kMysql{{
     {"sslaccept", "accept_invalid_certs", "tls", "required"},
     {"ssl_ca|ssl-ca|sslca|sslcert|serverSslCert", "", "tls_ca", ""},
     {"ssl_cert|ssl-cert", "", "client_cert_file", ""},
-    {"ssl_key|ssl-key|sslkey", "", "client_key_file", ""},
     {"allowCleartextPasswords|enable_cleartext_plugin", kYes, "cleartext", "yes"},
     {"allowCleartextPasswords|enable_cleartext_plugin", kNo, "cleartext", "no"},
     {"unix_socket|socketPath|localSocket", "", "socket", ""},
@@ -150,6 +149,8 @@ void translate_for_mysql(const Url& given, UrlDialect dialect, Url& url) {
       url.user = value;
     else if (is_among(name, "sslcert") && has_option(given, "sslkey|sslca"))
       set_option(url, "client_cert_file", value);  // So Rails means it. Alone, it is Prisma's name for the authority.
+    else if (is_among(name, "ssl_key|ssl-key|sslkey") && has_option(given, "ssl_cert|ssl-cert|sslcert"))
+      set_option(url, "client_key_file", value);  // Alone, it may be the key itself, and must stay hidden in messages.
     else if (name == "connect_timeout" && is_digits(value))
       set_option(url, name, value + "s");
     else
