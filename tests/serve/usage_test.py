@@ -42,7 +42,8 @@ class UsageTest(unittest.TestCase):
         for name, text in {**helps, "man page": self.call("manual").stdout}.items():
             self.assertNotRegex(text, r"(?m)[A-Z]:\{|Excludes:|Needs:|REQUIRED|Positionals| \.\.\.\]|^  --\S+ [A-Z]+=\d"
                                       r"|^  [A-Z_]+ TEXT|^  --.* \.\.\.", name)
-        self.assertRegex(helps["put"], r"--format FORMAT .*\(auto, events or cloudevents\); default: auto\n")
+        self.assertRegex(" ".join(helps["put"].split()),
+                         r"--format FORMAT [^(]*\(auto, events or cloudevents\); default: auto --")
         self.assertRegex(helps["list"], r"--newest .*not with --group-by\n")
 
     def test_errors_of_the_parser_are_sentences(self):
