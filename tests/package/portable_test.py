@@ -298,9 +298,10 @@ class Portable(unittest.TestCase):
             run(sys.executable, "-B", TOOLS.parent / "tests/log/login_test.py", cases,
                 env=os.environ | {"WAYBILL_COMMAND": str(world.top / "bin/waybill"), "WAYBILL_TEST_DATABASE": kind})
 
-    def test_the_bundled_curl_signs_for_aws(self):
-        run(TOOLS / "broker-server", "python", TOOLS.parent / "tests/brokers/aws_test.py", "-k", "arrive_unchanged",
-            env=os.environ | {"WAYBILL_COMMAND": str(world.top / "bin/waybill")})
+    def test_the_bundled_curl_and_mosquitto_work_where_they_differ_from_the_older_ones(self):
+        for file, cases in (("aws_test.py", "arrive_unchanged"), ("mqtt_test.py", "version_3_is_named")):
+            run(TOOLS / "broker-server", "python", TOOLS.parent / "tests/brokers" / file, "-k", cases,
+                env=os.environ | {"WAYBILL_COMMAND": str(world.top / "bin/waybill")})
 
     def test_the_process_looks_like_any_other_and_reloads(self):
         root, events = Root.with_tarball(), new_events(1)

@@ -198,7 +198,8 @@ void MqttSession::require(int status) const {
   if (heard_.disconnect != 0)
     throw TransportError(std::string{"it closed the connection: "} + api_.mosquitto_reason_string(heard_.disconnect));
   if (!heard_.complaint.empty()) why += ": " + heard_.complaint;
-  if (!heard_.connack && !version_3_ && (status == MOSQ_ERR_CONN_LOST || status == MOSQ_ERR_PROTOCOL))
+  const bool is_unreadable = status == MOSQ_ERR_PROTOCOL || status == MOSQ_ERR_MALFORMED_PACKET;
+  if (!heard_.connack && !version_3_ && (status == MOSQ_ERR_CONN_LOST || is_unreadable))
     why += "; a broker that does not speak MQTT 5 needs " + other_version;
   throw TransportError(heard_.connack ? why : "can't connect: " + why);
 }
