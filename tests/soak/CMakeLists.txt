@@ -7,7 +7,8 @@ endforeach()
 add_test(NAME soak.judge COMMAND /usr/bin/python3 -B ${PROJECT_SOURCE_DIR}/tests/support/testkit/judge_test.py)
 waybill_quick(soak.judge)
 if(TARGET waybill_command AND WAYBILL_WITH_SQLITE AND WAYBILL_WITH_MYSQL AND WAYBILL_WITH_HTTP AND WAYBILL_WITH_ZMQ
-   AND WAYBILL_WITH_SUBSCRIPTIONS AND WAYBILL_WITH_POSTGRES AND WAYBILL_WITH_MQTT)
+   AND WAYBILL_WITH_SUBSCRIPTIONS AND WAYBILL_WITH_POSTGRES AND WAYBILL_WITH_MQTT AND WAYBILL_WITH_AWS
+   AND WAYBILL_WITH_REDIS)
   add_executable(waybill_embedded_relay embedded_relay.cpp)
   waybill_target(waybill_embedded_relay)
   waybill_test_code(waybill_embedded_relay)

@@ -28,7 +28,7 @@ FACTORS = {
     "bounds": "unbounded reject drop max-bytes",
     "relays": "one-relay two-relays unlike-relays",
     "program": "command embedded",
-    "transport": "http http-batch http-gzip exec stdout zmq-ack zmq-pub handlers",
+    "transport": "http http-batch http-gzip exec stdout zmq-ack zmq-pub handlers sqs redis",
     "incident": "calm kill freeze restart reroute reload failing outage pause cancel replay backup "
                 f"clock-back clock-forward locked-row disconnect damage {HEALTH}",
 }
@@ -67,7 +67,7 @@ INFEASIBLE = [
     ("handlers", "embedded reload", "a service starts the command, which it restarts for new settings"),
     ("handlers", "outage", "a service that is away takes its relay along"),
     ("stopped-source", "no-source", "there is no source to stop"),
-    ("refusal poison buried-fault", "exec stdout zmq-ack zmq-pub handlers", "only HTTP has statuses"),
+    ("refusal poison buried-fault", "exec stdout zmq-ack zmq-pub handlers sqs redis", "only a webhook has statuses"),
     ("buried-fault", "unordered", "only order blocks events"),
     ("poison buried-fault", "east-untold", "nobody can know an event's age or due time without its zone"),
     (HEALTH, "reject drop max-bytes", "a full buffer is a fault of its own"),

@@ -5,6 +5,9 @@ import contextlib
 import gzip
 import io
 import json
+import random
+import select
+import socket
 import threading
 import time
 
@@ -31,6 +34,17 @@ def with_body(attributes, media_type, body):
     return attributes | {"datacontenttype": media_type, "data_base64": base64.b64encode(body).decode()}
 
 
+def reply_to(request, arrivals, status, text=""):
+    def forget_answer():
+        """On a busy machine the relay's timeout may end first, and it never hears the answer."""
+        for arrival in arrivals:
+            arrival.acknowledged = False
+
+    if request.has_hung_up():
+        forget_answer()
+    return Reply(status, text, on_unread=forget_answer)
+
+
 class HttpReceiver:
     def __init__(self, trial, name, query=""):
         self.trial, self.name, self.failure = trial, name, None
@@ -46,15 +60,7 @@ class HttpReceiver:
         if refusal := next(filter(None, (self.refused.get(event["id"]) for event in events)), None):
             return Reply(refusal, headers={"Retry-After": "3600"} if refusal == 500 else {"Location": "/"})
         arrivals = self.trial.arrive(self.name, events, acknowledged=status == 200) if events else []
-
-        def forget_answer():
-            """On a busy machine the relay's timeout may end first, and it never hears the answer."""
-            for arrival in arrivals:
-                arrival.acknowledged = False
-
-        if request.has_hung_up():
-            forget_answer()
-        return Reply(status, on_unread=forget_answer) if status else None
+        return reply_to(request, arrivals, status) if status else None
 
     def collect(self):
         pass
@@ -84,6 +90,107 @@ class GzipReceiver(HttpReceiver):
         else:
             self.failure = "refuses gzip"
             self.trial.note(f"{self.name} fails: {self.failure}")
+
+
+class BrokerReceiver:
+    """Stands in for a broker that answers each message by itself. None of its failures may cost an attempt.
+
+    A real server could not have the relay killed between taking a message and confirming it.
+    """
+
+    def __init__(self, trial, name):
+        self.trial, self.name, self.failure = trial, name, None
+        self.chance = random.Random(trial.seed)  # That of the trial belongs to another thread.
+
+    def keep(self, headers, prefix, body, failure):
+        """Returns the message's arrival in a list, which is empty if the message is refused."""
+        if failure == "refuses all" or (failure == "refuses some" and self.chance.random() < 0.5):
+            return []
+        event = with_body({name: headers[prefix + name] for name in ("id", "type", "subject")},
+                          headers["content-type"], body)
+        return self.trial.arrive(self.name, [event], acknowledged=failure != "silence after taking")
+
+    def collect(self):
+        pass
+
+    def fail(self, is_away=False):
+        """A broker that still takes some messages has no outage."""
+        in_part = ["refuses some"] * 2 if "failing" in self.trial.case else []
+        self.failure = self.trial.chance.choice(["refuses all", "silence after taking", *in_part])
+        self.trial.note(f"{self.name} fails: {self.failure}")
+
+    def recover(self):
+        self.failure = None
+
+
+class SqsReceiver(BrokerReceiver):
+    def __init__(self, trial, name):
+        super().__init__(trial, name)
+        trial.environment |= {"AWS_ACCESS_KEY_ID": "trial", "AWS_SECRET_ACCESS_KEY": "trial", "AWS_REGION": "eu-west-1"}
+        self.allowed = f"sqs://127.0.0.1:{trial.stack.enter_context(Receiver(self.take, keeps=False)).port}"
+        self.url = f"{self.allowed}/123456789012/{name}.fifo?tls=no"
+
+    def take(self, request):
+        failure, arrivals, answer = self.failure, [], {"Successful": [], "Failed": []}
+        for entry in json.loads(request.body)["Entries"]:
+            headers = {name: value["StringValue"] for name, value in entry["MessageAttributes"].items()}
+            decode = {None: str.encode, "base64": base64.b64decode, "empty": lambda _: b""}
+            body = decode[headers.get("waybill-encoding")](entry["MessageBody"])
+            if kept := self.keep(headers, "ce-", body, failure):
+                answer["Successful"].append({"Id": entry["Id"]})
+            else:
+                answer["Failed"].append({"Id": entry["Id"], "Code": "RequestThrottled", "SenderFault": True})
+            arrivals += kept
+        return None if failure == "silence after taking" else reply_to(request, arrivals, 200, json.dumps(answer))
+
+
+class RedisReceiver(BrokerReceiver):
+    def __init__(self, trial, name):
+        super().__init__(trial, name)
+        listener = socket.create_server(("127.0.0.1", 0))
+        self.allowed = f"redis://127.0.0.1:{listener.getsockname()[1]}"
+        self.url = f"{self.allowed}/{name}"
+        trial.spawn(self.accept, listener)
+
+    def accept(self, listener):
+        with listener:
+            while not self.trial.over.is_set():
+                if select.select([listener], [], [], 0.05)[0]:
+                    self.trial.spawn(self.serve, listener.accept()[0])
+
+    def serve(self, connection):
+        with contextlib.suppress(OSError, EOFError), connection, connection.makefile("rb") as stream:
+            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            while answer := self.answer(*read_redis_command(stream)):
+                connection.sendall(answer)
+            # Closing with commands unread would reset the connection, and take earlier answers along.
+            connection.shutdown(socket.SHUT_WR)
+            stream.read()
+
+    def answer(self, command, *words):
+        if command != b"XADD":
+            return b"-ERR unknown command\r\n"
+        failure, fields = self.failure, dict(zip(words[2::2], words[3::2], strict=True))
+        body = fields.pop(b"data")
+        if not self.keep({name.decode(): value.decode() for name, value in fields.items()}, "ce_", body, failure):
+            return b"-OOM command not allowed\r\n"
+        return None if failure == "silence after taking" else b"$3\r\n1-0\r\n"
+
+
+def read_redis_command(stream):
+    """Raises EOFError at the end, also if a killed relay has left half a command."""
+    def read_length():
+        if not (line := stream.readline()).endswith(b"\n"):
+            raise EOFError
+        return int(line[1:])
+
+    def read_word():
+        word = stream.read(read_length())
+        if stream.read(2) != b"\r\n":
+            raise EOFError
+        return word
+
+    return [read_word() for _ in range(read_length())]
 
 
 class FileReceiver:
@@ -204,5 +311,6 @@ class HandlersReceiver:
 # These are the values of the factor "transport".
 RECEIVERS = {"http": HttpReceiver, "http-batch": lambda trial, name: HttpReceiver(trial, name, "?mode=batch"),
              "http-gzip": GzipReceiver, "exec": ProgramReceiver, "stdout": FileReceiver, "handlers": HandlersReceiver,
+             "sqs": SqsReceiver, "redis": RedisReceiver,
              "zmq-ack": lambda trial, name: ZeromqReceiver(trial, name, "zmq+ack"),
              "zmq-pub": lambda trial, name: ZeromqReceiver(trial, name, "zmq+pub")}

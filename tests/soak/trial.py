@@ -60,7 +60,8 @@ class Trial:
                              may_drop="drop" in case or "max-bytes" in case,
                              keeps_copies="no-status" in case or "deleted-at-once" in case,
                              has_broker="source" in case)
-        self.is_mixed = bool(options.previous) and "one-relay" not in case
+        # Earlier releases lack these two transports.
+        self.is_mixed = bool(options.previous) and case.isdisjoint({"one-relay", "sqs", "redis"})
         if self.is_mixed:
             self.ledger.causes += causes_of_mixed_versions(case)
         self.may_delay = True  # Producers of the style "delayed" write events that are due later.
@@ -68,7 +69,7 @@ class Trial:
         self.lease = options.lease if self.loses_leases else LONG_LEASE
         self.slack, self.pause_delay = options.patience * SLOWNESS, options.pause_delay * SLOWNESS
         self.environment = {key: value for key, value in os.environ.items()
-                            if not key.startswith("WAYBILL_") and not key.lower().endswith("_proxy")}
+                            if not key.startswith(("WAYBILL_", "AWS_")) and not key.lower().endswith("_proxy")}
         # Reading the public authorities takes a client of MySQL longer than the rest of its work.
         self.environment["SSL_CERT_FILE"] = "/dev/null"
         self.stack, self.over, self.stop_writing = ExitStack(), threading.Event(), threading.Event()
