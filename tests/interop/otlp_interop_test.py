@@ -4,6 +4,7 @@ import base64
 import json
 import os
 import re
+import ssl
 import subprocess
 import threading
 import unittest
@@ -12,7 +13,7 @@ import urllib.request
 from google.protobuf import json_format
 from opentelemetry.proto.collector.metrics.v1.metrics_service_pb2 import ExportMetricsServiceRequest
 from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
-from world import WAYBILL, Receiver, Reply, World, event, eventually, stop
+from world import WAYBILL, Receiver, Reply, World, event, eventually, new_certificate, stop
 
 TRACE, PARENT = "4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7"
 TRACEPARENT = f"00-{TRACE}-{PARENT}-01"
@@ -202,6 +203,19 @@ class Export(unittest.TestCase):
         for bad in ({"WAYBILL_OTLP": self.receiver.url[7:]}, {"WAYBILL_OTLP": self.receiver.url + "/v1/traces"}):
             self.drain(WAYBILL_CHECK="true", status=2, **bad)
         self.assertEqual(self.receiver.requests, [])
+
+    def test_the_export_needs_a_readable_file_of_authorities(self):
+        certificate, key = new_certificate(self.world.folder, "localhost")
+        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        tls.load_cert_chain(certificate, key)
+        collector = self.enterContext(Receiver(tls=tls))
+        self.environment["WAYBILL_OTLP"] = f"https://localhost:{collector.port}"
+        said = self.put(event(1), OTEL_EXPORTER_OTLP_CERTIFICATE="gone.pem", OTEL_EXPORTER_OTLP_TIMEOUT="2000").stderr
+        self.assertIn("can't read 'gone.pem', so the export will fail", said)
+        self.assertIn("Problem with the SSL CA cert", said)  # The system's authorities would give another error.
+        self.assertEqual(collector.requests, [])
+        self.put(event(2), OTEL_EXPORTER_OTLP_CERTIFICATE=str(certificate))
+        self.assertEqual(len(collector.requests), 1)
 
     def test_an_invalid_variable_is_one_warning_and_its_default(self):
         invalid = {"EXPORTER_OTLP_PROTOCOL": "grpc", "TRACES_SAMPLER": "xray", "BSP_MAX_QUEUE_SIZE": "nan",
