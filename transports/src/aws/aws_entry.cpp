@@ -1,11 +1,9 @@
 #include "aws/aws_entry.hpp"
 
-#include <openssl/sha.h>
-
 #include <algorithm>
-#include <array>
 #include <nlohmann/json.hpp>
 
+#include "http/webhook_signature.hpp"
 #include "waybill/binary_body.hpp"
 #include "waybill/detail/text.hpp"
 #include "waybill/limits.hpp"
@@ -36,13 +34,7 @@ bool is_attribute_name(std::string_view name) {
 /// An id that AWS would refuse is hashed. Cutting it could make two events one, and the second would be dropped.
 std::string fitted_id(const std::string& id) {
   if (!id.empty() && id.size() <= 128 && std::ranges::all_of(id, [](char c) { return c > ' ' && c <= '~'; })) return id;
-  std::array<unsigned char, SHA256_DIGEST_LENGTH> digest{};
-  if (SHA256(reinterpret_cast<const unsigned char*>(id.data()), id.size(), digest.data()) == nullptr)
-    throw TransportError("OpenSSL has no SHA-256");
-  constexpr std::string_view kDigits = "0123456789abcdef";
-  std::string hex;
-  for (const unsigned byte : digest) hex.append({kDigits[byte / 16], kDigits[byte % 16]});
-  return hex;
+  return transports::digest_of(id);
 }
 
 }  // namespace
