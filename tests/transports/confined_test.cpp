@@ -64,8 +64,20 @@ class ScopedVariable {
 
 TEST_CASE("a program's own transport under a broker's scheme is not held to that broker's URLs") {
   TransportRegistry registry = builtin_registry();
-  registry.add("sqs", {{}, "sqs://QUEUE", ""});
+  const std::string same_usage = registry.knows("sqs") ? registry.entries().at("sqs").usage : "";
+  CHECK_THROWS_AS(check_confined(registry, "sqs://orders", nullptr), ConfigError);
+  registry.add("sqs", {{}, same_usage, ""});
   CHECK_NOTHROW(check_confined(registry, "sqs://orders", nullptr));
+}
+
+TEST_CASE("a program's own transport can refuse the URL of a subscription") {
+  const auto require_host = [](const Url& url) {
+    if (url.host.empty()) throw ConfigError("name a printer");
+  };
+  TransportRegistry registry = builtin_registry();
+  registry.add("print", {.open = {}, .usage = "print://PRINTER", .help = "", .check_url = require_host});
+  CHECK_NOTHROW(check_confined(registry, "print://hall", nullptr));
+  CHECK_THROWS_WITH(check_confined(registry, "print:", nullptr), "name a printer");
 }
 
 TEST_CASE("confined: without a glob nothing is allowed, and the refusal names one that would do") {

@@ -58,6 +58,9 @@ class FactoryRegistry {
     std::span<const OptionSpec> options{};  ///< with static lifetime
     /// Of a transport: throws InvalidEvent if the URL gives that event no address. It opens nothing, and may be empty.
     std::function<void(const Url&, const Event&)> check_address{};
+    /// Of a transport: throws ConfigError if `open` would refuse the URL. It connects to nothing, and may be empty.
+    /// It is called before a subscription is stored.
+    std::function<void(const Url&)> check_url{};
   };
 
   /// `kind` names the things in messages: "store", "transport".

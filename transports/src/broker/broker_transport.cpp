@@ -241,11 +241,12 @@ void register_broker(TransportRegistry& registry, const Broker& broker) {
         message.topic.empty() && message.routing_key.empty() && writer.fields().any())
       throw InvalidEvent("", "its exchange and its routing key are both empty");
   };
+  const auto check_url = [&broker](const Url& url) { (void)messages_of(broker, url, {}); };
   for (const std::string& scheme : {std::string{broker.scheme}, std::string{broker.tls_scheme}})
     if (!scheme.empty())
       registry.add(scheme, {open, scheme + "://" + std::string{broker.producer.usage},
                             "CloudEvents to " + std::string{broker.name} + ", each confirmed by the broker",
-                            options_of(broker, Role::producer), check_address});
+                            options_of(broker, Role::producer), check_address, check_url});
 }
 
 }  // namespace waybill::brokers

@@ -8,7 +8,6 @@
 #ifdef WAYBILL_WITH_SHAPING
 #include "shaping/shaping.hpp"
 #endif
-#include "waybill/transports/broker.hpp"
 
 namespace waybill {
 namespace {
@@ -37,17 +36,13 @@ void require_harmless_options(const Url& url) {
 
 /// What its factory would refuse.
 void require_sound_address(const Url& url, const TransportRegistry::Entry& entry) {
-  const brokers::Broker* broker = brokers::find_broker(url.scheme);
-  // A program may have registered a transport of its own under a broker's scheme.
-  const bool is_broker = broker != nullptr && entry.usage.ends_with(broker->producer.usage);
+  if (entry.check_url) entry.check_url(url);
   if (transports::is_web(url)) {
     if (Options(url, entry.options).integer("concurrency") > kMostConfinedRequests)
       throw ConfigError("concurrency may be at most " + std::to_string(kMostConfinedRequests) + " here");
 #ifdef WAYBILL_WITH_HTTP
     transports::check_confined_http(url);
 #endif
-  } else if (is_broker) {
-    (void)brokers::messages_of(*broker, url, {});
   } else if (url.scheme == "exec") {
     if (url.has_authority || url.path.empty()) throw ConfigError("exec: names no program; write exec:PROGRAM");
   } else if ((url.scheme == "stdout" || url.scheme == "handler") && (url.has_authority || !url.path.empty())) {

@@ -142,6 +142,11 @@ TransportRegistry::Entry with_shaping(TransportRegistry::Entry entry) {
       check_and_remove_shaping(url);
       check(url, event);
     };
+  if (entry.check_url)
+    entry.check_url = [check = std::move(entry.check_url)](Url url) {
+      check_and_remove_shaping(url);
+      check(url);
+    };
   return entry;
 }
 
