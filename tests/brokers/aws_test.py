@@ -107,7 +107,7 @@ class Sending:
             json.dumps(event(f"订 %{at}", f"单 {at}", event_payload="@")).replace('"@"', payload) + "\n"
             for at, payload in enumerate(payloads)))
         if file := os.environ.get("WAYBILL_EVENTS"):
-            self.name = self.create(str(uuid.uuid4()))  # moto needs minutes for a FIFO queue of some hundred messages.
+            self.name = self.create(str(uuid.uuid4()))  # moto is slow with a FIFO queue of some hundred messages.
             self.stage.waybill("put", Path(file).resolve())
         self.finish(self.relay())
         self.assertEqual((len(self.audit()), max(self.amazon.sizes)), (self.stage.count(), 10))
