@@ -33,6 +33,9 @@ if(TARGET waybill_command AND WAYBILL_WITH_SQLITE AND WAYBILL_WITH_MYSQL AND WAY
   # A reload meets a reader that waits for room.
   add_test(NAME soak.full_store COMMAND ${trial} --case sqlite,source,reject,reload)
   set_tests_properties(soak.full_store PROPERTIES TIMEOUT 600 COST 50)
+  # A broker refuses one message of a batch, and takes the next.
+  add_test(NAME soak.brokers COMMAND ${trial} --case sqlite,ordered,sqs,failing --case sqlite,ordered,redis,failing)
+  set_tests_properties(soak.brokers PROPERTIES TIMEOUT 600 COST 50)
   # PostgreSQL's scans begin at a floor, and an application's own ids can arrive below it.
   add_test(NAME soak.snowflake COMMAND ${trial} --case postgres,both,own-ids,snowflake,ordered)
   set_tests_properties(soak.snowflake PROPERTIES TIMEOUT 600 COST 50)

@@ -96,7 +96,18 @@ def failure_of(trial, name, is_away=False, probed_within=0):
         trial.ledger.causes.append(Cause("probes without a lease", start, end, 2, name))
 
 
+def refusal_within_a_batch(trial):
+    """A broker refuses the first event of an aggregate, and would take those behind it."""
+    receiver = next(iter(trial.receivers.values()))
+    for _ in range(3):  # A batch may end right behind the first event.
+        (head,) = trial.writer.new_aggregates(1)
+        receiver.refused_once[head.number] = True
+        trial.await_delivery("after a refusal", trial.writer.commit([head, trial.writer.successor(head)]))
+
+
 def failing(trial):
+    if not trial.case.isdisjoint({"sqs", "redis"}):
+        refusal_within_a_batch(trial)
     for name in [next(iter(trial.receivers)), trial.chance.choice(list(trial.receivers))]:
         with failure_of(trial, name):
             others_go_on(trial, name, "fails")

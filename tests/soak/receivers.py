@@ -5,7 +5,6 @@ import contextlib
 import gzip
 import io
 import json
-import random
 import select
 import socket
 import threading
@@ -100,11 +99,11 @@ class BrokerReceiver:
 
     def __init__(self, trial, name):
         self.trial, self.name, self.failure = trial, name, None
-        self.chance = random.Random(trial.seed)  # That of the trial belongs to another thread.
+        self.refused_once = {}  # The key is an event's number.
 
     def keep(self, headers, prefix, body, failure):
         """Returns the message's arrival in a list, which is empty if the message is refused."""
-        if failure == "refuses all" or (failure == "refuses some" and self.chance.random() < 0.5):
+        if failure == "refuses all" or self.refused_once.pop(headers[prefix + "id"], False):
             return []
         event = with_body({name: headers[prefix + name] for name in ("id", "type", "subject")},
                           headers["content-type"], body)
@@ -114,9 +113,7 @@ class BrokerReceiver:
         pass
 
     def fail(self, is_away=False):
-        """A broker that still takes some messages has no outage."""
-        in_part = ["refuses some"] * 2 if "failing" in self.trial.case else []
-        self.failure = self.trial.chance.choice(["refuses all", "silence after taking", *in_part])
+        self.failure = self.trial.chance.choice(["refuses all", "silence after taking"])
         self.trial.note(f"{self.name} fails: {self.failure}")
 
     def recover(self):
