@@ -69,7 +69,7 @@ INFEASIBLE = [
     ("stopped-source", "no-source", "there is no source to stop"),
     ("refusal poison buried-fault", "exec stdout zmq-ack zmq-pub handlers sqs redis", "only a webhook has statuses"),
     ("buried-fault", "unordered", "only order blocks events"),
-    ("poison buried-fault", "east-untold", "nobody can know an event's age or due time without its zone"),
+    (HEALTH, "east-untold", "a zone that the store was not told is a fault of its own, of which `check` can warn"),
     (HEALTH, "reject drop max-bytes", "a full buffer is a fault of its own"),
     ("zmq-pub", "many-stores two-filters", "positions are those of one store"),
     ("zmq-pub", f"jobs {EXISTING_TABLES}", "only Waybill's outbox records the order of publication"),

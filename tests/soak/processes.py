@@ -9,6 +9,8 @@ import sys
 import threading
 from pathlib import Path
 
+from factors import HEALTH
+
 sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
 from testkit import PATIENCE, SLOWNESS, Receiver, Reply, WaitedInVain, eventually  # noqa: E402,F401
 
@@ -134,7 +136,9 @@ class Relay(Process):
     def settings(self, batch):
         trial = self.trial
         # Order holds only if all relays keep it. Where none is asked for, one may keep it all the same.
-        settings = {"order": "aggregate" if "ordered" in trial.case or self.is_unlike else "none", "batch": batch,
+        # The views warn of such a pair, so it can't be in a case that judges them.
+        is_ordered = "ordered" in trial.case or (self.is_unlike and trial.case.isdisjoint(HEALTH.split()))
+        settings = {"order": "aggregate" if is_ordered else "none", "batch": batch,
                     "overlap": self.has("overlap"), "partitions": self.has("partitions"), "retry": RETRY,
                     "workers": WORKERS if self.has("workers") else 1, "lease": f"{trial.lease * 1000:.0f}ms",
                     "poll": "200ms", "recovery": "200ms",
