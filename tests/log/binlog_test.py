@@ -185,6 +185,31 @@ class Binlog(Case):
         self.insert([3])
         self.assertEqual([(one["event_type"], one["aggregate_type"]) for one in self.drain()], [("Paid", "Order")])
 
+    @only_on("mysql9")
+    def test_relay_stops_at_a_rename_that_is_logged_before_it_is_visible(self):
+        # The server then sends each statement to its readers half a second before it commits.
+        self.set_globally("sync_binlog", 0)
+        self.set_globally("binlog_group_commit_sync_delay", 500_000)
+        for statement in "ALTER TABLE outboxevent RENAME TO sales", "RENAME TABLE outboxevent TO sales":
+            (self.folder / "log").write_text("")
+            relay = self.start_relay(FILE)
+            self.wait_for_log("consuming")
+            self.sql(statement)
+            self.wait_for_log("no such table")
+            self.stop(relay)
+            self.sql("RENAME TABLE sales TO outboxevent")
+            self.drain()
+
+    def test_first_start_does_not_begin_behind_a_rename(self):
+        self.drain(MEMORY, slot="other")
+        holder = self.session()
+        holder("LOCK TABLES waybill_log_position WRITE")  # The relay waits here, after it has seen its table.
+        self.start_relay(FILE, slot="new", existing="skip")
+        self.wait(lambda: "metadata lock" in str(self.sql("SHOW PROCESSLIST")))
+        self.sql("RENAME TABLE outboxevent TO sales")
+        holder("UNLOCK TABLES")
+        self.wait_for_log("no such table")
+
     def test_old_rows_keep_their_character_set_and_hidden_columns_are_passed_over(self):
         self.sql.each("ALTER TABLE outboxevent MODIFY type varchar(255) CHARACTER SET latin1, ADD COLUMN note text",
                       "CREATE UNIQUE INDEX by_note ON outboxevent " + ("(note)" if IS_MARIADB else "((length(note)))"))

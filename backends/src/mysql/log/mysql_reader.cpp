@@ -150,12 +150,20 @@ void MysqlReader::take_rows(EventType type, std::string_view body, const std::st
   }
 }
 
+// The position must not pass the table's rename, since its rows have another name from there on.
+void MysqlReader::require_table() {
+  // MySQL logs a statement before its catalogue shows the effect. Opening the table waits for the statement's lock.
+  const std::string open = "DO (SELECT 1 FROM " + tables_.at("").quoted_name() + " LIMIT 0)";
+  backends::tolerating({ErrorCode::schema, ErrorCode::denied},
+                       [&] { connection_->statements().driver().execute(open, "read a table"); });
+  (void)tables_.described("");
+}
+
 void MysqlReader::take_statement(const Effect& effect, const std::string& transaction, Timestamp time) {
   if (effect.kind == StatementEffect::inserts)
     return report_loss("the log lacks the rows of " + transaction + ", as when a session's binlog_format is not ROW");
   const bool is_single = tables_.pattern().empty();
-  // The position must not pass the table's rename, since its rows have another name from there on.
-  if (is_single && effect.may_move_columns()) (void)tables_.described("");
+  if (is_single && effect.may_move_columns()) require_table();
   for (const std::string& name : is_single ? std::vector<std::string>{""} : effect.tables) {
     logs::TableShape& shape = position_.shapes[name];
     shape.may_be_altered = true;

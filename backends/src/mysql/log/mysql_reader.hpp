@@ -55,6 +55,7 @@ class MysqlReader final : public logs::LogReader, BinlogParser::Handler {
   std::optional<std::string_view> next_event(Duration wait) override { return stream_->next(wait); }
   void take_table_map(const TableName& name, std::string_view body) override;
   void take_rows(EventType type, std::string_view body, const std::string& transaction, Timestamp time) override;
+  void require_table();
   void take_statement(const Effect& effect, const std::string& transaction, Timestamp time) override;
   [[nodiscard]] bool is_in_transaction() const override { return parser_->is_in_transaction(); }
   bool note_place() override;

@@ -120,6 +120,7 @@ void MysqlReader::begin_at_end() {
   }
   locker.reset();
   start_ = {history_.dated(server_.log_end())};
+  if (tables_.pattern().empty()) require_table();
   if (!position_.reads_existing) return;
   server_.await_logged_transactions();
   open_snapshot();
