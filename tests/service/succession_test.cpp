@@ -8,6 +8,7 @@
 #include "service/service_fixture.hpp"
 #include "support/temp_dir.hpp"
 #include "waybill/detail/relay_list.hpp"
+#include "waybill/forwarding_repository.hpp"
 #include "waybill/health.hpp"
 #include "waybill/partition_lease.hpp"
 #include "waybill/write_once.hpp"
@@ -227,15 +228,27 @@ TEST_CASE_METHOD(Succession, "a bare runner that may write no notes says so once
   CHECK(log.count("showing this relay to others") == 1);
 }
 
+class ConnectionWithTraits final : public ForwardingRepository {
+ public:
+  ConnectionWithTraits(std::unique_ptr<IEventRepository> connection, StoreTraits own)
+      : ForwardingRepository(std::move(connection)), own_(std::move(own)) {}
+
+  [[nodiscard]] StoreTraits store_traits() const override { return own_; }
+
+ private:
+  StoreTraits own_;
+};
+
 TEST_CASE_METHOD(Succession, "a relay that spares the disk is seen for as long as it runs, without any delivery") {
   const TempDir folder;
   traits.file = folder.path();
   traits.spares_flash = true;
   options.write_once = false;
   const auto status = [this](const std::string& name_in_file) {
-    traits.name_in_file = name_in_file;
-    const auto viewer = watched.connect();
-    return read_health(*viewer, count_store(*viewer)).routes.at(0).status;
+    StoreTraits seen = traits;  // The relay's threads read the original.
+    seen.name_in_file = name_in_file;
+    ConnectionWithTraits viewer(watched.connect(), std::move(seen));
+    return read_health(viewer, count_store(viewer)).routes.at(0).status;
   };
   RelayService service(options, connectors);
   service.open();
@@ -243,7 +256,6 @@ TEST_CASE_METHOD(Succession, "a relay that spares the disk is seen for as long a
   REQUIRE(listed_relays(*plain).empty());
   CHECK(status("") == DestinationHealth::Status::up);
   CHECK(status("another store in the same file") == DestinationHealth::Status::no_relay);
-  traits.name_in_file.clear();
   service.start();
   stop_and_wait(service);
   CHECK(status("") == DestinationHealth::Status::no_relay);
