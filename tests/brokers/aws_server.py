@@ -121,6 +121,7 @@ class Amazon(Receiver):
         self.reply: Reply | None = None  # to every request
         self.fails: Callable[[Entry], tuple[str, bool] | None] = lambda _: None  # gives Code and SenderFault
         self.loses_answers = False
+        self.storing = threading.Lock()  # Requests wait while a test holds it.
         self.signers: list[str] = []
         self.sizes: list[int] = []
         self.violations: list[str] = []
@@ -147,7 +148,8 @@ class Amazon(Receiver):
             return self.batch.error(403, "SignatureDoesNotMatch", f"token:{request.headers['X-Amz-Security-Token']}")
         self.signers.append(key_id)
         loses = self.loses_answers
-        reply = self.reply or self._store(request)
+        with self.storing:
+            reply = self.reply or self._store(request)
         return None if loses else reply
 
     def _store(self, request: Request) -> Reply:

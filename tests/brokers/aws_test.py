@@ -168,7 +168,8 @@ class Sending:
         relay = self.relay("{topic}")
         self.says(f"{late}: no such queue or topic")
         self.stage.wait_for_delivery(but=2)
-        self.create(late)
+        with self.amazon.storing:  # A topic drops what it gets before its queue has subscribed.
+            self.create(late)
         self.finish(relay)
         self.audit(self.read(late))
 
