@@ -33,15 +33,23 @@ def with_body(attributes, media_type, body):
     return attributes | {"datacontenttype": media_type, "data_base64": base64.b64encode(body).decode()}
 
 
-def reply_to(request, arrivals, status, text=""):
-    def forget_answer():
-        """On a busy machine the relay's timeout may end first, and it never hears the answer."""
-        for arrival in arrivals:
-            arrival.acknowledged = False
+def has_hung_up(connection):
+    """Sees the end of a connection also behind commands that are not read yet."""
+    poll = select.poll()
+    poll.register(connection, select.POLLRDHUP)
+    return bool(poll.poll(0))
 
-    if request.has_hung_up():
-        forget_answer()
-    return Reply(status, text, on_unread=forget_answer)
+
+def forget_answer(arrivals):
+    """On a busy machine the relay's timeout may end first, and it never hears the answer."""
+    for arrival in arrivals:
+        arrival.acknowledged = False
+
+
+def reply_to(request, arrivals, status, text=""):
+    if has_hung_up(request.connection):
+        forget_answer(arrivals)
+    return Reply(status, text, on_unread=lambda: forget_answer(arrivals))
 
 
 class HttpReceiver:
@@ -158,19 +166,22 @@ class RedisReceiver(BrokerReceiver):
     def serve(self, connection):
         with contextlib.suppress(OSError, EOFError), connection, connection.makefile("rb") as stream:
             connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            while answer := self.answer(*read_redis_command(stream)):
+            while answer := self.answer(connection, *read_redis_command(stream)):
                 connection.sendall(answer)
             # Closing with commands unread would reset the connection, and take earlier answers along.
             connection.shutdown(socket.SHUT_WR)
             stream.read()
 
-    def answer(self, command, *words):
+    def answer(self, connection, command, *words):
         if command != b"XADD":
             return b"-ERR unknown command\r\n"
         failure, fields = self.failure, dict(zip(words[2::2], words[3::2], strict=True))
         body = fields.pop(b"data")
-        if not self.keep({name.decode(): value.decode() for name, value in fields.items()}, "ce_", body, failure):
+        headers = {name.decode(): value.decode() for name, value in fields.items()}
+        if not (arrivals := self.keep(headers, "ce_", body, failure)):
             return b"-OOM command not allowed\r\n"
+        if has_hung_up(connection):
+            forget_answer(arrivals)
         return None if failure == "silence after taking" else b"$3\r\n1-0\r\n"
 
 

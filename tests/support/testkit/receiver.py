@@ -3,7 +3,6 @@
 import base64
 import contextlib
 import hmac
-import select
 import socket
 import socketserver
 import sys
@@ -28,12 +27,6 @@ class Request:
         signed = f"{self.headers['webhook-id']}.{self.headers['webhook-timestamp']}.".encode() + self.body
         digest = hmac.digest(base64.b64decode(secret.removeprefix("whsec_")), signed, "sha256")
         return f"v1,{base64.b64encode(digest).decode()}" in self.headers["webhook-signature"].split()
-
-    def has_hung_up(self):
-        """A sender sends nothing more before it has the reply, so all that there can be to read is the end."""
-        poll = select.poll()
-        poll.register(self.connection, select.POLLIN)
-        return bool(poll.poll(0))
 
 
 @dataclass(frozen=True)
