@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { everyWayOfBeingStuck, writeOnce } from "./stuck.mjs";
 import { badMorning } from "./causes.mjs";
-import { flowOfEvents } from "./flow.mjs";
+import { flowOfEvents, oneAddressDown } from "./flow.mjs";
 import { night, slowStore } from "./night.mjs";
 import { deadDelivery, receiverThatStaysDown, subscriptionLife } from "./subscriptions.mjs";
 import {
@@ -256,6 +256,7 @@ test("an edited copy keeps every digit, and a mistake in it is told", async () =
 test("Now says each way of being stuck, with routes only and with subscriptions only", everyWayOfBeingStuck);
 
 test("the first page shows the flow of events and its broken links on one screen", flowOfEvents);
+test("a route in the flow says how many of its addresses are down", oneAddressDown);
 
 test("each reason for waiting is told with its cure, and the night's jobs are done", night);
 test("old counts tell their age, and a slow search is not repeated", slowStore);

@@ -20,14 +20,16 @@ function putForEachRoute(count) {
   waybill(["put"], events.map((one) => JSON.stringify(one) + "\n").join(""));
 }
 
+const routeForEachName = (receiver) => kRoutes.map((name) => `--to=${name}=${receiver}/${name}`);
+
 /** Starts a relay whose routes end at one receiver, which answers with `statuses[route]` or else 204. */
-async function startRelay(context, statuses) {
+async function startRelay(context, statuses, store = kStore, routesTo = routeForEachName) {
   const receiver = createServer((request, response) =>
     request.resume().on("end", () => response.writeHead(statuses[request.url.slice(1)] ?? 204).end()),
   );
   await once(receiver.listen(0, "127.0.0.1"), "listening");
-  const routes = kRoutes.map((name) => `--to=${name}=http://127.0.0.1:${receiver.address().port}/${name}`);
-  const words = ["relay", "--store", kStore, "--retry", "1h", "--listen", "0", ...routes];
+  const routes = routesTo(`http://127.0.0.1:${receiver.address().port}`);
+  const words = ["relay", "--store", store, "--retry", "1h", "--listen", "0", ...routes];
   const relay = spawn(process.env.WAYBILL_COMMAND, words, { cwd: folder, stdio: ["ignore", "ignore", "pipe"] });
   context.after(() => {
     relay.kill("SIGKILL");
@@ -62,6 +64,18 @@ async function inspectEverywhere(page, name) {
       assert.ok(bottom <= height, `the flow ends at ${bottom} of ${height}`);
       assert.deepEqual(cut, []);
     }
+}
+
+export async function oneAddressDown(context) {
+  const store = "sqlite:addresses.db";
+  const command = (words, input) => run(process.env.WAYBILL_COMMAND, [...words, "--store", store], {}, input);
+  command(["init"]);
+  const relay = await startRelay(context, { mail: 503 }, store, (receiver) => [`--to=${receiver}/{topic}`]);
+  command(["put"], ["billing", "mail"].map((topic, at) => JSON.stringify(event(at, { topic })) + "\n").join(""));
+  const page = await open("", { server: relay, token: null });
+  await see(page, ".flow_destinations .stage.bad", /1 address is down/);
+  await inspect(page, "flow-address-down");
+  await close(page);
 }
 
 export async function flowOfEvents(context) {

@@ -70,17 +70,18 @@ const outcomes = (status, percent, problems) => ({
 
 /** @type {(route: Route, problems: Reason[], rates: Rates) => Stage} */
 function routeStage(route, problems, { delivered }) {
-  const { pattern, status, backlog, success_percent } = route;
+  const { pattern, status, backlog, success_percent, endpoints_paused } = route;
   const own = problems.filter((one) => one.pattern === pattern);
   const { tone, facts } = outcomes(status, success_percent, own);
   const rate = delivered.has(pattern) && t("rate_out", { n: delivered.get(pattern) });
+  const addresses = endpoints_paused && t("endpoints_down", { n: endpoints_paused });
   return {
     name: route.label ?? route.route,
     href: destinationAddress(route),
     status,
     since: route.paused?.since ?? route.since ?? route.failing_since,
     tone,
-    facts: [rate, t("backlog_of", { n: backlog }), ...facts],
+    facts: [addresses, rate, t("backlog_of", { n: backlog }), ...facts],
   };
 }
 
