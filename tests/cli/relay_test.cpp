@@ -236,7 +236,8 @@ TEST_CASE("a relay needs no more memory for a long backlog than for a short one"
       backlog.back()["event_payload"] = std::string(4000, 'x');
     }
     cli.put(backlog);
-    const auto relay = cli.start({"relay", "--to", "stdout:"});
+    // This profile's page cache has one size. The standard one's takes 4 to 16 MiB, depending on when threads write.
+    const auto relay = cli.start({"relay", "--to", "stdout:"}, "sqlite:a.db?profile=device");
     REQUIRE(eventually([&] { return cli.stats().at("by_status").at("succeeded") == events; }));
     return peak_memory(relay->pid());
   };
