@@ -2,6 +2,7 @@
 
 import unittest
 from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
 
 from case import KIND, MEMORY, Case, only_on
 from testkit import PATIENCE
@@ -12,6 +13,8 @@ CREATE FUNCTION gate() RETURNS event_trigger LANGUAGE plpgsql SET lock_timeout =
 CREATE EVENT TRIGGER gate ON ddl_command_end EXECUTE FUNCTION gate();
 SELECT pg_advisory_lock(1)"""
 WAITING = "SELECT 1 FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'"
+IN_STATE = "SELECT id FROM information_schema.processlist WHERE db = DATABASE() AND info LIKE %s AND state = %s"
+FOR_TABLE, FOR_SERVER = "Waiting for table metadata lock", "Waiting for global read lock"
 
 
 class Creation(Case):
@@ -28,6 +31,35 @@ class Creation(Case):
             self.sql("SELECT pg_advisory_unlock(1)")
         return [process.wait(PATIENCE) for process in processes]
 
+    def race_for_table(self, table: str, *commands: Sequence[str], rivals: Sequence[str] = ()) -> list[int]:
+        """Returns the exit statuses. MySQL lets the commands' CREATE TABLE and the statements in `rivals` go on at the
+        same moment, since all wait behind a DROP of that table. The DROP locks its names in alphabetical order. It
+        must not get to `table` while a command still looks for it, so a pending FLUSH holds the writes until then."""
+        def waiting(count: int, state: str, statement: str) -> list[tuple[int]]:
+            self.wait(lambda: len(self.sql(IN_STATE, statement, state)) == count, f"{count} of {statement}: {state}")
+            return self.sql(IN_STATE, statement, state)
+
+        with (ThreadPoolExecutor(2 + len(rivals)) as pool, self.server.session(self.database) as first,
+              self.server.session(self.database) as last):
+            for session, name in ((first, "a"), (last, "z")):
+                session(f"CREATE TABLE {name} (n integer)")
+                session(f"LOCK TABLES {name} WRITE")
+            pool.submit(self.session(), f"DROP TABLE IF EXISTS a, {table}, z")
+            waiting(1, FOR_TABLE, "DROP%")
+            pool.submit(self.session(), "FLUSH TABLES WITH READ LOCK")
+            [(flush,)] = waiting(1, FOR_SERVER, "FLUSH%")
+            processes = [self.start(*words) for words in commands]
+            waiting(len(commands), FOR_SERVER, "CREATE%")
+            first("UNLOCK TABLES")
+            self.wait(lambda: self.sql("SELECT 1 FROM performance_schema.metadata_locks WHERE object_name = 'z' "
+                                       "AND lock_status = 'PENDING'"), "the DROP to reach its last table")
+            self.sql(f"KILL QUERY {flush}")
+            results = [pool.submit(self.session(), statement) for statement in rivals]
+            waiting(len(commands) + len(rivals), FOR_TABLE, "CREATE%")
+        for result in results:
+            result.result()
+        return [process.wait(PATIENCE) for process in processes]
+
     def source(self, slot: str, **options: str) -> list[str]:
         return ["relay", "--from", self.url(slot=slot, timeout="120s", **options), "--store", MEMORY,
                 "--to", "stdout:", "--drain"]
@@ -38,6 +70,18 @@ class Creation(Case):
     def test_sources_create_the_table_of_positions(self) -> None:
         self.assertEqual(self.race(*map(self.source, "abc")), [0, 0, 0], self.log())
         self.assertEqual(self.sql("SELECT slot FROM waybill_log_position ORDER BY slot"), [("a",), ("b",), ("c",)])
+
+    @only_on("mysql9")
+    def test_sources_outlast_a_deadlock_over_the_table_of_positions(self) -> None:
+        self.assertEqual(self.race_for_table("waybill_log_position", *map(self.source, "abc")), [0, 0, 0], self.log())
+        self.assertEqual(self.sql("SELECT slot FROM waybill_log_position ORDER BY slot"), [("a",), ("b",), ("c",)])
+
+    @only_on("mysql9")
+    def test_init_outlasts_a_deadlock_with_applications_that_run_its_script(self) -> None:
+        init = ["init", *self.store()]
+        create = self.waybill(*init, "--print-sql").stdout.split(";\n")[0]
+        self.assertEqual(self.race_for_table("waybill_schema", init, rivals=[create] * 8), [0], self.log())
+        self.assertEqual(self.sql("SELECT * FROM biz_outbox_event"), [])
 
     @only_on("postgres")
     def test_publication_belongs_to_the_first_source_that_creates_it(self) -> None:

@@ -153,7 +153,7 @@ bool note_applications_tables(backends::InitRun& run, Connection& connection, co
 }
 
 void run_migrations(Connection& connection, const MysqlOptions& options, std::size_t found) {
-  connection.execute(std::string(texts::create_version_table));
+  connection.statements().driver().execute(std::string(texts::create_version_table), "");
   for (std::size_t done = found; done < texts::kSchema.size(); ++done) {
     const auto& step = texts::kSchema[done];
     for (const std::string& statement : statements_of(render(step.text, options))) {

@@ -16,6 +16,8 @@ namespace waybill::mysql {
 namespace {
 
 constexpr std::size_t kFirstBuffer = 256;
+/// The second try waits for the winner's lock, so it needs no pause and normally succeeds.
+constexpr int kMostTriesToCreate = 10;
 
 MYSQL_TIME to_mysql(Timestamp time) {
   const auto day = std::chrono::floor<std::chrono::days>(time);
@@ -294,6 +296,13 @@ std::string_view Prepared::text(int column) const {
   return one.null != 0 ? std::string_view{} : std::string_view(one.buffer.data(), one.length);
 }
 
+/// MySQL looks for the table under a shared lock and then upgrades that lock, so two sessions that create one table can
+/// deadlock. The server repeats the loser's statement only if its session holds no named lock, and `init` and a binlog
+/// source hold one. No transaction is lost by that deadlock, since DDL commits before it begins.
+bool has_lost_race_to_create(MYSQL* mysql, std::string_view statement) noexcept {
+  return mysql_errno(mysql) == kDeadlock && statement.starts_with("CREATE TABLE IF NOT EXISTS ");
+}
+
 }  // namespace
 
 std::unique_ptr<Statement> prepare_in(MYSQL* mysql, const std::string& sql,
@@ -310,8 +319,8 @@ backends::Driver driver_of(MYSQL* mysql) {
   // The binary log keeps DDL as it was sent, and its readers, such as Debezium, stop at versioned comments.
   const auto execute = [mysql](const std::string& for_both, const std::string& doing) {
     const std::string text = without_comments(for_both, is_mariadb(mysql));
-    if (mysql_real_query(mysql, text.data(), static_cast<unsigned long>(text.size())) != 0)
-      throw_last_error(mysql, doing);
+    for (int tries = 1; mysql_real_query(mysql, text.data(), static_cast<unsigned long>(text.size())) != 0; ++tries)
+      if (tries == kMostTriesToCreate || !has_lost_race_to_create(mysql, text)) throw_last_error(mysql, doing);
   };
   return {.dialect = &dialect(),
           .prepare = [mysql](const std::string& text) { return std::make_unique<Prepared>(mysql, text); },

@@ -31,7 +31,7 @@ constexpr logs::PositionRecord::Sql kRecordSql{
         "REPLACE INTO waybill_log_position (position, slot) SELECT ?, slot FROM waybill_log_position "
         "WHERE slot = ? AND position = ? AND CONCAT(@@read_only) IN ('0', 'OFF')",
     .objection = {},
-    // The server locks a table's name before it looks whether the table exists.
+    // The server locks the table's name, and the driver repeats a creation that loses a deadlock over it.
     .change_schema = [](remote::Connection& /*unused*/, const std::function<void()>& change) { change(); }};
 
 }  // namespace
