@@ -7,7 +7,7 @@ import signal
 import unittest
 
 from clusters import Galera, Replicated, is_installed, store_of, wait_until
-from testkit import Events, new_folder, waybill
+from testkit import LOG_OPTIONS, WAYBILL, Events, changed, new_folder, run, waybill
 from trial import EVENTS, Trial, parse, start_relays
 
 SEED = os.environ.get("WAYBILL_TEST_SEED")
@@ -125,6 +125,37 @@ class GaleraNodes(OnCluster):
             wait_until("the others to go on", lambda: self.here.status("wsrep_cluster_size") == "2")
             self.assert_finding(self.here, "cluster", "warning", "bring the third node back")
         self.assertEqual(self.cluster.ask("SELECT id FROM biz_outbox_event"), [[]] * 3)
+
+
+class GaleraWithBinlog(Galera):
+    def options(self, node):
+        return [*super().options(node), *LOG_OPTIONS["mariadb"], "--log-slave-updates"]
+
+
+class GaleraSource(OnCluster):
+    kind = GaleraWithBinlog
+
+    def test_a_source_repeats_a_write_of_its_position_that_the_cluster_rolls_back(self):
+        node = self.cluster.nodes[0]
+        source = changed(node.socket_url, table="biz_outbox_event")
+
+        def drain(status=0):
+            return waybill("relay", "memory:", "--from", source, "--to", "stdout:", "--drain", status=status)
+
+        def lose(statement, condition):
+            node.sql(f"CREATE OR REPLACE TRIGGER loses BEFORE {statement} ON waybill_log_position FOR EACH ROW BEGIN "
+                     f"SET @tries = COALESCE(@tries, 0) + 1; IF {condition} THEN "
+                     "SIGNAL SQLSTATE '40001' SET MYSQL_ERRNO = 1213; END IF; END")
+
+        drain()
+        EVENTS.put(store_of(node), range(2))
+        lose("INSERT", "TRUE")
+        self.assertIn("[1213]", drain(status=1).stderr)
+        lose("INSERT", "@tries MOD 3 != 0")
+        self.assertEqual([drain().stdout.count("\n") for _ in range(2)], [2, 0])
+        lose("DELETE", "@tries < 3")
+        run(WAYBILL, "consume", source, "--remove")
+        self.assertEqual(node.sql("SELECT slot FROM waybill_log_position"), [])
 
 
 class Promotion(OnCluster):

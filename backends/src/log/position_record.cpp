@@ -11,6 +11,22 @@ namespace {
 constexpr std::string_view kReadPositions = "SELECT /* report */ slot, position FROM waybill_log_position";
 constexpr std::string_view kDeletePosition = "DELETE FROM waybill_log_position WHERE slot = ?";
 
+/// In a Galera cluster, DDL aborts the statements that use its table. So does another source's CREATE TABLE IF NOT
+/// EXISTS, even if it creates nothing. Each statement here is a transaction of its own, and can be repeated.
+template <class Work>
+auto repeating_conflicts(const remote::Connection& connection, const Work& work) {
+  constexpr int kMostTries = 10;
+  for (int tries = 1;; ++tries) {
+    try {
+      return work();
+    } catch (const remote::ServerError& error) {
+      const bool is_conflict = connection.has_other_primaries() && error.code() == ErrorCode::busy &&
+                               !error.traits().lock_timeout && !error.traits().leaves_outcome_open;
+      if (!is_conflict || tries == kMostTries) throw;
+    }
+  }
+}
+
 }  // namespace
 
 PositionRecord::PositionRecord(remote::Connection& connection, const LogOptions& options, Sql sql)
@@ -24,12 +40,14 @@ PositionRecord::PositionRecord(remote::Connection& connection, const LogOptions&
 std::map<std::string, std::string> PositionRecord::rows() {
   backends::Statements& statements = connection_.statements();
   std::map<std::string, std::string> all;
-  backends::tolerating({ErrorCode::denied}, [&] {
+  const auto read_all = [&] {
+    all.clear();
     lacks_table_ = !statements.driver().has_table(statements, "waybill_log_position");
     if (lacks_table_) return;
     for (const backends::Query row(statements.get(kReadPositions)); row->next();)
       all.emplace(row->text(0), row->text(1));
-  });
+  };
+  backends::tolerating({ErrorCode::denied}, [&] { repeating_conflicts(connection_, read_all); });
   return all;
 }
 
@@ -79,8 +97,10 @@ std::string PositionRecord::write_row(const std::string& text) try {
     });
     lacks_table_ = false;
   }
-  const std::size_t changed = text_ ? statements.get(sql_.update).add(text, slot_, *text_).run()
-                                    : statements.get(sql_.insert).add(text, slot_).run();
+  const std::size_t changed = repeating_conflicts(connection_, [&] {
+    return text_ ? statements.get(sql_.update).add(text, slot_, *text_).run()
+                 : statements.get(sql_.insert).add(text, slot_).run();
+  });
   if (changed != 0) return {};
   if (connection_.is_read_only()) return kReadOnly;
   throw StorageError(ErrorCode::busy, "another relay has taken over this log with slot=" + slot_);
@@ -93,7 +113,7 @@ std::string PositionRecord::write_row(const std::string& text) try {
 std::string PositionRecord::forget() {
   if (!read()) return {};
   if (!is_in_database()) return std::filesystem::remove(file_) ? "the file " + file_ : "";
-  connection_.statements().get(kDeletePosition).add(slot_).run();
+  repeating_conflicts(connection_, [&] { connection_.statements().get(kDeletePosition).add(slot_).run(); });
   return "its row in waybill_log_position";
 }
 
