@@ -6,13 +6,13 @@ import subprocess
 import sys
 import time
 
-from rig import DEFAULTS, MB, WAYBILL, Rig, idle_relays, memory, wake_ups
+from rig import DEFAULTS, LARGEST_PROGRAM, MB, WAYBILL, Rig, idle_relays, memory, wake_ups
 
 KINDS = ("stdout", "zmq+pub", "zmq+ack")
 
 
 def of_device():
-    yield "program, MB", os.path.getsize(WAYBILL) / MB, 2.1
+    yield "program, MB", os.path.getsize(WAYBILL) / MB, LARGEST_PROGRAM / MB
     with contextlib.ExitStack() as stack:
         relays = idle_relays(stack, KINDS)
         time.sleep(3)

@@ -7,9 +7,7 @@ import re
 import subprocess
 import unittest
 
-from rig import MB, PATIENCE, WAYBILL, Rig, eventually, idle_relays, memory
-
-LARGEST = 2.4 * MB
+from rig import LARGEST_PROGRAM, MB, PATIENCE, WAYBILL, Rig, eventually, idle_relays, memory
 
 
 class DeviceProgram(unittest.TestCase):
@@ -17,7 +15,7 @@ class DeviceProgram(unittest.TestCase):
     def test_size(self):
         size = os.path.getsize(WAYBILL)
         print(f"{size:,} bytes", flush=True)
-        self.assertLessEqual(size, LARGEST, "see docs/contributing/devices.md")
+        self.assertLessEqual(size, LARGEST_PROGRAM, "see docs/contributing/devices.md")
 
     def test_each_verb_has_its_help(self):
         verbs = re.findall(r"^  ([a-z]+)  +\w", subprocess.check_output([WAYBILL, "help"], text=True), re.M)
