@@ -25,7 +25,7 @@ export function configureSqlite(db: Pick<SqliteDatabase, "pragma">, { busyTimeou
     throw new RangeError("busyTimeoutMs must be a 32-bit integer that is not negative");
   }
   db.pragma(`busy_timeout = ${busyTimeoutMs}`);
-  db.pragma("journal_mode = WAL");
+  db.pragma("main.journal_mode = WAL");
   db.pragma("synchronous = FULL");
   db.pragma("wal_autocheckpoint = 0");
 }

@@ -5,7 +5,7 @@ from typing import Any
 
 PRAGMAS = (
     "PRAGMA busy_timeout = 5000",
-    "PRAGMA journal_mode = WAL",
+    "PRAGMA main.journal_mode = WAL",
     "PRAGMA synchronous = FULL",
     # Only the relay checkpoints in a way that is safe in every release of SQLite.
     "PRAGMA wal_autocheckpoint = 0",

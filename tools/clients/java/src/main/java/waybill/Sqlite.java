@@ -16,7 +16,7 @@ public final class Sqlite {
      */
     public static void configure(Connection connection) throws SQLException {
         for (String setting : List.of(
-                "busy_timeout = 5000", "journal_mode = WAL", "synchronous = FULL", "wal_autocheckpoint = 0")) {
+                "busy_timeout = 5000", "main.journal_mode = WAL", "synchronous = FULL", "wal_autocheckpoint = 0")) {
             try (Statement statement = connection.createStatement()) {
                 statement.execute("PRAGMA " + setting);
             }
