@@ -32,11 +32,11 @@ if(WAYBILL_WITH_SQLITE)
   waybill_sources_in(waybill_backends src/sqlite sqlite_claim sqlite_connection sqlite_delivery sqlite_dialect
     sqlite_errors sqlite_options sqlite_outbox sqlite_pace sqlite_queries sqlite_repository sqlite_rollup sqlite_schema
     sqlite_shape sqlite_statement sqlite_store sqlite_table sqlite_types sqlite_upkeep sqlite_wakeup sqlite_wal
-    sqlite_rules sqlite_testing sqlite_write_once sqlite_writer)
+    sqlite_rules sqlite_testing sqlite_write_once sqlite_writer sqlite_own_tables)
   waybill_sources_in(waybill_backends src/sqlite/recovery sqlite_backup sqlite_damage sqlite_diagnose sqlite_losses
-    sqlite_mark sqlite_recovery sqlite_wal_damage)
+    sqlite_mark sqlite_recovery sqlite_wal_damage sqlite_kept_copies)
   waybill_sources_in(waybill_backends src/sqlite/salvage sqlite_btree sqlite_dependents sqlite_draft sqlite_lost_rows
-    sqlite_raw_file sqlite_rebuild sqlite_salvage)
+    sqlite_raw_file sqlite_rebuild sqlite_salvage sqlite_definitions sqlite_page_check sqlite_plan sqlite_tree_copy)
   waybill_sources_in(waybill_backends src/sqlite/space sqlite_buffer sqlite_drop_order sqlite_file_watch sqlite_reserve)
   waybill_sources_in(waybill_backends src/sqlite/times sqlite_clock sqlite_time_forms sqlite_units)
   target_compile_definitions(waybill_backends PRIVATE WAYBILL_WITH_SQLITE=1)
@@ -121,7 +121,8 @@ endif()
 waybill_cold_sources(waybill_backends survey/ binlog_columns binlog_history binlog_server binlog_statements log_options
   log_tables mysql_log mysql_start position_record postgres_log postgres_sql postgres_start replication_slot row_lookup
   _rules slot_advice wal_history backup builtin diagnose drift errors init_run open options rollup schema
-  sqlite_btree sqlite_damage sqlite_draft sqlite_lost_rows sqlite_raw_file sqlite_rebuild sqlite_recovery sqlite_salvage
+  sqlite_own_tables sqlite_kept_copies sqlite_definitions sqlite_plan sqlite_tree_copy
+  sqlite_damage sqlite_draft sqlite_lost_rows sqlite_raw_file sqlite_rebuild sqlite_recovery sqlite_salvage
   sqlite_dependents sqlite_wal_damage _dialect adopted_fields column_times
   shape adopted_filters adopted_sql adopted_table repetitions sql_template table_facts unoffered zone_watch _writer
   mysql_cluster mysql_setup mysql_tls mysql_zone sqlite_losses sqlite_time_forms sqlite_types sqlite_units

@@ -57,6 +57,10 @@ waybill_test(backends QUICK_UNLESS "[slow]" LIBS waybill::backends waybill::sql 
   time_zone_test.cpp
   wakeup_process_test.cpp
   write_cache.cpp
+  application_file.cpp
+  application_file_test.cpp
+  deletion_test.cpp
+  page_check_test.cpp
   ../support/process.cpp
   ../support/sql_texts.cpp
   ../support/store_tour.cpp)

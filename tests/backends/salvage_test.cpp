@@ -4,6 +4,7 @@
 
 #include <thread>
 
+#include "backends/application_file.hpp"
 #include "backends/fault_vfs.hpp"
 #include "backends/mounts.hpp"
 #include "backends/salvage_fixture.hpp"
@@ -25,9 +26,7 @@ std::int64_t spoil_events(const SharedFile& file) {
 }
 
 std::optional<Finding> finding_of(const StoreFile& file, std::string_view name) {
-  for (const Finding& finding : file.open(OpenMode::read_only)->diagnose())
-    if (finding.name == name) return finding;
-  return std::nullopt;
+  return finding_named(file.open(OpenMode::read_only)->diagnose(), name);
 }
 
 std::string dump_of(SQLite::Database& database, const std::vector<std::string>& queries) {
@@ -162,7 +161,7 @@ TEST_CASE("salvage: tables of every kind come through as they were") {
   write_file(file.path(), read_file(file.path()).replace(static_cast<std::size_t>(root - 1) * 4096, 4096, 4096, '\0'));
 
   file.options.salvage = true;
-  CHECK(deliver_all(*file.open()) == Numbers{"E1"});
+  CHECK(deliver_all(*file.create()) == Numbers{"E1"});
   CHECK_THAT(file.log.lines().at(0), Contains("no event is lost; spoiled may lack rows; the damaged"));
   database = file.other_program();
   CHECK(dump_of(*database, queries) == before);
@@ -171,20 +170,14 @@ TEST_CASE("salvage: tables of every kind come through as they were") {
   CHECK(is_sound(*database));
 }
 
-TEST_CASE("salvage: a file whose index only the application can order stays as it is") {
-  const SharedFile file(Layout::standard, kAppended);
-  {
-    SQLite::Database database = file.other_program();
-    const auto equal = [](void*, int, const void*, int, const void*) { return 0; };
-    sqlite3_create_collation(database.getHandle(), "local", SQLITE_UTF8, nullptr, equal);
-    database.exec("CREATE INDEX by_local ON reading (sensor COLLATE local)");
-  }
-  CHECK(file.open()->stats({}).of(Status::pending) == kAppended * 9 / 10);
-  file.fill_page(1);
-  const std::string damaged = read_file(file.path());
-  CHECK_THAT(storage_error_of([&] { (void)file.claim_all(); }).what(), Contains("stays as it is") && Contains("local"));
-  CHECK((read_file(file.path()) == damaged));
-  CHECK_FALSE(fs::exists(file.kept()));
+TEST_CASE("salvage: an index that only the application can order outlasts the loss of the header") {
+  const ApplicationFile file(std::string("CREATE TABLE t (name COLLATE backwards UNIQUE)") + kFillTable +
+                             "; PRAGMA page_size = 512; PRAGMA auto_vacuum = incremental; VACUUM");
+  const std::string before = file.content();
+  file.zero_page(1);
+  CHECK(deliver_all(*file.open()).size() == ApplicationFile::kEvents);
+  CHECK((file.content() == before));
+  CHECK(file.is_sound_for_application());
 }
 
 TEST_CASE("salvage: an application that has the file open loses no commit, before or after") {
@@ -320,13 +313,17 @@ TEST_CASE("salvage: without room it says how much it needs and changes nothing, 
   CHECK(file.claim_all().size() > 7000);
 }
 
-TEST_CASE("salvage: a file that never was a database is kept, and an empty store takes its place") {
+TEST_CASE("salvage: a file without any readable page is replaced only where a store has been") {
   StoreFile file;
-  file.options.salvage = true;
+  const bool was_store = GENERATE(false, true);
+  if (was_store) (void)file.create();
+  file.options.salvage = GENERATE(false, true);
+  file.options.quarantine = true;
   const std::string text = GENERATE(std::string("not a database\n"), std::string(50'000, 'x'));
   write_file(file.path(), text);
-  require_works(*file.open(), "E1");
-  CHECK(read_file(file.options.path + ".corrupt-1") == text);
+  if (was_store) require_works(*file.open(), "E1");
+  if (!was_store) CHECK_THAT(storage_error_of([&] { (void)file.create(); }).what(), Contains("encrypted"));
+  CHECK((read_file(file.options.path + (was_store ? ".corrupt-1" : "")) == text));
 }
 
 TEST_CASE("salvage: a job queue goes on, and its lost rows count as events") {

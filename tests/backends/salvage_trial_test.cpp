@@ -95,11 +95,12 @@ class Trial {
   }
 
   Outcome come_back() {
-    const std::string damaged = read_file(file_.path());
+    std::string damaged = read_file(file_.path());
     const Ids claimed = file_.claim_all();
+    if (!fs::exists(file_.kept())) damaged = read_file(file_.path());
     const Ids ids = file_.ids();
     const std::vector<std::int64_t> lost = without(ids_, ids);
-    const auto store = file_.open();
+    const auto store = file_.create();  // Only `init` reads the application's tables.
     const Salvages salvages = store->stats({}).salvages.value_or(Salvages{});
     INFO(salvages.report);
     for (const std::int64_t id : without(ids, claimed)) REQUIRE(id <= events_ / 10);

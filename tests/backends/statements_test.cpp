@@ -157,7 +157,7 @@ void declare_functions(SQLite::Database& database) {
 
 constexpr const char* kVirtualTable = "CREATE VIRTUAL TABLE shapes USING rtree (id, low, high)";
 
-/// The file has a virtual table, and loses its end.
+/// The file has a virtual table, and loses its end and then a definition. At last it gets a limit.
 void salvage_a_file(StoreFile& file) {
   file.options.salvage = true;
   append_many(*file.create(), "S", 100);
@@ -165,6 +165,13 @@ void salvage_a_file(StoreFile& file) {
   append_many(*file.open(), "T", 2000);
   fs::resize_file(file.path(), fs::file_size(file.path()) * 9 / 10);
   (void)file.open();
+  file.other_program().exec("CREATE INDEX by_key ON biz_event_inbox (event_no)");
+  std::string bytes = read_file(file.path());
+  write_file(file.path(), bytes.replace(bytes.rfind("CREATE TABLE biz_event_inbox") + 20, 1, 1, '\0'));
+  file.options.max_bytes = 1U << 20U;
+  file.options.on_full = OnFull::drop_oldest;
+  const auto store = file.open();
+  for (int i = 0; store->stats({}).dropped == 0; ++i) append_many(*store, "U" + std::to_string(i) + "-", 100);
 }
 
 /// Every way to use a store; the texts it ran.
@@ -248,7 +255,7 @@ TEST_CASE("every SQL text the store runs can be prepared on a fresh schema") {
   database.exec(*std::find_if(texts.begin(), texts.end(), [](const std::string& text) {
     return text.starts_with("CREATE INDEX idx_outbox_drop");
   }));
-  database.exec(std::string(sql::sqlite::create_salvage_loss) + "; " + kVirtualTable + "; PRAGMA writable_schema = ON");
+  database.exec(std::string(sql::sqlite::create_salvage_loss) + "; " + kVirtualTable);
   declare_functions(database);
   database.exec(kSqliteShopTable);
   file.options.table = shop_table();
@@ -257,6 +264,7 @@ TEST_CASE("every SQL text the store runs can be prepared on a fresh schema") {
   for (const std::string& text : texts) {
     if (text.starts_with("CREATE ") || text.starts_with("ALTER ") || text.starts_with("DROP ")) continue;  // done
     INFO(text);
+    database.exec("PRAGMA writable_schema = ON");  // To prepare a pragma may have turned it off.
     CHECK_NOTHROW(SQLite::Statement(database, text));
   }
 }

@@ -104,6 +104,21 @@ TEST_CASE_METHOD(Buffer, "dropping passes events in progress and finished ones",
   CHECK(store->stats({}).dropped == 1);
 }
 
+TEST_CASE_METHOD(Buffer, "events in progress that hold every place push out no new event", "[buffer][local]") {
+  bounded(2, true);
+  add_in(Status::in_progress, "E1");
+  add_in(Status::in_progress, "E2");
+  append({"E3"});
+  CHECK(append(make_event("E3")).status == AppendStatus::duplicate);
+  CHECK(all() == Numbers{"E1", "E2", "E3"});
+  CHECK(append_batch({"E4", "E5", "E6"}).size() == 3);
+  CHECK(all() == Numbers{"E1", "E2", "E5", "E6"});
+  for (const char* number : {"E1", "E2"}) release(get(number));
+  append({"E7"});
+  CHECK(all() == Numbers{"E6", "E7"});
+  CHECK(store->stats({}).dropped == 5);
+}
+
 TEST_CASE_METHOD(Buffer, "failed events are dropped as well", "[buffer][local]") {
   bounded(2, true);
   add_dead("E1");

@@ -73,7 +73,8 @@ class Month {
     damage_ += " " + std::to_string(size) + " bytes of kind " + std::to_string(fill) + " at " + std::to_string(at) +
                " of " + path;
     // Frames are not aligned with blocks, and SQLite has no checksum for a page that is only partly bad.
-    may_garble_rows_ = may_garble_rows_ || size < page_size_ || path.ends_with("-wal");
+    leaves_pages_whole_ = size < page_size_ || path.ends_with("-wal");
+    may_garble_rows_ = may_garble_rows_ || leaves_pages_whole_;
     overwrite(path, at, bytes);
   }
 
@@ -96,6 +97,7 @@ class Month {
     if (way == 2) gateway_.database().exec("ROLLBACK");
     way == 2 ? gateway_.recover() : gateway_.start();
     judge(before, log_ = gateway_.take_log());
+    if (std::exchange(leaves_pages_whole_, false)) gateway_.mend_own_indexes();
     for (const auto& file : std::filesystem::directory_iterator(std::filesystem::path(wal).parent_path()))
       if (file.path().string().find(".corrupt-") != std::string::npos) std::filesystem::remove(file);
   }
@@ -142,6 +144,7 @@ class Month {
   Tables ever_;
   int page_size_{0};
   bool may_garble_rows_{false};
+  bool leaves_pages_whole_{false};  ///< The last damage may have done so.
   std::string damage_;
   std::string log_;
 };
@@ -247,7 +250,7 @@ TEST_CASE("a definition that only a newer SQLite can parse is no damage, and a g
   gateway.database().exec(
       std::string("PRAGMA writable_schema = ON; INSERT INTO sqlite_schema VALUES ('view', 'v', 'v', 0, "
                   "'CREATE VIEW v AS SELECT 1 OF THE FUTURE' || ") +
-      (is_garbled ? "x'ffff')" : "'')"));
+      (is_garbled ? "zeroblob(512))" : "x'ffff')"));
   gateway.stop();
   if (!is_garbled) CHECK_THROWS_WITH(gateway.recover(), Contains("newer") && !Contains("damaged"));
   if (is_garbled) gateway.recover();

@@ -104,6 +104,13 @@ void Gateway::lose_power() {
 
 void Gateway::recover() { (void)init_store(url(), {.clock = {}, .log = log()}); }
 
+void Gateway::mend_own_indexes() {
+  create_tables();
+  if (database().tryExec("INSERT INTO memo (memo) VALUES ('integrity-check')") != SQLite::OK)
+    database().exec("INSERT INTO memo (memo) VALUES ('rebuild')");
+  if (database().execAndGet("PRAGMA integrity_check(line)").getString() != "ok") database().exec("REINDEX line");
+}
+
 void Gateway::run_timer() {
   if (!options_.relay_runs_always) (void)new_relay()->drain();
 }

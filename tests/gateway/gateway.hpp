@@ -39,6 +39,8 @@ class Gateway {
   void lose_power();
   /// Is what the manual has a program do when one of its own statements meets damage.
   void recover();
+  /// Is what the manual leaves to a program: damage within whole pages of its own indexes.
+  void mend_own_indexes();
   /// Places, changes and deletes rows of all tables, with events.
   void work(Chance& chance, int transactions);
   /// Commits two changes that no tag depends on.

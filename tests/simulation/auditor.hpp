@@ -131,7 +131,7 @@ class Auditor {
   void check_outcome(const Settlement& settlement, const Account* account, Timestamp now) const;
   void check_retry_time(const Settlement& settlement, const Attempt& attempt, int failures, Timestamp now) const;
   void apply(const Settlement& settlement, Account& account, Timestamp now);
-  void drop_oldest();
+  void drop_oldest(std::size_t appended);
   void compare_row(const Event& row) const;
   void compare_sums(IEventRepository& store) const;
   void compare_days(IEventRepository& store) const;

@@ -22,6 +22,7 @@ namespace {
 
 void Auditor::appended(std::span<const NewEvent> events, std::span<const AppendResult> results, Timestamp now) {
   demand(results.size() == events.size(), "append", [] { return "not one answer for each event"; });
+  const std::size_t before = accounts_.unsettled();
   for (std::size_t at = 0; at < events.size(); ++at) {
     const NewEvent& event = events[at];
     const AppendResult& result = results[at];
@@ -38,7 +39,7 @@ void Auditor::appended(std::span<const NewEvent> events, std::span<const AppendR
     last_id_ = result.id;
     accounts_.open(event, result.id, now);
   }
-  drop_oldest();
+  drop_oldest(accounts_.unsettled() - before);
 }
 
 void Auditor::refused(std::span<const NewEvent> events) const {
@@ -46,9 +47,16 @@ void Auditor::refused(std::span<const NewEvent> events) const {
          [] { return "an append was refused though there was room"; });
 }
 
-void Auditor::drop_oldest() {
-  if (scenario_.max_events == 0) return;
-  for (std::size_t unsettled = accounts_.unsettled(); unsettled > scenario_.max_events; --unsettled) {
+void Auditor::drop_oldest(std::size_t appended) {
+  if (scenario_.max_events == 0 || appended == 0) return;
+  std::size_t places = scenario_.max_events;
+  if (scenario_.drop_oldest) {
+    const auto is_leased = [](const auto& entry) { return entry.second.status == Status::in_progress; };
+    const auto leased =
+        static_cast<std::size_t>(std::count_if(accounts_.all().begin(), accounts_.all().end(), is_leased));
+    places = std::max(places, leased + std::min(appended, places));
+  }
+  for (std::size_t unsettled = accounts_.unsettled(); unsettled > places; --unsettled) {
     const auto oldest = std::find_if(accounts_.all().begin(), accounts_.all().end(), [](const auto& entry) {
       return entry.second.status == Status::pending || entry.second.status == Status::failed;
     });

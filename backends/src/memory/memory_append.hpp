@@ -1,6 +1,7 @@
 #pragma once
 // Appends events to an in-memory database. The caller holds its lock.
 
+#include "common/buffer_places.hpp"
 #include "common/requests.hpp"
 #include "memory_database.hpp"
 
@@ -24,9 +25,11 @@ inline void insert_rows(MemoryDatabase& db, Rows& rows, Timestamp now, bool may_
   MemoryTable& table = db.table;
   const std::size_t max = db.options.max_events;
   const std::size_t total = table.unsettled() + rows.size();
-  const std::size_t excess = max == 0 || total <= max ? 0 : total - max;
-  const std::size_t droppable = db.options.drop_oldest && may_drop ? table.waiting().size() + rows.size() : 0;
-  if (excess > droppable)
+  const bool drops = db.options.drop_oldest && may_drop;
+  const auto places = static_cast<std::size_t>(
+      drops ? backends::buffer_places(max, table.unsettled() - table.waiting().size(), rows.size()) : max);
+  const std::size_t excess = max == 0 || total <= places ? 0 : total - places;
+  if (excess != 0 && !drops)
     throw StorageError(ErrorCode::full, "the buffer is full: it holds " + std::to_string(table.unsettled()) +
                                             " unsettled events and may hold " + std::to_string(max) +
                                             " (max_events); deliver, cancel or raise the limit");

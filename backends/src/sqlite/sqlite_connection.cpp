@@ -19,6 +19,7 @@
 
 #include "common/counters.hpp"
 #include "common/schema/schema.hpp"
+#include "sqlite/recovery/sqlite_damage.hpp"
 #include "sqlite/sqlite_errors.hpp"
 #include "sqlite/times/sqlite_time_forms.hpp"
 #include "waybill/backends/sqlite_syncs.hpp"
@@ -99,13 +100,14 @@ std::unique_ptr<SQLite::Database> open_database(const SqliteOptions& options) {
   }
 }
 
-/// Tells a definition that is damaged from one that only a newer SQLite can parse.
-bool has_garbled_definition(sqlite3* db) {
-  sqlite3_db_config(db, SQLITE_DBCONFIG_WRITABLE_SCHEMA, 1, nullptr);  // SQLite then skips what it can't parse.
-  Statements statements(driver_of(db));
-  for (const Query row(statements.get("SELECT name, sql FROM sqlite_schema")); row->next();)
-    if (is_garbled(row->text(0), row->text(1))) return true;
-  return false;
+/// SQLite calls a file corrupt if it can't load one of its definitions, which a newer SQLite may have written.
+void require_readable_definitions(sqlite3* db, const std::string& doing) {
+  if (sqlite3_exec(db, "SELECT 1 FROM sqlite_schema LIMIT 1", nullptr, nullptr, nullptr) != SQLITE_CORRUPT) return;
+  const std::string message = sqlite3_errmsg(db);
+  if (find_damage(db, Check::definitions)) throw_error(SQLITE_CORRUPT, doing, message);
+  throw StorageError(ErrorCode::schema, doing + ": " + message + " (SQLite " + sqlite3_libversion() +
+                                            " can't read this definition, which a newer one may have written; let "
+                                            "waybill use your application's SQLite, or rewrite the definition)");
 }
 
 void roll_back(Connection& connection) noexcept {
@@ -172,21 +174,25 @@ std::string new_file_pragmas(const SqliteOptions& options) {
          "PRAGMA auto_vacuum = incremental;\n";
 }
 
+bool has_exclusive_locking(Statements& statements) {
+  return first_text(statements.get("PRAGMA main.locking_mode")) == "exclusive";
+}
+
 // SQLite puts a file into WAL mode before it tries shared memory. If that fails, no program can open the file again.
 void require_wal_support(sqlite3* db, const std::string& doing) {
   const std::string path = sqlite3_db_filename(db, "main");
   Statements statements(driver_of(db));
-  // A connection that is alone on its file keeps the index of the WAL in its own memory.
-  if (path.empty() || first_text(statements.get("PRAGMA main.locking_mode")) == "exclusive") return;
+  if (path.empty() || has_exclusive_locking(statements)) return;
   sqlite3_exec(db, "PRAGMA schema_version", nullptr, nullptr, nullptr);  // In WAL mode, any read creates that index.
   if (!is_on_disk(path + "-shm")) require_shared_memory(path, doing);
 }
 
-// The change begins as a reader, and SQLite asks no busy handler for a reader that wants to write.
+// The change begins as a reader, and SQLite asks no busy handler for a reader that wants to write. Without `main`, the
+// pragma would change the connection's attached files too.
 void enter_wal_mode(sqlite3* db, Duration timeout, const std::string& doing) {
   require_wal_support(db, doing);
   const auto deadline = std::chrono::steady_clock::now() + timeout;
-  while (sqlite3_exec(db, "PRAGMA journal_mode = WAL", nullptr, nullptr, nullptr) != SQLITE_OK) {
+  while (sqlite3_exec(db, "PRAGMA main.journal_mode = WAL", nullptr, nullptr, nullptr) != SQLITE_OK) {
     if (sqlite3_errcode(db) != SQLITE_BUSY || std::chrono::steady_clock::now() >= deadline) throw_last_error(db, doing);
     std::this_thread::sleep_for(kNap);
   }
@@ -286,8 +292,7 @@ Connection::Connection(const SqliteOptions& options)
   try {
     set_pragmas();
   } catch (const StorageError& error) {
-    if (error.code() == ErrorCode::schema && has_garbled_definition(handle()))
-      throw_error(SQLITE_CORRUPT, "open '" + options.path + "'", "a definition is garbled");
+    if (error.code() == ErrorCode::corrupt) require_readable_definitions(handle(), "open '" + options.path + "'");
     throw;
   }
   add_time_functions(handle());
@@ -350,7 +355,7 @@ void Connection::set_pragmas() {
   const std::string doing = "open '" + options_.path + "'";
   if (options_.mode == OpenMode::create) {
     require_wal_support(handle(), doing);
-    run(new_file_pragmas(options_));
+    if (is_empty) run(new_file_pragmas(options_));
   }
   if (is_empty ? options_.mode == OpenMode::create : has_table(statements_, "waybill_schema"))
     enter_wal_mode(handle(), options_.busy_timeout, doing);

@@ -36,6 +36,8 @@ using BareHandle = std::unique_ptr<sqlite3, decltype(&sqlite3_close)>;
 /// What a file is given before its first table; later only VACUUM changes it.
 [[nodiscard]] std::string new_file_pragmas(const SqliteOptions& options);
 
+/// Returns whether the connection is alone on its file. It may then keep the index of the WAL in its own memory.
+[[nodiscard]] bool has_exclusive_locking(Statements& statements);
 /// Throws StorageError unless the file is in WAL mode, or its file system has the shared memory that WAL mode needs.
 void require_wal_support(sqlite3* db, const std::string& doing);
 /// Puts the file into WAL mode. Throws StorageError, `busy` when the lock was not to be had in time.
@@ -89,7 +91,7 @@ class WriterQueue {
   /// The most there have been at a time: SQLite keeps the descriptor of a closed connection while others are open.
   [[nodiscard]] int descriptors();
 
-  std::atomic<bool> is_verified{false};           ///< The whole file was read, and found sound.
+  std::atomic<bool> is_verified{false};           ///< Waybill's tables were read, and found sound.
   std::atomic<const void*> last_writer{nullptr};  ///< The connection that last began a write transaction.
 
   // For the one whose turn it is:

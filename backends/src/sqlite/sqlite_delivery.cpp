@@ -237,6 +237,7 @@ std::vector<SettleStatus> all_fitting(Store& store, std::span<const Item> items,
 }  // namespace
 
 std::vector<AppendResult> append_events(Store& store, backends::Batch batch) {
+  store.follow_rules();
   const SqliteOptions& options = store.options();
   const bool bounded =
       options.max_bytes != 0 && store.guarded("append", [&] { return store.table().traits().bounded; });

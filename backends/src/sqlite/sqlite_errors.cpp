@@ -2,10 +2,7 @@
 
 #include <sqlite3.h>
 
-#include <algorithm>
 #include <array>
-
-#include "waybill/limits.hpp"
 
 namespace waybill::sqlite {
 namespace {
@@ -50,51 +47,10 @@ constexpr std::array<Row, 24> kRows{{
      "the tables are not what waybill expects; run `waybill init`, then `waybill doctor`"},
 }};
 
-// SQLite calls a file corrupt if it can't parse one of its definitions. That proves damage only for Waybill's own.
-bool is_of_a_newer_definition(const std::string& message) {
-  constexpr std::string_view kStart = "malformed database schema (";
-  return message.starts_with(kStart) && is_unknown_syntax(message) && !is_waybills(message.substr(kStart.size()));
-}
-
-/// The database is empty, so an index or a trigger lacks its table. That is no fault of its text.
-bool can_parse(std::string_view sql) {
-  sqlite3* empty = nullptr;
-  sqlite3_open(":memory:", &empty);
-  sqlite3_stmt* statement = nullptr;
-  const bool parses =
-      sqlite3_prepare_v2(empty, sql.data(), static_cast<int>(sql.size()), &statement, nullptr) == SQLITE_OK ||
-      std::string_view(sqlite3_errmsg(empty)).starts_with("no such ");
-  sqlite3_finalize(statement);
-  sqlite3_close(empty);
-  return parses;
-}
-
 }  // namespace
-
-bool is_unknown_syntax(std::string_view message) {
-  constexpr std::array kSigns{"syntax error", "unrecognized token", "unknown table option", "unknown datatype"};
-  return std::any_of(kSigns.begin(), kSigns.end(),
-                     [&](const char* sign) { return message.find(sign) != std::string_view::npos; });
-}
-
-bool is_waybills(std::string_view name) {
-  constexpr std::array kStarts{"biz_outbox_", "biz_message_", "biz_event_", "waybill_", "idx_outbox_", "uk_event_"};
-  return std::any_of(kStarts.begin(), kStarts.end(), [&](const char* start) { return name.starts_with(start); });
-}
-
-// An application may write Latin-1 or a control character into a name, a comment or a default. Waybill never does.
-bool is_garbled(std::string_view name, std::string_view sql) {
-  const auto is_control = [](unsigned char c) { return c < '\t' || (c > '\r' && c < ' '); };
-  if (utf8_length(sql) && std::none_of(sql.begin(), sql.end(), is_control)) return false;
-  return is_waybills(name) || sql.find('\0') != std::string_view::npos || !can_parse(sql);
-}
 
 void throw_error(int extended_code, const std::string& doing, const std::string& message) {
   const std::string text = doing + ": " + message;
-  if ((extended_code & 0xff) == SQLITE_CORRUPT && is_of_a_newer_definition(message))
-    throw StorageError(ErrorCode::schema, text + " (SQLite " + sqlite3_libversion() +
-                                              " can't read this definition, which a newer one may have written; let "
-                                              "waybill use your application's SQLite, or rewrite the definition)");
   for (const Row& row : kRows)
     if (row.code == extended_code || row.code == (extended_code & 0xff))
       throw StorageError(row.meaning, text + " (" + row.advice + ")");

@@ -2,6 +2,9 @@
 
 #include <sqlite3.h>
 
+#include <map>
+#include <mutex>
+
 #include "common/requests.hpp"
 #include "common/schema/schema.hpp"
 #include "sqlite/recovery/sqlite_mark.hpp"
@@ -49,27 +52,132 @@ void apply_limit_rules(const StoreRules& rules, const std::string& path, SqliteO
   copy_limits(sqlite::with_values(options, asked.values_by(rules)), outbox);
 }
 
-void delete_busy_handler(void* handler) { delete static_cast<sqlite::BusyHandler*>(handler); }
+/// What configure() gives a connection. It lives as long as that does.
+struct Configuration {
+  sqlite::BusyHandler busy{Duration{0}};
+  sqlite::CheckpointLimits checkpoints{};
+};
+
+/// Thread-safe, though each entry is confined to its connection's thread. A connection's client data would be the
+/// place, but SQLite has that only since 3.44.
+class Configurations {
+ public:
+  static Configuration* find(sqlite3* connection) {
+    const std::lock_guard lock(instance().mutex_);
+    const auto found = instance().all_.find(connection);
+    return found == instance().all_.end() ? nullptr : &found->second;
+  }
+
+  // The function is never called. It is there for its destructor, which SQLite calls when the connection closes.
+  static Configuration& of(sqlite3* connection) {
+    if (Configuration* known = find(connection)) return *known;
+    const auto nothing = [](sqlite3_context* context, int, sqlite3_value**) { sqlite3_result_null(context); };
+    if (sqlite3_create_function_v2(connection, "waybill_busy_handler", 0, SQLITE_UTF8 | SQLITE_DIRECTONLY, connection,
+                                   nothing, nullptr, nullptr, &forget) != SQLITE_OK)
+      sqlite::throw_last_error(connection, "configure");
+    const std::lock_guard lock(instance().mutex_);
+    return instance().all_[connection];
+  }
+
+ private:
+  static Configurations& instance() {
+    static auto& one = *new Configurations;
+    return one;
+  }
+  static void forget(void* connection) {
+    const std::lock_guard lock(instance().mutex_);
+    instance().all_.erase(static_cast<sqlite3*>(connection));
+  }
+
+  std::mutex mutex_;
+  std::map<sqlite3*, Configuration> all_;
+};
+
+/// Undoes an append that fails halfway, and nothing else of the caller's transaction.
+class AppendSavepoint {
+ public:
+  /// SQLite allows none while one of the caller's statements is writing, as in a loop over the rows of a RETURNING.
+  explicit AppendSavepoint(sqlite3* db) : db_(db), is_open_(run("SAVEPOINT waybill_append")) {}
+  ~AppendSavepoint() {
+    if (is_open_) run("ROLLBACK TO waybill_append; RELEASE waybill_append");
+  }
+  AppendSavepoint(const AppendSavepoint&) = delete;
+  AppendSavepoint& operator=(const AppendSavepoint&) = delete;
+
+  [[nodiscard]] bool is_open() const noexcept { return is_open_; }
+  void release() {
+    if (std::exchange(is_open_, false)) run("RELEASE waybill_append");
+  }
+
+ private:
+  bool run(const char* sql) { return sqlite3_exec(db_, sql, nullptr, nullptr, nullptr) == SQLITE_OK; }
+
+  sqlite3* db_;
+  bool is_open_;
+};
 
 }  // namespace
 
 struct SqliteOutbox::Impl {
   sqlite3* connection;
   sqlite::Statements statements;
-  Options options;
+  Options asked;
+  Options options{};  ///< What the store's rules make of `asked`.
+  std::optional<std::string> rules_note{};
   std::unique_ptr<const sqlite::DropOrder> drop_order{};
+
+  [[nodiscard]] bool is_bounded() const { return options.max_events != 0 || options.max_bytes != 0; }
+
+  void follow_rules() {
+    const std::string note = statements.note(notes::kRules).value_or("");
+    if (note == rules_note) return;
+    Options ruled = asked;
+    apply_limit_rules(StoreRules::from_note(note), sqlite3_db_filename(connection, "main"), ruled);
+    drop_order = sqlite::DropOrder::of(ruled);
+    options = std::move(ruled);
+    if (rules_note) statements = sqlite::Statements(sqlite::driver_of(connection));  // They hold the former order.
+    rules_note = note;
+  }
+
+  std::vector<AppendResult> insert(backends::Batch& batch) {
+    const sqlite::Bounds bounds{options.max_events, options.max_bytes, options.on_full, drop_order.get(), connection};
+    std::optional<std::uint64_t> held;  // The caller may have changed any event, or rolled back, since the last append.
+    return sqlite::insert_events(statements, batch, bounds, options.clock->now(), sqlite::ConnectionOwner::caller,
+                                 held);
+  }
+
+  std::vector<AppendResult> insert_all_or_none(backends::Batch& batch) {
+    AppendSavepoint savepoint(connection);
+    try {
+      std::vector<AppendResult> results = insert(batch);
+      savepoint.release();
+      return results;
+    } catch (const sqlite::BufferFull&) {
+      if (savepoint.is_open()) throw;
+      throw StorageError(ErrorCode::full,
+                         "the buffer is full; roll the transaction back, because the append can't be undone by itself "
+                         "while another of your statements is writing");
+    }
+  }
+
+  /// As for a store's own connections, a checkpoint is due at half of the WAL's share.
+  void limit_wal() const {
+    Configuration* configuration = Configurations::find(connection);
+    if (configuration == nullptr) return;
+    const std::uint64_t usual = sqlite::kUsualLongWal;
+    configuration->checkpoints.wal_bytes = static_cast<std::int64_t>(
+        options.max_bytes == 0 ? usual : std::min(usual, sqlite::wal_share(options.max_bytes) / 2));
+  }
 };
 
 SqliteOutbox::SqliteOutbox(sqlite3* connection, Options options)
     : impl_(std::make_unique<Impl>(
           Impl{connection, sqlite::Statements(sqlite::driver_of(connection)), std::move(options)})) {
-  impl_->options.clock = clock_or_system(std::move(impl_->options.clock));
+  impl_->asked.clock = clock_or_system(std::move(impl_->asked.clock));
   reporting_damage(connection, [&] {
     require_current(impl_->statements, "this database");
-    apply_limit_rules(StoreRules::from_note(impl_->statements.note(notes::kRules).value_or("")),
-                      sqlite3_db_filename(connection, "main"), impl_->options);
+    impl_->follow_rules();
   });
-  impl_->drop_order = sqlite::DropOrder::of(impl_->options);
 }
 
 SqliteOutbox::~SqliteOutbox() = default;
@@ -79,35 +187,33 @@ SqliteOutbox& SqliteOutbox::operator=(SqliteOutbox&&) noexcept = default;
 AppendResult SqliteOutbox::append(const NewEvent& event) { return append(std::span(&event, 1)).front(); }
 
 std::vector<AppendResult> SqliteOutbox::append(std::span<const NewEvent> events) {
-  const Options& options = impl_->options;
   require_transaction(impl_->connection, "append");
   std::vector<NewEvent> copies;
-  backends::Batch batch{backends::prepared(events, options.limits, options.next_id, copies)};
-  const sqlite::Bounds bounds{options.max_events, options.max_bytes, options.on_full, impl_->drop_order.get()};
-  std::optional<std::uint64_t> held;  // The caller may have changed any event, or rolled back, since the last append.
+  backends::Batch batch{backends::prepared(events, impl_->asked.limits, impl_->asked.next_id, copies)};
   return reporting_damage(impl_->connection, [&] {
-    return sqlite::insert_events(impl_->statements, batch, bounds, options.clock->now(),
-                                 sqlite::ConnectionOwner::caller, held);
+    if (impl_->is_bounded()) {
+      impl_->follow_rules();
+      impl_->limit_wal();
+    }
+    // SQLite undoes a single statement by itself.
+    return impl_->is_bounded() || events.size() > 1 ? impl_->insert_all_or_none(batch) : impl_->insert(batch);
   });
 }
 
 void SqliteOutbox::configure(sqlite3* connection, Duration busy_timeout) {
-  // The handler must live as long as the connection: the connection's client data would be the place, but SQLite has
-  // that only since 3.44. A function with a destructor, called when the connection closes, serves as well.
-  auto handler = std::make_unique<sqlite::BusyHandler>(busy_timeout);
-  sqlite::BusyHandler* raw = handler.release();
-  const auto nothing = [](sqlite3_context* context, int, sqlite3_value**) { sqlite3_result_null(context); };
-  if (sqlite3_create_function_v2(connection, "waybill_busy_handler", 0, SQLITE_UTF8 | SQLITE_DIRECTONLY, raw, nothing,
-                                 nullptr, nullptr, &delete_busy_handler) != SQLITE_OK)
-    sqlite::throw_last_error(connection, "configure");
-  raw->install(connection);
+  Configuration& configuration = Configurations::of(connection);
+  configuration.busy.set_timeout(busy_timeout);
+  configuration.busy.install(connection);
   sqlite::enter_wal_mode(connection, busy_timeout, "configure");
   sqlite::Statements statements(sqlite::driver_of(connection));
   statements.driver().execute("PRAGMA synchronous = FULL", "configure");
   // A connection that is alone on its file may checkpoint as SQLite does.
-  if (first_text(statements.get("PRAGMA main.locking_mode")) == "exclusive") return;
-  sqlite3_wal_autocheckpoint(connection, 0);
-  sqlite::checkpoint_after_commits(connection, statements.integer("PRAGMA main.page_size"));
+  if (sqlite::has_exclusive_locking(statements)) return;
+  // The pragma answers 0 once the hook is ours.
+  if (const std::int64_t frames = statements.integer("PRAGMA wal_autocheckpoint"); frames != 0)
+    configuration.checkpoints.attached_frames = static_cast<int>(frames);
+  configuration.checkpoints.page_size = statements.integer("PRAGMA main.page_size");
+  sqlite::checkpoint_after_commits(connection, configuration.checkpoints);
 }
 
 struct SqliteInbox::Impl {

@@ -1,10 +1,5 @@
 #include "sqlite/sqlite_rules.hpp"
 
-#include <fcntl.h>
-#include <unistd.h>
-
-#include <cstdio>
-
 #include "sqlite/recovery/sqlite_mark.hpp"
 #include "sqlite/sqlite_connection.hpp"
 #include "waybill/detail/rule_values.hpp"
@@ -30,15 +25,6 @@ RuleValues rule_values_of(const SqliteOptions& options) {
 
 std::string suffix_of_copy(const SqliteOptions& options) {
   return options.table ? "-rules-" + options.table->table : "-rules";
-}
-
-std::string text_of_copy(const std::string& path) {
-  constexpr std::size_t kLongest = 32U << 10U;
-  const backends::FileDescriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
-  std::string text(file.is_open() ? kLongest : 0, '\0');
-  if (file.is_open())
-    text.resize(static_cast<std::size_t>(std::max<ssize_t>(::read(file.get(), text.data(), kLongest), 0)));
-  return text;
 }
 
 }  // namespace
@@ -72,24 +58,12 @@ SqliteOptions with_values(SqliteOptions options, const RuleValues& values) {
 
 StoreRules read_copy_of_rules(const SqliteOptions& options) {
   const std::string path = real_path_of(options.path);
-  return is_on_disk(path) ? StoreRules::from_note(text_of_copy(path + suffix_of_copy(options))) : StoreRules{};
+  return is_on_disk(path) ? StoreRules::from_note(text_of_file(path + suffix_of_copy(options))) : StoreRules{};
 }
 
 void keep_copy_of_rules(const SqliteOptions& options, const StoreRules& rules) {
-  const std::string store = real_path_of(options.path);
-  const std::string path = store + suffix_of_copy(options);
-  const std::string text = rules.find("recover") != nullptr ? rules.to_note() : "";
-  if (text_of_copy(path) == text) return;
-  if (text.empty()) {
-    ::unlink(path.c_str());
-    return;
-  }
-  // A power cut or another writer must not leave half a copy.
-  const std::string draft = suffix_of_copy(options) + "." + std::to_string(::gettid());
-  const backends::FileDescriptor file(open_beside(store, draft.c_str()));
-  const bool is_written = file.is_open() && ::ftruncate(file.get(), 0) == 0 &&
-                          ::write(file.get(), text.data(), text.size()) == std::ssize(text) && ::fsync(file.get()) == 0;
-  if (!is_written || std::rename((store + draft).c_str(), path.c_str()) != 0) ::unlink((store + draft).c_str());
+  replace_beside(real_path_of(options.path), suffix_of_copy(options),
+                 rules.find("recover") != nullptr ? rules.to_note() : "");
 }
 
 }  // namespace waybill::sqlite

@@ -8,6 +8,7 @@
 
 #include "common/schema/init_run.hpp"
 #include "common/schema/table_maker.hpp"
+#include "sqlite/sqlite_own_tables.hpp"
 #include "sqlite/sqlite_shape.hpp"
 #include "waybill/backends/schema_tools.hpp"
 #include "waybill_sql_sqlite.hpp"
@@ -59,6 +60,7 @@ void run_migrations(Statements& statements, std::size_t found) {
   // A dump of the schema alone has the tables, but no record of them. What it lacks is created as missing.
   const bool are_made = found == 0 && has_table(statements, backends::kOutboxName);
   const bool has_their_jobs = is_applications(statements, shape_rules(), backends::kJobsName);
+  const TableNames theirs = found == 0 && !are_made ? applications_tables(statements) : TableNames{};
   statements.driver().execute(std::string(texts::create_version_table), "migrate");
   for (std::size_t done = found; done < texts::kSchema.size(); ++done) {
     const auto& step = texts::kSchema[done];
@@ -67,6 +69,7 @@ void run_migrations(Statements& statements, std::size_t found) {
       statements.driver().execute(with_inbox_default(step.text), "migrate " + std::string(step.name));
     statements.get(texts::record_migration).add(done + 1, step.name).add_now().run();
   }
+  record_applications_tables(statements, theirs);
 }
 
 void migrate(backends::InitRun& run, const SqliteOptions& options) {

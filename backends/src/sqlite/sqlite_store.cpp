@@ -18,9 +18,13 @@
 namespace waybill::sqlite {
 namespace {
 
-SqliteOptions completed(SqliteOptions options) {
+SqliteOptions with_clock_and_boot(SqliteOptions options) {
   if (options.clock == nullptr) options.clock = std::make_shared<const SystemClock>();
   if (options.boot_id.empty()) options.boot_id = kernel_boot_id();
+  return options;
+}
+
+SqliteOptions completed(SqliteOptions options) {
   // A checkpoint is due at half of the WAL's share, so that one more transaction still fits.
   if (options.max_bytes != 0)
     options.checkpoint_pages = static_cast<std::uint32_t>(
@@ -113,14 +117,13 @@ Store::Session::Session(const SqliteOptions& options)
       table(open_table(connection, options)),
       scanner(table->rows()) {}
 
-Store::Store(const SqliteOptions& options) : options_(completed(options)) {
+Store::Store(const SqliteOptions& options) : asked_(with_clock_and_boot(options)), options_(completed(asked_)) {
   const backends::OptionRules asked = option_rules(options);
   const StoreRules copy = read_copy_of_rules(options);
-  RuleValues values = asked.values_by(asked.after_opening(copy, traits(), now()));
+  values_ = asked.values_by(asked.after_opening(copy, traits(), now()));
   const auto open_with_values = [&] {
     const backends::WorkLevel level(depth_);
-    session_.reset();
-    options_ = completed(with_values(options, values));
+    apply_values();
     open(options_.verify || (options_.salvage && options_.mode == OpenMode::create));
   };
   open_with_values();
@@ -131,9 +134,26 @@ Store::Store(const SqliteOptions& options) : options_(completed(options)) {
   if (const std::optional<StoreRules> rules = asked.read(*this, traits(), [&] { return now(); })) {
     asked.log_differences(*rules);
     if (writes) keep_copy_of_rules(options, *rules);
-    if (const RuleValues ruled = asked.values_by(*rules); std::exchange(values, ruled) != ruled) open_with_values();
+    if (const RuleValues ruled = asked.values_by(*rules); std::exchange(values_, ruled) != ruled) open_with_values();
   }
   if (writes) run_recovering([&] { table().check_at_start(options_.log); });
+}
+
+void Store::apply_values() {
+  session_.reset();
+  broken_ = true;
+  options_ = completed(with_values(asked_, values_));
+}
+
+void Store::follow_rules() {
+  if ((options_.max_events == 0 && options_.max_bytes == 0) || depth_ != 0) return;
+  std::optional<std::string> note = guarded("note", [&] { return rows().note(note_name(table(), notes::kRules)); });
+  if (note == rules_note_) return;
+  rules_note_ = std::move(note);
+  const RuleValues ruled = option_rules(asked_).values_by(StoreRules::from_note(rules_note_.value_or("")));
+  if (std::exchange(values_, ruled) == ruled) return;
+  apply_values();
+  guarded("open", [] {});
 }
 
 bool Store::recovers() const noexcept {
@@ -163,6 +183,8 @@ bool Store::open_once(bool damage_seen) {
     recovery = recover_if_damaged(options_, doubt, [&] { create_tables(options_); });
     if (doubt == Doubt::damage) clear_suspected_damage(path);
   }
+  // Without a salvage, nobody would ever take the record back.
+  if (!options_.salvage && options_.mode == OpenMode::create) set_known_damage(path, {});
   if (!recovery.fresh && options_.mode == OpenMode::create) create_tables(options_);
   session_ = std::make_unique<Session>(options_);
   table_name_ = table().traits().name;
@@ -236,12 +258,12 @@ void Store::run_read(const char* doing, const Task& task) {
   });
 }
 
-// SQLite reads some damage as part of an event, so a process looks at the whole file before it can hand one on. A
+// SQLite reads some damage as part of an event, so a process reads all events before it can hand one on. A
 // program that only appends, perhaps once for each reading, is spared that.
 void Store::verify_once() {
   if (!options_.salvage || !recovers() || depth_ > 1 || writers_->is_verified) return;
-  if (const std::string damage = find_damage(connection(), Check::quick); !damage.empty())
-    throw StorageError(ErrorCode::corrupt, "the file is damaged: " + damage);
+  if (const std::optional<Damage> damage = find_damage(connection().handle(), Check::routine))
+    throw StorageError(ErrorCode::corrupt, "the file is damaged: " + damage->words);
   writers_->is_verified = true;
 }
 

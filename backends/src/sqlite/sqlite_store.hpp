@@ -8,6 +8,7 @@
 #include "sqlite/sqlite_claim.hpp"
 #include "sqlite/sqlite_connection.hpp"
 #include "sqlite/sqlite_wakeup.hpp"
+#include "waybill/rules.hpp"
 
 namespace waybill::sqlite {
 
@@ -54,6 +55,10 @@ class Store final : public backends::OpenStore {
   explicit Store(const SqliteOptions& options);
 
   [[nodiscard]] const SqliteOptions& options() const noexcept { return options_; }
+  /// Returns the options before the store's rules were applied to them.
+  [[nodiscard]] const SqliteOptions& asked_options() const noexcept { return asked_; }
+  /// Applies the rules of now if the store has limits, by which it may delete events. Call it outside of other work.
+  void follow_rules();
   [[nodiscard]] StoreTraits traits() const;
   [[nodiscard]] Session& session() { return *session_; }
   [[nodiscard]] Connection& connection() { return session_->connection; }
@@ -93,12 +98,17 @@ class Store final : public backends::OpenStore {
   /// Both return true if a fresh store has replaced a damaged one.
   bool open(bool damage_seen);
   bool open_once(bool damage_seen);
+  /// Closes the file, so that the next work opens it with `values_`.
+  void apply_values();
   [[nodiscard]] bool recovers() const noexcept;
   void verify_once();
   void run_recovering(const Task& task);
   void require_in_place();
   void transact_once(Purpose purpose, bool draw, const Task& work);
 
+  SqliteOptions asked_;
+  RuleValues values_;                      ///< What the rules make of those options.
+  std::optional<std::string> rules_note_;  ///< As follow_rules() last read it.
   SqliteOptions options_;
   std::unique_ptr<Session> session_;
   std::string table_name_;  ///< The name that the table's notes are kept under. It outlasts a failed reopening.

@@ -9,6 +9,7 @@
 #include "common/raw_value.hpp"
 #include "sqlite/sqlite_errors.hpp"
 #include "sqlite/sqlite_operations.hpp"
+#include "sqlite/sqlite_own_tables.hpp"
 #include "sqlite/sqlite_shape.hpp"
 #include "sqlite/sqlite_writer.hpp"
 #include "waybill/detail/notes.hpp"
@@ -56,8 +57,8 @@ void add_byte_functions(sqlite3* db) {
       throw_last_error(db, "open");
 }
 
-Bounds bounds_of(const SqliteOptions& options, const DropOrder* order = nullptr) {
-  return {options.max_events, options.max_bytes, options.on_full, order};
+Bounds bounds_of(const SqliteOptions& options, const Connection& connection, const DropOrder* order = nullptr) {
+  return {options.max_events, options.max_bytes, options.on_full, order, connection.handle()};
 }
 
 /// Salvage is about the whole file, so `file` must be the statements of no adopted table.
@@ -74,7 +75,10 @@ std::vector<Finding> with_disk_finding(std::vector<Finding> findings, const Conn
     findings.push_back({Finding::Level::error, "read-only",
                         "the file system is read-only, so no event can be written or delivered",
                         "look for errors of the disk in the kernel's log, check the file system, and mount it again"});
-  if (is_damage_suspected(connection.real_path()))
+  if (const std::string damage = known_damage(connection.real_path()); !damage.empty())
+    findings.push_back({Finding::Level::error, "damage", damage,
+                        "repair the table or make room, as that says, or restore a copy; then run `waybill init`"});
+  else if (is_damage_suspected(connection.real_path()))
     findings.push_back({Finding::Level::error, "damage", "an append of the application has found the file damaged",
                         "restore a copy, or run `waybill init` with recover=salvage in the store's URL"});
   return findings;
@@ -90,8 +94,9 @@ class Own final : public backends::OwnTable {
 
   std::vector<AppendResult> append(backends::Batch& batch) override {
     if (held_ && held_at_ != changes()) held_.reset();
-    std::vector<AppendResult> results = insert_events(rows(), batch, bounds_of(options_, drop_order_.get()),
-                                                      options_.clock->now(), ConnectionOwner::store, held_);
+    std::vector<AppendResult> results =
+        insert_events(rows(), batch, bounds_of(options_, connection_, drop_order_.get()), options_.clock->now(),
+                      ConnectionOwner::store, held_);
     if (held_) held_at_ = changes();
     return results;
   }
@@ -133,7 +138,7 @@ class Adopted final : public backends::AdoptedStore {
 
   std::vector<AppendResult> append(backends::Batch& batch) override {
     std::optional<std::uint64_t> held;
-    return within_bounds(upkeep(), batch, traits().bounded ? bounds_of(options_) : Bounds{}, held,
+    return within_bounds(upkeep(), batch, traits().bounded ? bounds_of(options_, connection_) : Bounds{}, held,
                          [&](std::span<const NewEvent> /*all*/) { return AdoptedStore::append(batch); });
   }
   void add_own_counters(Stats& stats) override { stats.salvages = salvages_of(connection_.statements()); }
@@ -158,7 +163,16 @@ class Adopted final : public backends::AdoptedStore {
 std::unique_ptr<backends::Table> open_table(Connection& connection, const SqliteOptions& options) {
   add_byte_functions(connection.handle());
   if (!options.table) return std::make_unique<Own>(connection, options);
-  return std::make_unique<Adopted>(connection, *options.table, options);
+  // The CHECK constraints of the application's table hold for Waybill too, unless they need one of its functions.
+  const auto open_checking = [&](bool checks) -> std::unique_ptr<backends::Table> {
+    connection.statements().driver().execute(
+        checks ? "PRAGMA ignore_check_constraints = 0" : "PRAGMA ignore_check_constraints = 1", "open");
+    return std::make_unique<Adopted>(connection, *options.table, options);
+  };
+  if (options.mode != OpenMode::read_only &&
+      !own_tables(connection.statements().driver()).contains(options.table->table))
+    if (auto table = backends::tolerating({ErrorCode::schema}, [&] { return open_checking(true); })) return table;
+  return open_checking(false);
 }
 
 }  // namespace waybill::sqlite

@@ -122,7 +122,9 @@ Ids still_finished(backends::Table& events, EventTable table, Timestamp before, 
   return table == EventTable::main ? still_unowed(events, finished) : finished;
 }
 
+// It moves the last pages of the file, whoever owns them, and fails at a broken one.
 void vacuum_some(Store& store, std::int64_t most = INT64_MAX) {
+  if (!known_damage(store.connection().real_path()).empty()) return;
   most = std::min(most, kBytesReturned / store.rows().integer("PRAGMA page_size"));
   const std::int64_t pages = std::clamp<std::int64_t>(store.reserve().spare_pages(), 1, most);
   store.rows().driver().execute("PRAGMA incremental_vacuum(" + std::to_string(pages) + ")", "return space");

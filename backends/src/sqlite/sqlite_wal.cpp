@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 #include <fstream>
+#include <utility>
 
 #include "waybill/error.hpp"
 
@@ -22,10 +23,14 @@ const volatile std::uint32_t* index_block(sqlite3_file* database, int number) {
 
 // Before 3.51.3 SQLite may lose a commit that is made during a checkpoint. Its own modes that take the write lock go on
 // without it when it is busy. If that happens here, the next commit tries again.
-int checkpoint_if_long(void* size, sqlite3* db, const char* name, int frames) noexcept {
-  constexpr std::int64_t kLongWal = 1000 * 4096;
-  const std::int64_t end = wal_frame_offset(frames, reinterpret_cast<std::intptr_t>(size));
-  if (end < kLongWal || sqlite3_stricmp(name, "main") != 0) return SQLITE_OK;
+int checkpoint_if_long(void* given, sqlite3* db, const char* name, int frames) noexcept {
+  const auto& limits = *static_cast<const CheckpointLimits*>(given);
+  if (sqlite3_stricmp(name, "main") != 0) {
+    if (limits.attached_frames > 0 && frames >= limits.attached_frames) sqlite3_wal_checkpoint(db, name);
+    return SQLITE_OK;
+  }
+  const std::int64_t end = wal_frame_offset(frames, limits.page_size);
+  if (end < limits.wal_bytes) return SQLITE_OK;
   sqlite3_file* file = open_file_of(db, SQLITE_FCNTL_FILE_POINTER);
   if (file->pMethods->xShmLock(file, kWalWriteLock, 1, SQLITE_SHM_LOCK | SQLITE_SHM_EXCLUSIVE) != SQLITE_OK)
     return SQLITE_OK;
@@ -65,12 +70,17 @@ WalIndex wal_index_of(sqlite3_file* database) {
   return {.is_known = true, .commits = words[2], .frames = words[4], .pages = words[5], .moved = words[24]};
 }
 
-std::vector<std::uint32_t> pages_of_frames(sqlite3_file* database) {
+WalIndex steady_wal_index_of(sqlite3_file* database) {
+  for (WalIndex index = wal_index_of(database);;)
+    if (const WalIndex again = wal_index_of(database); std::exchange(index, again) == again) return index;
+}
+
+std::vector<std::uint32_t> pages_of_frames(sqlite3_file* database, std::uint32_t first, std::uint32_t end) {
   constexpr std::uint32_t kHeaderWords = 34;
   constexpr std::uint32_t kEntries = 4096;  // A block begins with so many, less the header in the first one.
   std::vector<std::uint32_t> pages;
   const volatile std::uint32_t* block = nullptr;
-  for (std::uint32_t at = kHeaderWords, end = at + wal_index_of(database).frames; at < end; ++at) {
+  for (std::uint32_t at = kHeaderWords + first; at < kHeaderWords + end; ++at) {
     if (block == nullptr || at % kEntries == 0) block = index_block(database, static_cast<int>(at / kEntries));
     if (block == nullptr) throw StorageError(ErrorCode::unavailable, "the index of the WAL can't be read");
     pages.push_back(std::uint32_t{block[at % kEntries]});
@@ -90,10 +100,8 @@ void write_wal_again(sqlite3* db, std::int64_t end) {
   }
 }
 
-void checkpoint_after_commits(sqlite3* db, std::int64_t page_size) {
-  // The size travels in place of a pointer, so that nothing has to live as long as the connection.
-  // NOLINTNEXTLINE(performance-no-int-to-ptr)
-  sqlite3_wal_hook(db, &checkpoint_if_long, reinterpret_cast<void*>(static_cast<std::intptr_t>(page_size)));
+void checkpoint_after_commits(sqlite3* db, CheckpointLimits& limits) {
+  sqlite3_wal_hook(db, &checkpoint_if_long, &limits);
 }
 
 }  // namespace waybill::sqlite

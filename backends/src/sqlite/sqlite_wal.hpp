@@ -32,16 +32,29 @@ struct WalIndex {
   std::uint32_t frames{0};   ///< The frames up to the last commit.
   std::uint32_t pages{0};    ///< The size of the database after that commit.
   std::uint32_t moved{0};    ///< So many of the frames are in the database file too.
+  bool operator==(const WalIndex&) const = default;
 };
 /// Call it on a database in WAL mode. Without the write lock, its figures may be of different moments.
 [[nodiscard]] WalIndex wal_index_of(sqlite3_file* database);
-/// Returns the page of each committed frame, as the index has it. Call it with the write lock.
-[[nodiscard]] std::vector<std::uint32_t> pages_of_frames(sqlite3_file* database);
+/// Returns figures of one moment, also while others commit.
+[[nodiscard]] WalIndex steady_wal_index_of(sqlite3_file* database);
+/// Returns the page of each frame from `first` up to, but without, `end`, as the index has it.
+[[nodiscard]] std::vector<std::uint32_t> pages_of_frames(sqlite3_file* database, std::uint32_t first,
+                                                         std::uint32_t end);
 
 /// After a failed sync Linux takes the pages for written. The next sync would succeed without them, and a power cut
 /// behind it would leave a WAL older than the file: damage. Written again, they are synced with the others.
 void write_wal_again(sqlite3* db, std::int64_t end);
-/// Makes an application's connection checkpoint after its commits as SQLite would, but under the write lock.
-void checkpoint_after_commits(sqlite3* db, std::int64_t page_size);
+
+inline constexpr std::int64_t kUsualLongWal = std::int64_t{1000} * 4096;
+/// When an application's connection runs its checkpoints.
+struct CheckpointLimits {
+  std::int64_t page_size{0};
+  std::int64_t wal_bytes{kUsualLongWal};
+  int attached_frames{0};  ///< The connection's own wal_autocheckpoint, which goes on holding for its attached files.
+};
+/// Makes an application's connection checkpoint after its commits as SQLite would, but its main file under the write
+/// lock. `limits` must live as long as the connection, and may be changed between commits.
+void checkpoint_after_commits(sqlite3* db, CheckpointLimits& limits);
 
 }  // namespace waybill::sqlite

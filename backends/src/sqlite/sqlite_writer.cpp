@@ -128,7 +128,14 @@ std::vector<AppendResult> within_bounds(Statements& statements, backends::Batch&
     buffer.note_inserted(results);
     return results;
   };
-  const auto make_room = [&](std::span<const NewEvent> events) { return buffer.make_room(events, bytes_of(events)); };
+  const auto is_stored = [&](const NewEvent& event) {
+    return first_integer(statements.get(texts::has_number).add(event.event_no)) != 0;
+  };
+  // Nothing is deleted for events that turn out to be repetitions.
+  const auto make_room = [&](std::span<const NewEvent> events) {
+    return bounds.max_bytes == 0 || std::all_of(events.begin(), events.end(), is_stored) ||
+           buffer.make_room(events, bytes_of(events));
+  };
   std::vector<AppendResult> results;
   if (make_room(batch.events))
     results = insert_and_note(batch.events);

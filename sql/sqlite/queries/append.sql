@@ -31,6 +31,9 @@ SELECT EXISTS (SELECT 1 FROM sqlite_schema WHERE type = 'trigger' AND tbl_name =
 -- name: highest_event_id
 SELECT max(id) FROM biz_outbox_event
 
+-- name: has_number
+SELECT EXISTS (SELECT 1 FROM biz_outbox_event WHERE event_no = ?1)
+
 -- name: find_numbers
 -- ?1 event numbers as JSON.
 SELECT {columns} FROM (SELECT value AS wanted FROM json_each(?1))
@@ -75,7 +78,7 @@ CASE WHEN publish_status IN (2, 4) THEN 2 WHEN publish_status IN (0, 3) AND dele
 CREATE INDEX idx_outbox_drop ON biz_outbox_event ({stage}, {rank})
 
 -- name: drop_order_in_use
-SELECT sql FROM sqlite_schema WHERE name = 'idx_outbox_drop'
+SELECT sql FROM sqlite_schema WHERE name = 'idx_outbox_drop' AND tbl_name = 'biz_outbox_event'
 
 -- name: forget_drop_order
 DROP INDEX idx_outbox_drop
@@ -92,11 +95,24 @@ SELECT {rank} FROM (SELECT ?1 AS publish_channel, ?2 AS topic)
 -- ?1 prefix, without wildcards. The rest of each name, and the value.
 SELECT substr(name, length(?1) + 1), value FROM waybill_counter WHERE name GLOB ?1 || '*' ORDER BY name
 
+-- name: count_leased
+SELECT count(*) FROM biz_outbox_event INDEXED BY idx_outbox_lease WHERE publish_status = 1 AND deleted = 0
+
 -- name: count_unsettled
 SELECT
     (SELECT count(*) FROM biz_outbox_event INDEXED BY idx_outbox_new WHERE publish_status = 0 AND deleted = 0) +
     (SELECT count(*) FROM biz_outbox_event INDEXED BY idx_outbox_lease WHERE publish_status = 1 AND deleted = 0) +
     (SELECT count(*) FROM biz_outbox_event INDEXED BY idx_outbox_failed WHERE publish_status = 3 AND deleted = 0)
+
+-- name: has_other_tables
+-- ?1 Waybill's tables as JSON.
+SELECT EXISTS (SELECT 1 FROM sqlite_schema WHERE rootpage > 0 AND name NOT GLOB 'sqlite_*'
+               AND tbl_name NOT IN (SELECT value FROM json_each(?1)))
+
+-- name: bytes_of_tables
+-- ?1 tables as JSON. Their indexes count too.
+SELECT sum(pgsize) FROM sqlite_schema s CROSS JOIN dbstat d ON d.name = s.name AND d.aggregate = 1
+WHERE s.rootpage > 0 AND tbl_name IN (SELECT value FROM json_each(?1))
 
 -- name: room_to_deliver
 -- An estimate of the bytes that delivering the pending events takes, were they all like the newest: rows grow by their

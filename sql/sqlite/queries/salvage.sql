@@ -1,4 +1,25 @@
--- Rebuilding a damaged file. All but the last run on the draft.
+-- Rebuilding a damaged file. All but the last run on the draft, or on a database in memory.
+
+-- name: computes_values
+-- ?1 table, ?2 whether its definitions name a collation. Whether an INSERT computes a column or the key of an index,
+-- or may compare by a collation. The functions of an index's WHERE don't show here.
+SELECT EXISTS (SELECT 1 FROM pragma_table_xinfo(?1) WHERE hidden)
+    OR EXISTS (SELECT 1 FROM pragma_index_list(?1) list, pragma_index_xinfo(list.name) part
+               WHERE part.key AND (part.cid = -2 OR upper(part.coll) <> 'BINARY' OR (list.partial AND ?2)))
+
+-- name: constraint_indexes
+-- The primary key of a table WITHOUT ROWID is the table itself.
+SELECT count(*) - (SELECT count(*) > 0 FROM pragma_index_xinfo(?1)) FROM pragma_index_list(?1)
+
+-- name: redefine_root
+-- Gives the empty tree of table ?1 another definition.
+UPDATE sqlite_schema SET type = ?2, name = ?3, tbl_name = ?4, sql = nullif(?5, '') WHERE name = ?1
+
+-- name: root_of
+SELECT rootpage FROM sqlite_schema WHERE name = ?1 AND rootpage > 0
+
+-- name: definition_of
+SELECT sql FROM sqlite_schema WHERE name = ?1 AND type = 'table'
 
 -- name: salvage_trees
 -- Tables, then unique indexes, then the others: the name, its table, and whether it is an index of every row.
@@ -27,8 +48,10 @@ INSERT INTO sqlite_sequence (name, seq) SELECT ?1, ?2 WHERE NOT EXISTS (SELECT 1
 -- name: raise_sequence
 UPDATE sqlite_sequence SET seq = max(seq, ?2) WHERE name = ?1
 
--- name: add_virtual_table
-INSERT INTO sqlite_schema (type, name, tbl_name, rootpage, sql) VALUES ('table', ?1, ?1, 0, ?2)
+-- name: add_definition
+-- A view, a virtual table or a trigger. SQLite can't open a file with a trigger whose table is gone.
+INSERT INTO sqlite_schema (type, name, tbl_name, rootpage, sql) SELECT ?1, ?2, ?3, 0, ?4
+WHERE ?1 <> 'trigger' OR EXISTS (SELECT 1 FROM sqlite_schema WHERE name = ?3 COLLATE NOCASE AND type <> 'trigger')
 
 -- name: create_salvage_loss
 -- The rowids that salvages have lost. An id is NULL where it is not known, and `key` is an event's number, if known.
@@ -46,6 +69,11 @@ INSERT INTO waybill_salvage_loss VALUES (?1, ?2, ?3, ?4, nullif(?5, ''))
 -- name: forget_salvage_loss
 DELETE FROM waybill_salvage_loss WHERE salvage_time = ?1 AND table_name = ?2
 
+-- name: forget_old_salvages
+-- Keeps the rows of the last ?1.
+DELETE FROM waybill_salvage_loss
+WHERE salvage_time <= (SELECT DISTINCT salvage_time FROM waybill_salvage_loss ORDER BY 1 DESC LIMIT 1 OFFSET ?1)
+
 -- name: salvage_losses
 SELECT first_id, last_id FROM waybill_salvage_loss WHERE salvage_time = ?1 AND table_name = ?2 ORDER BY 1
 
@@ -58,5 +86,6 @@ SELECT max(?1, coalesce(max(salvage_time) + 1, ?1)) FROM waybill_salvage_loss
 
 -- name: zeroed_events
 -- The last overflow page of a row has no link that could be wrong, and ends with update_time. A NUL alone is no damage,
--- since programs in C may store a text's terminator.
+-- since programs in C may store a text's terminator. But the table takes no text that is not JSON.
 SELECT rowid FROM {table} WHERE update_time = 0 AND (instr(event_payload, char(0)) OR instr({headers}, char(0)))
+    AND NOT (json_valid(event_payload) AND json_valid(coalesce({headers}, '0')))

@@ -87,8 +87,8 @@ struct SqliteOptions {
 [[nodiscard]] std::string sqlite_schema_sql(const SqliteOptions& options);
 
 /// Appends within the caller's transaction: the outbox pattern. Bound to one open connection, thread-confined like it.
-/// Never begins, commits or rolls back. The tables must be there (`waybill init`). It keeps the limits that the store's
-/// rules have when it is made.
+/// Never begins, commits or rolls back that transaction. The tables must be there (`waybill init`). If the store has a
+/// limit when it is made, it follows the changes of the store's rules; a first limit is seen by the next SqliteOutbox.
 class SqliteOutbox {
  public:
   struct Options {
@@ -110,13 +110,16 @@ class SqliteOutbox {
   SqliteOutbox& operator=(SqliteOutbox&&) noexcept;
 
   /// Throws StorageError `invalid` when no transaction is open: an event without its data is what an outbox is to
-  /// prevent. Throws InvalidEvent, `full`, `busy` as IDeliveryStore::append; the caller then rolls back.
+  /// prevent. Throws InvalidEvent, `full`, `busy` as IDeliveryStore::append, and then leaves the outbox as it was. The
+  /// exception is a call made while another statement of the connection is writing: after that one has thrown, roll
+  /// back.
   [[nodiscard]] AppendResult append(const NewEvent& event);
   [[nodiscard]] std::vector<AppendResult> append(std::span<const NewEvent> events);
 
   /// What a connection that shares the file should have: our busy handler (short naps instead of SQLite's growing
   /// ones), synchronous=FULL, and checkpoints under the write lock in place of the automatic ones (SQLite before 3.51.3
   /// may lose commits when one connection commits while another checkpoints). They take the connection's WAL hook.
+  /// Attached files keep their settings and their automatic checkpoints.
   static void configure(sqlite3* connection, Duration busy_timeout = std::chrono::seconds{5});
 
  private:

@@ -7,6 +7,7 @@
 #include <filesystem>
 
 #include "common/backups.hpp"
+#include "sqlite/recovery/sqlite_damage.hpp"
 #include "sqlite/recovery/sqlite_losses.hpp"
 #include "sqlite/sqlite_errors.hpp"
 #include "waybill/detail/notes.hpp"
@@ -16,7 +17,7 @@ namespace {
 
 void require_apart(const std::string& store, const std::string& file) {
   std::error_code ignored;
-  for (const char* suffix : {"", "-wal", "-shm", "-journal", "-mark", "-reserve", "-rules"})
+  for (const char* suffix : {"", "-wal", "-shm", "-journal", "-mark", "-reserve", "-rules", "-damage", "-copies"})
     if (const std::string own = real_path_of(store) + suffix;
         own == real_path_of(file) || std::filesystem::equivalent(own, file, ignored))
       throw StorageError(ErrorCode::invalid, "'" + file + "' is a file of the store itself");
@@ -39,11 +40,10 @@ BackupFacts copy_store(SqliteOptions from, const std::string& to, const std::str
   const int code = sqlite3_backup_step(backup, -1);
   sqlite3_backup_finish(backup);
   if (code != SQLITE_DONE) throw_error(code, doing, sqlite3_errstr(code));
-  // Without a WAL the backup stays one file, whoever reads it. CHECK constraints are ignored, as in the store.
-  statements.driver().execute(
-      "SELECT count(*) FROM sqlite_schema; PRAGMA journal_mode = DELETE; PRAGMA ignore_check_constraints = 1", doing);
-  if (const auto found = first_text(statements.get("PRAGMA quick_check(1)")); found != "ok")
-    throw StorageError(ErrorCode::corrupt, "'" + from.path + "' is damaged: " + found.value_or(""));
+  // Without a WAL the backup stays one file, whoever reads it.
+  statements.driver().execute("SELECT count(*) FROM sqlite_schema; PRAGMA journal_mode = DELETE", doing);
+  if (const std::optional<Damage> damage = find_damage(copy.get(), Check::thorough))
+    throw StorageError(ErrorCode::corrupt, "'" + from.path + "' is damaged: " + damage->words);
   statements.add_note(notes::kBackup, taken);
   return {backup_time(statements).value_or(""), count_stored_events(statements, from.table), {}};
 }

@@ -2,48 +2,107 @@
 
 #include "common/backups.hpp"
 #include "common/schema/drift.hpp"
+#include "sqlite/salvage/sqlite_plan.hpp"
+#include "sqlite/sqlite_connection.hpp"
+#include "sqlite/sqlite_errors.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::sqlite {
 namespace {
 
-// The pragmas also report values that break a constraint. Those are no damage to the file, and SQLite 3.40 reports some
-// that are not there, in tables WITHOUT ROWID. Bad pages come first.
-std::string damage_by_pragma(Statements& statements, Check check) {
-  const std::string first = first_text(statements.get("PRAGMA quick_check(1)")).value_or("");
-  if (first.starts_with("*** in database")) return first.substr(first.find('\n') + 1);
-  if (check == Check::quick) return {};
-  for (const Query found(statements.get("PRAGMA integrity_check(1000000000)")); found->next();)
-    for (const char* sign : {" from index ", " in index "})  // Not a virtual table's, whose rows are the application's.
+/// Keeps one snapshot of the file. Unlike a query, its pragma loads no definition.
+class Snapshot {
+ public:
+  explicit Snapshot(sqlite3* db) : db_(db), is_own_(sqlite3_get_autocommit(db) != 0) {
+    code_ =
+        sqlite3_exec(db, is_own_ ? "BEGIN; PRAGMA schema_version" : "PRAGMA schema_version", nullptr, nullptr, nullptr);
+  }
+  ~Snapshot() {
+    if (is_own_) sqlite3_exec(db_, "ROLLBACK", nullptr, nullptr, nullptr);
+  }
+  Snapshot(const Snapshot&) = delete;
+  Snapshot& operator=(const Snapshot&) = delete;
+
+  [[nodiscard]] int code() const noexcept { return code_; }
+
+ private:
+  sqlite3* db_;
+  bool is_own_;
+  int code_{SQLITE_OK};
+};
+
+/// SQLite also refuses an intact header that names a later version of the file format.
+Damage damage_of_refused_file(sqlite3* db, int code) {
+  if (code == SQLITE_CORRUPT) return {"the end of the file is missing"};
+  if (code != SQLITE_NOTADB) throw_last_error(db, "check the file");
+  sqlite3_file* file = open_file_of(db, SQLITE_FCNTL_FILE_POINTER);
+  if (salvage::has_later_format(file))
+    throw StorageError(ErrorCode::schema, std::string("SQLite ") + sqlite3_libversion() +
+                                              " does not know the format of the file; let waybill use your "
+                                              "application's SQLite");
+  return {"the header is broken"};
+}
+
+// A page that the disk has put back to an older version is whole. The pragma also reports values that break a
+// constraint, which are no damage to the file.
+std::string differing_index(Statements& statements, const std::string& table) {
+  const auto check = statements.prepare_rendered("PRAGMA integrity_check(" + backends::enclosed(table, '\'') + ")");
+  for (const Query found(*check); found->next();)
+    for (const char* sign : {" from index ", " in index "})
       if (found->text(0).find(sign) != std::string_view::npos) return std::string(found->text(0));
   return {};
 }
 
-}  // namespace
-
-std::string find_damage(Connection& connection, Check check) {
-  if (is_cut_within_a_page(connection)) return "the file ends within a page";
-  if (check == Check::quick && length_of(connection.real_path()) > kLargestCheck) return {};
-  // An index may need a collation that only the application has.
-  std::string damage =
-      backends::tolerating({ErrorCode::schema}, [&] { return damage_by_pragma(connection.statements(), check); });
-  if (!damage.empty()) return damage;
-  for (const std::string_view table : backends::kTablesOfEvents)
-    if (!zeroed_events(connection.statements(), table).empty()) return "an event ends in a page of zeros";
-  return {};
+/// Finds the damage that only Waybill's knowledge of its own tables shows.
+void inspect_own_rows(sqlite3* db, const TableNames& own, Check check, salvage::Inspection& found) {
+  Statements statements(driver_of(db));
+  for (const std::string& table : own) {
+    const std::vector<salvage::Definition> trees = found.definitions.trees_of(table);
+    if (trees.empty() || found.broken.contains(table)) continue;
+    // The pages are whole, so an error here is about a definition.
+    const std::string damage = backends::tolerating({ErrorCode::schema, ErrorCode::corrupt}, [&]() -> std::string {
+      if (!zeroed_events(statements, table).empty()) return "an event ends in a page of zeros";
+      const bool compares = check == Check::thorough && trees.size() > 1 && salvage::can_rebuild(trees, own);
+      return compares ? differing_index(statements, table) : "";
+    });
+    if (damage.empty()) continue;
+    found.broken.insert(table);
+    if (found.first_damage.empty()) found.first_damage = damage;
+  }
 }
 
-// SQLite reads zeros for the rest of that page. Beside a WAL, a checkpoint may be under way or have been interrupted.
-bool is_cut_within_a_page(Connection& connection) {
-  const std::int64_t length = length_of(connection.real_path());
-  const std::int64_t page = connection.statements().integer("PRAGMA page_size");
-  return length % page != 0 && length < page * connection.statements().integer("PRAGMA page_count") &&
-         connection.wal_bytes() == 0;
+}  // namespace
+
+std::optional<Damage> find_damage(sqlite3* db, Check check) {
+  if (check != Check::thorough && length_of(sqlite3_db_filename(db, "main")) > kLargestCheck)
+    check = Check::definitions;
+  const TableNames own = check == Check::definitions ? TableNames{} : own_or_standard_tables(db);
+  const Snapshot snapshot(db);
+  if (snapshot.code() != SQLITE_OK) return damage_of_refused_file(db, snapshot.code());
+  const std::optional<salvage::RawFile> file = salvage::RawFile::of(db);
+  if (!file || (file->pages() == 0 && length_of(sqlite3_db_filename(db, "main")) == 0)) return std::nullopt;
+  salvage::TreeReader reader(*file);
+  salvage::Inspection found = check == Check::definitions
+                                  ? salvage::inspect_definitions(*file, reader)
+                                  : salvage::inspect(*file, reader, check == Check::routine ? &own : nullptr);
+  if (!found.is_file_broken) inspect_own_rows(db, own, check, found);
+  if (found.first_damage.empty()) return std::nullopt;
+  if (found.is_file_broken) return Damage{found.first_damage, found.broken};
+  const salvage::SalvagePlan plan = salvage::plan_salvage(found, own);
+  return Damage{found.first_damage, found.broken, plan.mends_anything, plan.left_broken};
+}
+
+TableNames own_or_standard_tables(sqlite3* db) try {
+  return own_tables(driver_of(db));
+} catch (const StorageError& error) {
+  if (error.code() != ErrorCode::corrupt && error.code() != ErrorCode::schema) throw;
+  return standard_tables();
 }
 
 std::vector<std::int64_t> zeroed_events(Statements& statements, std::string_view table) {
+  if (std::count(backends::kTablesOfEvents.begin(), backends::kTablesOfEvents.end(), table) == 0) return {};
   const std::string_view headers = table.starts_with(backends::kOutboxName) ? "event_headers" : "NULL";
-  // The table may be missing, or be the user's own with other columns.
+  // A tool may have altered the table.
   return backends::tolerating({ErrorCode::schema}, [&] {
     return integers(*statements.prepare(sql::sqlite::zeroed_events, {{"table", table}, {"headers", headers}}));
   });

@@ -1,21 +1,32 @@
 #pragma once
-// What counts as damage to a file.
+// What counts as damage to a file. No definition of the application is run to find it.
 
-#include "sqlite/sqlite_connection.hpp"
+#include "sqlite/sqlite_own_tables.hpp"
 
 namespace waybill::sqlite {
 
 inline constexpr std::int64_t kLargestCheck = 512 << 20;  ///< A full check of a bigger file would take too long.
 
+/// Each includes the one before.
 enum class Check {
-  quick,     ///< Passes over a file above kLargestCheck.
-  thorough,  ///< Also compares the indexes with their tables.
+  definitions,  ///< The header, the file's length and the definitions.
+  routine,      ///< Waybill's own tables and the free pages, unless the file is above kLargestCheck.
+  whole,        ///< The pages of the application's tables, with the same limit.
+  thorough,     ///< A file of any size. Waybill's own indexes are also compared with their tables.
 };
-/// Reads the whole file, and returns the first damage in words, or nothing. May throw `corrupt` instead.
-[[nodiscard]] std::string find_damage(Connection& connection, Check check);
 
-/// Returns whether the file lacks the end of its last page, which SQLite does not notice. Reads no rows.
-[[nodiscard]] bool is_cut_within_a_page(Connection& connection);
+struct Damage {
+  std::string words;         ///< The first damage that was found.
+  TableNames broken{};       ///< The tables that are known to have some.
+  bool can_be_mended{true};  ///< A salvage would mend some of it.
+  TableNames left_broken{};  ///< A salvage would not mend these.
+};
+
+/// Reads the connection's main file, in a transaction of its own unless one is open. It takes no write lock.
+[[nodiscard]] std::optional<Damage> find_damage(sqlite3* db, Check check);
+
+/// Returns own_tables(), or the standard ones if the record can't be read.
+[[nodiscard]] TableNames own_or_standard_tables(sqlite3* db);
 /// Returns the ids of the events that end in a page of zeros, which SQLite takes for part of the row.
 [[nodiscard]] std::vector<std::int64_t> zeroed_events(Statements& statements, std::string_view table);
 

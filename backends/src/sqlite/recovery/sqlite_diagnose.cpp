@@ -11,6 +11,7 @@
 #include "sqlite/recovery/sqlite_backup.hpp"
 #include "sqlite/recovery/sqlite_damage.hpp"
 #include "sqlite/recovery/sqlite_losses.hpp"
+#include "sqlite/salvage/sqlite_plan.hpp"
 #include "sqlite/sqlite_operations.hpp"
 #include "sqlite/sqlite_schema.hpp"
 #include "sqlite/sqlite_shape.hpp"
@@ -61,7 +62,8 @@ Finding journal_finding(Statements& statements, const Connection& connection) {
 }
 
 Finding vacuum_finding(Statements& statements, const std::string& path) {
-  if (statements.integer("PRAGMA auto_vacuum") == 2) return {Level::ok, "auto-vacuum", "incremental", {}};
+  if (const std::int64_t mode = statements.integer("PRAGMA auto_vacuum"); mode != 0)
+    return {Level::ok, "auto-vacuum", mode == 2 ? "incremental" : "full", {}};
   return {Level::warning, "auto-vacuum", "not incremental: purged space is used again, but the file never gets shorter",
           "once, with nobody on the file: sqlite3 " + shell_word(path) + " 'PRAGMA auto_vacuum=incremental; VACUUM;'"};
 }
@@ -105,17 +107,14 @@ Finding clock_finding(Statements& statements, Timestamp now) {
 Finding integrity_finding(Connection& connection) {
   const std::string path = connection.real_path();
   if (length_of(path) > kLargestCheck) return {Level::ok, "integrity", "not checked: the file is large", {}};
-  std::string damage;
-  try {
-    damage = find_damage(connection, Check::quick);
-  } catch (const StorageError& error) {
-    if (error.code() != ErrorCode::corrupt) throw;
-    damage = "the file is damaged";
-  }
-  if (damage.empty()) return {Level::ok, "integrity", "quick_check: ok", {}};
+  const std::optional<Damage> damage = find_damage(connection.handle(), Check::whole);
+  if (!damage) return {Level::ok, "integrity", "no broken page was found", {}};
+  if (!damage->can_be_mended)
+    return {Level::error, "integrity", damage->words,
+            "restore a copy: " + salvage::left_broken_words(damage->left_broken)};
   std::string url = "sqlite:";
   percent_encode(path, PlainCharacters::all_but("?#"), url);
-  return {Level::error, "integrity", damage,
+  return {Level::error, "integrity", damage->words,
           "restore a copy, or rebuild the file from all that can be read: waybill init --store " +
               shell_word(url + "?recover=salvage")};
 }

@@ -4,7 +4,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
+#include <cstdio>
 
 namespace waybill::sqlite {
 namespace {
@@ -58,6 +60,31 @@ void report_suspected_damage(const std::string& store_path) noexcept {
 bool is_damage_suspected(const std::string& store_path) { return ::access((store_path + kSuspect).c_str(), F_OK) == 0; }
 
 void clear_suspected_damage(const std::string& store_path) { ::unlink((store_path + kSuspect).c_str()); }
+
+std::string text_of_file(const std::string& path) {
+  constexpr std::size_t kLongest = 32U << 10U;
+  const backends::FileDescriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  std::string text(file.is_open() ? kLongest : 0, '\0');
+  if (file.is_open())
+    text.resize(static_cast<std::size_t>(std::max<ssize_t>(::read(file.get(), text.data(), kLongest), 0)));
+  return text;
+}
+
+void replace_beside(const std::string& store_path, const std::string& suffix, const std::string& text) {
+  const std::string path = store_path + suffix;
+  if (text_of_file(path) == text) return;
+  if (text.empty()) {
+    ::unlink(path.c_str());
+    return;
+  }
+  // A power cut or another writer must not leave half a file.
+  const std::string draft = suffix + "." + std::to_string(::gettid());
+  const backends::FileDescriptor file(open_beside(store_path, draft.c_str()));
+  const bool is_written = file.is_open() && ::ftruncate(file.get(), 0) == 0 &&
+                          ::write(file.get(), text.data(), text.size()) == std::ssize(text) && ::fsync(file.get()) == 0;
+  if (!is_written || std::rename((store_path + draft).c_str(), path.c_str()) != 0)
+    ::unlink((store_path + draft).c_str());
+}
 
 HighMark::HighMark(const std::string& store_path, std::int64_t birth, bool writes)
     : file_(open_mark(store_path, writes)), birth_(birth) {

@@ -22,6 +22,20 @@ void report_suspected_damage(const std::string& store_path) noexcept;
 [[nodiscard]] bool is_damage_suspected(const std::string& store_path);
 void clear_suspected_damage(const std::string& store_path);
 
+/// Returns the start of a small file, or nothing if it can't be read.
+[[nodiscard]] std::string text_of_file(const std::string& path);
+/// Replaces a file beside the store whole, or removes it for an empty text. If that fails, it stays as it was.
+void replace_beside(const std::string& store_path, const std::string& suffix, const std::string& text);
+
+/// The file `PATH-damage` describes damage that a salvage has had to leave, for `check` and `doctor`. It is not a note,
+/// since a damaged file may take none.
+[[nodiscard]] inline std::string known_damage(const std::string& store_path) {
+  return text_of_file(store_path + "-damage");
+}
+inline void set_known_damage(const std::string& store_path, const std::string& words) {
+  replace_beside(store_path, "-damage", words);
+}
+
 /// The highest event id a store has had, in `PATH-mark`. A file that lost its WAL or its end, or gave way to an older
 /// copy, is sound for SQLite; the mark tells that events are missing. It is written after the commit and never synced,
 /// so it costs a commit a few microseconds, and is behind the truth rather than ahead of it. Thread-confined; several

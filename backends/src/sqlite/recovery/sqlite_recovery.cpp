@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <climits>
 #include <cstring>
 #include <filesystem>
 
@@ -12,9 +13,10 @@
 #include "sqlite/recovery/sqlite_damage.hpp"
 #include "sqlite/recovery/sqlite_mark.hpp"
 #include "sqlite/recovery/sqlite_wal_damage.hpp"
-#include "sqlite/salvage/sqlite_dependents.hpp"
+#include "sqlite/salvage/sqlite_plan.hpp"
 #include "sqlite/salvage/sqlite_salvage.hpp"
-#include "sqlite/sqlite_pace.hpp"
+#include "sqlite/sqlite_connection.hpp"
+#include "waybill/detail/text.hpp"
 
 namespace waybill::sqlite {
 namespace {
@@ -29,30 +31,48 @@ void lock_folder(const backends::FileDescriptor& opened, const fs::path& folder)
   throw StorageError(ErrorCode::unavailable, "lock '" + folder.string() + "': " + why);
 }
 
-enum class State { sound, empty, damaged };
+struct Verdict {
+  std::optional<Damage> damage;
+  bool is_empty{false};  ///< The file is whole, and has no tables.
+  TableNames own{};      ///< Only set with damage.
+};
 
-State look_at(SqliteOptions options, Doubt doubt) {
-  options.mode = OpenMode::read_write;
-  try {
-    Connection connection(options);
-    if (connection.statements().integer("SELECT count(*) FROM sqlite_schema") == 0) return State::empty;
-    if (is_cut_within_a_page(connection)) return State::damaged;
-    if (doubt == Doubt::none || (doubt == Doubt::left_open && is_open_elsewhere(connection.real_path(), 1)))
-      return State::sound;
-    const Check check = options.salvage && doubt == Doubt::damage ? Check::thorough : Check::quick;
-    return find_damage(connection, check).empty() ? State::sound : State::damaged;
-  } catch (const StorageError& error) {
-    if (error.code() == ErrorCode::corrupt) return State::damaged;
-    throw;
+Verdict look_at(const SqliteOptions& options, Doubt doubt) {
+  const std::string path = real_path_of(options.path);
+  BusyHandler busy(options.busy_timeout);
+  const BareHandle handle = open_bare(path);
+  sqlite3* db = handle.get();
+  busy.install(db);
+  Check check = doubt == Doubt::left_open && !is_open_elsewhere(path, 1) ? Check::routine : Check::definitions;
+  if (doubt == Doubt::damage) check = options.salvage ? Check::thorough : Check::whole;
+  std::optional<Damage> damage = find_damage(db, check);
+  if (!damage) {
+    const auto is_empty = [&] { return Statements(driver_of(db)).integer("SELECT count(*) FROM sqlite_schema") == 0; };
+    return {std::nullopt, backends::tolerating({ErrorCode::corrupt, ErrorCode::schema}, is_empty)};
   }
+  // The mark proves that this was a store once.
+  if (!is_on_disk(path + "-mark") && !salvage::resembles_a_database(open_file_of(db, SQLITE_FCNTL_FILE_POINTER)))
+    throw StorageError(ErrorCode::corrupt, "'" + options.path +
+                                               "' stays as it is: it is encrypted or no SQLite database, and no store "
+                                               "has been there. Name another file, or move this one away");
+  return {std::move(damage), false, own_or_standard_tables(db)};
 }
 
 std::string aside_name(const std::string& path, int number) { return path + ".corrupt-" + std::to_string(number); }
 
-int next_number(const std::string& path) {
-  int number = 1;
-  while (fs::exists(aside_name(path, number))) ++number;
-  return number;
+/// Earlier copies may have been deleted. A draft counts, since its salvage may not have come to its copy.
+int last_number(const std::string& path) {
+  const std::string prefix = fs::path(path).filename().string() + ".corrupt-";
+  int last = 0;
+  std::error_code unreadable;
+  for (const fs::directory_entry& entry : fs::directory_iterator(fs::path(path).parent_path(), unreadable)) {
+    const std::string name = entry.path().filename();
+    if (!name.starts_with(prefix)) continue;
+    const std::string_view rest = std::string_view(name).substr(prefix.size());
+    const int number = detail::parse_number<int>(rest.substr(0, rest.find("-draft"))).value_or(0);
+    if (number < INT_MAX) last = std::max(last, number);
+  }
+  return last;
 }
 
 void set_aside(const std::string& path, const std::string& name) {
@@ -61,28 +81,47 @@ void set_aside(const std::string& path, const std::string& name) {
     if (fs::exists(path + suffix)) fs::rename(path + suffix, name + suffix);
 }
 
-void mend_search_indexes(SqliteOptions options) {
-  options.mode = OpenMode::read_write;
-  const Connection connection(options);
-  const std::string words = salvage::mend_virtual_tables(connection.handle(), false);
-  if (!words.empty() && options.log)
-    options.log(LogLevel::error, "'" + options.path + "' had a damaged full-text index" + words);
+/// Records damage that stays, and throws it unless Waybill's own tables and the free pages are whole.
+void go_on_beside(const SqliteOptions& options, const std::string& path, const StorageError& damage) {
+  BusyHandler busy(options.busy_timeout);
+  const BareHandle handle = open_bare(path);
+  busy.install(handle.get());
+  const bool goes_on = !find_damage(handle.get(), Check::routine);
+  const std::string words = std::string(damage.what()) + (goes_on ? "; delivery goes on" : "");
+  set_known_damage(path, words);
+  if (!goes_on) throw StorageError(damage.code(), words);
+  if (options.log) options.log(LogLevel::error, words);
 }
 
-State salvage_if_damaged(const SqliteOptions& options, const std::string& path, int next, Doubt doubt) {
-  const auto has_draft = [&](int number) { return is_on_disk(salvage::draft_of(aside_name(path, number))); };
-  const int number = has_draft(next - 1) ? next - 1 : next;
-  const bool was_interrupted = has_draft(number);
-  const std::string kept = aside_name(path, number);
-  const State state = look_at(options, was_interrupted ? Doubt::damage : doubt);
-  if (state == State::sound || (state == State::empty && marked_id(path) == 0)) {
-    if (was_interrupted) salvage::remove_draft(kept);
-    if (state == State::sound && doubt == Doubt::damage) mend_search_indexes(options);
-    return state;
+/// Returns true if the file has no tables, and never had events.
+bool salvage_if_damaged(const SqliteOptions& options, const std::string& path, int last, Doubt doubt) {
+  const bool was_interrupted = is_on_disk(salvage::draft_of(aside_name(path, last)));
+  const std::string kept = aside_name(path, was_interrupted ? last : last + 1);
+  if (was_interrupted) doubt = Doubt::damage;
+  Verdict verdict = look_at(options, doubt);
+  if (verdict.is_empty && marked_id(path) != 0) verdict = {Damage{"the file is empty"}, false, standard_tables()};
+  if (was_interrupted && (!verdict.damage || !verdict.damage->can_be_mended)) salvage::finish_salvage(path, kept);
+  if (!verdict.damage) {
+    if (doubt == Doubt::damage) set_known_damage(path, {});
+    return verdict.is_empty;
   }
-  const std::string losses = salvage::salvage_file(options, kept);
-  if (options.log) options.log(LogLevel::error, "'" + options.path + "' was damaged, and is salvaged: " + losses);
-  return State::damaged;
+  std::optional<StorageError> remaining;
+  try {
+    const salvage::Salvaged salvaged = salvage::salvage_file(options, kept, *verdict.damage, verdict.own);
+    if (options.log && !salvaged.losses.empty())
+      options.log(LogLevel::error, "'" + options.path + "' was damaged, and is salvaged: " + salvaged.losses);
+    if (!salvaged.left_broken.empty())
+      remaining.emplace(ErrorCode::corrupt,
+                        "'" + options.path + "' is still damaged: " + salvage::left_broken_words(salvaged.left_broken));
+  } catch (const salvage::NotSalvaged& error) {
+    if (error.code() == ErrorCode::busy) throw;
+    remaining.emplace(error.code(), error.what());
+  }
+  if (remaining)
+    go_on_beside(options, path, *remaining);
+  else
+    set_known_damage(path, {});
+  return false;
 }
 
 }  // namespace
@@ -93,23 +132,23 @@ Recovery recover_if_damaged(const SqliteOptions& options, Doubt doubt, const std
   if (!fs::is_directory(folder)) return {};
   const backends::FileDescriptor opened(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   lock_folder(opened, folder);
-  const int next = next_number(path);
+  const int last = last_number(path);
   Recovery recovery;
   if (options.salvage) {
     recovery.wal_loss = keep_damaged_wal(path);
-    if (fs::exists(path) && salvage_if_damaged(options, path, next, doubt) == State::empty) start_fresh();
+    if (fs::exists(path) && salvage_if_damaged(options, path, last, doubt)) start_fresh();
     return recovery;
   }
   recovery.last_id = marked_id(path);
   if (!fs::exists(path)) {
-    if (next == 1) return {};  // there never was one
-    recovery.set_aside = aside_name(path, next - 1);
+    if (last == 0) return {};  // there never was one
+    recovery.set_aside = aside_name(path, last);
     if (recovery.last_id == 0) recovery.last_id = marked_id(recovery.set_aside);
   } else {
-    const State state = look_at(options, doubt);
-    if (state == State::sound) return {};
-    if (state == State::damaged) {
-      recovery.set_aside = aside_name(path, next);
+    const Verdict verdict = look_at(options, doubt);
+    if (!verdict.damage && !verdict.is_empty) return {};
+    if (verdict.damage) {
+      recovery.set_aside = aside_name(path, last + 1);
       set_aside(path, recovery.set_aside);
     }
   }

@@ -16,17 +16,18 @@ struct Recovery {
   std::string wal_loss;     ///< What damage to the WAL has cost, in words.
 };
 
-/// Why the whole file may be worth reading. Without a reason only its head and its list of tables are.
+/// Why more of the file may be worth reading than its head and its list of tables.
 enum class Doubt {
   none,
-  left_open,  ///< there is a WAL: a reason unless somebody still has the file open
-  damage,
+  left_open,  ///< there is a WAL: a reason to read Waybill's tables, unless somebody still has the file open
+  damage,     ///< a reason to read all
 };
 
 /// Looks at the file. A damaged one is salvaged if the options say so. Otherwise it is moved (with its WAL) to
 /// `PATH.corrupt-N` and `start_fresh` is called, as it is for a file without any table, and for one that is missing
 /// because a power cut came after the move. All under one lock, so that of several processes one does it and the others
-/// find a sound store. Throws StorageError when the file can't be looked at or replaced for another reason.
+/// find a sound store. Damage that stays in the application's tables is recorded (known_damage()), and is no error.
+/// Throws StorageError when the file can't be looked at or made usable.
 [[nodiscard]] Recovery recover_if_damaged(const SqliteOptions& options, Doubt doubt,
                                           const std::function<void()>& start_fresh);
 

@@ -8,6 +8,7 @@
 #include <fstream>
 
 #include "common/file_descriptor.hpp"
+#include "sqlite/recovery/sqlite_kept_copies.hpp"
 #include "sqlite/salvage/sqlite_btree.hpp"
 #include "sqlite/sqlite_connection.hpp"
 
@@ -78,10 +79,12 @@ std::string keep_damaged_wal(const std::string& real_path) {
   std::filesystem::path kept;
   for (int number = 1; kept.empty() || is_on_disk(kept); ++number) kept = wal + ".corrupt-" + std::to_string(number);
   std::error_code error;
-  if (std::filesystem::copy_file(wal, kept, error))
+  if (std::filesystem::copy_file(wal, kept, error)) {
     ::fsync(backends::FileDescriptor(::open(kept.c_str(), O_RDONLY | O_CLOEXEC)).get());
-  else
+    record_kept_copy(real_path, kept);
+  } else {
     ::unlink(kept.c_str());
+  }
   return "the WAL was damaged, so its last " + std::to_string(commits) +
          " commits or more are lost, with their events and your own rows; " +
          (error ? "it could not be kept: " + error.message() : "it is kept as '" + kept.filename().string() + "'");

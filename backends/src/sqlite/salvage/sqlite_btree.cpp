@@ -66,13 +66,17 @@ Cell parse_cell(const TreePage& page, std::string_view bytes, std::size_t at) {
   return cell;
 }
 
+std::uint64_t field_size(std::uint64_t serial_type) {
+  constexpr std::array<std::uint8_t, 12> kSizes{0, 1, 2, 3, 4, 6, 8, 8};
+  return serial_type >= 12 ? (serial_type - 12) / 2 : kSizes[static_cast<std::size_t>(serial_type)];
+}
+
 Field parse_field(std::uint64_t serial_type, ByteReader& body) {
-  constexpr std::array<std::size_t, 8> kSizes{0, 1, 2, 3, 4, 6, 8, 8};
   if (serial_type >= 12)
-    return {serial_type % 2 == 0 ? SQLITE_BLOB : SQLITE_TEXT, 0, body.take((serial_type - 12) / 2)};
+    return {serial_type % 2 == 0 ? SQLITE_BLOB : SQLITE_TEXT, 0, body.take(field_size(serial_type))};
   if (serial_type >= 8) return {SQLITE_INTEGER, static_cast<std::int64_t>(serial_type - 8)};
   if (serial_type == 0) return {SQLITE_NULL};
-  const std::size_t size = kSizes[static_cast<std::size_t>(serial_type)];
+  const auto size = static_cast<std::size_t>(field_size(serial_type));
   const std::size_t unused_bits = 64 - 8 * size;
   const std::int64_t value = static_cast<std::int64_t>(body.fixed(size) << unused_bits) >> unused_bits;
   return {serial_type == 7 ? SQLITE_FLOAT : SQLITE_INTEGER, value};
@@ -93,6 +97,24 @@ bool parse_fields(std::string_view bytes, std::vector<Field>& fields) {
   return !fields.empty() && head.is_intact() && body.is_intact() && head.left() == 0 && body.left() == 0;
 }
 
+/// It reads no overflow page, so a record with very many fields passes unseen.
+bool has_fitting_record(const Cell& cell) {
+  ByteReader local(cell.local);
+  std::uint64_t size = local.varint();
+  if (size > cell.local.size()) return size <= cell.size;
+  ByteReader head(local.take(size - (cell.local.size() - local.left())));
+  while (head.left() != 0 && head.is_intact() && size <= cell.size) {
+    const std::uint64_t serial_type = head.varint();
+    if (serial_type == 10 || serial_type == 11) return false;
+    size += field_size(serial_type);
+  }
+  return local.is_intact() && head.is_intact() && size == cell.size;
+}
+
+std::size_t start_of_content(std::string_view head) {
+  return static_cast<std::size_t>((big_endian(head, 5, 2) + 0xffff) % 0x10000 + 1);  // 0 stands for 65,536.
+}
+
 }  // namespace
 
 std::uint64_t big_endian(std::string_view bytes, std::size_t at, std::size_t size) {
@@ -103,14 +125,15 @@ std::uint64_t big_endian(std::string_view bytes, std::size_t at, std::size_t siz
 
 std::optional<TreePage> parse_tree_page(std::string_view bytes, bool is_first_page) {
   if (bytes.empty()) return std::nullopt;
-  ByteReader head(bytes.substr(is_first_page ? kFileHeaderSize : 0));
+  const std::string_view from_head = bytes.substr(is_first_page ? kFileHeaderSize : 0);
+  ByteReader head(from_head);
   const std::uint64_t type = head.fixed(1);
   if (type != 2 && type != 5 && type != 10 && type != 13) return std::nullopt;
   TreePage page{.is_leaf = type > 5, .has_rowids = type % 2 == 1, .cells = {}};
   head.take(2);
   const std::uint64_t count = head.fixed(2);
-  const std::uint64_t content = (head.fixed(2) + 0xffff) % 0x10000 + 1;  // 0 stands for 65,536.
-  head.take(1);
+  const std::size_t content = start_of_content(from_head);
+  head.take(3);
   if (!page.is_leaf) page.last_child = static_cast<PageNumber>(head.fixed(4));
   if (content > bytes.size() || bytes.size() - head.left() + 2 * count > content) return std::nullopt;
   for (std::uint64_t i = 0; i < count; ++i) {
@@ -118,6 +141,33 @@ std::optional<TreePage> parse_tree_page(std::string_view bytes, bool is_first_pa
     page.cells.push_back(at >= content && at < bytes.size() ? parse_cell(page, bytes, at) : Cell{});
   }
   return page;
+}
+
+bool is_consistent(const TreePage& page, std::string_view bytes, bool is_first_page) {
+  constexpr std::size_t kSmallestBlock = 4;
+  const std::string_view head = bytes.substr(is_first_page ? kFileHeaderSize : 0);
+  std::vector<std::pair<std::size_t, std::size_t>> blocks;
+  for (const Cell& cell : page.cells) {
+    if (!cell.is_intact || (page.has_records() && !has_fitting_record(cell))) return false;
+    blocks.emplace_back(cell.begin, std::max(cell.end, cell.begin + kSmallestBlock));
+  }
+  for (auto free = static_cast<std::size_t>(big_endian(head, 1, 2)); free != 0;) {
+    if (free + kSmallestBlock > bytes.size()) return false;
+    blocks.emplace_back(free, free + big_endian(bytes, free + 2, 2));
+    const auto next = static_cast<std::size_t>(big_endian(bytes, free, 2));
+    if (next != 0 && next <= free) return false;
+    free = next;
+  }
+  std::sort(blocks.begin(), blocks.end());
+  blocks.emplace_back(bytes.size(), bytes.size());
+  std::size_t at = start_of_content(head);
+  std::size_t fragments = 0;
+  for (const auto& [begin, end] : blocks) {
+    if (begin < at) return false;
+    fragments += begin - at;
+    at = end;
+  }
+  return fragments == big_endian(head, 7, 1);
 }
 
 void Holes::add(RowidRange range) {
@@ -186,6 +236,10 @@ Holes TreeReader::walk(PageNumber root, const PageTest& belongs, const RecordVis
   return std::move(state.holes);
 }
 
+bool TreeReader::pass_over(PageNumber root) {
+  return walk(root, [](PageNumber, const TreePage&) { return true; }, {}).pages.empty();
+}
+
 void TreeReader::descend(Walk& walk, PageNumber number, RowidRange range, int depth) {
   const std::string bytes = file_.read(number);
   const std::optional<TreePage> page = parse_tree_page(bytes, number == 1);
@@ -195,7 +249,7 @@ void TreeReader::descend(Walk& walk, PageNumber number, RowidRange range, int de
     return;
   }
   is_taken_[number] = true;
-  if (page->has_records() && !read_records(number, *page, walk.visit)) walk.holes.add(range);
+  if (walk.visit && page->has_records() && !read_records(number, *page, walk.visit)) walk.holes.add(range);
   if (page->is_leaf) return;
   for (const Cell& cell : page->cells) {
     const bool is_in_order = cell.is_intact && cell.rowid > range.after && cell.rowid <= range.last;

@@ -40,6 +40,13 @@ struct TreePage {
 };
 
 [[nodiscard]] std::optional<TreePage> parse_tree_page(std::string_view bytes, bool is_first_page);
+/// Returns whether each cell's record has the length that its fields need, and each byte of the page's content belongs
+/// to just one cell or free block, or is counted as a fragment.
+[[nodiscard]] bool is_consistent(const TreePage& page, std::string_view bytes, bool is_first_page);
+/// Returns how many overflow pages hold the rest of the cell's record.
+[[nodiscard]] inline std::uint64_t overflow_pages(const Cell& cell, std::size_t usable) {
+  return (cell.size - cell.local.size() + usable - 5) / (usable - 4);
+}
 
 struct Field {
   int type{0};              ///< SQLITE_INTEGER, SQLITE_FLOAT, SQLITE_TEXT, SQLITE_BLOB or SQLITE_NULL.
@@ -79,6 +86,8 @@ class TreeReader {
   /// Visits all records that can be reached from `root`. A page that fails `belongs` counts as lost, and stays free for
   /// the tree whose page it is: a disk that has dropped a write leaves pointers to pages that were used again.
   Holes walk(PageNumber root, const PageTest& belongs, const RecordVisitor& visit);
+  /// Takes the tree's pages without reading its records, and returns whether it has lost none.
+  bool pass_over(PageNumber root);
   /// Offers each page with records that is not free and in no tree so far. `take` returns whether the page is settled.
   void offer_orphans(const PageTest& take);
   /// Returns whether an orphan is proven not to be a free page. Call it from within offer_orphans().

@@ -1,5 +1,9 @@
 #include "sqlite/salvage/sqlite_dependents.hpp"
 
+#include <algorithm>
+#include <array>
+
+#include "common/schema/schema.hpp"
 #include "sqlite/salvage/sqlite_draft.hpp"
 #include "waybill/detail/wording.hpp"
 #include "waybill/quoting.hpp"
@@ -7,11 +11,14 @@
 namespace waybill::sqlite::salvage {
 namespace {
 
-/// Runs it in one transaction, and returns SQLite's primary code.
-int try_script(sqlite3* db, const std::string& sql) {
+/// The tables in which FTS5 keeps an index, by the ends of their names.
+constexpr std::array<const char*, 5> kFullTextParts{"_content", "_config", "_data", "_idx", "_docsize"};
+
+/// Runs it in one transaction, and returns whether that has worked.
+bool try_script(sqlite3* db, const std::string& sql) {
   const int code = sqlite3_exec(db, ("BEGIN IMMEDIATE; " + sql + "; COMMIT").c_str(), nullptr, nullptr, nullptr);
   if (code != SQLITE_OK) sqlite3_exec(db, "ROLLBACK; PRAGMA writable_schema = RESET", nullptr, nullptr, nullptr);
-  return code & 0xff;
+  return code == SQLITE_OK;
 }
 
 /// FTS5 can't even open a table that lacks a part of its index, so it is made anew around its content and settings.
@@ -19,7 +26,7 @@ std::string recreation_of(Statements& draft, const std::string& table, const std
   std::string before = "PRAGMA writable_schema = ON; DELETE FROM sqlite_schema WHERE type = 'table' AND name = " +
                        backends::enclosed(table, '\'') + "; PRAGMA writable_schema = RESET; ";
   std::string after;
-  for (const std::string part : {"_content", "_config", "_data", "_idx", "_docsize"}) {
+  for (const std::string part : kFullTextParts) {
     const std::string name = quoted_name(table + part);
     if (!first_integer(draft.get("SELECT 1 FROM sqlite_schema WHERE name = ?1 AND sql GLOB 'CREATE TABLE [''\"]*'")
                            .add(table + part)))
@@ -34,72 +41,72 @@ std::string recreation_of(Statements& draft, const std::string& table, const std
   return before + definition + "; " + after;
 }
 
-/// Without their definition these are in the way of an application that creates its table again. FTS5 and its like
-/// put the names of their own tables in single quotes.
+/// Without their definition these are in the way of an application that creates its table again. They are known by the
+/// very texts with which FTS5 creates them.
 std::string put_aside_parts(sqlite3* draft, Statements& statements) {
   constexpr std::string_view kWithoutDefinition =
-      "SELECT name FROM sqlite_schema part, json_each('[\"_content\", \"_config\", \"_data\", \"_idx\", "
-      "\"_docsize\"]') suffix "
-      "WHERE sql GLOB 'CREATE TABLE ''*' || suffix.value || '''(*' AND name GLOB '*' || suffix.value AND NOT EXISTS "
-      "(SELECT 1 FROM sqlite_schema WHERE name || suffix.value = part.name)";
+      "WITH fts5 (suffix, columns) AS (VALUES ('_content', 'id INTEGER PRIMARY KEY, c0*'), "
+      "('_config', 'k PRIMARY KEY, v) *'), ('_data', 'id INTEGER PRIMARY KEY, block BLOB)'), "
+      "('_idx', 'segid, term, pgno, *'), ('_docsize', 'id INTEGER PRIMARY KEY, sz BLOB*')) "
+      "SELECT name FROM sqlite_schema part, fts5 WHERE sql GLOB 'CREATE TABLE ''*' || suffix || '''(' || columns "
+      "AND name GLOB '*' || suffix AND NOT EXISTS (SELECT 1 FROM sqlite_schema WHERE name || suffix = part.name)";
   std::string words;
-  for (const std::string& name :
-       rows_of(statements.get(kWithoutDefinition), [](const Statement& row) { return std::string(row.text(0)); })) {
+  for (const std::string& name : backends::texts_of(statements.get(kWithoutDefinition))) {
     std::string aside = "waybill_lost_and_found_" + name;
     while (first_integer(statements.get("SELECT 1 FROM sqlite_schema WHERE name = ?1").add(aside))) aside += "_";
-    if (try_script(draft, "ALTER TABLE " + quoted_name(name) + " RENAME TO " + quoted_name(aside)) == SQLITE_OK)
+    if (try_script(draft, "ALTER TABLE " + quoted_name(name) + " RENAME TO " + quoted_name(aside)))
       words += "; " + printable_line(name) + " has lost its virtual table, and is now " + printable_line(aside);
   }
   return words;
 }
 
-/// Returns what became of the table, or nothing if it is sound. The commands are those of sqlite.org/fts5.html.
-std::string mend_virtual_table(sqlite3* db, const std::string& table, const std::string& definition, bool lacks_rows) {
-  const auto uses = [&](const char* pattern) { return sqlite3_strlike(pattern, definition.c_str(), 0) == 0; };
-  if (!uses("%USING%fts%")) return lacks_rows ? "was not checked" : "";
-  const std::string name = quoted_name(table);
-  const std::string command = "INSERT INTO " + name + " (" + name;
-  const bool is_fts5 = uses("%USING%fts5%");
-  // An index of another table's content may be incomplete on purpose, so that is compared only if rows are lost.
-  if (!is_fts5 && !lacks_rows) return {};
-  const int code = try_script(
-      db, command + (is_fts5 && lacks_rows ? ", rank) VALUES ('integrity-check', 1)" : ") VALUES ('integrity-check')"));
-  if (code == SQLITE_OK || (code != SQLITE_CORRUPT && !lacks_rows)) return {};
+/// An application can replace any tokenizer that has a name, but not the one that FTS5 takes when none is named.
+/// Content in another table may be a view with its functions, and may be indexed in part on purpose.
+bool is_self_contained_fts5(const std::string& definition) {
+  const auto has = [&](const char* pattern) { return sqlite3_strlike(pattern, definition.c_str(), 0) == 0; };
+  return (has("%USING fts5(%") || has("%USING fts5 (%")) && !has("%tokenize%=%") && !has("%content%=%");
+}
+
+/// Returns what became of the table, or nothing if it is as it was. The command is that of sqlite.org/fts5.html.
+std::string mend_virtual_table(sqlite3* db, const std::string& table, const std::string& definition,
+                               const TableNames& lacking_rows, bool may_lack_definitions) {
   Statements statements(driver_of(db));
-  const std::string start = (is_fts5 ? recreation_of(statements, table, definition) : "") + command;
-  if (try_script(db, start + ") VALUES ('rebuild')") == SQLITE_OK) return "was rebuilt from the rows that are left";
-  if (is_fts5 && try_script(db, start + ") VALUES ('delete-all')") == SQLITE_OK)
-    return "was emptied, because it keeps no content";
+  if (is_self_contained_fts5(definition)) {
+    const auto is_incomplete = [&](const char* part) {
+      return lacking_rows.contains(table + part) ||
+             (may_lack_definitions && !backends::has_table(statements, table + part));
+    };
+    if (std::none_of(kFullTextParts.begin(), kFullTextParts.end(), is_incomplete)) return {};
+    const std::string name = quoted_name(table);
+    const std::string command = "INSERT INTO " + name + " (" + name + ") VALUES ('rebuild')";
+    if (try_script(db, recreation_of(statements, table, definition) + command))
+      return "was rebuilt from the rows that are left";
+  }
   return "has to be checked by your application";
 }
 
 }  // namespace
 
-std::string mend_virtual_tables(sqlite3* db, bool lacks_rows) {
-  Statements statements(driver_of(db));
-  std::string words;
+std::string mend_dependents(sqlite3* draft, const TableNames& lacking_rows, bool may_lack_definitions) {
+  Statements statements(driver_of(draft));
+  statements.driver().execute("PRAGMA legacy_alter_table = ON; PRAGMA writable_schema = RESET", "rebuild");
+  if (lacking_rows.empty() && !may_lack_definitions) return {};
+  std::string words = may_lack_definitions ? put_aside_parts(draft, statements) : "";
   const auto read_pair = [](const Statement& row) {
     return std::pair{std::string(row.text(0)), std::string(row.text(1))};
   };
   for (const auto& [table, definition] :
        rows_of(statements.get("SELECT name, sql FROM sqlite_schema WHERE type = 'table' AND rootpage = 0"), read_pair))
-    if (const std::string result = mend_virtual_table(db, table, definition, lacks_rows); !result.empty())
+    if (const std::string result = mend_virtual_table(draft, table, definition, lacking_rows, may_lack_definitions);
+        !result.empty())
       words += "; the virtual table " + printable_line(table) + " " + result;
-  return words;
-}
-
-std::string mend_dependents(sqlite3* draft, bool lacks_rows) {
-  Statements statements(driver_of(draft));
-  statements.driver().execute("PRAGMA legacy_alter_table = ON; PRAGMA writable_schema = RESET", "rebuild");
-  if (!lacks_rows) return mend_virtual_tables(draft, false);
-  std::string words = put_aside_parts(draft, statements);
-  words += mend_virtual_tables(draft, true);
-  // The check fails as a whole if a foreign key names columns that are not unique.
+  // The check fails as a whole if a foreign key names columns that are not unique, or needs a collation.
   backends::tolerating({ErrorCode::schema}, [&] {
     Statement& broken = statements.get("SELECT `table`, parent, count(*) FROM pragma_foreign_key_check GROUP BY 1, 2");
     for (const Query row(broken); row->next();)
-      words += "; " + printable_line(row->text(0)) + " has " + counted(row->count(2), "reference") + " to rows that " +
-               printable_line(row->text(1)) + " lacks";
+      if (may_lack_definitions || lacking_rows.contains(row->text(1)))
+        words += "; " + printable_line(row->text(0)) + " has " + counted(row->count(2), "reference") +
+                 " to rows that " + printable_line(row->text(1)) + " lacks";
   });
   return words;
 }

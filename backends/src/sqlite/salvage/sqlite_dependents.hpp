@@ -1,17 +1,13 @@
 #pragma once
 // What depends on the rows that the application has lost: its full-text indexes and foreign keys.
 
-#include <string>
-
-struct sqlite3;
+#include "sqlite/sqlite_own_tables.hpp"
 
 namespace waybill::sqlite::salvage {
 
-/// Rebuilds the full-text indexes that are damaged, which SQLite's check of a file does not notice in all versions.
-/// `lacks_rows` says that the application has lost some. Returns what it did, each part after a semicolon. Call it
-/// outside of a transaction. Throws StorageError.
-[[nodiscard]] std::string mend_virtual_tables(sqlite3* db, bool lacks_rows);
-/// Does that on a filled draft, and also names what is still broken.
-[[nodiscard]] std::string mend_dependents(sqlite3* draft, bool lacks_rows);
+/// Rebuilds those full-text indexes of a filled draft that have lost rows of their own and that need nothing of the
+/// application's, and names what else may be broken. Returns words, each part after a semicolon. Call it outside of a
+/// transaction. Throws StorageError.
+[[nodiscard]] std::string mend_dependents(sqlite3* draft, const TableNames& lacking_rows, bool may_lack_definitions);
 
 }  // namespace waybill::sqlite::salvage

@@ -64,11 +64,6 @@ Draft::Draft(sqlite3* db, int encoding)
 
 bool Draft::has_passed(int code) {
   if (code == SQLITE_OK || code == SQLITE_DONE || code == SQLITE_ROW) return true;
-  const std::string message = sqlite3_errmsg(db_);
-  // To go on would cost a sound table its rows or its index.
-  for (const char* own : {"no such collation", "no such function", "unknown function"})
-    if (message.find(own) != std::string::npos)
-      throw StorageError(ErrorCode::corrupt, "only your application can rebuild its tables (" + message + ")");
   if (code != SQLITE_ERROR && code != SQLITE_CONSTRAINT && code != SQLITE_MISMATCH && code != SQLITE_TOOBIG)
     throw_last_error(db_, "rebuild");
   return false;
@@ -100,21 +95,12 @@ void Draft::bind(sqlite3_stmt* statement, int place, const Field& field) const {
     sqlite3_bind_null(statement, place);
 }
 
-std::string Draft::text_of(const Field& field) {
-  if (field.type != SQLITE_TEXT || encoding_ == SQLITE_UTF8) return std::string(field.bytes);
-  const Prepared echo = prepare("SELECT ?");
-  bind(echo.get(), 1, field);
-  sqlite3_step(echo.get());
-  const auto* text = reinterpret_cast<const char*>(sqlite3_column_text(echo.get(), 0));
-  return text == nullptr ? std::string{}
-                         : std::string(text, static_cast<std::size_t>(sqlite3_column_bytes(echo.get(), 0)));
-}
-
-std::vector<Tree> Draft::trees() {
+std::vector<Tree> Draft::trees(const std::function<bool(const std::string& table)>& is_wanted) {
   std::vector<Tree> trees = rows_of(statements_.get(texts::salvage_trees), [](const Statement& row) {
     return Tree{
         .name = std::string(row.text(0)), .table = std::string(row.text(1)), .has_every_row = row.integer(2) != 0};
   });
+  std::erase_if(trees, [&](const Tree& tree) { return !is_wanted(tree.table); });
   for (Tree& tree : trees) {
     tree.columns = columns_of(statements_.get(texts::salvage_key_columns).add(tree.name, tree.table));
     tree.has_rowids = tree.columns.empty();

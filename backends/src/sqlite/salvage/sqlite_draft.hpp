@@ -3,7 +3,7 @@
 
 #include <memory>
 
-#include "sqlite/salvage/sqlite_btree.hpp"
+#include "sqlite/salvage/sqlite_definitions.hpp"
 #include "sqlite/sqlite_statement.hpp"
 
 struct sqlite3_stmt;
@@ -42,13 +42,11 @@ class Draft {
 
   [[nodiscard]] Statements& statements() noexcept { return statements_; }
   /// Returns a text of the damaged file in UTF-8.
-  [[nodiscard]] std::string text_of(const Field& field);
-  /// Runs one statement, and returns false if SQLite refuses it. Throws StorageError if the disk fails, or if the
-  /// statement needs a function or a collation that only the application has.
+  [[nodiscard]] std::string text_of(const Field& field) const { return salvage::text_of(field, encoding_); }
+  /// Runs one statement, and returns false if SQLite refuses it. Throws StorageError if the disk fails.
   bool try_run(const std::string& sql);
-  [[nodiscard]] std::string_view last_error() const { return sqlite3_errmsg(db_); }
-  /// Returns the tables, then the unique indexes, then the others.
-  [[nodiscard]] std::vector<Tree> trees();
+  /// Returns the wanted tables, then their unique indexes, then the others.
+  [[nodiscard]] std::vector<Tree> trees(const std::function<bool(const std::string& table)>& is_wanted);
   /// Returns false if the table refuses the row.
   [[nodiscard]] bool insert(const Tree& table, const Record& record);
   [[nodiscard]] bool has_row(const Tree& table, std::int64_t rowid);

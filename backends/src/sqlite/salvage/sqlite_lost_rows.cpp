@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "sqlite/sqlite_errors.hpp"
 #include "waybill/detail/wording.hpp"
 #include "waybill/quoting.hpp"
 #include "waybill_sql_sqlite.hpp"
@@ -13,6 +12,7 @@ namespace {
 namespace texts = sql::sqlite;
 
 constexpr std::size_t kMostRangesNamed = 10;
+constexpr int kMostSalvagesListed = 10;
 
 struct Ids {
   std::vector<RowidRange> named;
@@ -70,6 +70,7 @@ std::string lost_events(std::int64_t count, Certainty certainty) {
 void LostRows::begin() {
   draft_.driver().execute(std::string(texts::create_salvage_loss), "rebuild");
   time_ = first_time(draft_.get(texts::next_salvage_time).add(time_)).value_or(time_);
+  draft_.get(texts::forget_old_salvages).add(kMostSalvagesListed - 1).run();
 }
 
 Statement& LostRows::statement(std::string_view text, const std::string& table) {
@@ -117,15 +118,15 @@ LostRows::Summary LostRows::summary(const std::set<std::string>& event_tables, s
   double events = 0;
   Certainty certainty = Certainty::exact;
   std::string details;
-  bool concerns_application = may_lack_definitions;
+  TableNames lacking_rows;
   std::vector<std::string> without_ids;
   for (const std::string& table : tables) {
     const Ids ids = ids_of(statement(texts::salvage_losses, table));
     if (ids.named.empty() && !ids.has_unknown) continue;
-    concerns_application = concerns_application || !is_waybills(table);
+    if (!own_.contains(table)) lacking_rows.insert(table);
     const bool is_estimated = estimated_.contains(table);
     if (ids.named.empty())
-      without_ids.insert(is_waybills(table) ? without_ids.end() : without_ids.begin(), table);
+      without_ids.insert(own_.contains(table) ? without_ids.end() : without_ids.begin(), table);
     else
       details += "; " + printable_line(table) + (is_estimated ? " may lack " : " lacks ") + in_words(ids);
     if (!event_tables.contains(table)) continue;
@@ -140,7 +141,7 @@ LostRows::Summary LostRows::summary(const std::set<std::string>& event_tables, s
   if (may_lack_definitions) details += "; definitions of your own tables, indexes, views or triggers may be missing";
   for (const std::string& remark : remarks) details += "; " + remark;
   const auto count = static_cast<std::int64_t>(std::min(events, static_cast<double>(most_rows)));
-  return {count, lost_events(count, certainty) + details, concerns_application};
+  return {count, lost_events(count, certainty) + details, lacking_rows};
 }
 
 }  // namespace waybill::sqlite::salvage

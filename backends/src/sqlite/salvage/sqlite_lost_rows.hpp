@@ -5,12 +5,13 @@
 #include <set>
 
 #include "sqlite/salvage/sqlite_draft.hpp"
+#include "sqlite/sqlite_own_tables.hpp"
 
 namespace waybill::sqlite::salvage {
 
 class LostRows {
  public:
-  LostRows(Statements& draft, Timestamp now) : draft_(draft), time_(now) {}
+  LostRows(Statements& draft, Timestamp now, const TableNames& own) : draft_(draft), time_(now), own_(own) {}
 
   /// Call it before the others, once the draft has the rows of earlier salvages.
   void begin();
@@ -28,7 +29,7 @@ class LostRows {
   struct Summary {
     std::int64_t events{0};
     std::string words;
-    bool concerns_application{false};  ///< One of its own tables may lack rows.
+    TableNames lacking_rows;  ///< The tables of the application that may lack some.
   };
   /// `most_rows` is how many rows the file can have held.
   [[nodiscard]] Summary summary(const std::set<std::string>& event_tables, std::int64_t most_rows);
@@ -44,6 +45,7 @@ class LostRows {
 
   Statements& draft_;
   Timestamp time_;  ///< Tells this salvage's rows from those of earlier ones.
+  const TableNames& own_;
   std::set<std::string> exact_;
   std::set<std::string> estimated_;
 };

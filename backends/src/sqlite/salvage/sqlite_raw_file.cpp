@@ -6,7 +6,7 @@
 #include <bit>
 
 #include "sqlite/salvage/sqlite_btree.hpp"
-#include "sqlite/sqlite_wal.hpp"
+#include "sqlite/sqlite_connection.hpp"
 
 namespace waybill::sqlite::salvage {
 namespace {
@@ -17,10 +17,6 @@ constexpr std::uint32_t kLargestPage = 65536;
 constexpr std::uint32_t kSmallestUsable = 480;
 constexpr std::int64_t kSample = 4 << 20;  // So much of a file tells its page size.
 constexpr std::uint32_t kLockByte = 1U << 30;
-// These are types of the pointer map's entries.
-constexpr int kRootPage = 1;
-constexpr int kFreePage = 2;
-constexpr int kChildPage = 5;
 
 std::string bytes_at(sqlite3_file* file, std::int64_t offset, std::size_t size) {
   std::string bytes(size, '\0');
@@ -73,6 +69,7 @@ FileHeader header_of(std::string_view first, std::string_view second) {
   if (word(56) == SQLITE_UTF16LE || word(56) == SQLITE_UTF16BE) header.encoding = static_cast<int>(word(56));
   header.user_version = static_cast<std::int32_t>(word(60));
   header.application_id = static_cast<std::int32_t>(word(68));
+  if (word(44) >= 1 && word(44) <= 4) header.schema_format = word(44);
   return header;
 }
 
@@ -84,14 +81,38 @@ std::uint32_t page_size_of(sqlite3_file* file, const std::string& wal_path) {
   return likeliest_page_size(file);
 }
 
+bool has_later_format(sqlite3_file* file) {
+  const std::string header = bytes_at(file, 0, kFileHeaderSize);
+  return page_size_in(header) != 0 && big_endian(header, 19, 1) > 2;
+}
+
+bool resembles_a_database(sqlite3_file* file) {
+  const std::string first = bytes_at(file, 0, static_cast<std::size_t>(std::min<std::int64_t>(size_of(file), 512)));
+  return first.find_first_not_of('\0') == std::string::npos || likeliest_page_size(file) != 0;
+}
+
 // A frame's own head may be damaged, so the index says which page it has. An older version must never stand in for it.
+// Like SQLite, it passes over the frames that a checkpoint has moved: a writer may be overwriting those.
 RawFile::RawFile(sqlite3_file* file, std::uint32_t page_size, sqlite3_file* wal)
-    : file_(file), wal_(wal), page_size_(page_size), pages_(static_cast<PageNumber>(size_of(file) / page_size)) {
-  if (wal != nullptr)
-    for (const PageNumber page : pages_of_frames(file)) frames_.emplace_back(page, frames_.size());
+    : file_(file), wal_(wal), page_size_(page_size) {
+  const WalIndex index = wal != nullptr ? steady_wal_index_of(file) : WalIndex{};
+  has_commits_in_wal_ = index.frames != 0;
+  for (const PageNumber page : pages_of_frames(file, index.moved, index.frames))
+    frames_.emplace_back(page, index.moved + frames_.size());
   std::sort(frames_.begin(), frames_.end());
-  if (!frames_.empty()) pages_ = std::max(pages_, std::min(frames_.back().first, wal_index_of(file).pages));
+  pages_ = static_cast<PageNumber>(size_of(file) / page_size);
+  if (!frames_.empty()) pages_ = std::max(pages_, std::min(frames_.back().first, index.pages));
   header_ = header_of(read(1), read(2));
+}
+
+std::optional<RawFile> RawFile::of(sqlite3* db) {
+  const std::string path = sqlite3_db_filename(db, "main");
+  sqlite3_file* file = open_file_of(db, SQLITE_FCNTL_FILE_POINTER);
+  if (path.empty() || file == nullptr) return std::nullopt;
+  Statements statements(driver_of(db));
+  sqlite3_file* wal = length_of(path + "-wal") != 0 ? open_file_of(db, SQLITE_FCNTL_JOURNAL_POINTER) : nullptr;
+  if (wal != nullptr && (has_exclusive_locking(statements) || !wal_index_of(file).is_known)) return std::nullopt;
+  return RawFile(file, static_cast<std::uint32_t>(statements.integer("PRAGMA main.page_size")), wal);
 }
 
 std::string RawFile::read(PageNumber number) const {
@@ -116,10 +137,10 @@ std::vector<PageUse> RawFile::page_uses() const {
   }
   // Without the whole free list, only a pointer map proves that a page is in use.
   for (PageNumber page = 2; missing != 0 && page <= pages_; ++page) {
-    const int type = pointer_map_entry(page).first;
-    uses[page] = type == kRootPage || type == kChildPage ? PageUse::in_use
-                 : type == kFreePage                     ? PageUse::free
-                                                         : PageUse::unknown;
+    const int type = pointer_map_entry(page).type;
+    uses[page] = type == MapEntry::root || type == MapEntry::child ? PageUse::in_use
+                 : type == MapEntry::free                          ? PageUse::free
+                                                                   : PageUse::unknown;
   }
   for (PageNumber page = 2; missing != 0 && header_.auto_vacuum == 0 && page <= pages_; ++page) mark_free(page, uses);
   // A file that has shrunk keeps its old end until the next checkpoint.
@@ -139,23 +160,31 @@ std::optional<PageNumber> RawFile::mark_free(PageNumber trunk, std::vector<PageU
   return leaves.size();
 }
 
-std::pair<int, PageNumber> RawFile::pointer_map_entry(PageNumber number) const {
-  constexpr std::uint32_t kEntrySize = 5;
-  if (header_.auto_vacuum == 0 || number < 2) return {};
-  const PageNumber group = (page_size_ - header_.reserved) / kEntrySize + 1;
-  PageNumber map = (number - 2) / group * group + 2;
-  if (map == kLockByte / page_size_ + 1) ++map;
-  const std::string bytes = number > map ? read(map) : std::string{};
+PageNumber RawFile::map_page_of(PageNumber number) const {
+  if (header_.auto_vacuum == 0 || number < 2) return 0;
+  const PageNumber group = (page_size_ - header_.reserved) / kMapEntrySize + 1;
+  const PageNumber map = (number - 2) / group * group + 2;
+  return map == kLockByte / page_size_ + 1 ? map + 1 : map;
+}
+
+bool RawFile::is_reserved(PageNumber number) const {
+  return number == kLockByte / page_size_ + 1 || number == map_page_of(number);
+}
+
+MapEntry RawFile::pointer_map_entry(PageNumber number) const {
+  const PageNumber map = map_page_of(number);
+  if (map == 0 || number <= map) return {};
+  if (last_map_page_.first != map) last_map_page_ = {map, read(map)};
+  const std::string& bytes = last_map_page_.second;
   if (bytes.empty()) return {};
-  const std::size_t at = std::size_t{number - map - 1} * kEntrySize;
+  const std::size_t at = std::size_t{number - map - 1} * kMapEntrySize;
   const PageNumber parent = page_number_at(bytes, at + 1);
-  return parent <= std::max(pages_, header_.pages) ? std::pair<int, PageNumber>{bytes[at], parent}
-                                                   : std::pair<int, PageNumber>{};
+  return parent <= std::max(pages_, header_.pages) ? MapEntry{bytes[at], parent} : MapEntry{};
 }
 
 PageNumber RawFile::parent_of(PageNumber number) const {
   const auto [type, parent] = pointer_map_entry(number);
-  return type == kChildPage ? parent : 0;
+  return type == MapEntry::child ? parent : 0;
 }
 
 }  // namespace waybill::sqlite::salvage

@@ -1,5 +1,5 @@
 #pragma once
-// The pages of a database file that SQLite itself can't read any more: sqlite.org/fileformat.html.
+// The pages of a database file, read without SQLite's help: sqlite.org/fileformat.html.
 
 #include <cstdint>
 #include <optional>
@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+struct sqlite3;
 struct sqlite3_file;
 
 namespace waybill::sqlite::salvage {
@@ -25,17 +26,37 @@ struct FileHeader {
   int encoding{1};            ///< SQLITE_UTF8, SQLITE_UTF16LE or SQLITE_UTF16BE.
   std::int32_t user_version{0};
   std::int32_t application_id{0};
+  std::uint32_t schema_format{4};  ///< Below 4, an index ignores DESC.
 };
+
+/// An entry of the pointer map, which a file with auto-vacuum has: what a page is, and which page points to it.
+struct MapEntry {
+  enum Type { unknown, root, free, first_overflow, later_overflow, child };
+  int type{unknown};
+  PageNumber parent{0};
+  bool operator==(const MapEntry&) const = default;
+};
+inline constexpr std::uint32_t kMapEntrySize = 5;
 
 /// Takes the size from the WAL or the header, or else from what the pages look like. Returns 0 if nothing does.
 [[nodiscard]] std::uint32_t page_size_of(sqlite3_file* file, const std::string& wal_path);
 
+/// Returns whether the header is intact, but asks for a later version of the file format.
+[[nodiscard]] bool has_later_format(sqlite3_file* file);
+/// Returns whether the file begins with zeros, or any of its first pages is a page of a tree. An encrypted file, and
+/// one of another kind, have neither.
+[[nodiscard]] bool resembles_a_database(sqlite3_file* file);
+
 /// Reads through SQLite's own files, because closing a descriptor of ours would drop all locks that the process has on
-/// the file. Hold the write lock while it lives.
+/// the file. Their connection must stay in a transaction while it lives. One that only reads is enough: it keeps others
+/// from overwriting the frames and pages of its snapshot, and of all later commits.
 class RawFile {
  public:
   /// The committed frames of `wal`, which may be nullptr, take precedence over `file`.
   RawFile(sqlite3_file* file, std::uint32_t page_size, sqlite3_file* wal);
+  /// Returns what is committed to the connection's main file. Returns nothing for a database in memory, and where the
+  /// index of the WAL can't be read: with locking_mode=EXCLUSIVE, or without the right to write to it.
+  [[nodiscard]] static std::optional<RawFile> of(sqlite3* db);
 
   [[nodiscard]] const FileHeader& header() const noexcept { return header_; }
   [[nodiscard]] std::uint32_t page_size() const noexcept { return page_size_; }
@@ -47,10 +68,16 @@ class RawFile {
   [[nodiscard]] std::vector<PageUse> page_uses() const;
   /// Returns the page that the pointer map names as the parent of a tree's page, or 0.
   [[nodiscard]] PageNumber parent_of(PageNumber number) const;
+  /// Returns an unknown type if the file has no pointer map or it can't be read.
+  [[nodiscard]] MapEntry pointer_map_entry(PageNumber number) const;
+  /// Returns the page of the pointer map that has the entry of this page, or 0 if there is no such map.
+  [[nodiscard]] PageNumber map_page_of(PageNumber number) const;
+  /// Returns whether the page is part of the pointer map, or is the one that SQLite leaves empty for its locks.
+  [[nodiscard]] bool is_reserved(PageNumber number) const;
+  /// Returns whether the file ends before its last page does.
+  [[nodiscard]] bool is_cut() const noexcept { return !has_commits_in_wal_ && pages_ < header_.pages; }
 
  private:
-  /// Returns the type and the parent, or zeros if the file has no pointer map or it can't be read.
-  [[nodiscard]] std::pair<int, PageNumber> pointer_map_entry(PageNumber number) const;
   /// Marks the pages that a trunk of the free list names. Returns how many, or nothing if the page is no trunk.
   std::optional<PageNumber> mark_free(PageNumber trunk, std::vector<PageUse>& uses) const;
 
@@ -59,7 +86,9 @@ class RawFile {
   std::uint32_t page_size_;
   PageNumber pages_{0};
   std::vector<std::pair<PageNumber, std::uint32_t>> frames_;  ///< Sorted, so a page's latest frame comes last.
+  bool has_commits_in_wal_{false};
   FileHeader header_;
+  mutable std::pair<PageNumber, std::string> last_map_page_;
 };
 
 }  // namespace waybill::sqlite::salvage

@@ -8,7 +8,6 @@
 #include "common/backups.hpp"
 #include "common/schema/drift.hpp"
 #include "sqlite/recovery/sqlite_damage.hpp"
-#include "sqlite/sqlite_errors.hpp"
 #include "sqlite/sqlite_schema.hpp"
 #include "waybill/quoting.hpp"
 #include "waybill_sql_sqlite.hpp"
@@ -23,24 +22,18 @@ constexpr std::string_view kSequences = "sqlite_sequence";
 // The versions are recorded anew if they are lost.
 constexpr std::string_view kVersions = "waybill_schema";
 
-/// A row of sqlite_schema.
-struct Definition {
-  std::string type;
-  std::string name;
-  PageNumber root{0};
-  std::string sql;  ///< Empty for the index of a constraint.
-};
-
 class Rebuild {
  public:
-  Rebuild(const RawFile& damaged, Draft& draft, LostRows& lost)
-      : file_(damaged), reader_(damaged), draft_(draft), lost_(lost) {}
+  Rebuild(const RawFile& damaged, TreeReader& reader, const SalvagePlan& plan, Draft& draft, LostRows& lost)
+      : file_(damaged), reader_(reader), plan_(plan), draft_(draft), lost_(lost) {}
 
   void run(std::int64_t marked_id) {
-    read_definitions();
+    lost_.may_lack_definitions = !plan_.definitions.is_whole;
     create_trees();
+    pass_over(plan_.copied);
     for (Tree& tree : trees_)
       if (!tree.is_index()) copy_table(tree);
+    pass_over(plan_.left_broken);
     adopt_orphans(true);
     remove_zeroed_events();
     lost_.begin();
@@ -52,71 +45,55 @@ class Rebuild {
   }
 
  private:
-  std::optional<Definition> definition_in(const Record& record) {
-    const std::vector<Field>& fields = record.fields;
-    if (!record.rowid || fields.size() != 5 || fields[1].type != SQLITE_TEXT || fields[3].type != SQLITE_INTEGER)
-      return std::nullopt;
-    Definition found{draft_.text_of(fields[0]), draft_.text_of(fields[1]), static_cast<PageNumber>(fields[3].integer),
-                     draft_.text_of(fields[4])};
-    const bool is_known =
-        found.type == "table" || found.type == "index" || found.type == "view" || found.type == "trigger";
-    if (!is_known || (!found.sql.empty() && !found.sql.starts_with("CREATE "))) return std::nullopt;
-    return found;
+  [[nodiscard]] bool is_rebuilt(const std::string& table) const {
+    return !plan_.copied.contains(table) && !plan_.left_broken.contains(table);
   }
 
-  void read_definitions() {
-    bool is_whole = true;
-    const auto add = [&](const Record& record) {
-      std::optional<Definition> found = definition_in(record);
-      const bool is_readable = found && !is_garbled(found->name, found->sql);
-      if (is_readable) definitions_.emplace(*record.rowid, std::move(*found));
-      is_whole = is_whole && is_readable;
-    };
-    const auto has_rowids = [](PageNumber, const TreePage& page) { return page.has_rowids; };
-    const Holes holes = reader_.walk(1, has_rowids, add);
-    if (!is_whole || !holes.ranges.empty()) lost_.may_lack_definitions = true;
-    if (holes.pages.empty()) return;
-    reader_.offer_orphans([&](PageNumber number, const TreePage& page) {
-      bool are_all = page.has_rowids;
-      const auto test = [&](const Record& record) {
-        are_all = are_all && definition_in(record) && holes.contain(*record.rowid);
-      };
-      if (are_all) reader_.read_records(number, page, test);
-      if (are_all) reader_.read_records(number, page, add);
-      return are_all;
-    });
+  void pass_over(const TableNames& tables) {
+    for (const Definition& tree : plan_.definitions.all)
+      if (tree.root != 0 && tables.contains(tree.table)) knows_all_trees_ &= reader_.pass_over(tree.root);
+  }
+
+  void lose(const Definition& definition) {
+    lost_.may_lack_definitions = true;
+    lost_.definitions.push_back(definition.type + " " + definition.name);
+  }
+
+  /// The plan has not judged an index whose table has lost its definition. Waybill may have created that table again.
+  bool may_create(const Definition& index) {
+    if (plan_.definitions.trees_of(index.table).front().type == "table") return true;
+    const auto table = first_text(draft_.statements().get(texts::definition_of).add(index.table));
+    return table && can_rebuild({{"table", index.table, index.table, 0, *table}, index}, plan_.own);
   }
 
   void create(const Definition& definition) {
-    if (definition.name == "sqlite_stat1") draft_.try_run("ANALYZE sqlite_schema");  // Nothing else creates it.
-    if (definition.name.starts_with("sqlite_") || draft_.try_run(definition.sql)) return;
-    if (is_unknown_syntax(draft_.last_error()) && !is_waybills(definition.name))
-      throw StorageError(ErrorCode::corrupt, "only a newer SQLite can rebuild the " + definition.type + " " +
-                                                 printable_line(definition.name));
-    lost_.may_lack_definitions = true;
-    lost_.definitions.push_back(definition.type + " " + definition.name);
+    // Nothing else creates these two.
+    if (definition.name == "sqlite_stat1") draft_.try_run("ANALYZE sqlite_schema");
+    if (definition.name == kSequences &&
+        draft_.try_run("CREATE TABLE waybill_former (id INTEGER PRIMARY KEY AUTOINCREMENT)"))
+      draft_.try_run("DROP TABLE waybill_former");
+    if (definition.name.starts_with("sqlite_")) return;
+    if ((definition.type == "index" && !may_create(definition)) || !draft_.try_run(definition.sql)) lose(definition);
   }
 
   // Indexes come before the rows, since sorting a whole table would need memory or temporary files.
   void create_trees() {
     for (const bool indexes : {false, true}) {
-      for (const auto& [rowid, definition] : definitions_)
-        if (definition.root != 0 && (definition.type == "index") == indexes) create(definition);
+      for (const Definition& definition : plan_.definitions.all)
+        if (definition.root != 0 && (definition.type == "index") == indexes && is_rebuilt(definition.table))
+          create(definition);
       if (!lost_.may_lack_definitions) continue;
       for (const backends::MissingPart& part : missing_own_parts(draft_.statements()))
-        if (part.index.empty() != indexes && (!indexes || part.table != backends::kJobsName)) draft_.try_run(part.text);
+        if (part.index.empty() != indexes && (!indexes || part.table != backends::kJobsName) && is_rebuilt(part.table))
+          draft_.try_run(part.text);
     }
-    trees_ = draft_.trees();
-    for (const auto& [rowid, definition] : definitions_) {
-      if (definition.root == 0) continue;
+    trees_ = draft_.trees([&](const std::string& table) { return is_rebuilt(table); });
+    for (const Definition& definition : plan_.definitions.all) {
+      if (definition.root == 0 || !is_rebuilt(definition.table)) continue;
       if (Tree* tree = find(definition.name))
         tree->root = definition.root;
       else if (definition.type == "index" || definition.name.starts_with("sqlite_"))
-        knows_all_trees_ &=
-            reader_
-                .walk(
-                    definition.root, [](PageNumber, const TreePage&) { return true; }, [](const Record&) {})
-                .pages.empty();
+        knows_all_trees_ &= reader_.pass_over(definition.root);
     }
   }
 
@@ -128,9 +105,10 @@ class Rebuild {
   // The draft keeps its own sequences while it is filled, so the old ones are applied last.
   bool remember_sequence(const Record& record) {
     if (record.fields.size() != 2 || record.fields[1].type != SQLITE_INTEGER) return false;
-    const Tree* table = find(draft_.text_of(record.fields[0]));
-    if (table != nullptr) sequences_[table->name] = record.fields[1].integer;
-    return table != nullptr;
+    const std::string table = draft_.text_of(record.fields[0]);
+    const bool is_there = !is_rebuilt(table) || find(table) != nullptr;
+    if (is_there) sequences_[table] = record.fields[1].integer;
+    return is_there;
   }
 
   void place(const Tree* table, const Record& record) {
@@ -199,7 +177,8 @@ class Rebuild {
     const auto may_own = [&](const Tree& tree) {
       return !tree.is_index() && tree.has_rowids == with_rowids && !tree.holes.pages.empty();
     };
-    if (!lost_.may_lack_definitions && std::none_of(trees_.begin(), trees_.end(), may_own)) return;
+    if (!lost_.may_lack_definitions && plan_.left_broken.empty() && std::none_of(trees_.begin(), trees_.end(), may_own))
+      return;
     reader_.offer_orphans([&](PageNumber number, const TreePage& page) {
       if (page.has_rowids != with_rowids) return false;
       if (is_of_an_index(number, page)) return true;
@@ -213,11 +192,13 @@ class Rebuild {
   }
 
   void remove_zeroed_events() {
-    for (const std::string_view name : backends::kTablesOfEvents)
-      for (const std::int64_t id : zeroed_events(draft_.statements(), name)) {
-        draft_.try_run("DELETE FROM " + std::string(name) + " WHERE rowid = " + std::to_string(id));
-        if (Tree* table = find(name); table != nullptr && id != INT64_MIN) table->holes.add({id - 1, id});
+    for (Tree& table : trees_) {
+      if (!plan_.own.contains(table.name)) continue;
+      for (const std::int64_t id : zeroed_events(draft_.statements(), table.name)) {
+        draft_.try_run("DELETE FROM " + table.name + " WHERE rowid = " + std::to_string(id));
+        if (id != INT64_MIN) table.holes.add({id - 1, id});
       }
+    }
   }
 
   // An index that is whole knows just which rows its table had. Holes only tell where rows may have been.
@@ -247,7 +228,7 @@ class Rebuild {
   // Without AUTOINCREMENT, the next id follows the highest one that is left.
   bool may_reuse_ids(const Tree& table) {
     const auto is_key = [](const Tree::Column& column) { return column.is_rowid; };
-    return !is_waybills(table.name) && !sequences_.contains(table.name) && table.holes.contain(INT64_MAX) &&
+    return !plan_.own.contains(table.name) && !sequences_.contains(table.name) && table.holes.contain(INT64_MAX) &&
            std::any_of(table.columns.begin(), table.columns.end(), is_key);
   }
 
@@ -276,33 +257,33 @@ class Rebuild {
           draft_.statements().get(text).add(table, last).run();
   }
 
-  // Triggers come after the rows, which have had their effects already. A virtual table's data are in plain tables, so
-  // its definition is only recorded: to run it would need its module, and would create those tables again.
+  // Triggers come after the rows, which have had their effects already. These definitions are only recorded: to run
+  // that of a virtual table would need its module, and would create the tables with its data again.
   void create_the_rest() {
-    for (const std::string_view type : {"view", "trigger"})
-      for (const auto& [rowid, definition] : definitions_)
-        if (definition.type == type) create(definition);
     draft_.try_run("PRAGMA writable_schema = ON");
-    for (const auto& [rowid, definition] : definitions_)
-      if (definition.type == "table" && definition.root == 0)
-        draft_.statements().get(texts::add_virtual_table).add(definition.name, definition.sql).run();
+    for (const bool triggers : {false, true})
+      for (const Definition& one : plan_.definitions.all)
+        if (one.root == 0 && (one.type == "trigger") == triggers &&
+            draft_.statements().get(texts::add_definition).add(one.type, one.name, one.table, one.sql).run() == 0)
+          lose(one);
     draft_.try_run("PRAGMA writable_schema = OFF");
   }
 
   const RawFile& file_;
-  TreeReader reader_;
+  TreeReader& reader_;
+  const SalvagePlan& plan_;
   Draft& draft_;
   LostRows& lost_;
   bool knows_all_trees_{true};  ///< No tree has lost pages but those of `trees_`, unless definitions are missing.
-  std::map<std::int64_t, Definition> definitions_;  ///< By rowid, which is the order in which they were made.
   std::vector<Tree> trees_;
   std::map<std::string, std::int64_t> sequences_;
 };
 
 }  // namespace
 
-void rebuild(const RawFile& damaged, Draft& draft, std::int64_t marked_id, LostRows& lost) {
-  Rebuild(damaged, draft, lost).run(marked_id);
+void rebuild(const RawFile& damaged, TreeReader& reader, const SalvagePlan& plan, Draft& draft, std::int64_t marked_id,
+             LostRows& lost) {
+  Rebuild(damaged, reader, plan, draft, lost).run(marked_id);
 }
 
 }  // namespace waybill::sqlite::salvage

@@ -1,12 +1,15 @@
 #pragma once
-// Copies all that can be read of a damaged file into a draft.
+// Inserts the readable rows of the tables that a salvage rebuilds into the draft, and adds views and triggers.
 
 #include "sqlite/salvage/sqlite_draft.hpp"
 #include "sqlite/salvage/sqlite_lost_rows.hpp"
+#include "sqlite/salvage/sqlite_plan.hpp"
 
 namespace waybill::sqlite::salvage {
 
-/// Call it in a transaction on an empty draft. `marked_id` is the last event id that the file's mark knows, or 0.
-void rebuild(const RawFile& damaged, Draft& draft, std::int64_t marked_id, LostRows& lost);
+/// Call it in a transaction on a draft that has only the tables which the plan copies. `reader` has read the
+/// definitions. `marked_id` is the last event id that the file's mark knows, or 0.
+void rebuild(const RawFile& damaged, TreeReader& reader, const SalvagePlan& plan, Draft& draft, std::int64_t marked_id,
+             LostRows& lost);
 
 }  // namespace waybill::sqlite::salvage

@@ -10,11 +10,12 @@
 #include "common/counters.hpp"
 #include "common/file_descriptor.hpp"
 #include "common/schema/drift.hpp"
-#include "sqlite/recovery/sqlite_damage.hpp"
+#include "sqlite/recovery/sqlite_kept_copies.hpp"
 #include "sqlite/recovery/sqlite_losses.hpp"
 #include "sqlite/recovery/sqlite_mark.hpp"
 #include "sqlite/salvage/sqlite_dependents.hpp"
 #include "sqlite/salvage/sqlite_rebuild.hpp"
+#include "sqlite/salvage/sqlite_tree_copy.hpp"
 #include "sqlite/space/sqlite_reserve.hpp"
 #include "sqlite/sqlite_errors.hpp"
 #include "sqlite/sqlite_schema.hpp"
@@ -139,27 +140,36 @@ void execute(sqlite3* draft, const std::string& sql) { driver_of(draft).execute(
 /// Setting user_version writes the first page, without which the backup would finish at its first step.
 void start_draft(sqlite3* draft, std::uint32_t page_size, const FileHeader& header) {
   const char* encoding = header.encoding == SQLITE_UTF8 ? "8" : header.encoding == SQLITE_UTF16LE ? "16le" : "16be";
-  execute(draft, "PRAGMA page_size = " + std::to_string(page_size) + "; PRAGMA encoding = 'UTF-" + encoding +
+  execute(draft, "PRAGMA page_size = " + std::to_string(page_size));
+  auto reserved = static_cast<int>(header.reserved);
+  sqlite3_file_control(draft, "main", SQLITE_FCNTL_RESERVE_BYTES, &reserved);
+  execute(draft, std::string("PRAGMA encoding = 'UTF-") + encoding +
                      "'; PRAGMA journal_mode = MEMORY; PRAGMA synchronous = OFF; PRAGMA auto_vacuum = " +
                      std::to_string(header.auto_vacuum) +
                      "; PRAGMA cache_size = -1024; PRAGMA foreign_keys = OFF; PRAGMA ignore_check_constraints = ON; "
                      "PRAGMA user_version = 0");
 }
 
-LostRows::Summary fill_draft(sqlite3* handle, const RawFile& damaged, const SqliteOptions& options) {
+LostRows::Summary fill_draft(sqlite3* handle, const RawFile& damaged, TreeReader& reader, const SalvagePlan& plan,
+                             const SqliteOptions& options) {
   const FileHeader& header = damaged.header();
+  define_copies(handle, plan.definitions, plan.copied);
+  define_copies(handle, plan.definitions, plan.left_broken);
+  copy_trees(damaged, handle, plan.definitions, plan.copied);
   Draft draft(handle, header.encoding);
-  LostRows lost(draft.statements(), options.clock->now());
+  LostRows lost(draft.statements(), options.clock->now(), plan.own);
   execute(handle, "BEGIN; PRAGMA user_version = " + std::to_string(header.user_version) +
                       "; PRAGMA application_id = " + std::to_string(header.application_id));
-  rebuild(damaged, draft, marked_id(real_path_of(options.path)), lost);
+  rebuild(damaged, reader, plan, draft, marked_id(real_path_of(options.path)), lost);
   std::set<std::string> event_tables{backends::kOutboxName, backends::kJobsName};
   if (options.table) event_tables.insert(options.table->table);
   const std::int64_t bytes = std::int64_t{header.pages == 0 ? UINT32_MAX : header.pages} * damaged.page_size();
   LostRows::Summary summary = lost.summary(event_tables, bytes / kSmallestEvent);
   if (!header.is_intact) summary.words += "; the header is lost, so user_version and application_id are 0";
   execute(handle, "COMMIT");
-  summary.words += mend_dependents(handle, summary.concerns_application);
+  summary.words += mend_dependents(handle, summary.lacking_rows, lost.may_lack_definitions);
+  // These come last, because SQLite may move pages when it creates a table, and it can't move a broken one.
+  copy_trees(damaged, handle, plan.definitions, plan.left_broken);
   return summary;
 }
 
@@ -182,8 +192,8 @@ void complete_draft(SqliteOptions options, const std::string& draft) {
   create_tables(options);
   // A draft that counts as damaged would be salvaged again and again, until the copies fill the disk.
   Connection connection(options);
-  if (const std::string damage = find_damage(connection, Check::quick); !damage.empty())
-    throw StorageError(ErrorCode::corrupt, "what was rebuilt is damaged too: " + damage);
+  if (const auto damage = find_damage(connection.handle(), Check::whole); damage && damage->can_be_mended)
+    throw StorageError(ErrorCode::corrupt, "what was rebuilt is damaged too: " + damage->words);
 }
 
 void remove_files(const std::string& name) {
@@ -197,8 +207,18 @@ std::int64_t room_needed(const std::string& path) {
   return size + (std::max(size, kEmptyStore) * 9 / 4);
 }
 
-std::string salvage_in_room(const SqliteOptions& options, const std::string& path, const std::string& kept,
-                            bool& may_be_replaced) {
+/// The first look took no lock, so only what this one finds counts, and the wrong rows of Waybill's own tables.
+SalvagePlan plan_under_lock(const RawFile& file, TreeReader& reader, const Damage& damage, const TableNames& own) {
+  Inspection found = inspect(file, reader, nullptr);
+  for (const std::string& table : damage.broken)
+    if (own.contains(table)) found.broken.insert(table);
+  found.is_file_broken = found.is_file_broken || found.definitions.all.empty();
+  return plan_salvage(found, own);
+}
+
+Salvaged salvage_in_room(const SqliteOptions& options, const std::string& kept, const Damage& damage,
+                         const TableNames& own, bool& may_be_replaced) {
+  const std::string path = real_path_of(options.path);
   FileBeside(path, draft_of(kept)).sync();
   const BareHandle draft = open_bare(draft_of(kept));
   Replacement replacement(path, options.busy_timeout);
@@ -206,43 +226,54 @@ std::string salvage_in_room(const SqliteOptions& options, const std::string& pat
   if (page_size == 0) page_size = options.profile == SqliteProfile::device ? 512 : 4096;
   start_draft(draft.get(), page_size, replacement.read(page_size).header());
   replacement.lock(draft.get());
-  LostRows::Summary summary = fill_draft(draft.get(), replacement.read(page_size), options);
+  const RawFile damaged = replacement.read(page_size);
+  TreeReader reader(damaged);
+  const SalvagePlan plan = plan_under_lock(damaged, reader, damage, own);
+  if (!plan.mends_anything) return {{}, plan.left_broken};
+  LostRows::Summary summary = fill_draft(draft.get(), damaged, reader, plan, options);
   summary.words += "; the damaged file is kept as '" + std::filesystem::path(kept).filename().string() + "'";
   complete_draft(options, draft_of(kept));
   record(draft.get(), summary, options.clock->now());
   replacement.keep_as(kept);
   may_be_replaced = true;
   replacement.commit();
-  return summary.words;
+  return {summary.words, plan.left_broken};
 }
 
 }  // namespace
 
-void remove_draft(const std::string& kept) { remove_files(draft_of(kept)); }
+void finish_salvage(const std::string& real_path, const std::string& kept) {
+  if (is_on_disk(kept)) record_kept_copy(real_path, kept);
+  remove_files(draft_of(kept));
+}
 
-std::string salvage_file(const SqliteOptions& options, const std::string& kept) {
+Salvaged salvage_file(const SqliteOptions& options, const std::string& kept, const Damage& damage,
+                      const TableNames& own) {
+  const std::string refusal = "'" + options.path + "' is damaged and stays as it is, because ";
+  if (!damage.can_be_mended)
+    throw NotSalvaged(ErrorCode::corrupt, refusal + left_broken_words(damage.left_broken) + " (" + damage.words + ")");
   const std::string path = real_path_of(options.path);
   remove_files(kept);  // An interrupted salvage may have left half a copy and a draft.
-  remove_draft(kept);
+  remove_files(draft_of(kept));
   const std::int64_t needed = room_needed(path);
   bool may_be_replaced = false;
   try {
+    free_kept_copies(path, needed - room_beside(path));
     // Trying would fill the disk for other programs, too.
     if (room_beside(path) < needed) throw StorageError(ErrorCode::full, "no room");
     release_reserve(path, needed);
-    std::string words = salvage_in_room(options, path, kept, may_be_replaced);
-    remove_draft(kept);
-    return words;
+    Salvaged salvaged = salvage_in_room(options, kept, damage, own, may_be_replaced);
+    finish_salvage(path, kept);
+    return salvaged;
   } catch (const StorageError& error) {
     const bool is_full = error.code() == ErrorCode::full;
     if (!is_full && may_be_replaced) throw;  // The draft stays, so that the next opening finds out.
     remove_files(kept);
-    remove_draft(kept);
+    remove_files(draft_of(kept));
     const std::string why = is_full ? "that needs " + std::to_string((needed >> 10) + 1) + " KiB on its disk, and " +
                                           std::to_string(room_beside(path) >> 10) + " KiB are free"
                                     : error.what();
-    throw StorageError(error.code(),
-                       "'" + options.path + "' is damaged and stays as it is, because it can't be salvaged: " + why);
+    throw NotSalvaged(error.code(), refusal + "it can't be salvaged: " + why);
   }
 }
 

@@ -3,17 +3,30 @@
 
 #include <string>
 
+#include "sqlite/recovery/sqlite_damage.hpp"
 #include "waybill/backends/sqlite.hpp"
 
 namespace waybill::sqlite::salvage {
 
 /// Returns the file in which a salvage builds the store. While it exists, `kept` may be incomplete.
 [[nodiscard]] inline std::string draft_of(const std::string& kept) { return kept + "-draft"; }
-void remove_draft(const std::string& kept);
+/// Does the last step of a salvage, also of an interrupted one: it records the copy, and removes the draft.
+void finish_salvage(const std::string& real_path, const std::string& kept);
+
+struct Salvaged {
+  std::string losses;      ///< In words. Empty if there was nothing to mend after all, and the file is as it was.
+  TableNames left_broken;  ///< As in SalvagePlan.
+};
+
+/// The file is certain to have the content that it had.
+struct NotSalvaged : StorageError {
+  using StorageError::StorageError;
+};
 
 /// Copies the damaged file to `kept`, and replaces its content with all that can be read of it, in one transaction.
-/// Programs that have the file open go on with the new content. Returns what is lost, in words. Throws StorageError,
-/// and then the file has the content that it had.
-[[nodiscard]] std::string salvage_file(const SqliteOptions& options, const std::string& kept);
+/// Programs that have the file open go on with the new content. `own` is a result of own_or_standard_tables(). Throws
+/// NotSalvaged, or another StorageError, after which the file has either its old content or the new.
+[[nodiscard]] Salvaged salvage_file(const SqliteOptions& options, const std::string& kept, const Damage& damage,
+                                    const TableNames& own);
 
 }  // namespace waybill::sqlite::salvage

@@ -5,10 +5,12 @@
 #include <utility>
 #include <vector>
 
+#include "common/buffer_places.hpp"
 #include "common/counters.hpp"
 #include "common/subscription_changes.hpp"
 #include "common/subscription_tables.hpp"
 #include "sqlite/recovery/sqlite_losses.hpp"
+#include "sqlite/salvage/sqlite_page_check.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::sqlite {
@@ -33,9 +35,6 @@ Ids first_finished(Statements& statements, std::string_view text, const std::str
 // before that is measured again, since a measurement reads all of Waybill's pages.
 constexpr std::string_view kApplicationBytes = "application_bytes";
 constexpr std::string_view kUntilMeasured = "until_measured";
-constexpr std::string_view kIsWaybills =
-    "(tbl_name GLOB 'biz_outbox_*' OR tbl_name GLOB 'biz_message_*' OR tbl_name GLOB 'biz_event_*' OR "
-    "tbl_name GLOB 'waybill_*') AND tbl_name NOT GLOB 'waybill_lost_*'";
 
 struct FileBytes {
   std::uint64_t size{0};
@@ -62,20 +61,27 @@ std::uint64_t free_bytes(Statements& statements, const Bounds& bounds) {
   return std::max(most - std::min(most, file.size), file.unused);
 }
 
-/// Returns nothing if SQLite was built without the table dbstat.
-std::optional<std::int64_t> application_bytes(Statements& statements) {
-  const auto number = [&](const std::string& sql) { return first_integer(*statements.prepare_rendered(sql)); };
-  const std::string waybills(kIsWaybills);
-  if (!number("SELECT 1 FROM sqlite_schema WHERE rootpage > 0 AND name NOT GLOB 'sqlite_*' AND NOT (" + waybills + ")"))
-    return 0;
-  return backends::tolerating({ErrorCode::schema}, [&]() -> std::optional<std::int64_t> {
-    return static_cast<std::int64_t>(file_bytes(statements).used()) -
-           number(
-               "SELECT sum(pgsize) FROM sqlite_schema s CROSS JOIN dbstat d ON d.name = s.name AND d.aggregate = 1 "
-               "WHERE " +
-               waybills)
-               .value_or(0);
-  });
+/// Small systems build SQLite without dbstat. The file's own pages tell the same, but only of what is committed.
+std::optional<std::int64_t> application_bytes_by_pages(sqlite3* db, const TableNames& own) {
+  const std::optional<salvage::RawFile> file = salvage::RawFile::of(db);
+  if (!file) return std::nullopt;
+  salvage::TreeReader reader(*file);
+  const salvage::Inspection found = salvage::inspect(*file, reader, &own);
+  if (!found.first_damage.empty()) return std::nullopt;
+  const std::int64_t pages = file->header().pages != 0 ? file->header().pages : file->pages();
+  return (pages - salvage::page_number_at(file->read(1), 36) - found.tree_pages) * file->page_size();
+}
+
+/// Returns nothing if it can't be measured.
+std::optional<std::int64_t> application_bytes(sqlite3* db) {
+  Statements statements(driver_of(db));
+  const TableNames own = own_tables(statements.driver());
+  const std::vector<std::string_view> names(own.begin(), own.end());
+  if (first_integer(statements.get(texts::has_other_tables).add_list(names)) == 0) return 0;
+  const auto own_bytes = backends::tolerating(
+      {ErrorCode::schema}, [&] { return first_integer(statements.get(texts::bytes_of_tables).add_list(names)); });
+  if (!own_bytes) return application_bytes_by_pages(db, own);
+  return static_cast<std::int64_t>(file_bytes(statements).used()) - *own_bytes;
 }
 
 void set_counter(Statements& statements, std::string_view name, std::int64_t value) {
@@ -146,7 +152,7 @@ void Buffer::drop(Stage stage, const Candidates& events) {
 
 bool Buffer::measure() {
   if (std::exchange(is_measured_, true)) return false;
-  const std::int64_t bytes = application_bytes(statements_).value_or(0);
+  const std::int64_t bytes = application_bytes(bounds_.db).value_or(counter(statements_, kApplicationBytes));
   set_counter(statements_, kApplicationBytes, bytes);
   set_counter(statements_, kUntilMeasured, bytes == 0 ? 0 : static_cast<std::int64_t>(bounds_.max_bytes / 8));
   return true;
@@ -162,9 +168,6 @@ bool Buffer::shrink() {
     return file_bytes(statements_).used() + kPageSlack + bounds_.max_bytes / 32 <= largest_file(statements_, bounds_);
   };
   if (!is_over_bound(statements_, bounds_)) return true;
-  // Nobody has asked to append, so nothing is dropped unless events are known to be what fills the file.
-  if (sqlite3_compileoption_used("ENABLE_DBSTAT_VTAB") == 0 && !application_bytes(statements_))
-    bounds_.on_full = OnFull::reject;
   try {
     return free_until({}, has_room);
   } catch (const BufferFull&) {
@@ -205,20 +208,27 @@ bool is_over_bound(Statements& statements, const Bounds& bounds) {
 }
 
 void Buffer::note_inserted(std::span<const AppendResult> results) {
-  for (const AppendResult& result : results)
-    if (held_ && result.status == AppendStatus::inserted) ++*held_;
+  for (const AppendResult& result : results) {
+    if (result.status != AppendStatus::inserted) continue;
+    ++inserted_;
+    if (held_) ++*held_;
+  }
 }
 
 void Buffer::drop_new(const NewEvent& event, std::int64_t id) {
   drop(Stage::waiting, {{id}, bounds_.order->rank_of(statements_, event)});
+  --inserted_;
 }
 
 void Buffer::enforce_max_events() {
-  if (bounds_.max_events == 0) return;
+  if (bounds_.max_events == 0 || inserted_ == 0) return;
   if (!held_) held_ = static_cast<std::uint64_t>(statements_.integer(texts::count_unsettled));
-  while (*held_ > bounds_.max_events) {
-    const auto over = static_cast<std::int64_t>(*held_ - bounds_.max_events);
-    const Candidates next = bounds_.on_full == OnFull::drop_oldest ? first(Stage::waiting, over) : Candidates{};
+  if (*held_ <= bounds_.max_events) return;
+  const bool drops = bounds_.on_full == OnFull::drop_oldest;
+  const auto leased = static_cast<std::uint64_t>(drops ? statements_.integer(texts::count_leased) : 0);
+  const std::uint64_t places = backends::buffer_places(bounds_.max_events, leased, inserted_);
+  while (*held_ > places) {
+    const Candidates next = drops ? first(Stage::waiting, static_cast<std::int64_t>(*held_ - places)) : Candidates{};
     if (next.ids.empty())
       throw BufferFull("it holds max_events=" + std::to_string(bounds_.max_events) +
                        " events that are not delivered yet; nothing was written");

@@ -11,6 +11,7 @@ struct Bounds {
   std::uint64_t max_bytes{0};
   OnFull on_full{OnFull::reject};
   const DropOrder* order{nullptr};  ///< Without one, all events are of one class.
+  sqlite3* db{nullptr};             ///< The connection, which a Buffer with max_bytes needs.
 };
 
 /// `full` because of a bound, not of the disk.
@@ -41,7 +42,7 @@ class Buffer {
   void note_inserted(std::span<const AppendResult> results);
   /// Drops an event that was just inserted although make_room() had none for it.
   void drop_new(const NewEvent& event, std::int64_t id);
-  /// Drops what is above max_events, new events included. Throws `full`.
+  /// Drops what is above max_events, new events included: see buffer_places(). Throws `full`.
   void enforce_max_events();
 
   [[nodiscard]] std::uint64_t dropped() const noexcept { return dropped_; }
@@ -59,6 +60,7 @@ class Buffer {
   Statements& statements_;
   Bounds bounds_;
   std::optional<std::uint64_t> held_;
+  std::uint64_t inserted_{0};
   std::uint64_t dropped_{0};
   bool is_measured_{false};
   // A search for finished events that finds none has read the whole table, so it is not repeated.

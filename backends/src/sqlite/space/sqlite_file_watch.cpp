@@ -42,7 +42,7 @@ class FileCare {
     const auto size = static_cast<std::uint64_t>(length_of(store.connection().real_path()));
     if (options.max_bytes == 0 || size < next_size_ || !store.table().traits().bounded) return;
     const std::unique_ptr<const DropOrder> order = options.table ? nullptr : DropOrder::of(options);
-    const Bounds bounds{0, options.max_bytes, options.on_full, order.get()};
+    const Bounds bounds{0, options.max_bytes, options.on_full, order.get(), store.connection().handle()};
     if (!store.read("max_bytes", [&] { return is_over_bound(store.table().upkeep(), bounds); })) return;
     dropped_ += store.write_for(Purpose::remove, "max_bytes", [&] {
       Buffer buffer(store.table().upkeep(), bounds, std::nullopt);
@@ -84,22 +84,25 @@ class FileCare {
 /// Throwing `corrupt` within guarded() sets off the recovery that the options ask for, and then this runs once more.
 void check_file(Store& store, Check check) {
   store.guarded("check", [&] {
-    if (const std::string damage = find_damage(store.connection(), check); !damage.empty())
-      throw StorageError(ErrorCode::corrupt, "the file is damaged: " + damage);
+    if (const std::optional<Damage> damage = find_damage(store.connection().handle(), check))
+      throw StorageError(ErrorCode::corrupt, "the file is damaged: " + damage->words);
+    if (check == Check::routine) return;
     clear_suspected_damage(store.connection().real_path());
+    set_known_damage(store.connection().real_path(), {});
   });
 }
 
 /// A quarantine is not set off by more than its own check would find.
 Check check_for_suspicion(const SqliteOptions& options) {
-  return options.quarantine && !options.salvage ? Check::quick : Check::thorough;
+  return options.quarantine && !options.salvage ? Check::whole : Check::thorough;
 }
 
 class FileWatch {
  public:
-  FileWatch(SqliteOptions options, std::string real_path) : options_(std::move(options)), path_(std::move(real_path)) {
-    options_.mode = OpenMode::read_write;
-    options_.verify = false;
+  explicit FileWatch(const Store& relays)
+      : options_(relays.options()), asked_(relays.asked_options()), path_(real_path_of(options_.path)) {
+    asked_.mode = OpenMode::read_write;
+    asked_.verify = false;
     wakeup_.follow(path_ + "-wal");
     thread_ = std::thread([this] { run(); });
   }
@@ -127,7 +130,7 @@ class FileWatch {
   }
 
   /// Most relays never need this connection.
-  Store& store() { return store_ ? *store_ : store_.emplace(options_); }
+  Store& store() { return store_ ? *store_ : store_.emplace(asked_); }
 
   // Plain SQL reports no damage, and neither do the application's own statements.
   void look_for_damage() {
@@ -136,7 +139,8 @@ class FileWatch {
     if (!is_suspected && (now < next_check_ || !options_.salvage)) return;
     next_check_ = now + kCheckEvery;
     not_before_ = now + kCheckAgain;
-    check_file(store(), is_suspected ? check_for_suspicion(options_) : Check::quick);
+    const bool has_reason = is_suspected || !known_damage(path_).empty();
+    check_file(store(), has_reason ? check_for_suspicion(options_) : Check::routine);
     not_before_ = now;
   }
 
@@ -146,6 +150,7 @@ class FileWatch {
         options_.max_bytes != 0 && static_cast<std::uint64_t>(length_of(path_) + wal) > options_.max_bytes / 2;
     if (wal <= usual_wal(options_) && !is_large) return care_.give_up_checkpoint();
     Store& open = store();
+    open.follow_rules();
     open.guarded("checkpoint", [&] {
       care_.checkpoint(open);
       // What lies beyond the bound at the start gets its chance to be delivered, until the file grows further.
@@ -157,6 +162,7 @@ class FileWatch {
   }
 
   SqliteOptions options_;
+  SqliteOptions asked_;
   std::string path_;
   FileCare care_;
   std::optional<Store> store_;
@@ -175,6 +181,7 @@ void tend_shared_file(Store& store) noexcept {
   care.attempt(store.options(), [&] {
     if (is_damage_suspected(real_path_of(store.options().path)))
       check_file(store, check_for_suspicion(store.options()));
+    store.follow_rules();
     store.guarded("checkpoint", [&] {
       care.checkpoint(store);
       care.keep_bound(store);
@@ -184,7 +191,7 @@ void tend_shared_file(Store& store) noexcept {
 
 std::shared_ptr<void> watch_shared_file(Store& store) {
   if (store.options().mode == OpenMode::read_only) return nullptr;
-  return std::make_shared<FileWatch>(store.options(), real_path_of(store.options().path));
+  return std::make_shared<FileWatch>(store);
 }
 
 }  // namespace waybill::sqlite

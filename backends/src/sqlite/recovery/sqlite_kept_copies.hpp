@@ -1,0 +1,20 @@
+#pragma once
+// The copies of damaged files and WALs that salvages keep. `PATH-copies` lists them, each with its size and time, and
+// only a file that still matches its line is ever deleted. What a quarantine has set aside is not among them, because
+// that is the only place where its rows are.
+//
+// Call these with the store's real path, under the lock of its folder.
+
+#include <cstdint>
+#include <string>
+
+namespace waybill::sqlite {
+
+inline constexpr std::size_t kMostKeptCopies = 3;
+
+/// Adds a complete copy to the list, and deletes the oldest ones beyond kMostKeptCopies.
+void record_kept_copy(const std::string& store, const std::string& copy);
+/// Deletes the oldest copies until `bytes` are freed. Deletes none if all of them would not be enough.
+void free_kept_copies(const std::string& store, std::int64_t bytes);
+
+}  // namespace waybill::sqlite

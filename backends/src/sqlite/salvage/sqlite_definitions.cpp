@@ -1,0 +1,158 @@
+#include "sqlite/salvage/sqlite_definitions.hpp"
+
+#include <sqlite3.h>
+
+#include <algorithm>
+#include <set>
+
+#include "sqlite/sqlite_errors.hpp"
+#include "sqlite/sqlite_own_tables.hpp"
+#include "waybill/limits.hpp"
+#include "waybill_sql_sqlite.hpp"
+
+namespace waybill::sqlite::salvage {
+namespace {
+
+/// An empty database in memory, on which a definition can be tried without harm.
+class Scratch {
+ public:
+  Scratch() {
+    if (const int code = sqlite3_open(":memory:", &db_); code != SQLITE_OK) {
+      sqlite3_close(db_);
+      throw_error(code, "read the definitions", sqlite3_errstr(code));
+    }
+  }
+  ~Scratch() { sqlite3_close(db_); }
+  Scratch(const Scratch&) = delete;
+  Scratch& operator=(const Scratch&) = delete;
+
+  [[nodiscard]] sqlite3* handle() const noexcept { return db_; }
+  /// Runs the first statement of the text, and returns whether that has worked.
+  bool runs(const std::string& sql) {
+    sqlite3_stmt* statement = nullptr;
+    if (sqlite3_prepare_v2(db_, sql.c_str(), -1, &statement, nullptr) != SQLITE_OK) return false;
+    sqlite3_step(statement);
+    return sqlite3_finalize(statement) == SQLITE_OK;
+  }
+
+ private:
+  sqlite3* db_{nullptr};
+};
+
+/// The database is empty, so an index or a trigger lacks its table. That is no fault of its text.
+bool can_parse(const std::string& sql) {
+  Scratch empty;
+  return empty.runs(sql) || std::string_view(sqlite3_errmsg(empty.handle())).starts_with("no such ");
+}
+
+std::optional<Definition> definition_in(const Record& record, int encoding) {
+  const std::vector<Field>& fields = record.fields;
+  if (!record.rowid || fields.size() != 5 || fields[1].type != SQLITE_TEXT) return std::nullopt;
+  Definition found{text_of(fields[0], encoding), text_of(fields[1], encoding), text_of(fields[2], encoding),
+                   static_cast<PageNumber>(fields[3].integer), text_of(fields[4], encoding)};
+  const bool is_known =
+      found.type == "table" || found.type == "index" || found.type == "view" || found.type == "trigger";
+  if (!is_known || (!found.sql.empty() && sqlite3_strnicmp(found.sql.c_str(), "CREATE", 6) != 0)) return std::nullopt;
+  return found;
+}
+
+bool mentions_a_collation(const Definition& definition) {
+  return sqlite3_strlike("%COLLATE%", definition.sql.c_str(), 0) == 0;
+}
+
+int refuse_functions(void* /*unused*/, int action, const char*, const char*, const char*, const char*) {
+  return action == SQLITE_FUNCTION ? SQLITE_DENY : SQLITE_OK;
+}
+
+}  // namespace
+
+std::vector<Definition> Definitions::trees_of(const std::string& table) const {
+  std::vector<Definition> trees;
+  for (const Definition& one : all)
+    if (one.root != 0 && sqlite3_stricmp(one.table.c_str(), table.c_str()) == 0)
+      trees.insert(one.type == "table" ? trees.begin() : trees.end(), one);
+  return trees;
+}
+
+std::string text_of(const Field& field, int encoding) {
+  if (field.type != SQLITE_TEXT || encoding == SQLITE_UTF8) return std::string(field.bytes);
+  const Scratch scratch;
+  sqlite3_stmt* echo = nullptr;
+  sqlite3_prepare_v2(scratch.handle(), "SELECT ?", -1, &echo, nullptr);
+  const std::unique_ptr<sqlite3_stmt, int (*)(sqlite3_stmt*)> owner(echo, &sqlite3_finalize);
+  sqlite3_bind_text64(echo, 1, field.bytes.data(), field.bytes.size(), SQLITE_STATIC,
+                      static_cast<unsigned char>(encoding));
+  sqlite3_step(echo);
+  const auto* text = reinterpret_cast<const char*>(sqlite3_column_text(echo, 0));
+  return text == nullptr ? std::string{} : std::string(text, static_cast<std::size_t>(sqlite3_column_bytes(echo, 0)));
+}
+
+Definitions read_definitions(const RawFile& file, TreeReader& reader, bool are_pages_whole) {
+  const int encoding = file.header().encoding;
+  Definitions definitions;
+  std::map<std::int64_t, Definition> by_rowid;
+  const auto add = [&](const Record& record) {
+    std::optional<Definition> found = definition_in(record, encoding);
+    if (found && !is_garbled(*found, are_pages_whole))
+      by_rowid.emplace(*record.rowid, std::move(*found));
+    else
+      definitions.is_whole = false;
+  };
+  const auto has_rowids = [](PageNumber, const TreePage& page) { return page.has_rowids; };
+  const Holes holes = reader.walk(1, has_rowids, add);
+  if (!holes.ranges.empty()) definitions.is_whole = false;
+  if (!holes.pages.empty())
+    reader.offer_orphans([&](PageNumber number, const TreePage& page) {
+      bool are_all = page.has_rowids;
+      const auto test = [&](const Record& record) {
+        are_all = are_all && definition_in(record, encoding) && holes.contain(*record.rowid);
+      };
+      if (are_all) reader.read_records(number, page, test);
+      if (are_all) reader.read_records(number, page, add);
+      return are_all;
+    });
+  // An old version of a page may repeat a name. A trigger may have the name of a table.
+  std::set<std::string> names;
+  for (auto& [rowid, one] : by_rowid)
+    if (names.insert((one.type == "trigger" ? "+" : "-") + one.name).second) definitions.all.push_back(std::move(one));
+  return definitions;
+}
+
+bool is_garbled(const Definition& definition, bool are_pages_whole) {
+  constexpr std::size_t kHalfASector = 256;
+  constexpr std::ptrdiff_t kControlsOfNoise = 16;  // A sector of noise has 54 on average.
+  const std::string& sql = definition.sql;
+  // SQLite ends a statement at a NUL, so it never stores one.
+  if (sql.find('\0') != std::string::npos || sql.find(std::string(kHalfASector, '\xff')) != std::string::npos)
+    return true;
+  const auto is_control = [](unsigned char c) { return c < '\t' || (c > '\r' && c < ' '); };
+  const std::ptrdiff_t controls = std::count_if(sql.begin(), sql.end(), is_control);
+  if (are_pages_whole) return controls >= kControlsOfNoise && !utf8_length(sql) && !can_parse(sql);
+  return (controls != 0 || !utf8_length(sql)) && (standard_tables().contains(definition.name) || !can_parse(sql));
+}
+
+// A CHECK and a DEFAULT may call functions: a salvage turns the first off, and gives each column its stored value.
+bool needs_no_functions(std::span<const Definition> trees) {
+  if (trees.empty() || trees.front().type != "table") return false;
+  Scratch scratch;
+  if (!scratch.runs(trees.front().sql)) return false;
+  sqlite3_set_authorizer(scratch.handle(), &refuse_functions, nullptr);
+  for (const Definition& index : trees.subspan(1))
+    if (!index.sql.empty() && !scratch.runs(index.sql)) return false;
+  sqlite3_set_authorizer(scratch.handle(), nullptr, nullptr);
+  const bool has_collation = std::any_of(trees.begin(), trees.end(), mentions_a_collation);
+  Statements statements(driver_of(scratch.handle()));
+  return first_integer(statements.get(sql::sqlite::computes_values).add(trees.front().name, has_collation)) == 0;
+}
+
+// Unlike CREATE TABLE, loading a definition needs none of its functions and collations.
+std::int64_t constraint_indexes(const Definition& table) {
+  Scratch scratch;
+  Statements statements(driver_of(scratch.handle()));
+  statements.driver().execute("CREATE TABLE waybill_root (a); PRAGMA writable_schema = ON", "read the definitions");
+  statements.get(sql::sqlite::redefine_root).add("waybill_root", table.type, table.name, table.table, table.sql).run();
+  scratch.runs("PRAGMA writable_schema = RESET");
+  return first_integer(statements.get(sql::sqlite::constraint_indexes).add(table.name)).value_or(0);
+}
+
+}  // namespace waybill::sqlite::salvage

@@ -1,0 +1,24 @@
+#pragma once
+// Finds broken pages by the rules of the file format alone. SQLite's own checks also run the functions, collations and
+// modules of the tables, and report what they can't run, or what gives another result here, as damage.
+
+#include "sqlite/salvage/sqlite_definitions.hpp"
+#include "sqlite/sqlite_own_tables.hpp"
+
+namespace waybill::sqlite::salvage {
+
+struct Inspection {
+  Definitions definitions;
+  std::string first_damage;    ///< In words. Empty if there is none.
+  TableNames broken;           ///< The tables that have a broken page, or whose indexes have one.
+  bool is_file_broken{false};  ///< The header, the definitions, the free list or the pointer map is.
+  std::int64_t tree_pages{0};  ///< How many pages the inspected tables have with their indexes, if they are whole.
+};
+
+/// Reads the header and the definitions.
+[[nodiscard]] Inspection inspect_definitions(const RawFile& file, TreeReader& reader);
+/// Reads those, the free list, and the trees of the tables in `only`, or of all for a nullptr. Its memory is a bit for
+/// each page.
+[[nodiscard]] Inspection inspect(const RawFile& file, TreeReader& reader, const TableNames* only);
+
+}  // namespace waybill::sqlite::salvage

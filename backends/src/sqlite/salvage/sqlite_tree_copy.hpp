@@ -1,0 +1,17 @@
+#pragma once
+// Carries tables and their indexes over to a draft page by page. No row is looked at and no definition is run, so
+// whatever the application has stored stays as it is, in the application's own order.
+
+#include "sqlite/salvage/sqlite_plan.hpp"
+
+namespace waybill::sqlite::salvage {
+
+// The draft must have the page size, the reserved bytes, the encoding and the auto-vacuum of the damaged file. It must
+// not be in a transaction or in WAL mode. Both throw StorageError.
+
+/// Gives the draft the definitions of these tables and their indexes, each with an empty tree that is not to be used.
+void define_copies(sqlite3* draft, const Definitions& definitions, const TableNames& tables);
+/// Fills those trees. What is broken in the damaged file is broken in the draft too.
+void copy_trees(const RawFile& damaged, sqlite3* draft, const Definitions& definitions, const TableNames& tables);
+
+}  // namespace waybill::sqlite::salvage

@@ -1,0 +1,77 @@
+#include "sqlite/sqlite_own_tables.hpp"
+
+#include "common/schema/table_maker.hpp"
+#include "sqlite/sqlite_shape.hpp"
+#include "waybill/detail/notes.hpp"
+#include "waybill_sql_sqlite.hpp"
+
+namespace waybill::sqlite {
+namespace {
+
+void add_tables_of(std::string_view script, TableNames& tables) {
+  constexpr std::string_view kCreate = "CREATE TABLE ";
+  for (std::size_t at = 0; (at = script.find(kCreate, at)) != std::string_view::npos;) {
+    at = script.find(" (", at);
+    const std::size_t begin = script.rfind(' ', at - 1) + 1;
+    tables.emplace(script.substr(begin, at - begin));
+  }
+}
+
+/// Returns the rest of each note's name that begins with `prefix`, which ends with a blank.
+std::vector<std::string> noted_under(Statements& statements, std::string_view prefix) {
+  std::string end(prefix);
+  end.back() = '!';
+  std::vector<std::string> names = backends::texts_of(statements.named("note_names").add(prefix, end));
+  for (std::string& name : names) name.erase(0, prefix.size());
+  return names;
+}
+
+}  // namespace
+
+const TableNames& standard_tables() {
+  static const auto& tables = *new TableNames([] {
+    namespace texts = sql::sqlite;
+    TableNames all;
+    for (const auto& step : texts::kSchema) add_tables_of(step.text, all);
+    for (const std::string_view script :
+         {texts::create_version_table, texts::create_subscription_tables, texts::create_salvage_loss})
+      add_tables_of(script, all);
+    return all;
+  }());
+  return tables;
+}
+
+TableNames own_tables(const backends::Driver& driver) {
+  Statements statements(driver);
+  if (backends::schema_version(statements) == 0) return {};
+  TableNames tables = standard_tables();
+  if (!has_table(statements, "waybill_note")) return tables;
+  for (const std::string& table : noted_under(statements, notes::kApplicationsTable)) tables.erase(table);
+  for (const std::string table : {backends::kJobsName, "biz_message_event_archive"})
+    if (is_applications(statements, shape_rules(), table)) tables.erase(table);
+  for (const std::string_view prefix : {notes::kServedTable, notes::kCopiedFields})
+    for (std::string& table : noted_under(statements, prefix)) tables.insert(std::move(table));
+  return tables;
+}
+
+TableNames applications_tables(Statements& statements) {
+  TableNames migrated;
+  for (const auto& step : sql::sqlite::kSchema) add_tables_of(step.text, migrated);
+  TableNames found;
+  for (const std::string& table : standard_tables()) {
+    // `waybill work` delivers from a job queue of the application's, and note_makers() records that.
+    if (!has_table(statements, table) || table == "waybill_schema" || table.starts_with(backends::kJobsName)) continue;
+    if (migrated.contains(table))
+      throw StorageError(ErrorCode::schema, "the table " + table +
+                                                " that is there was not made by waybill, which needs that name; "
+                                                "nothing was changed. Rename the table");
+    found.insert(table);
+  }
+  return found;
+}
+
+void record_applications_tables(Statements& statements, const TableNames& tables) {
+  for (const std::string& table : tables) statements.add_note(notes::named(notes::kApplicationsTable, table), "yes");
+}
+
+}  // namespace waybill::sqlite

@@ -1,0 +1,25 @@
+#pragma once
+// Which tables of a file are Waybill's. An application's table may have a name like theirs.
+
+#include <set>
+
+#include "sqlite/sqlite_statement.hpp"
+
+namespace waybill::sqlite {
+
+using TableNames = std::set<std::string, std::less<>>;
+
+/// Returns the tables that Waybill creates under the same name in every store.
+[[nodiscard]] const TableNames& standard_tables();
+/// Returns the tables that the store has on record as Waybill's, whether they still exist or not: those of its
+/// migrations, except where `init` has found a table of the application's, and the delivery tables and tables of copies
+/// that its notes name. A file without Waybill's migrations has none.
+[[nodiscard]] TableNames own_tables(const backends::Driver& driver);
+
+/// Returns the standard tables that are there before the first migration, and so are the application's. Throws
+/// StorageError `schema` for one that Waybill would write to.
+[[nodiscard]] TableNames applications_tables(Statements& statements);
+/// Records them, once the migrations have made the table of notes.
+void record_applications_tables(Statements& statements, const TableNames& tables);
+
+}  // namespace waybill::sqlite
