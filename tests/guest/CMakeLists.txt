@@ -10,3 +10,8 @@ foreach(part IN ITEMS quick slow)
   set_tests_properties(guest.${part} PROPERTIES TIMEOUT 1200 COST 40)
 endforeach()
 waybill_quick(guest.quick)
+
+waybill_python_packages(guest ${CMAKE_CURRENT_BINARY_DIR}/python)
+add_test(NAME guest.sqlite_file COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/sqlite_file_test.py)
+set_tests_properties(guest.sqlite_file PROPERTIES TIMEOUT 1200
+  ENVIRONMENT "WAYBILL_COMMAND=$<TARGET_FILE:waybill_command>;PYTHONPATH=${CMAKE_CURRENT_BINARY_DIR}/python")

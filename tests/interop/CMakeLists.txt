@@ -22,11 +22,7 @@ endif()
 
 if(WAYBILL_WITH_OTLP)
   set(python_folder "${CMAKE_CURRENT_BINARY_DIR}/python")
-  add_custom_command(OUTPUT ${python_folder}/installed DEPENDS requirements.txt
-    COMMAND Python3::Interpreter -m pip install --quiet --upgrade --target ${python_folder}
-      -r ${CMAKE_CURRENT_SOURCE_DIR}/requirements.txt
-    COMMAND ${CMAKE_COMMAND} -E touch ${python_folder}/installed)
-  waybill_packages(otlp DEPENDS ${python_folder}/installed)
+  waybill_python_packages(otlp ${python_folder})
   waybill_interop(otlp)
   set_property(TEST interop.otlp APPEND PROPERTY ENVIRONMENT PYTHONPATH=${python_folder})
 endif()

@@ -61,6 +61,15 @@ function(waybill_npm_packages subject folder)
     -P ${CMAKE_CURRENT_FUNCTION_LIST_DIR}/install_packages.cmake)
 endfunction()
 
+# The packages of this folder's requirements.txt, into `folder`.
+function(waybill_python_packages subject folder)
+  add_custom_command(OUTPUT ${folder}/installed DEPENDS requirements.txt
+    COMMAND Python3::Interpreter -m pip install --quiet --upgrade --target ${folder}
+      -r ${CMAKE_CURRENT_SOURCE_DIR}/requirements.txt
+    COMMAND ${CMAKE_COMMAND} -E touch ${folder}/installed)
+  waybill_packages(${subject} DEPENDS ${folder}/installed)
+endfunction()
+
 # Makes the cases of waybill_NAME_tests that match Catch2's filter SPEC known to ctest, as `NAME.<name of the case>`.
 # With a DATABASE they run on that one alone, and its name is added to theirs. Those with a COST begin early.
 function(waybill_cases name)
