@@ -43,6 +43,6 @@ waybill_cold_sources(waybill_core control/ rules/ service/ activity counts cures
 waybill_feature_sources(waybill_core process src/process/child_process.cpp src/process/secret_command.cpp)
 if(WAYBILL_WITH_RECONCILE)
   waybill_feature_sources(waybill_core reconcile
-    src/reconcile/expected.cpp src/reconcile/external_sort.cpp src/reconcile/reconcile.cpp)
+    src/reconcile/expected.cpp src/reconcile/external_sort.cpp src/reconcile/reconcile.cpp src/reconcile/ways.cpp)
   waybill_lightly_optimised(waybill_core_reconcile)
 endif()

@@ -156,6 +156,40 @@ class Sqlite(Cases):
         self.assertIn("no event matches", self.expect("inconclusive", [], "--topic", "oder.paid"))
         self.expect("inconclusive", [], "--event-no", "E2", grace="1h", too_recent=1)
 
+    def test_the_events_of_other_receivers_are_neither_missing_nor_sent_again(self) -> None:
+        self.init()
+        self.put("E1", "E2", topic="order")
+        self.put("other type", topic="order", event_type="SHIPPED")
+        self.put("other route", topic="mail")
+        routes = ("--to", "mail=stdout:?format=payload")
+        waybill("relay", self.store, *routes, "--to", "stdout:", "--drain")
+        self.handle("E1")
+        self.expect("missing", ["E2", "other type"], *FOREVER, "--topic", "order", arrived=1)
+        self.expect("missing", ["E2"], *FOREVER, "--type", "PAID", arrived=1, uncertain=1)
+        notes = self.expect("missing", ["E2"], *FOREVER, "--send-again", arrived=1, uncertain=2, sent_again=1)
+        self.assertIn("such as PAID in mail, SHIPPED in order; select", notes)
+        self.assertEqual(drain(self.store, *routes), ["E2"])
+        self.handle("E2")
+        self.expect("inconclusive", [], *FOREVER, arrived=2, uncertain=2)
+
+    def test_nothing_is_sent_again_for_an_inbox_that_has_none_of_the_events(self) -> None:
+        self.init()
+        self.put("E1", "E2")
+        drain(self.store)
+        self.handle("foreign")
+        self.expect("inconclusive", [], *FOREVER, "--send-again", uncertain=2)
+        self.assertIn("send --again", self.expect("missing", ["E1", "E2"], *FOREVER, "--send-again", "--type", "PAID"))
+        self.expect("missing", ["E2"], *FOREVER, "--send-again", "--event-no", "E2", sent_again=1)
+
+    def test_what_a_subscription_may_have_lost_is_not_sent_to_the_route(self) -> None:
+        self.init()
+        waybill("subscriptions", self.store, "add", "hook", "--to", "http://127.0.0.1:1/")
+        self.put("E1", "E2")
+        sql(self.shop, "UPDATE biz_outbox_event SET publish_status = 2")
+        self.handle("E1")
+        self.assertIn("--subscription", self.expect("inconclusive", [], *FOREVER, "--send-again", arrived=1,
+                                                    uncertain=1))
+
     def test_an_inbox_whose_times_are_seconds_does_not_seem_to_reach_back_to_1970(self) -> None:
         self.init()
         self.put("E1", "E2", age=5)
@@ -168,10 +202,10 @@ class Sqlite(Cases):
         numbers = [f"E{number}" for number in range(12_000)]
         self.put(*numbers)
         sql(self.shop, "UPDATE biz_outbox_event SET publish_status = 2")
-        self.handle("foreign")
+        self.handle(numbers.pop())
         self.assertIn("TMPDIR", self.refusal(*self.other_side, status=1,
                                              env=os.environ | {"TMPDIR": str(self.folder / "absent")}))
-        self.expect("missing", numbers, *FOREVER, "--limit", "0", "--send-again", sent_again=len(numbers))
+        self.expect("missing", numbers, *FOREVER, "--limit", "0", "--send-again", arrived=1, sent_again=len(numbers))
 
     def test_wrong_requests_are_refused(self) -> None:
         self.init()

@@ -11,7 +11,8 @@ from typing import Any
 sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
 from testkit import new_folder, waybill  # noqa: E402
 
-COUNTS = ("arrived", "missing", "too_recent", "too_old", "undelivered", "purged", "sent_again")
+COUNTS = ("arrived", "missing", "too_recent", "too_old", "undelivered", "elsewhere", "uncertain", "purged",
+          "sent_again")
 STATUSES = {"complete": 0, "missing": 3, "inconclusive": 4}
 
 

@@ -57,6 +57,30 @@ class Topics(WithOutbox):
                 waybill(*relay)
                 self.expect("complete", [], arrived=3)
 
+    def test_only_what_was_sent_to_the_topic_is_expected(self) -> None:
+        topics = []
+        for _ in range(3):
+            self.new_topic()
+            topics.append(self.topic)
+        empty, users, orders = topics
+        for topic in (orders, users, "mail"):
+            self.put(f"to {topic}", topic=topic)
+        config = self.folder / "waybill.toml"
+        config.write_text('[[route]]\nmatch = "mail"\nto = "stdout:"\n'
+                          f'[[route]]\nname = "kafka"\nto = "{self.kafka.url("{topic}")}"\n')
+        waybill("relay", self.store, "-c", config, "--drain")
+        self.expect("inconclusive", [], "--send-again", arrived=1, uncertain=2)  # The store has only the label.
+        known = ("-c", str(config), "--send-again")
+        self.expect("complete", [], *known, arrived=1, elsewhere=2)
+        self.put("lost", topic=empty)
+        sql(self.store, "UPDATE biz_outbox_event SET publish_status = 2")
+        other_cluster = self.kafka.url(empty, host=f"localhost:{self.kafka.port}")
+        self.other_side = ["--against", other_cluster]
+        self.expect("inconclusive", [], *known, elsewhere=3, uncertain=1)
+        self.other_side = ["--against", self.kafka.url(empty)]
+        self.expect("missing", ["lost"], *known, elsewhere=3)
+        self.expect("missing", ["lost"], *known, "--topic", empty, sent_again=1)
+
     def test_another_sender_before_a_switch(self) -> None:
         self.new_topic()
         self.put("1900000000000000001", "1900000000000000002")

@@ -24,4 +24,5 @@ waybill_test(service QUICK LIBS waybill::backends SOURCES
   succession_test.cpp
   text_test.cpp
   wait_test.cpp
-  watched_store.cpp)
+  watched_store.cpp
+  attribution_test.cpp)

@@ -36,6 +36,8 @@ FUZZED = ("transports/src/http/http_outcome.hpp", "transports/src/zmq/live_strea
 TESTED_DIRECTLY = {"tests/backends/sharing_test.cpp": "backends/src/sqlite/sqlite_pace.hpp",
                    "tests/backends/cursor_test.cpp": "backends/src/common/claim/new_event_cursor.hpp",
                    "tests/backends/time_zone_test.cpp": "backends/src/common/times/time_zone.hpp",
+                   "tests/service/attribution_test.cpp": "core/src/reconcile/attribution.hpp",
+                   "tests/transports/redis_replication_test.cpp": "transports/src/redis/replication.hpp",
                    "tests/engine/id_set_test.cpp": "backends/src/memory/id_set.hpp",
                    "tests/engine/wake_ups_test.cpp": "core/src/runner/wake_ups.hpp"}
 MODULE_PREFIXES = ("waybill/backends/", "waybill/transports/", "waybill_sql_")

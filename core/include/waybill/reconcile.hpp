@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "waybill/admin.hpp"
+#include "waybill/relay_service.hpp"
 
 namespace waybill {
 
@@ -23,6 +24,9 @@ struct Coverage {
   bool has_deleted{false};           ///< It is a recorded fact that something was deleted.
 };
 
+/// Says whether a destination sends an event to the other side.
+enum class Reach { unknown, here, elsewhere };
+
 /// The numbers of the events that have arrived somewhere. Thread-confined; an object serves one call of reconcile().
 /// open_inbox_arrivals() and open_topic_arrivals() return the built-in ones.
 class IArrivals {
@@ -33,6 +37,12 @@ class IArrivals {
   [[nodiscard]] virtual std::vector<bool> contains(std::span<const std::string> numbers) = 0;
   /// Is called once, after the last contains(), so that it can account for what was deleted meanwhile.
   [[nodiscard]] virtual Coverage coverage() = 0;
+
+  /// The event has neither payload, headers nor routing key.
+  using ReachOf = std::function<Reach(const Event&)>;
+  /// Tells which events a route's or a subscription's URL sends here. The URL may be redacted. The result is empty
+  /// if the URL names another kind of server, or if no URL can tell, as for an inbox.
+  [[nodiscard]] virtual ReachOf reach_of(const std::string& /*url*/) const { return {}; }
 };
 
 struct MissingEvent {
@@ -58,12 +68,14 @@ struct ReconcileRequest {
   bool send_again{false};
   /// The callback gets each missing event, in the order of the ids, before it is sent again.
   std::function<void(const MissingEvent&)> on_missing{};
+  /// The relay's routes. They add to what the store has recorded, which lacks the URL of a route that has a label.
+  std::vector<RouteOptions> routes{};
 };
 
-/// Each selected event that is not cancelled is in one of the first five counts.
+/// Each selected event that is not cancelled is in one of the first five counts, or in one of the last two.
 struct Reconciliation {
   enum class Verdict {
-    complete,      ///< Events have arrived, and all others are too recent or undelivered.
+    complete,      ///< Events have arrived, and all others are too recent, undelivered or were sent elsewhere.
     missing,       ///< Events are missing, whether or not they were sent again.
     inconclusive,  ///< None is known to be missing, but nothing could be judged, or not everything.
   };
@@ -76,6 +88,8 @@ struct Reconciliation {
   std::uint64_t purged{0};       ///< The store has ever purged so many events, whatever the search.
   std::uint64_t sent_again{0};
   std::vector<std::string> notes{};  ///< The notes say what could not be judged or sent again, and why.
+  std::uint64_t elsewhere{0};        ///< These are absent, and their destination is another place.
+  std::uint64_t uncertain{0};        ///< These are absent, and nothing shows that they were meant for the other side.
 };
 [[nodiscard]] std::string_view to_string(Reconciliation::Verdict verdict) noexcept;
 

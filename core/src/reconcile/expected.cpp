@@ -18,7 +18,7 @@
 namespace waybill::reconciling {
 namespace {
 
-using PackedNumbers = std::array<std::int64_t, 5>;
+using PackedNumbers = std::array<std::int64_t, 10>;
 
 detail::IEventWalk* walk_of(IEventRepository& store) { return dynamic_cast<detail::IEventWalk*>(store.care()); }
 
@@ -71,8 +71,8 @@ Timestamp sent_time(const Event& event) {
 
 class ExpectedReader {
  public:
-  ExpectedReader(IEventRepository& store, const ReconcileRequest& request, detail::ExternalSort& by_number)
-      : store_(store), request_(request), by_number_(by_number) {}
+  ExpectedReader(IEventRepository& store, const ReconcileRequest& request, Ways& ways, detail::ExternalSort& by_number)
+      : store_(store), request_(request), ways_(ways), by_number_(by_number) {}
 
   std::uint64_t read_routed() {
     const UnwrittenDeliveries unwritten(store_);
@@ -115,12 +115,15 @@ class ExpectedReader {
     const Timestamp sent = sent_time(event);
     // A create_time in a zone east of the store's lies after the delivery.
     const Expected one{{event.id, event.event_no, event.event_type, sent, event.archived},
-                       std::min(event.create_time, sent)};
+                       std::min(event.create_time, sent),
+                       ways_.of(event),
+                       event.topic.value_or("")};
     by_number_.add(truncate_with_hash(event.event_no), one.packed());
   }
 
   IEventRepository& store_;
   const ReconcileRequest& request_;
+  Ways& ways_;
   detail::ExternalSort& by_number_;
   std::uint64_t undelivered_{0};
 };
@@ -128,28 +131,44 @@ class ExpectedReader {
 }  // namespace
 
 std::string Expected::packed() const {
-  const PackedNumbers numbers{event.archived ? 0 : 1, event.id,
+  const PackedNumbers numbers{event.archived ? 0 : 1,
+                              event.id,
                               event.time.value_or(Timestamp{}).time_since_epoch().count(),
-                              earliest.time_since_epoch().count(), std::ssize(event.event_no)};
+                              earliest.time_since_epoch().count(),
+                              std::ssize(event.event_no),
+                              std::ssize(topic),
+                              static_cast<std::int64_t>(way.kind),
+                              way.route,
+                              static_cast<std::int64_t>(way.reach),
+                              way.has_two_ways ? 1 : 0};
   std::string bytes(sizeof numbers, '\0');
   std::memcpy(bytes.data(), numbers.data(), sizeof numbers);
-  return bytes.append(event.event_no).append(event.event_type);
+  return bytes.append(event.event_no).append(topic).append(event.event_type);
 }
 
 Expected Expected::unpacked(std::string_view bytes) {
   PackedNumbers numbers{};
   std::memcpy(numbers.data(), bytes.data(), sizeof numbers);
   bytes.remove_prefix(sizeof numbers);
-  const auto [is_live, id, sent, first, number_size] = numbers;
-  const auto size = static_cast<std::size_t>(number_size);
-  Expected one{{id, std::string{bytes.substr(0, size)}, std::string{bytes.substr(size)}, {}, is_live == 0},
-               Timestamp{Duration{first}}};
+  const auto [is_live, id, sent, first, number_size, topic_size, kind, route, reach, has_two_ways] = numbers;
+  const auto cut = [&bytes](std::int64_t size) {
+    std::string text{bytes.substr(0, static_cast<std::size_t>(size))};
+    bytes.remove_prefix(text.size());
+    return text;
+  };
+  Expected one{{.id = id, .event_no = cut(number_size), .archived = is_live == 0},
+               Timestamp{Duration{first}},
+               {static_cast<std::uint64_t>(kind), static_cast<std::uint32_t>(route), static_cast<Reach>(reach),
+                has_two_ways != 0},
+               cut(topic_size)};
+  one.event.event_type = bytes;
   if (sent > 0) one.event.time = Timestamp{Duration{sent}};
   return one;
 }
 
-std::uint64_t read_expected(IEventRepository& store, const ReconcileRequest& request, detail::ExternalSort& by_number) {
-  ExpectedReader reader(store, request, by_number);
+std::uint64_t read_expected(IEventRepository& store, const ReconcileRequest& request, Ways& ways,
+                            detail::ExternalSort& by_number) {
+  ExpectedReader reader(store, request, ways, by_number);
   return request.search.subscription.empty() ? reader.read_routed() : reader.read_subscribed();
 }
 

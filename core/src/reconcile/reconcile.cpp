@@ -9,6 +9,7 @@
 #include "waybill/detail/hash.hpp"
 #include "waybill/detail/route_commands.hpp"
 #include "waybill/detail/wording.hpp"
+#include "waybill/quoting.hpp"
 #include "waybill/store_care.hpp"
 
 namespace waybill::reconciling {
@@ -16,6 +17,7 @@ namespace {
 
 /// The clocks of the producer, the store and the other side may differ by so much.
 constexpr std::chrono::minutes kClockTolerance{5};
+constexpr std::size_t kMostExamples = 5;
 
 void check_request(const ReconcileRequest& request) {
   const EventFilter& filter = request.search.filter;
@@ -39,7 +41,7 @@ class Comparison {
     if (result_.arrived == 0) explain_no_arrival();
     if (result_.missing > 0)
       result_.verdict = Reconciliation::Verdict::missing;
-    else if (result_.arrived > 0 && result_.too_old == 0 && !is_purged)
+    else if (result_.arrived > 0 && result_.too_old + result_.uncertain == 0 && !is_purged)
       result_.verdict = Reconciliation::Verdict::complete;
     return std::move(result_);
   }
@@ -47,7 +49,7 @@ class Comparison {
  private:
   void look_up() {
     detail::ExternalSort expected;
-    result_.undelivered = read_expected(store_, request_, expected);
+    result_.undelivered = read_expected(store_, request_, ways_, expected);
     for (auto entry = expected.next(); entry;) {
       std::vector<std::string> numbers;
       std::vector<std::string> events;
@@ -59,11 +61,13 @@ class Comparison {
       }
       const std::vector<bool> found = arrivals_.contains(numbers);
       for (std::size_t at = 0; at < numbers.size(); ++at) {
-        if (found.at(at))
+        const Expected one = Expected::unpacked(events[at]);
+        if (found.at(at)) {
           ++result_.arrived;
-        else
-          absent_.add(detail::hex_digits(static_cast<std::uint64_t>(Expected::unpacked(events[at]).event.id)),
-                      events[at]);
+          ways_.note_arrival(one.way);
+        } else {
+          absent_.add(detail::hex_digits(static_cast<std::uint64_t>(one.event.id)), events[at]);
+        }
       }
     }
   }
@@ -84,30 +88,59 @@ class Comparison {
     std::uint64_t unattributed = 0;
     while (const auto entry = absent_.next()) {
       const Expected one = Expected::unpacked(entry->second);
-      if (one.event.time && request_.grace > Duration{0} && *one.event.time > start_ - request_.grace)
+      const Attribution attribution = attribute(ways_.evidence_for(one.way));
+      if (attribution == Attribution::elsewhere)
+        ++result_.elsewhere;
+      else if (one.event.time && request_.grace > Duration{0} && *one.event.time > start_ - request_.grace)
         ++result_.too_recent;
       else if (one.event.archived && !subscription_.empty())
         ++unattributed;
       else if (known.complete_from && std::max(one.earliest, Timestamp{}) - kClockTolerance < *known.complete_from)
         ++forgotten;
+      else if (attribution == Attribution::uncertain)
+        count_uncertain(one);
       else
-        report_missing(one.event);
+        report_missing(one.event, attribution == Attribution::to_be_resent);
     }
     send_batch();
     result_.too_old = forgotten + unattributed;
     note(forgotten, " can't be judged: " + known.reason);
     note(unattributed, " can't be judged: the archive does not record which subscriptions got an event");
+    note(result_.elsewhere, " not expected: the URL of the route or subscription names another place");
+    explain_uncertain();
     if (!request_.send_again) return;
+    note(unproven_,
+         " not sent again: no arrival shows that the destination leads to this side. If you know that it does, use " +
+             std::string{subscription_.empty() ? "`waybill send --again`" : "`waybill replay`"});
     note(archived_, " not sent again: the archive's events can't be sent");
-    note(result_.missing - archived_ - result_.sent_again,
+    note(result_.missing - archived_ - unproven_ - result_.sent_again,
          " not sent again: " + (refusal_.empty() ? "changed meanwhile, or no longer wanted" : refusal_));
   }
 
-  void report_missing(const MissingEvent& event) {
+  void count_uncertain(const Expected& one) {
+    ++result_.uncertain;
+    if (one.way.has_two_ways)
+      ++of_two_ways_;
+    else if (uncertain_kinds_.size() < kMostExamples)
+      uncertain_kinds_.insert(printable_line(one.event.event_type + (one.topic.empty() ? "" : " in " + one.topic)));
+  }
+
+  void explain_uncertain() {
+    std::string kinds;
+    for (const std::string& kind : uncertain_kinds_) kinds.append(kinds.empty() ? "" : ", ").append(kind);
+    note(result_.uncertain - of_two_ways_, " can't be judged: nothing shows that this side gets events such as " +
+                                               kinds + "; select those that it gets with --route, --topic or --type");
+    note(of_two_ways_,
+         " can't be judged: a route and a subscription both take them; name the one that leads to this side with "
+         "--route or --subscription");
+  }
+
+  void report_missing(const MissingEvent& event, bool may_be_resent) {
     ++result_.missing;
     if (request_.on_missing) request_.on_missing(event);
     if (event.archived) ++archived_;
-    if (!request_.send_again || event.archived || !refusal_.empty()) return;
+    if (!event.archived && !may_be_resent) ++unproven_;
+    if (!request_.send_again || event.archived || !may_be_resent || !refusal_.empty()) return;
     batch_.emplace(event.id, event.event_no);
     if (batch_.size() == kEventsAtOnce) send_batch();
   }
@@ -152,7 +185,7 @@ class Comparison {
   }
 
   void explain_no_arrival() {
-    if (result_.missing + result_.too_old > 0)
+    if (result_.missing + result_.too_old + result_.uncertain + result_.elsewhere > 0)
       result_.notes.emplace_back("none has arrived: is the other side meant to get these events, under these numbers?");
     else if (result_.too_recent > 0)
       result_.notes.push_back("nothing was judged: all events are within the --grace of " +
@@ -173,10 +206,14 @@ class Comparison {
   const ReconcileRequest& request_;
   const std::string& subscription_;
   Timestamp start_{store_.now()};
+  Ways ways_{store_, arrivals_, request_};
   detail::ExternalSort absent_;
   std::set<std::pair<std::int64_t, std::string>> batch_;  ///< These ids and numbers are about to be sent again.
   std::uint64_t archived_{0};                             ///< So many of the missing events are in the archive.
-  std::string refusal_;                                   ///< Why the store sends nothing again.
+  std::uint64_t unproven_{0};                             ///< So many other missing events must not be sent again.
+  std::uint64_t of_two_ways_{0};           ///< So many of the uncertain events are wanted by a subscription.
+  std::set<std::string> uncertain_kinds_;  ///< These are examples of the others.
+  std::string refusal_;                    ///< Why the store sends nothing again.
   Reconciliation result_;
 };
 

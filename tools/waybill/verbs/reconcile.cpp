@@ -20,7 +20,9 @@ namespace {
 
 constexpr const char* kReconcileExamples =
     R"(Looks for the number of each delivered event, archived or not, in a consumer's inbox or in a Kafka topic. It only
-reads that other side. Select the events that the other side is meant to get.
+reads that other side. An event is expected there if its route's URL names the topic, or if another event of the same
+topic and type has arrived. To expect others too, select what the other side gets with --route, --subscription, --topic
+or --type.
 
 Output: the missing events, and then the counts. With --json, each of them is an object on a line of its own.
 
@@ -81,6 +83,8 @@ void print_reconciliation(const Reconciliation& result, const ReconcileOptions& 
                                         {"too_recent", result.too_recent},
                                         {"too_old", result.too_old},
                                         {"undelivered", result.undelivered},
+                                        {"elsewhere", result.elsewhere},
+                                        {"uncertain", result.uncertain},
                                         {"purged", result.purged},
                                         {"sent_again", result.sent_again},
                                         {"notes", result.notes}}));
@@ -95,6 +99,7 @@ int run_reconcile(const ReconcileOptions& options, const Session& session) {
   ReconcileRequest request = options.request;
   const auto store = session.open(request.send_again ? OpenMode::read_write : OpenMode::read_only);
   request.search = options.filter.search(*store);
+  request.routes = session.common.routes;
   if (!options.kept_for.empty()) request.kept_for = read_kept_for(options.kept_for);
   Table table{{{"MISSING", 0}, {"TYPE", 30}, {"SENT", 0}}};
   std::size_t shown = 0;

@@ -1,8 +1,12 @@
 #include "waybill/transports/topic_arrivals.hpp"
 
+#include <algorithm>
+
 #include "broker/message_template.hpp"
+#include "broker/name_template.hpp"
 #include "reconcile/topic_scan.hpp"
 #include "waybill/detail/external_sort.hpp"
+#include "waybill/detail/text.hpp"
 #include "waybill/detail/wording.hpp"
 #include "waybill/fitted.hpp"
 #include "waybill/transports/broker.hpp"
@@ -27,9 +31,18 @@ Settings scan_settings(const Url& url) {
   return settings;
 }
 
+/// Returns whether the URLs name a common broker, written in the same way.
+bool share_a_broker(const Url& one, const Url& other) {
+  const auto hosts_of = [](const Url& url) { return url.host + (url.port ? ':' + std::to_string(*url.port) : ""); };
+  const std::string ours = hosts_of(one);
+  const std::string theirs = hosts_of(other);
+  const std::vector<std::string_view> hosts = detail::split_at(',', ours);
+  return std::ranges::find_first_of(hosts, detail::split_at(',', theirs)) != hosts.end();
+}
+
 class TopicArrivals final : public IArrivals {
  public:
-  explicit TopicArrivals(const Url& url) : settings_(scan_settings(url)), mapping_(kafka_broker(), url) {}
+  explicit TopicArrivals(const Url& url) : url_(url), settings_(scan_settings(url)), mapping_(kafka_broker(), url) {}
 
   std::vector<bool> contains(std::span<const std::string> numbers) override {
     if (scan_) read();
@@ -42,6 +55,23 @@ class TopicArrivals final : public IArrivals {
   }
 
   Coverage coverage() override { return coverage_; }
+
+  // A broker of another name may belong to the same cluster or to another, so only arrivals can tell.
+  ReachOf reach_of(const std::string& text) const override {
+    if (!text.starts_with("kafka:")) return {};
+    const auto unknown = [](const Event&) { return Reach::unknown; };
+    try {
+      const Url url = Url::parse(text);
+      const NameTemplate topic{std::string_view{url.path}.substr(url.path.empty() ? 0 : 1)};
+      if (topic.names("{routing_key}") || topic.names("{origin}") || topic.names("{delivery}")) return unknown;
+      return [topic, read = detail::split_at(',', settings_.path),
+              if_read = share_a_broker(url, url_) ? Reach::here : Reach::unknown](const Event& event) {
+        return std::ranges::find(read, topic.fill(event, {})) != read.end() ? if_read : Reach::elsewhere;
+      };
+    } catch (const ConfigError&) {
+      return unknown;  // A long URL is recorded only in part.
+    }
+  }
 
  private:
   /// The topic is read after the store, so it has every record that the store knew to be delivered.
@@ -78,6 +108,7 @@ class TopicArrivals final : public IArrivals {
     }
   }
 
+  Url url_;
   Settings settings_;
   MessageMapping mapping_;
   MessageTemplate binary_{"number", "{header.ce_waybillno|header.ce_id}"};

@@ -1,0 +1,44 @@
+#pragma once
+// Decides whether an event that the other side lacks was meant for it. The store does not record where an event went,
+// so this is inferred from the destinations and from what did arrive. Events of one channel, topic and type are a kind.
+
+#include "waybill/reconcile.hpp"
+
+namespace waybill::reconciling {
+
+/// What is known about one absent event.
+struct Evidence {
+  Reach reach{Reach::unknown};     ///< The URL of its route, or of the subscription that was asked for, says this.
+  bool has_two_ways{false};        ///< A subscription wants it too, and the request does not say which way is meant.
+  bool kind_has_arrived{false};    ///< The other side has another event of its kind.
+  bool route_has_arrived{false};   ///< The other side has another event of its route.
+  bool is_selected{false};         ///< The caller has said which events the other side gets, and this is one.
+  bool is_of_only_route{false};    ///< No compared event has another route.
+  bool is_named_by_number{false};  ///< The caller has asked for just this event.
+};
+
+enum class Attribution {
+  elsewhere,  ///< It was sent to another place.
+  uncertain,
+  missing,       ///< It belongs here, but sending it again might reach only those who have it already.
+  to_be_resent,  ///< It belongs here, and its destination leads here.
+};
+
+[[nodiscard]] constexpr Attribution attribute(const Evidence& known) noexcept {
+  using enum Attribution;
+  // The route may have been changed a moment ago, so its URL alone does not justify filling an empty topic.
+  if (known.reach == Reach::here)
+    return known.route_has_arrived || known.is_selected || known.is_named_by_number ? to_be_resent : missing;
+  if (known.reach == Reach::elsewhere) {
+    // Its kind gets here all the same if the routes have changed, or through a mirror or a subscription.
+    if (!known.kind_has_arrived) return known.has_two_ways ? uncertain : elsewhere;
+    return known.is_selected && !known.has_two_ways ? missing : uncertain;
+  }
+  if (known.has_two_ways) return uncertain;
+  if (known.kind_has_arrived || known.is_named_by_number) return to_be_resent;
+  if (!known.is_selected) return uncertain;
+  if (known.route_has_arrived) return to_be_resent;
+  return known.is_of_only_route ? missing : uncertain;
+}
+
+}  // namespace waybill::reconciling

@@ -1,0 +1,76 @@
+#include "reconcile/ways.hpp"
+
+#include <algorithm>
+
+#include "waybill/detail/hash.hpp"
+#include "waybill/detail/route_commands.hpp"
+#include "waybill/detail/with_subscriptions.hpp"
+#include "waybill/health.hpp"
+#include "waybill/subscriptions.hpp"
+
+namespace waybill::reconciling {
+namespace {
+
+/// This bounds the memory where each aggregate has its own topic. Further kinds count as if none had arrived.
+constexpr std::size_t kMostKinds = 100'000;
+
+}  // namespace
+
+Ways::Ways(IEventRepository& store, const IArrivals& arrivals, const ReconcileRequest& request) : request_(request) {
+  if (!request.search.subscription.empty()) {
+    destinations_.push_back({{}, true, arrivals.reach_of(require_subscription(store, request.search.subscription).to)});
+    return;
+  }
+  add_routes(store, arrivals);
+  if constexpr (kWithSubscriptions)
+    if (!request.search.routes_only && has_readable_subscriptions(store))
+      for (const Subscription& one : Subscriptions(store).all()) subscribed_.push_back(one.wants);
+}
+
+// The routes that have run go before the configured ones, which may never have.
+void Ways::add_routes(IEventRepository& store, const IArrivals& arrivals) {
+  std::vector<RouteState> routes = saved_routes(store).value_or(std::vector<RouteState>{});
+  std::vector<RouteOptions> configured = request_.routes;
+  arrange_routes(configured, {});
+  for (RouteState& route : states_of(configured)) add_route(std::move(route), routes);
+  for (const RouteState& route : routes) {
+    const auto same = std::ranges::find(configured, route.name, &RouteOptions::name);
+    const std::string url = same != configured.end() ? same->url : route.target();
+    const bool has_url = url.find(':') != std::string::npos;
+    destinations_.push_back({route.pattern, has_url, has_url ? arrivals.reach_of(url) : nullptr});
+    has_direct_destination_ = has_direct_destination_ || destinations_.back().reach_of;
+  }
+}
+
+Way Ways::of(const Event& event) {
+  const std::size_t route = first_match(destinations_, event.publish_channel, event.topic);
+  Way way{detail::fnv1a(event.publish_channel + '\n' + event.topic.value_or("") + '\n' + event.event_type),
+          static_cast<std::uint32_t>(route)};
+  compared_routes_.insert(way.route);
+  way.has_two_ways = std::ranges::any_of(subscribed_, [&](const Interest& one) { return one.wants_kind(event); });
+  if (route == destinations_.size()) return way;
+  if (const Destination& destination = destinations_[route]; destination.reach_of)
+    way.reach = destination.reach_of(event);
+  else if (destination.has_url && has_direct_destination_)
+    way.reach = Reach::elsewhere;
+  return way;
+}
+
+void Ways::note_arrival(const Way& way) {
+  arrived_routes_.insert(way.route);
+  if (arrived_kinds_.size() < kMostKinds) arrived_kinds_.insert(way.kind);
+}
+
+Evidence Ways::evidence_for(const Way& way) const {
+  const Search& search = request_.search;
+  return {.reach = way.reach,
+          .has_two_ways = way.has_two_ways,
+          .kind_has_arrived = arrived_kinds_.contains(way.kind),
+          .route_has_arrived = arrived_routes_.contains(way.route),
+          .is_selected = search.filter.topic || search.filter.event_type || !search.tests.empty() ||
+                         !search.subscription.empty() || request_.include_undelivered,
+          .is_of_only_route = compared_routes_.size() == 1,
+          .is_named_by_number = search.filter.event_no.has_value()};
+}
+
+}  // namespace waybill::reconciling

@@ -1,0 +1,45 @@
+// Which absent events a reconciliation calls missing, and which it may send again.
+
+#include "../../core/src/reconcile/attribution.hpp"
+
+#include "support/catch.hpp"
+
+namespace waybill::test::attribution {
+namespace {
+
+using reconciling::attribute;
+using reconciling::Attribution;
+
+TEST_CASE("reconcile sends again what is known to go to the other side") {
+  CHECK(attribute({.reach = Reach::here, .has_two_ways = true, .route_has_arrived = true}) ==
+        Attribution::to_be_resent);
+  CHECK(attribute({.reach = Reach::here, .is_selected = true}) == Attribution::to_be_resent);
+  CHECK(attribute({.reach = Reach::here}) == Attribution::missing);
+  CHECK(attribute({.kind_has_arrived = true}) == Attribution::to_be_resent);
+  CHECK(attribute({.route_has_arrived = true, .is_selected = true}) == Attribution::to_be_resent);
+  CHECK(attribute({.is_named_by_number = true}) == Attribution::to_be_resent);
+}
+
+TEST_CASE("reconcile never sends again by a destination that leads elsewhere") {
+  const bool is_selected = GENERATE(false, true);
+  CHECK(attribute({.reach = Reach::elsewhere, .is_selected = is_selected, .is_named_by_number = is_selected}) ==
+        Attribution::elsewhere);
+  CHECK(attribute({.reach = Reach::elsewhere, .kind_has_arrived = true, .is_selected = is_selected}) ==
+        (is_selected ? Attribution::missing : Attribution::uncertain));
+}
+
+TEST_CASE("reconcile does not guess whether the other side gets a kind of event") {
+  CHECK(attribute({.route_has_arrived = true, .is_of_only_route = true}) == Attribution::uncertain);
+  CHECK(attribute({.is_selected = true}) == Attribution::uncertain);
+  CHECK(attribute({.is_selected = true, .is_of_only_route = true}) == Attribution::missing);
+}
+
+TEST_CASE("reconcile does not guess whether a route or a subscription has lost an event") {
+  const Reach reach = GENERATE(Reach::unknown, Reach::elsewhere);
+  const bool kind_has_arrived = GENERATE(false, true);
+  CHECK(attribute({.reach = reach, .has_two_ways = true, .kind_has_arrived = kind_has_arrived, .is_selected = true}) ==
+        Attribution::uncertain);
+}
+
+}  // namespace
+}  // namespace waybill::test::attribution
