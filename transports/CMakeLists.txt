@@ -23,7 +23,8 @@ waybill_library(transports SOURCES
   src/handler/handler_relay.cpp
   src/handler/handler_transport.cpp
   src/stdout/line_transport.cpp
-  src/survey.cpp)
+  src/survey.cpp
+  src/broker/durability.cpp)
 target_include_directories(waybill_transports PRIVATE src)
 target_link_libraries(waybill_transports PUBLIC waybill::core)
 if(WAYBILL_WITH_SUBSCRIPTIONS)
@@ -59,7 +60,8 @@ function(waybill_broker name)
   if(WAYBILL_WITH_${name})
     add_subdirectory(src/${scheme})
     target_include_directories(waybill_transports SYSTEM PRIVATE ${WAYBILL_${name}_INCLUDE_DIR})
-    set_property(SOURCE src/broker/catalog.cpp APPEND PROPERTY COMPILE_DEFINITIONS WAYBILL_WITH_${name}=1)
+    set_property(SOURCE src/broker/catalog.cpp src/broker/durability.cpp
+      APPEND PROPERTY COMPILE_DEFINITIONS WAYBILL_WITH_${name}=1)
   endif()
 endfunction()
 
@@ -153,8 +155,8 @@ if(WAYBILL_WITH_ZMQ)
   target_link_libraries(waybill_transports PUBLIC waybill::subscriber PRIVATE PkgConfig::WAYBILL_ZMQ)
 endif()
 
-waybill_cold_sources(waybill_transports builtin confined/ connectors factory _group handler_relay options _place
-  settings amqp_connection bearer_token doorkeeper kafka_client listener nats_connection store_origin survey)
+waybill_cold_sources(waybill_transports builtin confined/ connectors durability factory _group handler_relay options
+  _place settings amqp_connection bearer_token doorkeeper kafka_client listener nats_connection store_origin survey)
 if(WAYBILL_WITH_RECONCILE AND WAYBILL_WITH_KAFKA)
   waybill_feature_sources(waybill_transports reconcile src/reconcile/topic_arrivals.cpp src/reconcile/topic_scan.cpp)
 elseif(WAYBILL_WITH_RECONCILE)

@@ -14,6 +14,21 @@ foreach(broker Kafka Amqp Nats Mqtt Redis Rocketmq)
     ENVIRONMENT "WAYBILL_COMMAND=$<TARGET_FILE:waybill_command>" TIMEOUT 900 COST 200)
 endforeach()
 
+# Which answers count as a confirmation. Scripted stand-ins give them, so these tests are quick.
+foreach(broker Kafka Amqp Nats Mqtt Redis Rocketmq Aws)
+  string(TOLOWER ${broker} kind)
+  string(TOUPPER ${broker} switch)
+  if(NOT (WAYBILL_WITH_${switch} AND WAYBILL_WITH_SETUP AND WAYBILL_WITH_SUBSCRIPTIONS AND WAYBILL_WITH_RECONCILE)
+     OR (kind STREQUAL "kafka" AND WAYBILL_SANITIZE MATCHES "thread"))
+    continue()
+  endif()
+  add_test(NAME brokers.answers.${kind}
+    COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/answers_test.py ${broker})
+  set_tests_properties(brokers.answers.${kind} PROPERTIES
+    ENVIRONMENT "WAYBILL_COMMAND=$<TARGET_FILE:waybill_command>" TIMEOUT 600)
+  waybill_quick(brokers.answers.${kind})
+endforeach()
+
 # Its server, moto, is installed with the clients and runs within the test.
 if(WAYBILL_WITH_AWS)
   add_test(NAME brokers.aws COMMAND ${broker_server} python ${CMAKE_CURRENT_SOURCE_DIR}/aws_test.py)

@@ -109,6 +109,8 @@ class Redis(Contract, unittest.TestCase):
         self.configure("requirepass", "sesame")
         self.is_refused("needs a password")
         self.finish(self.relay(login=":sesame"))
+        self.put(range(100, 103))
+        self.finish(self.relay(login="sesame"))
         self.audit()
 
     def test_a_user_needs_only_xadd_and_a_refused_stream_holds_up_no_other(self) -> None:
@@ -211,6 +213,25 @@ class Redis(Contract, unittest.TestCase):
         self.finish(relay)
         replica.call("REPLICAOF", "NO", "ONE")
         self.peer = replica
+        self.audit(may_repeat=True)
+
+    def test_a_preset_needs_neither_a_replica_nor_more_rights(self) -> None:
+        self.stage.waybill("rules", "preset=production")
+        self.peer.call("ACL SETUSER", "writer", "on", "nopass", "+xadd", f"~{self.topic}")
+        for number, login in enumerate(("", "writer")):
+            self.put([number])
+            self.finish(self.relay(login=login))
+        self.audit()
+
+    def test_with_a_preset_nothing_goes_to_a_primary_whose_replica_was_promoted(self) -> None:
+        self.stage.waybill("rules", "preset=production")
+        old, self.peer = self.another_server(), self.another_server()
+        self.peer.call("REPLICAOF", "127.0.0.1", old.port)
+        self.stage.wait(lambda: old.call("INFO").get("slave0", {}).get("state") == "online")
+        relay = self.connected_relay(host=f"127.0.0.1:{old.port},127.0.0.1:{self.peer.port}", timeout="2s")
+        self.peer.call("REPLICAOF", "NO", "ONE")
+        self.put(range(1, 30))
+        self.finish(relay)
         self.audit(may_repeat=True)
 
     def test_no_copies_pile_up_while_replicas_are_missing(self) -> None:

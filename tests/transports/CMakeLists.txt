@@ -52,3 +52,7 @@ if(TARGET waybill_service_link)
   target_sources(waybill_transports_tests PRIVATE service_link_test.cpp)
   target_link_libraries(waybill_transports_tests PRIVATE waybill_service_link)
 endif()
+
+if(WAYBILL_WITH_REDIS)
+  target_sources(waybill_transports_tests PRIVATE redis_replication_test.cpp)
+endif()

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "aws/pasted_address.hpp"
+#include "broker/durability.hpp"
 #include "waybill/transports/exec.hpp"
 
 namespace waybill {
@@ -32,6 +33,8 @@ std::string with_pipelining(const std::string& text) {
 std::string url_by_rules(const std::string& url, const StoreRules& rules) {
   const bool is_web = url.starts_with("http:") || url.starts_with("https:");
   if (is_web && rules.value("retry_on") == "4xx") return with_refusals_retried(url);
+  // This is no rule of its own, so that the stores whose preset an earlier release has set lose no events either.
+  if (url.starts_with("redis") && !rules.value("preset").empty()) return brokers::with_safe_confirmation(url);
   return url.starts_with("kafka:") && rules.value("pipeline") == "yes" ? with_pipelining(url) : url;
 }
 

@@ -4,6 +4,7 @@
 
 #include "aws/pasted_address.hpp"
 #include "broker/connector.hpp"
+#include "broker/durability.hpp"
 #include "waybill/detail/text.hpp"
 #include "waybill/transports/trial.hpp"
 #ifdef WAYBILL_WITH_HTTP
@@ -148,6 +149,9 @@ DestinationSurvey survey_destination(std::string_view text, bool has_topic, Open
   };
   (void)registry.open(survey.url, context);
   survey.findings.insert(survey.findings.begin(), reach_destination(url));
+  if (survey.findings.front().level == Finding::Level::ok)
+    for (Finding& finding : durability_findings(brokers::with_safe_confirmation(survey.url)))
+      survey.findings.push_back(std::move(finding));
   return survey;
 }
 

@@ -77,7 +77,10 @@ class SubscriptionThread final : public SubscriptionService {
     options.poll = plan_.options.poll;
     options.idle_poll = plan_.options.idle_poll;
     options.shutdown_deadline = plan_.options.shutdown_deadline;
-    const auto open = [&plan = plan_](const Subscription& one, Timestamp now) {
+    const auto open = [&plan = plan_](Subscription one, Timestamp now) {
+      // What the rules add to other URLs is for routes only.
+      if (plan.connectors.url_by_rules && one.to.starts_with("redis"))
+        one.to = plan.connectors.url_by_rules(one.to, plan.rules);
       return plan.wrapped("subscription:" + one.name,
                           plan.connectors.open_subscription(one, now, plan.transport_context()));
     };

@@ -6,6 +6,7 @@
 
 #include "config/arguments.hpp"
 #include "config/command_line.hpp"
+#include "config/route_arguments.hpp"
 #include "config/source_list.hpp"
 #include "output/finding_table.hpp"
 #include "output/health_report.hpp"
@@ -14,6 +15,9 @@
 #include "session.hpp"
 #include "store/store_file.hpp"
 #include "verb.hpp"
+#include "waybill/transports/broker.hpp"
+#include "waybill/transports/connectors.hpp"
+#include "waybill/transports/survey.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -26,10 +30,10 @@ constexpr int kUnknown = 3;  ///< The other exit statuses are the levels of find
 
 constexpr const char* kDoctorExamples =
     R"(Exit status: 0 ok, 1 warning, 2 error, 3 unknown (the store can't be opened, or wrong usage). Each finding is
-printed with the name of its check. The checks named destination, relays, held-up, source and rules change the exit
-status only with --strict; their warnings are printed either way. The checks of a database's log (see --from) always
-affect the exit status. If no relay is running, `doctor` says so at once, but warns only when the oldest unfinished
-event is an hour old, because a relay may run on a schedule.
+printed with the name of its check. The checks named destination, durability, relays, held-up, source and rules change
+the exit status only with --strict; their warnings are printed either way. The checks of a database's log (see --from)
+always affect the exit status. If no relay is running, `doctor` says so at once, but warns only when the oldest
+unfinished event is an hour old, because a relay may run on a schedule.
 
 Examples:
   waybill doctor --store sqlite:events.db
@@ -85,11 +89,48 @@ Finding with_way_to_preset(Finding finding, IEventRepository& store, const Sessi
   return finding;
 }
 
+#ifdef WAYBILL_WITH_SETUP
+constexpr bool kExaminesBrokers = true;
+#else
+constexpr bool kExaminesBrokers = false;  // A device's program stays small.
+#endif
+
+struct DoctorArguments {
+  bool strict{false};
+  std::vector<std::string> from;
+  std::vector<std::string> to;
+};
+
+/// It connects only to the brokers that the user names. The store's URLs lack their secrets, and others can write them.
+[[maybe_unused]] std::vector<Finding> broker_findings(IEventRepository& store, const Session& session,
+                                                      const std::vector<std::string>& to) try {
+  const CommonOptions& common = session.common;
+  std::vector<std::string> urls;
+  for (const RouteOptions& route :
+       to.empty() || common.has_own_routes ? common.routes : given_routes(to, session.transports))
+    urls.push_back(route.url);
+  for (const auto& [subscription, start] : common.subscriptions) urls.push_back(subscription.to);
+  std::vector<Finding> findings;
+  if (urls.empty())
+    for (const RouteState& route : saved_routes(store).value_or(std::vector<RouteState>{}))
+      if (const std::string url = route.target(); brokers::find_broker(url.substr(0, url.find(':'))) != nullptr)
+        findings.push_back({Level::ok, "durability", url + ": not examined; name it with --to or --config", {}});
+  const StoreRules rules = read_rules(store);
+  const Connectors connectors = connectors_of(session.transports);
+  for (auto url = urls.begin(); url != urls.end(); ++url)
+    if (std::find(urls.begin(), url, *url) == url)
+      for (Finding& one : durability_findings(connectors.url_by_rules(*url, rules))) findings.push_back(std::move(one));
+  return findings;
+} catch (const ConfigError& error) {
+  return {{Level::warning, "durability", error.what(), "correct the destination's URL"}};
+}
+
 /// Collects the findings, and the worst level among those that count for the exit status.
 class Examination {
  public:
-  Examination(IEventRepository& store, const Session& session, bool strict) : session_(session) {
+  Examination(IEventRepository& store, const Session& session, const DoctorArguments& arguments) : session_(session) {
     using enum Problem::Kind;
+    const bool strict = arguments.strict;
     guarded({"store"}, true, [&] {
       for (Finding& finding : store.diagnose()) add(std::move(finding), true);
     });
@@ -125,6 +166,11 @@ class Examination {
       add_problems(health.problems, "held-up", {blocked, stale_lease, overdue}, "", strict);
       add_problems(health.problems, "source", {source_failing, source_lagging, source_unread}, "", strict);
     });
+    if constexpr (kExaminesBrokers)
+      guarded({"durability"}, strict, [&] {
+        if (unread) return;
+        for (Finding& finding : broker_findings(store, session, arguments.to)) add(std::move(finding), strict);
+      });
   }
 
   std::vector<Finding> findings;
@@ -173,11 +219,6 @@ void print_findings(const std::vector<Finding>& findings, const Session& session
   session.common.json ? print_json(findings) : print_table(findings);
 }
 
-struct DoctorArguments {
-  bool strict{false};
-  std::vector<std::string> from;
-};
-
 /// Examines the logs that --from or the file's [[source]]s name. A broker has nothing to examine.
 std::vector<Finding> log_findings(Session session, const std::vector<std::string>& urls) {
   std::erase_if(session.common.sources, [](const ConfiguredSource& source) { return !names_log(source.url); });
@@ -201,7 +242,7 @@ int run_doctor(const Session& session, const DoctorArguments& arguments) {
   try {
     // A log that goes straight through has no store to examine.
     if (!kWithLog || of_logs.empty() || !(url.empty() || is_memory_store(url))) {
-      Examination examination(*session.open(OpenMode::read_only), session, arguments.strict);
+      Examination examination(*session.open(OpenMode::read_only), session, arguments);
       findings = std::move(examination.findings);
       status = static_cast<int>(examination.worst);
     }
@@ -222,8 +263,13 @@ int run_doctor(const Session& session, const DoctorArguments& arguments) {
 
 Action define_doctor(CLI::App& app, Session& session) {
   const auto arguments = std::make_shared<DoctorArguments>();
-  app.add_flag("--strict", arguments->strict,
-               "let the checks named destination, relays, held-up, source and rules change the exit status too");
+  app.add_flag(
+      "--strict", arguments->strict,
+      "let the checks named destination, durability, relays, held-up, source and rules change the exit status too");
+  if constexpr (kExaminesBrokers)
+    add_list(app, "--to", arguments->to,
+             "also ask this broker for settings that can lose events; by default the destinations of --config")
+        ->type_name("[PATTERN=]URL");
   if constexpr (kWithLog)
     refuse_shared_settings(*add_list(app, "--from", arguments->from,
                                      "also examine whether this database's log can be read as a source; by default the "

@@ -47,9 +47,10 @@ bool is_nats_status_header(const std::string& name) {
 Receipt nats_receipt(natsMsg* reply) {
   Receipt receipt{nats_request_number(reply), Receipt::Kind::no_topic};
   const std::string_view body = nats_body(reply);
-  if (body.starts_with(R"({"stream":)") && body.find(R"("error":)") == std::string_view::npos) return {receipt.tag};
+  // Any subscriber of the subject can answer. Only a stream says under which number it has stored the message.
+  const auto has = [&](std::string_view part) { return body.find(part) != std::string_view::npos; };
+  if (has(R"("stream":)") && has(R"("seq":)") && !has(R"("error":)")) return {receipt.tag};
   const std::string_view error = nats_member(body, "error");
-  if (error.empty() && !nats_member(body, "stream").empty()) return {receipt.tag};
   const std::string_view description = nats_member(error, "description");
   receipt.reason = description.starts_with('"') ? json_unquote(description) : "no stream takes it";
   const std::string_view code = nats_member(error, "err_code");

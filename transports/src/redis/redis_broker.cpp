@@ -7,7 +7,7 @@
 #include <optional>
 #include <utility>
 
-#include "redis/redis_connection.hpp"
+#include "redis/redis_primary.hpp"
 
 namespace waybill::brokers {
 namespace redis {
@@ -17,8 +17,9 @@ constexpr std::array<OptionSpec, 3> kStreamOptions{{
     {"db", OptionType::integer, "0", "the number of the database", "0..2147483647"},
     {"maxlen", OptionType::integer, "0",
      "trim each stream to about this many entries, whether they were read or not; 0: never trim", "0.."},
-    {"replicas", OptionType::integer, "0",
-     "how many replicas must have an entry, within half of timeout, before its event counts as delivered", "0..1000"},
+    {"replicas", OptionType::text, "0",
+     "how many replicas must have an entry, within half of timeout, before its event counts as delivered: a number, or "
+     "all that the primary has. A store with a preset defaults to all"},
 }};
 
 constexpr std::string_view kBodyField = "data";
@@ -36,11 +37,15 @@ bool starts_with_any(std::string_view error, std::initializer_list<std::string_v
 class StreamProducer final : public IProducer {
  public:
   StreamProducer(const Settings& settings, Host host) : settings_(settings), host_(std::move(host)) {
-    require_primary();
+    require_primary(connection_, host_);
     if (const auto db = settings.options.integer("db"); db != 0) connection_.require({"SELECT", std::to_string(db)});
+    if (!fixed_replicas(settings)) {
+      primary_ = ask_primary(connection_);
+      replicas_ = all_replicas(settings_, host_, primary_ ? primary_ : count_replicas(connection_));
+    }
     // Without this, each probe would add one more copy of its event while the replicas are away.
     if (replicas_ > 0)
-      require_replicas(*connection_.call({"WAIT", std::to_string(replicas_), half_of(settings.connect_timeout)}));
+      take_wait(*connection_.call({"WAIT", std::to_string(replicas_), half_of(settings.connect_timeout)}));
   }
 
   void send(std::size_t tag, const Message& message) override {
@@ -51,30 +56,18 @@ class StreamProducer final : public IProducer {
       if (name != kBodyField) command_.insert(command_.end(), {name, value});
     command_.insert(command_.end(), {kBodyField, message.body});
     connection_.post(command_);
-    unanswered_.push_back({tag, &message});
+    unanswered_.push_back({Asked::xadd, {tag, &message}});
   }
 
   void collect(Duration wait, std::vector<Receipt>& receipts) override {
-    if (replicas_ > 0 && !unanswered_.empty() && unanswered_.back().message != nullptr) {
-      connection_.post({"WAIT", std::to_string(replicas_), half_of(settings_.timeout)});
-      unanswered_.emplace_back();
-    }
+    if (!unanswered_.empty() && unanswered_.back().asked == Asked::xadd) ask_for_proof();
     connection_.transfer(wait);
     while (!unanswered_.empty()) {
       const Reply reply = next_reply(receipts);
       if (!reply) return;
-      const Unconfirmed sent = unanswered_.front();
+      const Request request = unanswered_.front();
       unanswered_.pop_front();
-      if (sent.message == nullptr) {
-        require_replicas(*reply);
-        for (const std::size_t tag : std::exchange(unreplicated_, {})) receipts.push_back({tag});
-      } else if (reply->type != REDIS_REPLY_STRING) {
-        take_refusal(sent, error_of(*reply), receipts);
-      } else if (replicas_ > 0) {
-        unreplicated_.push_back(sent.tag);
-      } else {
-        receipts.push_back({sent.tag});
-      }
+      take_reply(request, *reply, receipts);
     }
     if (!reason_to_leave_.empty()) throw TransportError(reason_to_leave_);
   }
@@ -82,24 +75,64 @@ class StreamProducer final : public IProducer {
   [[nodiscard]] std::string trouble() const override { return reason_to_leave_; }
 
  private:
+  enum class Asked { xadd, wait, stats, replication };
+  struct Request {
+    Asked asked{};
+    Unconfirmed sent{};  ///< Only an XADD has a message.
+  };
+
   /// WAIT gets half of a time limit, in milliseconds, so that its answer comes before the limit is reached.
   static std::string half_of(Duration limit) { return std::to_string(whole_milliseconds(limit / 2)); }
 
-  /// HELLO needs no permission. A server or proxy that lacks it is judged by its answers to XADD.
-  void require_primary() {
-    const Reply hello = connection_.call({"HELLO", "2"});
-    const std::string error = error_of(*hello);
-    if (error.starts_with("NOAUTH")) throw TransportError("NOAUTH the server needs a password; set password_file");
-    if (starts_with_any(error, {"DENIED", "ERR max number"})) throw TransportError(error);
-    if (value_of(*hello, "mode") == "sentinel") throw TransportError("it is a Sentinel, not the primary");
-    if (value_of(*hello, "role") == "replica") throw TransportError("it is a replica, not the primary");
+  /// INFO shows whether the replicas that WAIT has counted are still all that there are.
+  void ask_for_proof() {
+    const auto ask = [&](Asked asked, const Command& command) {
+      connection_.post(command);
+      unanswered_.push_back({asked});
+    };
+    if (replicas_ > 0) ask(Asked::wait, {"WAIT", std::to_string(replicas_), half_of(settings_.timeout)});
+    if (!primary_) return;
+    ask(Asked::stats, {"INFO", "stats"});
+    ask(Asked::replication, {"INFO", "replication"});
   }
 
-  void require_replicas(const redisReply& reply) const {
+  void take_reply(const Request& request, const redisReply& reply, std::vector<Receipt>& receipts) {
+    switch (request.asked) {
+      case Asked::xadd:
+        if (reply.type != REDIS_REPLY_STRING) return take_refusal(request.sent, error_of(reply), receipts);
+        unreplicated_.push_back(request.sent.tag);
+        confirmed_ = 0;
+        if (replicas_ > 0 || primary_) return;
+        break;
+      case Asked::wait:
+        take_wait(reply);
+        if (primary_) return;
+        break;
+      case Asked::stats:
+        info_ = info_in(reply);
+        return;
+      case Asked::replication:
+        follow_primary(read_primary(info_.append(info_in(reply))));
+        if (!enough_replicas(confirmed_, replicas_)) return ask_for_proof();  // A replica has joined.
+    }
+    for (const std::size_t tag : std::exchange(unreplicated_, {})) receipts.push_back({tag});
+  }
+
+  void take_wait(const redisReply& reply) {
+    if (starts_with_any(error_of(reply), {"NOPERM", "ERR unknown"}))
+      throw TransportError("no replica can confirm without WAIT; allow it, or write replicas=0: " + error_of(reply));
     if (reply.type != REDIS_REPLY_INTEGER) throw TransportError("WAIT has failed: " + error_of(reply));
-    if (reply.integer < replicas_)
-      throw TransportError("only " + std::to_string(reply.integer) + " of " + std::to_string(replicas_) +
+    confirmed_ = reply.integer;
+    if (!enough_replicas(confirmed_, replicas_))
+      throw TransportError("only " + std::to_string(confirmed_) + " of " + std::to_string(replicas_) +
                            " replicas have confirmed");
+  }
+
+  void follow_primary(const std::optional<Primary>& now) {
+    if (now == primary_) return;
+    if (!now || info_field(info_, "role") != "master") throw TransportError("INFO no longer shows it as the primary");
+    replicas_ = all_replicas(settings_, host_, now);
+    primary_ = now;
   }
 
   void take_refusal(const Unconfirmed& sent, const std::string& error, std::vector<Receipt>& receipts) {
@@ -123,7 +156,7 @@ class StreamProducer final : public IProducer {
     const std::string reason = "the message is too large for the server's " + limit;
     receipts.push_back({tag, Receipt::Kind::rejected, reason});
     for (const std::size_t other : unreplicated_) receipts.push_back({other, Receipt::Kind::again});
-    for (const Unconfirmed& other : unanswered_)
+    for (const auto& [asked, other] : unanswered_)
       if (other.message != nullptr && other.tag != tag) receipts.push_back({other.tag, Receipt::Kind::again});
     throw TransportError(reason_to_leave_.empty() ? reason : reason_to_leave_);
   }
@@ -141,7 +174,7 @@ class StreamProducer final : public IProducer {
   }
 
   [[nodiscard]] const Unconfirmed* first_larger_than(std::size_t limit) const {
-    for (const Unconfirmed& sent : unanswered_)
+    for (const auto& [asked, sent] : unanswered_)
       if (sent.message != nullptr && buffer_needed_by(*sent.message) > limit) return &sent;
     return nullptr;
   }
@@ -159,17 +192,21 @@ class StreamProducer final : public IProducer {
   const Settings& settings_;
   Host host_;
   std::string maxlen_{std::to_string(settings_.options.integer("maxlen"))};
-  std::int64_t replicas_{settings_.options.integer("replicas")};
+  std::int64_t replicas_{fixed_replicas(settings_).value_or(0)};  ///< So many must confirm.
+  std::int64_t confirmed_{0};       ///< So many have confirmed every entry that is answered.
+  std::optional<Primary> primary_;  ///< It is set with `replicas=all`, if the server tells.
+  std::string info_;
   Connection connection_{settings_, host_};
   Command command_;
-  std::deque<Unconfirmed> unanswered_;     ///< One without a message stands for a WAIT.
-  std::vector<std::size_t> unreplicated_;  ///< The primary has these, and the next WAIT confirms them.
+  std::deque<Request> unanswered_;
+  std::vector<std::size_t> unreplicated_;  ///< The primary has these, and the next WAIT or INFO confirms them.
   /// It is thrown once all replies are in, so that entries which Redis has taken meanwhile are not sent again.
   std::string reason_to_leave_;
 };
 
 void check_stream_url(const Settings& settings) {
   load_hiredis();
+  (void)fixed_replicas(settings);
   // Other clients read such a path as the database. Its events would go to a stream that nobody reads.
   const std::string first = settings.path.substr(0, settings.path.find('/'));
   if (!first.empty() && first.find_first_not_of("0123456789") == std::string::npos)

@@ -66,6 +66,8 @@ Connection::Connection(const Settings& settings, const Host& host)
       socket_(settings, host.text()),
       reader_(hiredis().redisReaderCreate(), hiredis().redisReaderFree) {
   require_memory(reader_ != nullptr);
+  // redis-cli reads redis://WORD@HOST as a password. It may also be a user who needs none.
+  if (!settings.user.empty() && settings.password.empty() && error_of(*call({"AUTH", settings.user})).empty()) return;
   if (!settings.user.empty())
     require({"AUTH", settings.user, settings.password});
   else if (!settings.password.empty())

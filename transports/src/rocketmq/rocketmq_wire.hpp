@@ -17,7 +17,14 @@ namespace waybill::brokers::rocketmq {
 /// A server closes the connection on a longer frame.
 inline constexpr std::size_t kLongestFrame = std::size_t{16} << 20U;
 
-enum class Operation : std::uint16_t { pull = 11, query_offset = 14, update_offset = 15, route = 105, send = 310 };
+enum class Operation : std::uint16_t {
+  pull = 11,
+  query_offset = 14,
+  update_offset = 15,
+  config = 26,
+  route = 105,
+  send = 310
+};
 
 enum class Code {
   success = 0,

@@ -21,4 +21,9 @@ struct DestinationSurvey {
 /// `context` is that of a transport. Throws ConfigError for what no relay could deliver to.
 [[nodiscard]] DestinationSurvey survey_destination(std::string_view url, bool has_topic, OpenContext context = {});
 
+/// Names the settings of a broker, and the options of its URL, by which it can lose a message that it has confirmed.
+/// Each finding is named `durability`; other destinations have none. It connects to the broker if that has settings
+/// to ask for, and sends no message. survey_destination() includes these findings, as for a store with a preset.
+[[nodiscard]] std::vector<Finding> durability_findings(std::string_view url);
+
 }  // namespace waybill

@@ -1,0 +1,237 @@
+"""answers_test.py [KIND]: which answers count as a confirmation, and which lossy settings are named. No broker runs."""
+
+import contextlib
+import json
+import os
+import sys
+import unittest
+from pathlib import Path
+from typing import Any
+
+import scripted
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
+from testkit import new_folder, sql, unique_name, waybill  # noqa: E402
+
+EVENT = json.dumps({"event_no": "E1", "aggregate_type": "ORDER", "aggregate_id": "1", "event_type": "PAID",
+                    "topic": "orders", "event_payload": {"cents": 5}})
+ENVIRONMENT = os.environ | {"AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "secret"}
+PATIENT = "timeout=15s&connect_timeout=15s"
+
+
+class Answers(unittest.TestCase):
+    pattern = ""  # of the URL
+
+    def setUp(self) -> None:
+        self.stack = self.enterContext(contextlib.ExitStack())
+        self.folder = new_folder(self.stack)
+
+    def url(self, *servers: Any, options: str = "", login: str = "") -> str:
+        hosts = ",".join(server.listen(self.stack).address for server in servers)
+        return f"{self.pattern.format(login + hosts)}{PATIENT}&{options}".rstrip("&")
+
+    def new_store(self, preset: bool = True) -> None:
+        self.store = f"sqlite:{self.folder}/{unique_name()}.db"
+        waybill("init", self.store, *["--preset", "production"] * preset)
+
+    def delivers(self, *servers: Any, preset: bool = True, **more: str) -> bool:
+        self.new_store(preset)
+        waybill("put", self.store, stdin=EVENT)
+        self.log = waybill("relay", self.store, "--to", self.url(*servers, **more), "--drain", status=None,
+                           env=ENVIRONMENT).stderr
+        return sql(self.store, "SELECT publish_status FROM biz_outbox_event") == [(2,)]
+
+    def confirms(self, *servers: Any, **more: Any) -> None:
+        self.assertTrue(self.delivers(*servers, **more), self.log)
+
+    def waits(self, reason: str, *servers: Any, **more: Any) -> None:
+        self.assertFalse(self.delivers(*servers, **more), self.log)
+        self.assertIn(reason, waybill("stats", self.store, "--json").stdout)
+
+    def warnings(self, *servers: Any, preset: bool = True, **more: str) -> str:
+        """Returns what `doctor` warns of. Only with --strict does that change its exit status."""
+        self.new_store(preset)
+        self.to = self.url(*servers, **more)
+        lines = waybill("doctor", self.store, "--to", self.to, "--json").stdout.splitlines()
+        found = [one for one in map(json.loads, lines) if one["name"] == "durability"]
+        self.assertTrue(found)
+        self.assertNotIn("not examined", str(found))
+        warnings = "\n".join(one["detail"] for one in found if one["level"] == "warning")
+        waybill("doctor", self.store, "--to", self.to, "--strict", status=1 if warnings else 0)
+        return warnings
+
+
+class Redis(Answers):
+    pattern = "redis://{}/orders?"
+
+    def test_an_entry_needs_its_id(self) -> None:
+        self.confirms(scripted.Redis())
+        self.waits("NOPERM", scripted.Redis(forbidden=("XADD",)))
+
+    def test_one_replica_is_not_two(self) -> None:
+        self.confirms(scripted.Redis(replicas=2), preset=False, options="replicas=2")
+        self.waits("only 1 of 2", scripted.Redis(replicas=2, confirming=1), preset=False, options="replicas=2")
+
+    def test_a_preset_waits_for_all_replicas_unless_the_url_says_otherwise(self) -> None:
+        self.confirms(scripted.Redis(replicas=2))
+        self.waits("only 1 of 2", scripted.Redis(replicas=2, confirming=1))
+        self.assertIn("only 1 of 2", waybill("check", self.store, status=1).stdout)
+        self.confirms(scripted.Redis(replicas=2, confirming=1), options="replicas=1")
+        self.confirms(scripted.Redis(replicas=2, confirming=0), preset=False)
+
+    def test_so_does_a_subscription(self) -> None:
+        for confirming, said in [(0, "only 0 of 1"), (1, "delivered 1")]:
+            self.new_store()
+            url = self.url(scripted.Redis(replicas=1, confirming=confirming))
+            waybill("subscriptions", self.store, "add", "one", "--to", url)
+            waybill("put", self.store, stdin=EVENT)
+            done = waybill("relay", self.store, "--allow-destination", url.partition("/orders")[0], "--drain",
+                           status=None)
+            self.assertIn(said, done.stderr)
+
+    def test_a_replica_that_has_joined_must_confirm_too(self) -> None:
+        self.waits("only 0 of 1", scripted.Redis(confirming=0, after_xadd={"replicas": 1, "syncs": 1}))
+        self.confirms(scripted.Redis(after_xadd={"replicas": 1, "syncs": 1}))
+
+    def test_a_primary_that_may_have_been_replaced_confirms_nothing(self) -> None:
+        self.waits("no replica left", scripted.Redis(syncs=1, sentinels=1))
+        self.waits("no replica left", scripted.Redis(sentinels=1, after_xadd={"syncs": 1}))
+        self.waits("as the primary", scripted.Redis(after_xadd={"role": "slave", "history": "second"}))
+        self.confirms(scripted.Redis(syncs=1))
+        promoted = scripted.Redis(history="second", parent="first", forbidden=("XADD",))
+        self.waits("NOPERM", scripted.Redis(replicas=1), promoted)
+
+    def test_a_user_with_few_rights(self) -> None:
+        least = ("INFO", "WAIT", "PUBSUB")
+        self.confirms(scripted.Redis(forbidden=least))
+        self.waits("only 1 of 2", scripted.Redis(forbidden=("INFO",), replicas=2, confirming=1))
+        self.waits("without WAIT", scripted.Redis(forbidden=least), scripted.Redis(role="replica"))
+
+    def test_a_word_before_the_host_is_a_password_or_a_user_without_one(self) -> None:
+        self.confirms(scripted.Redis(login=["word"]), login="word@")
+        self.confirms(scripted.Redis(login=["word", ""]), login="word@")
+        self.waits("WRONGPASS", scripted.Redis(login=["other"]), login="word@")
+
+    def test_lossy_settings_are_named(self) -> None:
+        self.assertEqual(self.warnings(scripted.Redis(policy="volatile-lru", appendfsync="everysec", replicas=1)), "")
+        for said, settings in [("appendonly", {"appendonly": 0}), ("appendfsync", {"appendfsync": "no"}),
+                               ("INFO", {"forbidden": ("INFO",)}), ("WAIT", {"forbidden": ("WAIT",), "replicas": 1}),
+                               ("during a failover", {"replicas": 2}), ("allkeys-lru", {"policy": "allkeys-lru"})]:
+            self.assertIn(said, self.warnings(scripted.Redis(**settings)))
+        config = self.folder / "waybill.toml"
+        self.assertRegex(waybill("setup", self.store, "--to", self.to, "-o", config).stdout, "warning .*allkeys-lru")
+        self.assertRegex(waybill("doctor", self.store, "-c", config).stdout, "warning .*allkeys-lru")
+        self.assertIn("maxlen", self.warnings(scripted.Redis(), options="maxlen=5"))
+        self.assertIn("wait for 0", self.warnings(scripted.Redis(replicas=1), preset=False))
+
+
+class Nats(Answers):
+    pattern = "nats://{}/orders.{{topic}}?"
+
+    def test_only_a_stream_confirms(self) -> None:
+        self.confirms(scripted.Nats('{"stream":"S", "seq":1}'))
+        self.waits("full", scripted.Nats('{"error":{"description":"full"},"stream":"S","seq":0}'))
+        for answer in ("", "+OK", '{"stream":"S"}', '{"seq":1}'):
+            self.waits("no stream takes it", scripted.Nats(answer))
+
+    def test_lossy_settings_are_named(self) -> None:
+        def server(subject: str = "orders.>", **settings: Any) -> scripted.Nats:
+            config = {"name": "S", "subjects": [subject], "storage": "file", "discard": "old", "max_msgs": -1}
+            return scripted.Nats(json.dumps({"total": 1, "streams": [{"config": config | settings}]}))
+
+        for harmless in (server(), server("users.>", storage="memory"), server(max_msgs=5, discard="new")):
+            self.assertEqual(self.warnings(harmless), "")
+        for said, lossy in [("memory", server("*.paid", storage="memory")), ("discard old", server(max_bytes=5)),
+                            ("interest", server(retention="interest")), ("JetStream", scripted.Nats("")),
+                            ("per_subject", server(max_msgs_per_subject=1))]:
+            self.assertIn(said, self.warnings(lossy))
+        self.assertIn("message_id", self.warnings(server(), options="message_id={aggregate_id}"))
+
+
+class Mqtt(Answers):
+    pattern = "mqtt://{}/orders?"
+
+    def test_only_a_puback_without_an_error_confirms(self) -> None:
+        self.confirms(scripted.Mqtt(0))
+        self.waits("MQTT at", scripted.Mqtt(None))
+        self.waits("Unspecified", scripted.Mqtt(0x80))
+        self.waits("Not authorized", scripted.Mqtt(0x87))
+        self.confirms(scripted.Mqtt(0x10))
+        self.waits("No matching subscribers", scripted.Mqtt(0x10), options="no_subscriber=wait")
+
+    def test_lossy_settings_are_named(self) -> None:
+        self.assertEqual(self.warnings(scripted.Mqtt(0)), "")
+        self.assertIn("3.1.1", self.warnings(scripted.Mqtt(0), options="version=3.1.1"))
+
+
+class Amqp(Answers):
+    pattern = "amqp://{}/?"
+
+    def test_only_the_ack_of_a_routed_message_confirms(self) -> None:
+        self.confirms(server := scripted.Amqp("ack"))
+        self.assertTrue(server.is_persistent)
+        self.waits("nack", scripted.Amqp("nack"))
+        self.waits("RabbitMQ at", scripted.Amqp("other"))
+        self.waits("NO_ROUTE", scripted.Amqp("unroutable"))
+
+    def test_lossy_settings_are_named(self) -> None:
+        self.assertEqual(self.warnings(scripted.Amqp("ack")), "")
+        self.assertIn("no queue takes", self.warnings(scripted.Amqp("ack"), options="no_subscriber=deliver"))
+
+
+class Rocketmq(Answers):
+    pattern = "rocketmq://{}/orders?"
+
+    def test_only_send_ok_confirms(self) -> None:
+        self.confirms(server := scripted.Rocketmq())
+        self.assertTrue(server.was_asked_to_wait)
+        for code, said in [(10, "not flushed"), (11, "no replica"), (12, "not replicated")]:
+            self.waits(said, scripted.Rocketmq(code))
+
+    def test_lossy_settings_are_named(self) -> None:
+        config = "brokerRole=ASYNC_MASTER\nflushDiskType={}SYNC_FLUSH\n"
+        self.assertEqual(self.warnings(scripted.Rocketmq(config=config.format(""))), "")
+        self.assertIn("ASYNC_FLUSH", self.warnings(scripted.Rocketmq(config=config.format("A"))))
+
+
+class Aws(Answers):
+    def test_only_an_entry_that_is_listed_as_successful_is_confirmed(self) -> None:
+        def in_json(listed: str, entry: int) -> str:
+            return json.dumps({listed: [{"Id": str(entry), "Code": "InternalError"}]})
+
+        def in_xml(listed: str, entry: int) -> str:
+            return f"<{listed}><member><Id>{entry}</Id><Code>InternalError</Code></member></{listed}>"
+
+        for scheme, answer in [("sqs", in_json), ("sns", in_xml)]:
+            self.pattern = scheme + "://{}/123456789012/orders?tls=no&region=us-east-1&"
+            self.confirms(scripted.Aws(answer("Successful", 0)))
+            self.waits("InternalError", scripted.Aws(answer("Failed", 0)))
+            self.waits("does not confirm", scripted.Aws(answer("Successful", 1)))
+            self.waits("not accepted", scripted.Aws(answer("Successful", 0), 500))
+
+
+class Kafka(Answers):
+    pattern = "kafka://{}/orders?"
+
+    def test_only_a_report_without_an_error_confirms(self) -> None:
+        self.confirms(scripted.Kafka(0), preset=False)
+        self.waits("authorization", scripted.Kafka(29), preset=False)
+
+    def test_reconcile_expects_only_what_the_routes_send_to_the_topic(self) -> None:
+        self.new_store(preset=False)
+        for topic in ("orders", "users", "mail"):
+            waybill("put", self.store, stdin=EVENT.replace("E1", topic).replace('"topic": "orders"',
+                                                                                 f'"topic": "{topic}"'))
+        orders = self.url(scripted.Kafka(0))
+        waybill("relay", self.store, "--to", "mail=stdout:", "--to", orders.replace("orders", "{topic}"), "--drain")
+        said = waybill("reconcile", self.store, "--against", orders, "--grace", "0s", "--send-again", "--json").stdout
+        self.assertEqual([json.loads(said)[count] for count in ("arrived", "elsewhere", "sent_again")], [1, 2, 0])
+
+    def test_no_url_asks_for_less_than_all_replicas_in_sync(self) -> None:
+        for setting in ("acks=1", "acks=0", "enable.idempotence=false"):
+            self.assertFalse(self.delivers(scripted.Kafka(0), options=f"librdkafka={setting}"))
+            self.assertIn("is refused", self.log)
+
+
+if __name__ == "__main__":
+    unittest.main()

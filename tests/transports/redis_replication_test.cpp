@@ -1,0 +1,91 @@
+// When a Redis primary is trusted, and how many replicas are enough, without a server and in simulated time.
+
+#include "../../transports/src/redis/replication.hpp"
+#include "support/catch.hpp"
+
+namespace waybill::test::redis_replication {
+namespace {
+
+using namespace brokers::redis;
+using std::chrono::seconds;
+
+Observation primary_with(std::int64_t replicas, Rival rival = Rival::none) {
+  return {{replicas, true, "first", "0", 2}, rival, replicas == 0 ? std::optional{true} : std::nullopt};
+}
+
+struct Watched {
+  [[nodiscard]] bool trusts(const Observation& seen, seconds time) {
+    return reason_to_wait(seen, known, std::chrono::steady_clock::time_point{std::chrono::hours{1} + time}).empty();
+  }
+  Recollection known{};
+};
+
+TEST_CASE("one Redis replica is not taken for two") {
+  CHECK_FALSE(enough_replicas(0, 1));
+  CHECK_FALSE(enough_replicas(1, 2));
+  CHECK(enough_replicas(0, 0));
+  CHECK(enough_replicas(2, 2));
+  CHECK(enough_replicas(3, 2));
+}
+
+TEST_CASE("INFO tells which Redis replicas are online, and whether there were any") {
+  CHECK(read_primary("sync_full:2\r\nsync_partial_ok:1\r\nconnected_slaves:2\r\nslave0:port=1,state=online\r\n"
+                     "slave1:port=2,state=wait_bgsave\r\nmaster_replid:b\r\nmaster_replid2:a\r\n"
+                     "second_repl_offset:7\r\nrepl_backlog_active:1\r\n") == Primary{1, true, "b", "a", 3});
+  const auto had_replicas = [](const std::string& more) {
+    return *read_primary("connected_slaves:0\r\n" + more).value().had_replicas;
+  };
+  CHECK_FALSE(had_replicas("sync_full:1\r\nrepl_backlog_active:0\r\n"));
+  CHECK_FALSE(had_replicas("sync_full:0\r\nsecond_repl_offset:7\r\nrepl_backlog_active:1\r\n"));
+  CHECK(had_replicas("sync_full:0\r\nsecond_repl_offset:-1\r\nrepl_backlog_active:1\r\n"));
+  CHECK_FALSE(read_primary("sync_full:1\r\n"));
+}
+
+TEST_CASE("a Redis primary that has lost a replica is trusted only after a failover would have ended") {
+  Watched host;
+  const std::int64_t left = GENERATE(0, 1);
+  CHECK(host.trusts(primary_with(2), seconds{0}));
+  CHECK_FALSE(host.trusts(primary_with(left), seconds{100}));
+  CHECK_FALSE(host.trusts(primary_with(left), seconds{129}));
+  CHECK(host.trusts(primary_with(left), seconds{130}));
+  CHECK(host.trusts(primary_with(left), seconds{131}));
+  CHECK(host.trusts(primary_with(2), seconds{132}));
+  CHECK_FALSE(host.trusts(primary_with(left), seconds{200}));
+}
+
+TEST_CASE("an old doubt about a Redis primary does not excuse a new failover") {
+  Watched host;
+  Observation seen = primary_with(0);
+  CHECK_FALSE(host.trusts(seen, seconds{0}));
+  seen.primary.history = "third";
+  CHECK_FALSE(host.trusts(seen, seconds{100}));
+}
+
+TEST_CASE("a lone Redis is trusted at once, unless Sentinel may have promoted its replica") {
+  const auto trusts = [](std::optional<bool> had_replicas, std::optional<bool> has_sentinel) {
+    return Watched{}.trusts({{0, had_replicas}, Rival::none, has_sentinel}, seconds{0});
+  };
+  CHECK(trusts(false, true));
+  CHECK(trusts(true, false));
+  CHECK(trusts({}, {}));
+  CHECK_FALSE(trusts(true, true));
+  CHECK_FALSE(trusts(true, {}));
+  CHECK_FALSE(trusts({}, true));
+}
+
+TEST_CASE("of two Redis primaries, the one that was promoted from the other counts") {
+  const Primary old{.history = "first", .parent = "0"};
+  const Primary promoted{.history = "second", .parent = "first"};
+  CHECK(rival_of(old, promoted) == Rival::successor);
+  CHECK(rival_of(promoted, old) == Rival::none);
+  CHECK(rival_of(old, old) == Rival::none);
+  CHECK(rival_of(old, {.history = "other", .parent = "0"}) == Rival::unrelated);
+  CHECK(rival_of({}, {}) == Rival::unrelated);
+  Watched host;
+  CHECK_FALSE(host.trusts(primary_with(1, Rival::successor), seconds{0}));
+  CHECK_FALSE(host.trusts(primary_with(1, Rival::successor), seconds{1000}));
+  CHECK_FALSE(host.trusts(primary_with(1, Rival::unrelated), seconds{1000}));
+}
+
+}  // namespace
+}  // namespace waybill::test::redis_replication

@@ -1,0 +1,98 @@
+#include "broker/durability.hpp"
+
+#include "waybill/detail/text.hpp"
+#include "waybill/quoting.hpp"
+#include "waybill/transports/broker.hpp"
+#include "waybill/transports/survey.hpp"
+#ifdef WAYBILL_WITH_SHAPING
+#include "shaping/shaping.hpp"
+#endif
+
+namespace waybill::brokers {
+namespace {
+
+// QoS 1, publisher confirms, persistent delivery and acks=all are not looked for: no URL can turn them off.
+void examine_options(std::string_view scheme, const Options& options, Durability& report) {
+  if (scheme == "redis" && options.integer("maxlen") > 0)
+    report.warn("maxlen deletes a stream's oldest entries, read or not", "leave it out, and XTRIM what has been read");
+  if (scheme == "nats" && !options.text("message_id").empty() &&
+      options.text("message_id").find("{event_no}") == std::string::npos)
+    report.warn("message_id lacks {event_no}, so a stream confirms different events as duplicates, and drops them",
+                "add {event_no} to it");
+  if (scheme == "amqp" && options.text("no_subscriber") == "deliver")
+    report.warn("with no_subscriber=deliver, a message that no queue takes is dropped", "leave the option out");
+  if (scheme == "amqp") report.note("a message survives a restart only in a durable queue, which AMQP can't ask about");
+  if (scheme == "sns") report.note("a topic without subscriptions confirms a message and drops it; that is not asked");
+  if (scheme != "mqtt") return;
+  if (options.text("version") != "5")
+    report.warn("MQTT 3.1.1 can't refuse a message, so a broker may confirm one for a forbidden topic, and drop it",
+                "use MQTT 5 if the broker has it");
+  else if (options.text("no_subscriber") == "deliver")
+    report.note("a message without a subscriber is dropped; no_subscriber=wait keeps its event");
+  report.note("a message survives a crash only if the broker has saved it, which MQTT can't ask about");
+}
+
+using Examine = void (*)(const Settings&, Durability&);
+
+// The list is not part of Broker, so that a program without `setup` does not link these functions.
+Examine examination_of([[maybe_unused]] std::string_view scheme) {
+#ifdef WAYBILL_WITH_KAFKA
+  if (scheme == "kafka") return examine_kafka;
+#endif
+#ifdef WAYBILL_WITH_NATS
+  if (scheme == "nats") return examine_nats;
+#endif
+#ifdef WAYBILL_WITH_REDIS
+  if (scheme == "redis") return examine_redis;
+#endif
+#ifdef WAYBILL_WITH_ROCKETMQ
+  if (scheme == "rocketmq") return examine_rocketmq;
+#endif
+  return nullptr;
+}
+
+void examine_broker(const Broker& broker, Url url, Durability& report) try {
+#ifdef WAYBILL_WITH_SHAPING
+  transports::check_and_remove_shaping(url);
+#endif
+  Settings settings = settings_of(broker, Role::producer, url);
+  examine_options(broker.scheme, settings.options, report);
+  const Examine examine = examination_of(broker.scheme);
+  if (examine == nullptr) return;
+  run_password_command(settings);
+  examine(settings, report);
+  if (report.findings.empty()) report.note("no setting was found that loses a confirmed message");
+} catch (const TransportError& error) {
+  report.note(std::string{"not examined: "} + error.what());
+} catch (const ConfigError& error) {  // A file or a library may be only where the relay runs.
+  report.note(std::string{"not examined: "} + error.what());
+}
+
+}  // namespace
+
+std::string glob_of_address(std::string_view address) {
+  std::string glob{address.substr(0, address.find('{'))};
+  for (address.remove_prefix(glob.size()); !address.empty();) {
+    detail::cut_word(address, '}');
+    glob.append("*").append(detail::cut_word(address, '{'));
+  }
+  return glob;
+}
+
+}  // namespace waybill::brokers
+
+namespace waybill {
+
+std::vector<Finding> durability_findings(std::string_view text) {
+  const brokers::Broker* broker = brokers::find_broker(text.substr(0, text.find(':')));
+  if (broker == nullptr) return {};
+  const Url url = Url::parse(text);
+  brokers::Durability report;
+  brokers::examine_broker(*broker, url, report);
+  const std::string where =
+      std::string{broker->name} + " at " + url.host + (url.port ? ':' + std::to_string(*url.port) : "");
+  for (Finding& finding : report.findings) finding.detail = printable_line(where + ": " + finding.detail);
+  return std::move(report.findings);
+}
+
+}  // namespace waybill

@@ -1,0 +1,43 @@
+#pragma once
+// Finds the settings by which a broker can lose a message that it has confirmed, for `setup` and `doctor`.
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "waybill/finding.hpp"
+#include "waybill/transports/broker_client.hpp"
+#include "waybill/url.hpp"
+
+namespace waybill::brokers {
+
+/// Returns the URL with the confirmation that a preset asks for, unless it names one itself. Throws ConfigError.
+[[nodiscard]] inline std::string with_safe_confirmation(const std::string& text) {
+  Url url = Url::parse(text);
+  if ((url.scheme != "redis" && url.scheme != "rediss") || url.option("replicas") != nullptr) return text;
+  url.query.emplace_back("replicas", "all");
+  return url.to_string();
+}
+
+/// Collects the findings about one broker.
+struct Durability {
+  /// Adds a setting that loses events, with its remedy.
+  void warn(std::string detail, std::string advice) {
+    findings.push_back({Finding::Level::warning, "durability", std::move(detail), std::move(advice)});
+  }
+  /// Adds a usual trade-off, or something that can't be known.
+  void note(std::string detail) { findings.push_back({Finding::Level::ok, "durability", std::move(detail), {}}); }
+
+  std::vector<Finding> findings{};
+};
+
+/// Returns a glob that matches every name that an address with placeholders can become.
+[[nodiscard]] std::string glob_of_address(std::string_view address);
+
+// These ask the broker, and throw TransportError. Each is defined if its broker is built.
+void examine_kafka(const Settings& settings, Durability& report);
+void examine_nats(const Settings& settings, Durability& report);
+void examine_redis(const Settings& settings, Durability& report);
+void examine_rocketmq(const Settings& settings, Durability& report);
+
+}  // namespace waybill::brokers

@@ -1,0 +1,114 @@
+#include "redis/redis_primary.hpp"
+
+#include <algorithm>
+#include <map>
+#include <mutex>
+#include <thread>
+
+namespace waybill::brokers::redis {
+namespace {
+
+constexpr std::int64_t kMostReplicas = 1000;
+
+/// It belongs to the process, because a failover ends connections, and a change of rules ends transports.
+struct Recollections {
+  std::mutex mutex;
+  std::map<std::string, Recollection> by_host;
+};
+
+Recollections& recollections() {
+  static auto& all = *new Recollections;
+  return all;
+}
+
+/// Each Sentinel subscribes to this channel on the servers that it watches.
+std::optional<bool> ask_for_sentinel(const Settings& settings, const Host& host) try {
+  const auto connection = std::make_unique<Connection>(settings, host);
+  const auto ask = [&]() -> std::optional<bool> {
+    const Reply reply = connection->call({"PUBSUB", "NUMSUB", "__sentinel__:hello"});
+    return reply->elements == 2 ? std::optional{reply->element[1]->integer > 0} : std::nullopt;
+  };
+  if (const std::optional<bool> first = ask(); first != false) return first;
+  // At the end of a failover, Sentinel closes its connections and opens new ones at its next tick.
+  std::this_thread::sleep_for(std::min<Duration>(std::chrono::milliseconds{500}, settings.connect_timeout / 2));
+  return ask();
+} catch (const TransportError&) {
+  return std::nullopt;
+}
+
+struct OtherHosts {
+  Rival rival{Rival::none};
+  std::int64_t replicas{0};
+};
+
+OtherHosts ask_other_hosts(Settings settings, const Host& own, const Primary& primary) {
+  settings.connect_timeout /= std::ssize(settings.hosts);
+  OtherHosts others;
+  for (const Host& host : settings.hosts) try {
+      if (host.text() == own.text()) continue;
+      const auto connection = std::make_unique<Connection>(settings, host);
+      const Reply hello = connection->call({"HELLO", "2"});
+      if (value_of(*hello, "role") == "replica") ++others.replicas;
+      // The shards of a cluster are all primaries, and its planned failover loses nothing.
+      if (value_of(*hello, "role") == "master" && value_of(*hello, "mode") != "cluster")
+        others.rival = std::max(others.rival, rival_of(primary, ask_primary(*connection).value_or(Primary{})));
+    } catch (const TransportError&) {
+      continue;  // A host that is down must not stop the others.
+    }
+  return others;
+}
+
+}  // namespace
+
+std::optional<std::int64_t> fixed_replicas(const Settings& settings) {
+  const std::string& text = settings.options.text("replicas");
+  if (text == "all") return std::nullopt;
+  const std::int64_t count = detail::parse_number<std::int64_t>(text).value_or(-1);
+  if (count < 0 || count > kMostReplicas)
+    throw ConfigError("redis: replicas takes all, or a number from 0 to " + std::to_string(kMostReplicas));
+  return count;
+}
+
+// HELLO needs no permission.
+void require_primary(Connection& connection, const Host& host) {
+  const Reply hello = connection.call({"HELLO", "2"});
+  const std::string error = error_of(*hello);
+  if (error.starts_with("NOAUTH")) throw TransportError("NOAUTH the server needs a password; set password_file");
+  if (error.starts_with("DENIED") || error.starts_with("ERR max number")) throw TransportError(error);
+  if (value_of(*hello, "mode") == "sentinel") throw TransportError("it is a Sentinel, not the primary");
+  if (value_of(*hello, "role") != "replica") return;
+  // A doubt that has run out must not excuse this host in a later failover.
+  const std::lock_guard lock(recollections().mutex);
+  recollections().by_host.erase(host.text());
+  throw TransportError("it is a replica, not the primary");
+}
+
+std::string_view info_in(const redisReply& reply) {
+  return reply.type == REDIS_REPLY_STRING ? std::string_view{reply.str, reply.len} : std::string_view{};
+}
+
+// Before version 7, INFO takes only one section.
+std::optional<Primary> ask_primary(Connection& connection) {
+  std::string info{info_in(*connection.call({"INFO", "stats"}))};
+  return read_primary(info.append(info_in(*connection.call({"INFO", "replication"}))));
+}
+
+std::optional<Primary> count_replicas(Connection& connection) {
+  const Reply reply = connection.call({"WAIT", std::to_string(kMostReplicas), "200"});
+  return reply->type == REDIS_REPLY_INTEGER ? std::optional{Primary{reply->integer}} : std::nullopt;
+}
+
+// The other hosts are asked after this one, so a replica that it has lost to a promotion shows as a primary.
+std::int64_t all_replicas(const Settings& settings, const Host& host, const std::optional<Primary>& primary) {
+  const OtherHosts others = ask_other_hosts(settings, host, primary.value_or(Primary{}));
+  Observation seen{primary.value_or(Primary{others.replicas}), others.rival};
+  if (seen.primary.replicas == 0 && seen.primary.had_replicas != false)
+    seen.has_sentinel = ask_for_sentinel(settings, host);
+  const std::lock_guard lock(recollections().mutex);
+  const std::string reason =
+      reason_to_wait(seen, recollections().by_host[host.text()], std::chrono::steady_clock::now());
+  if (!reason.empty()) throw TransportError(reason);
+  return seen.primary.replicas;
+}
+
+}  // namespace waybill::brokers::redis

@@ -1,0 +1,27 @@
+#pragma once
+// Asks Redis's servers what replication.hpp needs to know. All functions throw TransportError.
+
+#include "redis/redis_connection.hpp"
+#include "redis/replication.hpp"
+
+namespace waybill::brokers::redis {
+
+/// Returns the number in the option `replicas`, or nullopt for `all`. Throws ConfigError for any other text.
+[[nodiscard]] std::optional<std::int64_t> fixed_replicas(const Settings& settings);
+
+/// Throws unless the server takes writes. One that lacks HELLO, as a proxy may, is judged by its answers to XADD.
+void require_primary(Connection& connection, const Host& host);
+
+/// Returns the text of an answer to INFO, which is empty if the user may not ask.
+[[nodiscard]] std::string_view info_in(const redisReply& reply);
+/// Returns nullopt if the server does not tell.
+[[nodiscard]] std::optional<Primary> ask_primary(Connection& connection);
+/// Counts the replicas of a server that refuses INFO. Returns nullopt if it refuses WAIT too.
+[[nodiscard]] std::optional<Primary> count_replicas(Connection& connection);
+
+/// Returns how many replicas must confirm an entry under `replicas=all`, and throws while a failover may be under way.
+/// `primary` is what `host` has just said. It asks the URL's other hosts, within Settings::connect_timeout.
+[[nodiscard]] std::int64_t all_replicas(const Settings& settings, const Host& host,
+                                        const std::optional<Primary>& primary);
+
+}  // namespace waybill::brokers::redis

@@ -1,0 +1,27 @@
+#include <set>
+
+#include "broker/durability.hpp"
+#include "rocketmq/remoting.hpp"
+
+namespace waybill::brokers {
+
+void examine_rocketmq(const Settings& settings, Durability& report) {
+  rocketmq::Directory directory(settings, rocketmq::Access::write);
+  const bool is_fixed = settings.path.find('{') == std::string::npos;
+  std::set<std::string> asked;
+  for (const rocketmq::Queue& queue : directory.find(is_fixed ? settings.path : rocketmq::kModelTopic).queues) {
+    if (queue.address.empty() || !asked.insert(queue.address).second) continue;
+    rocketmq::Remoting broker(settings);
+    const rocketmq::Response config = broker.await(broker.post(queue.address, {rocketmq::Operation::config}));
+    if (config.code != rocketmq::Code::success) throw TransportError(config.reason());
+    const std::string lines = '\n' + config.body + '\n';
+    const auto has = [&](const std::string& line) { return lines.find('\n' + line + '\n') != std::string::npos; };
+    if (has("flushDiskType=ASYNC_FLUSH") && has("brokerRole=ASYNC_MASTER"))
+      report.warn("broker " + queue.broker +
+                      " has ASYNC_FLUSH and ASYNC_MASTER, so it confirms a message before a disk or a replica has it",
+                  "set flushDiskType=SYNC_FLUSH, or brokerRole=SYNC_MASTER");
+  }
+  if (asked.empty()) report.note("the URL names no topic that exists, so no broker's flushDiskType was examined");
+}
+
+}  // namespace waybill::brokers
