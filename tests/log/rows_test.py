@@ -5,7 +5,7 @@ import json
 import time
 import unittest
 
-from case import FILE, MEMORY, Case, new_server, only_on
+from case import FILE, KIND, MEMORY, Case, new_server, only_on
 from testkit import postgres_program
 
 MAPPING = """name = "jobs"\nstatus = {pending = "NEW", succeeded = "DONE", cancelled = "OFF"}
@@ -183,7 +183,7 @@ class Rows(Case):
         self.drain(FILE, *self.source(FILE, delete_after="0s"))
         self.assertEqual(self.left(), [])
 
-    def test_straight_through_a_row_is_deleted_as_the_position_passes_it_and_no_later_row_with_its_key(self):
+    def test_straight_through_a_row_is_deleted_but_no_later_row_with_its_key(self):
         self.drain(MEMORY, *self.source(MEMORY, delete_after="1s"), status=2)
         self.add("existing", None)
         self.drain(MEMORY, *self.source(MEMORY, delete_after="0s"))
@@ -194,6 +194,38 @@ class Rows(Case):
                       f"INSERT INTO jobs (id, number, body, state) VALUES ({key}, 'second', '1', 'DONE')")
         self.assertEqual(len(self.drain(MEMORY, *self.source(MEMORY, delete_after="0s"))), 2)
         self.assertEqual(self.left(), ["second"])
+
+    def ids(self):
+        return [key for (key,) in self.sql("SELECT id FROM outboxevent ORDER BY id")]
+
+    def test_a_locked_row_holds_up_no_other_and_is_deleted_by_the_next_run(self):
+        """The account has only the rights that the manual asks for."""
+        name = self.database
+        if KIND == "postgres":
+            self.sql(f"CREATE ROLE {name} LOGIN REPLICATION PASSWORD 'secret'")
+        else:
+            self.sql.each(f"CREATE USER {name} IDENTIFIED BY 'secret'",
+                          f"GRANT REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO {name}")
+        for store in FILE, MEMORY:
+            options = {"slot": store[:6], "existing": "skip", "delete_after": "0s"}
+            self.drain(store, **options)
+            self.sql.each(f"GRANT SELECT, DELETE ON outboxevent TO {name}",
+                          f"GRANT SELECT, INSERT, UPDATE, DELETE ON waybill_log_position TO {name}")
+            options["login"] = f"{name}:secret"
+            self.insert(range(20))
+            holder = self.session()
+            holder.each("BEGIN", "SELECT id FROM outboxevent WHERE id = 'E00007' FOR UPDATE")
+            self.assertEqual(len(self.drained(store, **options)), 20)
+            self.assertEqual(self.ids(), ["E00007"], self.said)
+            holder("COMMIT")
+            self.drain(store, **options)
+            self.assertEqual(self.ids(), [], self.said)
+
+    def test_straight_through_a_dead_event_and_a_row_without_one_keep_only_their_rows(self):
+        self.sql("INSERT INTO outboxevent VALUES ('unfit', '', '', NULL, NULL)")
+        self.start_relay(MEMORY, answer=lambda n: 400 if n == 0 else 200, delete_after="0s")
+        self.insert(range(7))
+        self.wait(lambda: self.ids() == ["E00000", "E00003", "E00006", "unfit"])
 
 
 if __name__ == "__main__":

@@ -344,7 +344,7 @@ std::vector<std::optional<RowState>> LogReader::look_up(std::span<const std::str
 
 void LogReader::erase(std::span<const std::string> references) {
   if (connection_->is_read_only()) throw StorageError(ErrorCode::denied, "the server is read-only");
-  erase_rows(tables_, references);
+  erase_rows(*connection_, tables_, references);
 }
 
 // --- Breaks in the history -------------------------------------------------------------------------------------------

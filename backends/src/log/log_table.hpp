@@ -9,6 +9,7 @@
 
 #include "common/times/time_zone.hpp"
 #include "log/log_position.hpp"
+#include "remote/remote_connection.hpp"
 #include "waybill/change_log.hpp"
 #include "waybill/detail/table_mapping.hpp"
 #include "waybill/table_model.hpp"
@@ -77,6 +78,10 @@ class LogTable {
     std::string_view hides_rows{};       ///< The query returns whether the session may not see all rows of a table.
     /// If it is set, it returns the order in which the rows were written.
     Order (*order_of_writing)(const LogTable&){nullptr};
+    // A row must not change between the look at it and its deletion. A server has one of these two ways to see to that.
+    std::string_view unless_locked{};  ///< The end of a SELECT that locks its rows, and skips those that others hold.
+    /// Makes the transaction that has just begun fail at a row that has changed, or that somebody else holds.
+    void (*guard_deletion)(remote::Connection&){nullptr};
   };
   /// One of the tables that fit a pattern.
   struct Shard {

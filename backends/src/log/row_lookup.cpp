@@ -2,6 +2,7 @@
 
 #include "common/dialect.hpp"
 #include "common/text_lists.hpp"
+#include "remote/remote_locks.hpp"
 
 namespace waybill::logs {
 namespace {
@@ -108,6 +109,33 @@ bool take_found(LogTable& table, References& references, std::string_view end,
   return asked.size() == found.size();
 }
 
+/// Returns the references whose rows are as they were read. A key may have been used again, as after TRUNCATE.
+References unchanged(LogTable& table, References references, std::string_view end = {}) {
+  if (references.empty()) return references;
+  const auto found = find_rows(table, references, end);
+  std::erase_if(references, [&](const Reference& one) {
+    const auto row = found.find(one.key);
+    return row == found.end() || row->second.fingerprint != one.fingerprint;
+  });
+  return references;
+}
+
+/// Returns how many rows were deleted, or nullopt if a wait for a lock has kept it from deleting any.
+std::optional<std::size_t> try_erase(remote::Connection& connection, LogTable& table,
+                                     const References& references) try {
+  const LogTable::Server& server = table.server();
+  remote::Transaction transaction(connection);
+  std::optional<remote::ShortLockWait> short_wait;
+  server.guard_deletion != nullptr ? server.guard_deletion(connection) : void(short_wait.emplace(connection));
+  const References free = unchanged(table, references, server.unless_locked);
+  if (!free.empty()) (*KeyedStatement(table, "DELETE FROM " + table.quoted_name(), free)).run();
+  transaction.commit_or_fail();
+  return free.size();
+} catch (const StorageError& error) {
+  if (error.code() != ErrorCode::busy) throw;
+  return std::nullopt;
+}
+
 }  // namespace
 
 std::string reference_to(const std::string& source, bool is_delayed, const LogTable& table,
@@ -132,16 +160,26 @@ std::vector<std::optional<RowState>> look_up_rows(LogTables& tables, std::span<c
   return states;
 }
 
-void erase_rows(LogTables& tables, std::span<const std::string> references) {
-  for_each_table(tables, references, [&](LogTable& table, References some) {
-    const auto found = find_rows(table, some);
-    // A key may have been used again, as after TRUNCATE.
-    std::erase_if(some, [&](const Reference& one) {
-      const auto row = found.find(one.key);
-      return row == found.end() || row->second.fingerprint != one.fingerprint;
-    });
-    if (!some.empty()) (*KeyedStatement(table, "DELETE FROM " + table.quoted_name(), some)).run();
+void erase_rows(remote::Connection& connection, LogTables& tables, std::span<const std::string> references) {
+  constexpr Duration kLongestWait = std::chrono::milliseconds{250};  // No event is read meanwhile.
+  Duration waited{0};
+  std::size_t left = 0;
+  for_each_table(tables, references, [&](LogTable& table, References asked) {
+    const References rows = unchanged(table, std::move(asked));
+    left += rows.size();
+    if (rows.empty() || waited >= kLongestWait) return;
+    const std::optional<std::size_t> together = try_erase(connection, table, rows);
+    left -= together.value_or(0);
+    if (together || rows.size() == 1) return;
+    // One row that the application holds must not keep the others.
+    for (auto row = rows.begin(); row != rows.end() && waited < kLongestWait; ++row) {
+      const Duration begun = steady_time();
+      const std::optional<std::size_t> alone = try_erase(connection, table, {*row});
+      left -= alone.value_or(0);
+      if (!alone) waited += steady_time() - begun;
+    }
   });
+  if (left != 0) throw StorageError(ErrorCode::busy, "other transactions hold some of the rows");
 }
 
 }  // namespace waybill::logs

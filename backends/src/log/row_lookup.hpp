@@ -13,6 +13,7 @@ namespace waybill::logs {
 /// These implement the methods of ILogReader, and throw StorageError.
 [[nodiscard]] std::vector<std::optional<RowState>> look_up_rows(LogTables& tables,
                                                                 std::span<const std::string> references);
-void erase_rows(LogTables& tables, std::span<const std::string> references);
+/// Deletes what it can, and then throws `busy` if other transactions hold some of the rows.
+void erase_rows(remote::Connection& connection, LogTables& tables, std::span<const std::string> references);
 
 }  // namespace waybill::logs

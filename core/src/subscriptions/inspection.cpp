@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "deliveries.hpp"
+#include "waybill/detail/owed_events.hpp"
+#include "waybill/detail/with_subscriptions.hpp"
 #include "waybill/subscriptions.hpp"
 
 namespace waybill::subscribed {
@@ -56,6 +58,17 @@ std::vector<Held> blocked_further_on(Transaction& txn, Id subscription) {
   return txn.tables.held(subscription, {kHeldSampled, {}, true});
 }
 
+void add_owed(Transaction& txn, std::span<const Event> events, Ids& owed) {
+  using State = Delivery::State;
+  Ids ids;
+  for (const Event& event : events) ids.push_back(event.id);
+  Marks marks = marks_among(txn.tables, ids);
+  for (const Definition& one : txn.catalog.all())
+    for (const auto& [event, delivery] : deliveries_among(txn, one, events, marks))
+      if (delivery.state != State::delivered && delivery.state != State::cancelled && delivery.state != State::expired)
+        owed.push_back(event);
+}
+
 }  // namespace
 
 std::vector<Condition> read_conditions(IEventRepository& store, const Event* event) {
@@ -92,6 +105,22 @@ std::vector<std::string> names_with_held_deliveries(IEventRepository& store) {
 }  // namespace waybill::subscribed
 
 namespace waybill {
+
+std::set<std::int64_t> owed_to_subscriptions(IEventRepository& store, std::span<const Event> events) {
+  using namespace subscribed;
+  std::set<Id> owed;
+  if (events.empty() || store.note(kSubscriptionsNote).value_or("").empty()) return owed;
+  if constexpr (kWithSubscriptions) {
+    for (; !events.empty(); events = events.subspan(std::min(kRowsAtOnce, events.size()))) {
+      const auto part = events.first(std::min(kRowsAtOnce, events.size()));
+      const Ids ids = collect<Id>(store, [&](Transaction& txn, Ids& found) { add_owed(txn, part, found); });
+      owed.insert(ids.begin(), ids.end());
+    }
+  } else {
+    for (const Event& event : events) owed.insert(event.id);
+  }
+  return owed;
+}
 
 std::vector<SubscriptionStats> Subscriptions::stats() {
   using namespace subscribed;

@@ -1,49 +1,205 @@
 #include "source/delivered_rows.hpp"
 
+#include <algorithm>
+#include <iterator>
+#include <unordered_set>
+
 #include "waybill/detail/long_texts.hpp"
+#include "waybill/detail/owed_events.hpp"
 #include "waybill/detail/source_notes.hpp"
 #include "waybill/detail/text.hpp"
 
 namespace waybill::input {
+namespace {
+
+constexpr std::size_t kEventsAtOnce = 1000;
+constexpr int kRangesAtOnce = 8;
+/// With many waiting ranges the pauses grow longer, until about one range is looked at in a second.
+constexpr Duration kUsualLongestPause = std::chrono::seconds{5};
+
+std::uint64_t distance_of(std::int64_t first, std::int64_t last) {
+  return static_cast<std::uint64_t>(last) - static_cast<std::uint64_t>(first);
+}
+
+std::size_t bytes_of(const std::vector<std::string>& references) {
+  std::size_t bytes = 0;
+  for (const std::string& one : references) bytes += sizeof(std::string) + one.size();
+  return bytes;
+}
+
+}  // namespace
+
+std::optional<Timestamp> row_due(const Event& event, bool is_owed, Duration age, Timestamp now) {
+  const Timestamp later = now + Duration{1};
+  if (event.publish_status == Status::cancelled) return std::nullopt;
+  if (event.publish_status != Status::succeeded) return later + age;
+  return is_owed ? std::max(event.update_time + age, later) : event.update_time + age;
+}
 
 DeliveredRows::DeliveredRows(IEventRepository& store, const std::string& source, Duration age)
-    : store_(store), note_(log_cleaning_name(source)), prefix_(source + ' '), age_(age) {}
+    : store_(store),
+      note_(log_cleaning_name(source)),
+      prefix_(source + ' '),
+      age_(age),
+      least_pause_(std::max<Duration>(age / 100, std::chrono::milliseconds{500})) {}
 
-void DeliveredRows::add(std::span<const LogEvent> rows) {
-  for (const LogEvent& row : rows) references_.push_back(row.reference);
-}
-
-void DeliveredRows::erase_first(std::uint64_t count, const Erase& erase) {
-  std::vector<std::string> some;
-  for (; erased_ < count; ++erased_, references_.pop_front())
-    if (!references_.front().empty()) some.push_back(std::move(references_.front()));
-  if (!some.empty()) erase(some);
-}
-
-bool DeliveredRows::erase_finished(const Erase& erase) {
-  constexpr std::size_t kEventsAtOnce = 1000;
-  if (!begun_at_) done_ = detail::parse_number<std::int64_t>(read_source_place(store_, note_).checkpoint);
-  if (!begun_at_ || steady_time() - *begun_at_ >= std::chrono::hours{1}) after_ = done_, begun_at_ = steady_time();
-  const Timestamp before = store_.now() - age_;
-  const std::vector<Event> events = store_.query({}, {.limit = kEventsAtOnce, .after_id = after_, .payloads = false});
-  std::vector<std::string> some;
-  std::optional<std::int64_t> after = after_;
-  std::optional<std::int64_t> done = done_;
-  for (const Event& event : events) {
-    std::string reference = detail::row_header(event);
-    const bool is_ours = reference.starts_with(prefix_);
-    const bool is_finished = is_final(event.publish_status);
-    const bool takes_long = !is_finished && (event.publish_status == Status::failed || event.next_retry_time);
-    if (is_ours && !takes_long && (!is_finished || event.update_time > before)) break;
-    if (is_ours && event.publish_status == Status::succeeded) some.push_back(std::move(reference));
-    if (done == after && !(is_ours && takes_long)) done = event.id;
-    after = event.id;
+bool DeliveredRows::erase_some(const EraseRows& erase) {
+  if (!has_begun_) newest_ = noted_ = detail::parse_number<std::int64_t>(read_source_place(store_, note_).checkpoint);
+  has_begun_ = true;
+  const bool has_new = look_at_new_events(erase);
+  bool has_due = true;
+  for (int count = 0; count < kRangesAtOnce && has_due && (count == 0 || !failure_); ++count)
+    has_due = look_again(erase);
+  join_ranges();
+  if (const auto done = waiting_.empty() ? newest_ : waiting_.front().first - 1; done != noted_) {
+    write_source_place(store_, note_, {std::to_string(*done)});
+    noted_ = done;
   }
-  if (!some.empty()) erase(some);
-  if (done != done_) write_source_place(store_, note_, {std::to_string(*done)});
-  done_ = done;
-  after_ = after;
-  return events.size() == kEventsAtOnce && after == events.back().id;
+  if (failure_) throw StorageError(*std::exchange(failure_, std::nullopt));
+  return has_new || has_due;
+}
+
+void DeliveredRows::hurry() {
+  for (Range& range : waiting_) range.due = {};
+}
+
+/// Returns the ranges of those events whose rows are left.
+DeliveredRows::Ranges DeliveredRows::erase_among(std::span<const Event> events, Duration pause,
+                                                 const EraseRows& erase) {
+  std::vector<Event> ours;
+  for (const Event& event : events)
+    if (detail::row_header(event).starts_with(prefix_)) ours.push_back(event);
+  const Timestamp now = store_.now();
+  std::vector<Event> delivered;
+  for (const Event& event : ours)
+    if (row_due(event, false, age_, now).value_or(Timestamp::max()) <= now) delivered.push_back(event);
+  const std::set<std::int64_t> owed = owed_to_subscriptions(store_, delivered);
+  std::vector<std::string> references;
+  for (const Event& event : delivered)
+    if (row_due(event, owed.contains(event.id), age_, now) <= now) references.push_back(detail::row_header(event));
+  bool is_erased = true;
+  try {
+    if (!references.empty()) erase(references);
+  } catch (const StorageError& error) {
+    failure_ = error;
+    is_erased = false;
+  }
+  Ranges left;
+  bool follows_waiting = false;
+  for (const Event& event : ours) {
+    const std::optional<Timestamp> due = row_due(event, owed.contains(event.id), age_, now);
+    const bool waits = due && (*due > now || !is_erased);
+    if (waits && !follows_waiting) left.push_back({event.id, event.id, now, Timestamp::max(), pause});
+    follows_waiting = waits;
+    if (!waits) continue;
+    left.back().last = event.id;
+    left.back().due = std::min(left.back().due, std::max(*due, now + pause));
+  }
+  return left;
+}
+
+bool DeliveredRows::look_at_new_events(const EraseRows& erase) {
+  const std::vector<Event> events = store_.query({}, {.limit = kEventsAtOnce, .after_id = newest_, .payloads = false});
+  if (events.empty()) return false;
+  const Ranges left = erase_among(events, least_pause_, erase);
+  waiting_.insert(waiting_.end(), left.begin(), left.end());
+  newest_ = events.back().id;
+  return events.size() == kEventsAtOnce;
+}
+
+/// Takes the range that has been due for the longest time. Returns false if none is due.
+bool DeliveredRows::look_again(const EraseRows& erase) {
+  const Timestamp now = store_.now();
+  // A time that was noted before the clock was set back means nothing.
+  const auto due_of = [&](const Range& one) { return one.seen > now + kUsualLongestPause ? Timestamp{} : one.due; };
+  const auto range = std::min_element(waiting_.begin(), waiting_.end(),
+                                      [&](const Range& a, const Range& b) { return due_of(a) < due_of(b); });
+  if (range == waiting_.end() || due_of(*range) > now) return false;
+  const auto limit =
+      static_cast<std::size_t>(std::min<std::uint64_t>(kEventsAtOnce - 1, distance_of(range->first, range->last)) + 1);
+  std::vector<Event> events = store_.query({}, {.limit = limit, .after_id = range->first - 1, .payloads = false});
+  std::erase_if(events, [&](const Event& event) { return event.id > range->last; });
+  const Duration longest =
+      std::max<Duration>({kUsualLongestPause, least_pause_, std::chrono::seconds{std::ssize(waiting_)}});
+  Ranges left = erase_among(events, std::min(4 * range->pause, longest), erase);
+  if (events.size() == limit && events.back().id < range->last) left.emplace_back(*range).first = events.back().id + 1;
+  waiting_.insert(waiting_.erase(range), left.begin(), left.end());
+  return true;
+}
+
+// Joining two ranges only costs another look at the events between them, so the shortest result is chosen.
+void DeliveredRows::join_ranges() {
+  while (waiting_.size() > kMostRanges) {
+    const auto length = [](auto one) { return distance_of(one->first, one[1].last); };
+    auto best = waiting_.begin();
+    for (auto one = best; one + 1 != waiting_.end(); ++one)
+      if (length(one) < length(best)) best = one;
+    const Range& next = best[1];
+    *best = {best->first, next.last, std::max(best->seen, next.seen), std::min(best->due, next.due),
+             std::min(best->pause, next.pause)};
+    waiting_.erase(best + 1);
+  }
+}
+
+void PurgedRows::add(std::span<const LogEvent> rows) {
+  for (const LogEvent& row : rows) {
+    if (row.reference.empty()) continue;
+    EventContent stored;
+    stored.event_no = row.event.event_no;
+    detail::shorten_long_texts(stored);
+    unstored_.push_back({std::move(stored.event_no), row.reference});
+  }
+}
+
+void PurgedRows::note_stored(bool has_refused_some) {
+  if (has_refused_some && !unstored_.empty()) {
+    std::unordered_set<std::string> found;
+    for_each_event([&](const Event& event) { found.insert(detail::row_header(event)); });
+    std::erase_if(unstored_, [&](const Row& row) { return !found.contains(row.reference); });
+  }
+  std::move(unstored_.begin(), unstored_.end(), std::back_inserter(stored_));
+  unstored_.clear();
+}
+
+void PurgedRows::for_each_event(const std::function<void(const Event&)>& visit) {
+  for (Page page{.limit = kEventsAtOnce, .after_id = {}, .payloads = false};;) {
+    const std::vector<Event> events = store_.query({}, page);
+    if (events.empty()) return;
+    for (const Event& event : events) visit(event);
+    page.after_id = events.back().id;
+  }
+}
+
+PurgedRows::References PurgedRows::take_due_rows() {
+  if (stored_.empty()) return {};
+  std::unordered_set<std::string> needed;
+  for_each_event([&](const Event& event) { needed.insert({event.event_no, detail::row_header(event)}); });
+  References due;
+  for (Row& row : std::exchange(stored_, {}))
+    if (needed.contains(row.reference) || needed.contains(row.event_no))
+      stored_.push_back(std::move(row));
+    else
+      due.push_back(std::move(row.reference));
+  return due;
+}
+
+// The new rows go first. A list that fails goes to the end, so each is tried in its turn.
+void PurgedRows::erase_due(const EraseRows& erase) {
+  may_pass_ = true;
+  std::size_t bytes = 0;
+  for (const References& some : due_) bytes += bytes_of(some);
+  for (; bytes > most_bytes_; due_.pop_front()) {
+    bytes -= bytes_of(due_.front());
+    forgotten_ += due_.front().size();
+  }
+  if (References due = take_due_rows(); !due.empty()) due_.push_front(std::move(due));
+  try {
+    for (; !due_.empty(); due_.pop_front()) erase(due_.front());
+  } catch (const StorageError& error) {
+    may_pass_ = waiting_helps(error.code());
+    std::rotate(due_.begin(), due_.begin() + 1, due_.end());
+    throw;
+  }
 }
 
 }  // namespace waybill::input

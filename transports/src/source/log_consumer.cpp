@@ -7,6 +7,7 @@
 #include "source/source_health.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/detail/source_notes.hpp"
+#include "waybill/detail/wording.hpp"
 #include "waybill/owner.hpp"
 
 namespace waybill::input {
@@ -46,7 +47,10 @@ LogConsumer::LogConsumer(std::shared_ptr<const IChangeLog> log, MessageSink& sin
       feed_(feed_of(sink.plain_store(), std::move(origin))),
       undelivered_(sink.plain_store(), is_durable_ ? SIZE_MAX : log_->settings().buffer) {
   sink_.retry([&] { delayed_.emplace(sink_.plain_store(), sink_.source()); });
-  if (const std::optional<Duration> age = log_->settings().delete_after)
+  const std::optional<Duration> age = log_->settings().delete_after;
+  if (age && !is_durable_ && sink_.plain_store().store_traits().is_in_memory)
+    purged_rows_.emplace(sink_.plain_store(), log_->settings().buffer);
+  else if (age)
     delivered_rows_.emplace(sink_.plain_store(), sink_.source(), *age);
 }
 
@@ -67,14 +71,16 @@ std::vector<LogEvent> LogConsumer::receive_rows(Duration wait) {
   if (!trouble_.empty() && has_caught_up_ && steady_time() - connected_at_ >= kLookElsewhere) reader_.reset();
   if ((has_room_ || delayed_->is_in_use()) && !reader_) connect();
   if (!reader_) return {};
+  if (purged_rows_) {
+    const bool has_milestone = undelivered_.delivered().milestones != cleaned_.milestones;
+    if (steady_time() - erased_at_ >= kSaveAfterRows || (has_milestone && !purged_rows_->holds_position()))
+      erase_purged_rows();
+  }
   if (is_save_due()) save();
   if (is_durable_) note_delivered();
   follow_delayed_events();
-  if (is_durable_ && delivered_rows_ && steady_time() - erased_at_ >= kSaveAfterRows) {
-    bool has_more = false;
-    beside_events([&] { has_more = delivered_rows_->erase_finished(std::bind_front(&LogConsumer::erase_rows, this)); });
-    has_more ? void(wait /= 100) : void(erased_at_ = steady_time());
-  }
+  if (delivered_rows_ && steady_time() - erased_at_ >= kSaveAfterRows)
+    erase_delivered_rows() ? void(wait /= 100) : void(erased_at_ = steady_time());
   if (!has_room_) return {};
   LogBatch batch;
   with_log([&] { batch = reader_->read_events(wait, std::min({room, kMostBatchBytes, log_->settings().buffer / 4})); });
@@ -89,7 +95,7 @@ std::vector<LogEvent> LogConsumer::take(LogBatch batch) {
   for (const std::string& warning : batch.warnings) context_.log(LogLevel::warning, warning);
   for (std::string& reason : batch.losses) losses_.push_back({std::nullopt, std::move(reason)});
   sink_.retry([&] { delayed_->notice(batch.events); });
-  if (delivered_rows_ && !is_durable_) delivered_rows_->add(batch.events);
+  if (purged_rows_) purged_rows_->add(batch.events);
   returned_ = {std::move(batch.position), returned_.rows + batch.events.size(),
                returned_.milestones + (batch.is_milestone ? 1 : 0)};
   returned_bytes_ = 0;
@@ -101,6 +107,7 @@ std::vector<LogEvent> LogConsumer::take(LogBatch batch) {
 
 // The position is saved by the next receive(), when the caller has recorded the losses before it.
 void LogConsumer::acknowledge() {
+  if (purged_rows_) purged_rows_->note_stored(std::exchange(refused_, sink_.counts().dead) != sink_.counts().dead);
   if (!has_refused_row()) stored_ = returned_;
   if (!is_durable_) undelivered_.add(stored_, returned_bytes_);
 }
@@ -131,14 +138,13 @@ void LogConsumer::finish() {
     context_.log(LogLevel::warning, "the next run reads the log again from the first event that was not delivered");
   if (context_.drain && !trouble_.empty()) context_.log(LogLevel::warning, trouble_);
   if (steady_time() - read_at_ >= kLongestUnread) reader_.reset();
+  if (purged_rows_) erase_purged_rows();
+  if (purged_rows_ && purged_rows_->holds_position())
+    context_.log(LogLevel::warning, "some delivered rows are not deleted yet, so the next run reads them again");
   save();
   if (!reader_ || safe().position.empty()) return reader_.reset();
-  if (is_durable_ && delivered_rows_) {
-    const auto erase = std::bind_front(&LogConsumer::erase_rows, this);
-    beside_events([&] {
-      while (delivered_rows_->erase_finished(erase) && context_.drain) continue;
-    });
-  }
+  if (delivered_rows_) delivered_rows_->hurry();
+  while (delivered_rows_ && erase_delivered_rows() && context_.drain) continue;
   if (is_durable_) told_.reset(), note_delivered();
   std::string last;
   with_log([&] {
@@ -188,10 +194,6 @@ bool LogConsumer::is_save_due() const {
 
 void LogConsumer::save() {
   const bool has_moved = safe().position != saved_.position;
-  if (delivered_rows_ && !is_durable_ && has_moved) {
-    if (!reader_) connect();
-    beside_events([&] { delivered_rows_->erase_first(safe().rows, std::bind_front(&LogConsumer::erase_rows, this)); });
-  }
   if (has_moved) save_position(safe().position);
   // The store may hold events of an earlier run, so the first position counts as one behind rows.
   if (has_moved && is_durable_)
@@ -240,8 +242,27 @@ void LogConsumer::follow_delayed_events() {
   });
 }
 
+/// Returns whether there may be more.
+bool LogConsumer::erase_delivered_rows() {
+  bool has_more = false;
+  beside_events([&] { has_more = delivered_rows_->erase_some(std::bind_front(&LogConsumer::erase_rows, this)); });
+  return has_more;
+}
+
+void LogConsumer::erase_purged_rows() {
+  beside_events([&] { purged_rows_->erase_due(std::bind_front(&LogConsumer::erase_rows, this)); });
+  erased_at_ = steady_time();
+  if (const std::size_t rows = purged_rows_->take_forgotten(); rows != 0)
+    context_.log(LogLevel::warning, "gave up deleting " + counted(rows, "delivered row") + ", as too many are waiting");
+  if (purged_rows_->holds_position()) return;
+  // The position is saved at once, or a crash would repeat the events of two pauses.
+  if (cleaned_.rows != undelivered_.delivered().rows) saved_at_ -= kSaveAfterRows;
+  cleaned_ = undelivered_.delivered();
+}
+
 // A row that can't be deleted holds no event back.
 void LogConsumer::erase_rows(std::span<const std::string> references) try {
+  if (!reader_) connect();
   reader_->erase(references);
 } catch (const StorageError& error) {
   throw StorageError(error.code(), std::string("delivered rows are not deleted: ") + error.what());

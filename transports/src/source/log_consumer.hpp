@@ -28,7 +28,9 @@ class LogConsumer final : public brokers::IConsumer {
   void finish();
 
  private:
-  [[nodiscard]] const LogProgress& safe() const { return is_durable_ ? stored_ : undelivered_.delivered(); }
+  [[nodiscard]] const LogProgress& safe() const {
+    return is_durable_ ? stored_ : purged_rows_ ? cleaned_ : undelivered_.delivered();
+  }
   [[nodiscard]] bool has_refused_row() const { return !is_durable_ && sink_.counts().dead > 0; }
   void with_log(const std::function<void()>& call);
   void beside_events(const std::function<void()>& call);
@@ -39,6 +41,8 @@ class LogConsumer final : public brokers::IConsumer {
   void save_position(const std::string& position);
   void note_delivered();
   void follow_delayed_events();
+  [[nodiscard]] bool erase_delivered_rows();
+  void erase_purged_rows();
   void erase_rows(std::span<const std::string> references);
   [[nodiscard]] std::size_t wait_for_room(Duration wait);
 
@@ -52,14 +56,17 @@ class LogConsumer final : public brokers::IConsumer {
   /// from where another store would have to go on.
   Undelivered undelivered_;
   std::optional<DelayedEvents> delayed_;
-  std::optional<DeliveredRows> delivered_rows_;
+  std::optional<DeliveredRows> delivered_rows_;  ///< With delete_after, either this is set
+  std::optional<PurgedRows> purged_rows_;        ///< or this.
   std::unique_ptr<ILogReader> reader_;
   LogProgress returned_;  ///< The position is behind the last batch of receive().
   LogProgress stored_;    ///< The position is behind the last batch that the store has taken.
+  LogProgress cleaned_;   ///< With purged_rows_, no row before this position waits for its deletion.
   LogProgress saved_;
   std::optional<LogProgress> told_;  ///< What the log was last told to be delivered.
   std::string noted_;                ///< The position that the store's note had when it was last read or written.
   std::size_t returned_bytes_{0};
+  std::uint64_t refused_{0};  ///< So many rows had given no event at the last acknowledge().
   std::vector<brokers::Loss> losses_;
   std::string trouble_;
   std::optional<LogLag> lag_;

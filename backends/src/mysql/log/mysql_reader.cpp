@@ -47,7 +47,8 @@ const logs::LogReader::Server& log_server() {
                       "table_schema NOT IN ('mysql', 'performance_schema', 'sys')",
        .schemas_are_databases = true,
        .sorts_nulls_first = true,
-       .awaiting_commit = " LOCK IN SHARE MODE"},
+       .awaiting_commit = " LOCK IN SHARE MODE",
+       .unless_locked = " FOR UPDATE SKIP LOCKED"},
       kRecordSql};
   return kServer;
 }

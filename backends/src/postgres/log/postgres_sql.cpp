@@ -30,6 +30,13 @@ logs::LogTable::Order order_of_writing(const logs::LogTable& table) {
           first_text(table.statements().get(kFilesOfTable).add(name)).value_or("")};
 }
 
+// SELECT FOR UPDATE would need the right to UPDATE, which the account of a source need not have.
+void guard_deletion(remote::Connection& connection) {
+  Pipeline& pipeline = static_cast<Connection&>(connection).pipeline();
+  pipeline.begin("REPEATABLE READ");
+  pipeline.execute("SET LOCAL lock_timeout = '10ms'");
+}
+
 // Every role may read the table, so that no dump fails on it. A row whose written_in is still its xmin has come with
 // the files of the cluster that wrote it, and not from a dump.
 constexpr logs::PositionRecord::Sql kRecordSql{
@@ -64,7 +71,8 @@ const logs::LogReader::Server& log_server() {
                       "ON pg_namespace.oid = relnamespace "
                       "WHERE relkind IN ('r', 'p') AND NOT relispartition AND relpersistence <> 't' AND relname LIKE ?",
        .hides_rows = "SELECT row_security_active(to_regclass(?))",
-       .order_of_writing = order_of_writing},
+       .order_of_writing = order_of_writing,
+       .guard_deletion = guard_deletion},
       kRecordSql};
   return kServer;
 }
