@@ -5,6 +5,7 @@
 
 #include "waybill/detail/notes.hpp"
 #include "waybill/detail/pacer.hpp"
+#include "waybill/detail/removal_rules.hpp"
 #include "waybill/wait.hpp"
 
 namespace waybill {
@@ -22,6 +23,10 @@ constexpr Duration kLongestTurn = std::chrono::minutes{20};
 std::string turn_note_of(const Retention& retention) {
   const auto text_of = [](std::optional<Duration> age) { return age ? format_duration(*age) : "-"; };
   return notes::named(notes::kUpkeep, text_of(retention.archive_after) + " " + text_of(retention.purge_after));
+}
+
+std::optional<Duration> age_for(Removal removal, const Retention& retention) {
+  return removal == Removal::purge ? retention.purge_after : retention.archive_after;
 }
 
 /// A turn is written `END OWNER`.
@@ -53,8 +58,8 @@ JanitorReport Janitor::pass() {
   attempt([&] { ended_ = is_anothers(store_.note(note_).value_or("")); });
   if (!report.errors.empty()) return report;
   // Purge first: what is old enough for it need not be moved, and a full disk gets room.
-  attempt([&] { remove(Removal::purge, options_.retention.purge_after, report.purged); });
-  attempt([&] { remove(Removal::archive, options_.retention.archive_after, report.archived); });
+  attempt([&] { remove(Removal::purge, report.purged); });
+  attempt([&] { remove(Removal::archive, report.archived); });
   if (care_ != nullptr)
     attempt([&] { in_steps(report.pages, [&](std::size_t most) { return care_->return_space(most); }); });
   attempt([&] { count_days(report.days); });  // Last, because only this knows when its step is the last one.
@@ -102,16 +107,30 @@ void Janitor::in_steps(std::size_t& total, const std::function<std::size_t(std::
   }
 }
 
-void Janitor::remove(Removal removal, std::optional<Duration> age, std::size_t& total) {
-  if (!age) return;
-  const Timestamp before = store_.now() - *age;
+std::optional<Duration> Janitor::age_now(Removal removal) {
+  const std::optional<Duration> own = age_for(removal, options_.retention);
+  if (!own) return std::nullopt;
+  const StoreRules rules = read_removal_rules(store_);
+  const std::optional<Duration> ruled =
+      age_for(removal, options_.retention_by_rules ? options_.retention_by_rules(rules)
+                                                   : retention_by(rules, options_.retention, {}, {}));
+  return ruled ? std::max(own, ruled) : std::nullopt;
+}
+
+void Janitor::remove(Removal removal, std::size_t& total) {
+  const std::optional<Duration> first_age = age_now(removal);
+  if (!first_age) return;
+  const Timestamp before = store_.now() - *first_age;
   if (care_ != nullptr) {
     if (!care_->has_undated() && care_->count_due(removal, before, 1) == 0) return;
     ended_ = !hold_turn();
     if (ended_) return;
   }
-  in_steps(total, [&](std::size_t most) {
-    const Timestamp still_before = std::min(before, store_.now() - *age);  // the clock may be set back meanwhile
+  // The search above and each pause may take long. Meanwhile the rules may change, and the clock may be set back.
+  in_steps(total, [&](std::size_t most) -> std::size_t {
+    const std::optional<Duration> age = age_now(removal);
+    if (!age) return 0;
+    const Timestamp still_before = std::min(before, store_.now() - *age);
     return removal == Removal::purge ? store_.purge(still_before, most) : store_.archive(still_before, most);
   });
 }

@@ -119,6 +119,15 @@ TEST_CASE_METHOD(Subscribing, "a delivery that a full buffer drops while it expi
   CHECK(subscriptions.expire() == 0);
 }
 
+TEST_CASE_METHOD(Subscribing, "no delivery expires by a max_age that was raised after the search") {
+  subscribe({.name = "a", .max_age = 1min});
+  append({"e"});
+  subscriptions.update();
+  wait(2min);
+  seen.next["write"] = [&] { CHECK(subscriptions.change("a", [](Subscription& one) { one.max_age = 1h; })); };
+  CHECK(subscriptions.expire() == 0);
+}
+
 TEST_CASE_METHOD(Subscribing, "an event that comes while a subscription is added is delivered once") {
   subscribe({.name = "first", .wants = {.topics = {"invoices"}}});
   append({"old"});

@@ -5,6 +5,7 @@
 #include "service/service_fixture.hpp"
 #include "support/subscribers.hpp"
 #include "waybill/detail/background_maintenance.hpp"
+#include "waybill/detail/notes.hpp"
 #include "waybill/janitor.hpp"
 #include "waybill/writer_findings.hpp"
 
@@ -61,7 +62,7 @@ TEST_CASE_METHOD(Cleaning, "a pass purges in steps, and writes its turn once") {
   finish_long_ago(100);
   CHECK(pass().purged == 100);
   CHECK(calls.count("purge") > 2);
-  CHECK(calls.count("read") == 2);
+  CHECK(calls.count(std::string("read ") + kTurn) == 2);
   CHECK(calls.count("write") == 1);
 }
 
@@ -161,6 +162,86 @@ TEST_CASE_METHOD(Cleaning, "a drain ends with a pass, unless it was stopped") {
   if (is_stopped) maintenance.stop();
   maintenance.drained();
   CHECK(plain->find("e1").has_value() == is_stopped);
+}
+
+TEST_CASE_METHOD(Cleaning, "a cleaner removes nothing that the store's rules would keep") {
+  finish_long_ago(1);
+  const bool purges = GENERATE(false, true);
+  const std::string rule = purges ? "purge-after" : "archive-after";
+  retention = purges ? Retention{.purge_after = 1h} : Retention{.archive_after = 1h};
+  Janitor janitor(*store, {retention, "a"}, rest);
+  for (const std::string age : {"never", "3h", "90m"}) {
+    (void)change_rules(*plain, {{rule, age}});
+    const JanitorReport report = janitor.pass();
+    CHECK(report.purged + report.archived == (age == "90m" ? 1 : 0));
+  }
+}
+
+TEST_CASE_METHOD(Cleaning, "a cleaner removes nothing sooner than its own age, whatever the rules allow") {
+  finish_long_ago(1);
+  const auto by_rules = [](const StoreRules&) { return Retention{1h, 1h}; };
+  const JanitorReport report = Janitor(*store, {{.purge_after = 3h}, "a", 10min, by_rules}, rest).pass();
+  CHECK(report.purged + report.archived == 0);
+}
+
+TEST_CASE_METHOD(Cleaning, "a rule that changes in the midst of a pass holds for the next step") {
+  const std::string age = GENERATE("never", "3h", "");
+  finish_long_ago(100);
+  BackgroundMaintenance maintenance({}, watched, traits, no_log, true, change_rules(*plain, {{"purge-after", "1h"}}));
+  calls.once("purge", [&] { (void)change_rules(*plain, {{"purge-after", age}}); });
+  maintenance.drained();
+  CHECK(plain->query({}, {}).size() == 100 - 32);
+}
+
+TEST_CASE_METHOD(Cleaning, "each pass goes by the rules of its time, and the process's own age where there is none") {
+  finish_long_ago(1);
+  const MaintenanceOptions own{.retention = {.purge_after = GENERATE(as<std::optional<Duration>>{}, std::nullopt, 1h)}};
+  BackgroundMaintenance maintenance(own, watched, traits, no_log, true, change_rules(*plain, {{"purge-after", "9h"}}));
+  (void)change_rules(*plain, {{"purge-after", "8h"}});
+  maintenance.drained();
+  CHECK(plain->find("e1").has_value());
+  (void)change_rules(*plain, {{"purge-after", own.retention.purge_after ? "" : "1h"}});
+  maintenance.drained();
+  CHECK_FALSE(plain->find("e1").has_value());
+}
+
+TEST_CASE_METHOD(Cleaning, "a process's own purge stops when a new rule wants the events archived later") {
+  finish_long_ago(1);
+  BackgroundMaintenance maintenance({retention}, watched, traits, no_log, true);
+  (void)change_rules(*plain, {{"archive-after", "9h"}});
+  maintenance.drained();
+  CHECK(plain->find("e1").has_value());
+}
+
+TEST_CASE_METHOD(Cleaning, "nothing is removed while the rules can't be read or understood") {
+  finish_long_ago(1);
+  retention.archive_after = 1h;
+  SECTION("an error") { calls.fail("read rules", GENERATE(ErrorCode::denied, ErrorCode::schema, ErrorCode::corrupt)); }
+  SECTION("a text") {
+    plain->set_note("rules", GENERATE(R"({"purge-after":{"val)", "[]", R"({"purge-after":{"value":"1 moon"}})",
+                                      R"({"archive-after":{"value":"1 moon"}})"));
+  }
+  const JanitorReport report = pass();
+  CHECK(report.purged + report.archived == 0);
+  CHECK_FALSE(report.errors.empty());
+}
+
+TEST_CASE_METHOD(Cleaning, "a preset sets no purge where the application has made the table of events") {
+  plain->set_note(notes::kApplicationsOutbox, "yes");
+  CHECK(change_rules(*plain, {{"preset", GENERATE("production", "device")}}).find("purge-after") == nullptr);
+}
+
+TEST_CASE_METHOD(Cleaning, "a preset's purge spares a table that turns out to be the application's, until confirmed") {
+  finish_long_ago(1);
+  clock->advance(std::chrono::days{7});
+  (void)change_rules(*plain, {{"preset", "production"}});
+  GENERATE(false, true) ? plain->set_note(notes::kApplicationsOutbox, "yes") : void(traits.has_existing_table = true);
+  Janitor janitor(*store, {retention, "a"}, rest);
+  const JanitorReport report = janitor.pass();
+  CHECK(report.purged == 0);
+  CHECK(contains(report.errors.at(0).what(), "`waybill rules purge-after=7d` confirms"));
+  (void)change_rules(*plain, {{"purge-after", "7d"}});
+  CHECK(janitor.pass().purged == 1);
 }
 
 TEST_CASE_METHOD(Cleaning, "findings about writers are left out for a user without the rights, and for no log") {

@@ -185,6 +185,21 @@ TEST_CASE_METHOD(Ruled, "of the store's retention and a service's, the longer on
   CHECK(log.count("the store's rule purge-after=10h") == 3);
 }
 
+TEST_CASE_METHOD(Ruled, "a drain does not purge by a rule that was withdrawn while it delivered") {
+  change({{"purge-after", "1h"}});
+  options.maintenance.every.reset();
+  append_numbered({"old"});
+  (void)drain();
+  clock->advance(2h);
+  append_numbered({"new"});
+  answer = [&](const Event&) {
+    change({{"purge-after", ""}});
+    return Outcome::delivered();
+  };
+  (void)drain();
+  CHECK(plain->find("old").has_value());
+}
+
 TEST_CASE_METHOD(Ruled, "a running service follows a change of the rules, and finishes the delivery under way") {
   Hold hold;
   answer = [&](const Event&) {

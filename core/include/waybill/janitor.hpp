@@ -12,6 +12,8 @@
 
 namespace waybill {
 
+class StoreRules;
+
 /// Says how long finished events stay, counted from their last change. A step whose age is not set is never done.
 struct Retention {
   std::optional<Duration> archive_after{};
@@ -22,6 +24,9 @@ struct JanitorOptions {
   Retention retention{};
   std::string owner{};                       ///< The owner must differ among a store's cleaners; see unique_owner().
   Duration every{std::chrono::minutes{10}};  ///< The caller intends to call pass() this often.
+  /// Returns the retention under the store's rules, which are read before each step. No event is removed sooner than
+  /// that or `retention` says. By default, an age in the rules holds where it is the longer one.
+  std::function<Retention(const StoreRules&)> retention_by_rules{};
 };
 
 struct JanitorReport {
@@ -35,7 +40,8 @@ struct JanitorReport {
 /// Purges and archives old events, updates the daily counts and frees disk space, in short steps. Thread-confined.
 ///
 /// Cleaners with the same retention leave the work to the one that did it last, until that one has been silent for two
-/// passes. That only saves effort, since two at once do no harm. A pass that finds nothing to do writes nothing.
+/// passes. That only saves effort, since two at once do no harm. A pass that finds nothing to do writes nothing. While
+/// the store's rules can't be read, nothing is removed.
 class Janitor {
  public:
   /// A Rest runs between two steps, and should sleep so long to let other writers in. Returning false ends the pass.
@@ -54,7 +60,8 @@ class Janitor {
   [[nodiscard]] bool hold_turn();
   [[nodiscard]] bool go_on_after(Duration took);
   void in_steps(std::size_t& total, const std::function<std::size_t(std::size_t)>& step);
-  void remove(Removal removal, std::optional<Duration> age, std::size_t& total);
+  [[nodiscard]] std::optional<Duration> age_now(Removal removal);
+  void remove(Removal removal, std::size_t& total);
   void count_days(std::size_t& total);
 
   IEventRepository& store_;

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "waybill/detail/background_maintenance.hpp"
+#include "waybill/detail/removal_rules.hpp"
 #include "waybill/detail/rule_values.hpp"
 
 namespace waybill {

@@ -159,6 +159,25 @@ StoreRules read_rules(IEventQueries& store) try {
   return {};  // A store of the user's need not keep notes.
 }
 
+StoreRules read_removal_rules(IEventQueries& store) {
+  const auto refuse = [](const std::string& why) {
+    throw StorageError(ErrorCode::schema, "no event is purged or archived, because " + why);
+  };
+  const std::string note = store.note(notes::kRules).value_or("");
+  if (!note.empty() && !nlohmann::json::parse(note, nullptr, false).is_object())
+    refuse("the store's rules are damaged; set them again with `waybill rules NAME=VALUE`");
+  StoreRules rules = StoreRules::from_note(note);
+  for (const std::string name : {"archive-after", "purge-after"})
+    if (rules.all().contains(name) && rules.find(name) == nullptr)
+      refuse("this release can't read the store's rule " + name + "; upgrade waybill, or set that rule again");
+  // The application's table may have taken the place of the one that the preset was given to.
+  const Rule* purge = rules.find("purge-after");
+  if (purge != nullptr && purge->origin == Rule::Origin::preset && traits_for_rules(store).has_existing_table)
+    refuse("purge-after comes from a preset, but the table is the application's; `waybill rules purge-after=" +
+           purge->value + "` confirms the rule, and `waybill rules purge-after=` removes it");
+  return rules;
+}
+
 StoreRules change_rules(IEventRepository& store, const RuleValues& changes, const std::string& by) {
   const Rule stamp{.origin = Rule::Origin::command, .since = store.now(), .by = printable_line(by)};
   const StoreTraits traits = traits_for_rules(store);

@@ -11,11 +11,11 @@ namespace {
 bool removes_events(const Retention& retention) { return retention.archive_after || retention.purge_after; }
 
 /// No event stays more than a tenth longer than it should. Passes are rare on flash, which each of them wears.
-Duration maintenance_interval(const MaintenanceOptions& options, const StoreTraits& traits) {
-  Duration every = traits.spares_flash ? Duration{std::chrono::hours{6}} : JanitorOptions{}.every;
-  for (const auto& age : {options.retention.archive_after, options.retention.purge_after})
+Duration maintenance_interval(const Retention& retention, bool spares_flash) {
+  Duration every = spares_flash ? Duration{std::chrono::hours{6}} : JanitorOptions{}.every;
+  for (const auto& age : {retention.archive_after, retention.purge_after})
     if (age) every = std::clamp<Duration>(*age / 10, std::chrono::seconds{1}, every);
-  return options.only_for_retention && !removes_events(options.retention) ? Duration{0} : options.every.value_or(every);
+  return every;
 }
 
 void require_consistent(const Retention& retention) {
@@ -53,14 +53,19 @@ void check_retention(const Retention& retention, const Store& store) try {
 }
 
 BackgroundMaintenance::BackgroundMaintenance(const MaintenanceOptions& options, Store store, const StoreTraits& traits,
-                                             LogSink log, bool draining)
+                                             LogSink log, bool draining, const StoreRules& rules,
+                                             std::vector<std::string> named)
     : store_(std::move(store)),
       log_(std::move(log)),
-      options_{options.retention, unique_owner(), maintenance_interval(options, traits)},
-      asked_(removes_events(options.retention) || options.every),
+      own_(options),
+      named_(std::move(named)),
+      spares_flash_(traits.spares_flash),
+      options_{retention_under(rules), unique_owner()},
       draining_(draining) {
-  check_retention(options.retention, store_);
-  if (options_.every == Duration{0}) stop();
+  options_.every = own_.every.value_or(maintenance_interval(options_.retention, spares_flash_));
+  options_.retention_by_rules = [this](const StoreRules& now) { return retention_under(now); };
+  check_retention(options_.retention, store_);
+  if (options_.every == Duration{0} || (own_.only_for_retention && !removes_events(options_.retention))) stop();
   if (draining || stop_.is_stopped()) return;
   // A pass that nobody asked for leaves the first moments to the backlog.
   passes_.start(
@@ -68,11 +73,32 @@ BackgroundMaintenance::BackgroundMaintenance(const MaintenanceOptions& options, 
         pass();
         return options_.every;
       },
-      asked_ ? Duration{0} : options_.every / 10);
+      is_asked_for() ? Duration{0} : options_.every / 10);
+}
+
+bool BackgroundMaintenance::is_asked_for() const { return removes_events(options_.retention) || own_.every; }
+
+// A new rule may contradict one of the process's own ages. It would not have started so, and now it removes nothing.
+Retention BackgroundMaintenance::retention_under(const StoreRules& rules) const {
+  const Retention retention = retention_by(rules, own_.retention, named_, {});
+  require_consistent(retention);
+  return retention;
+}
+
+// Cleaners take turns by their retention, so another retention needs another cleaner. Rules that are in doubt stop only
+// its removals, not its other work.
+void BackgroundMaintenance::follow_rules() {
+  const Retention now = retention_under(read_rules(*connection_));
+  if (now.archive_after == options_.retention.archive_after && now.purge_after == options_.retention.purge_after)
+    return;
+  if (janitor_) janitor_->resign();
+  janitor_.reset();
+  options_.retention = now;
+  options_.every = own_.every.value_or(maintenance_interval(now, spares_flash_));
 }
 
 void BackgroundMaintenance::drained() {
-  if (draining_ && asked_) pass();
+  if (draining_ && is_asked_for()) pass();
 }
 
 void BackgroundMaintenance::end() noexcept {
@@ -90,10 +116,9 @@ void BackgroundMaintenance::end() noexcept {
 void BackgroundMaintenance::pass() noexcept {
   if (stop_.is_stopped()) return;
   try {
-    if (!janitor_) {
-      connection_ = store_.connect();
-      janitor_.emplace(*connection_, options_, [this](Duration time) { return stop_.sleep(time); });
-    }
+    if (!connection_) connection_ = store_.connect();
+    follow_rules();
+    if (!janitor_) janitor_.emplace(*connection_, options_, [this](Duration time) { return stop_.sleep(time); });
     const JanitorReport report = janitor_->pass();
     if (report.archived + report.purged != 0)
       log_(LogLevel::info, "maintenance: " + counted(report.archived, "event") + " archived, " +
@@ -111,7 +136,7 @@ void BackgroundMaintenance::pass() noexcept {
 // A complaint is no warning unless maintenance was asked for: a database user may have the right to deliver only.
 void BackgroundMaintenance::complain(const std::string& complaint) {
   if (!complaint.empty() && complaint != complaint_)
-    log_(asked_ ? LogLevel::warning : LogLevel::info,
+    log_(is_asked_for() ? LogLevel::warning : LogLevel::info,
          "maintenance: " + complaint + "; it is tried again every " + format_duration(options_.every));
   complaint_ = complaint;
 }

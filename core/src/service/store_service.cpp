@@ -66,7 +66,8 @@ StoreService::StoreService(const StorePlan& given, bool drain)
   if (plan_.options.write_once && runner_ && !write_once_)
     plan_.log(LogLevel::warning,
               "write-once works on Waybill's own table only; the events of this one are claimed as usual");
-  maintenance_.emplace(plan_.options.maintenance, plan_.served.store, traits_, plan_.log, drain);
+  maintenance_.emplace(given.options.maintenance, plan_.served.store, traits_, plan_.log, drain, plan_.rules,
+                       given.options.named);
   // These two come last, so that a service that can't begin writes nothing.
   if (runner_) free_partitions_of_dead_relays(*store_, plan_.log);
   writer_.open(*store_);

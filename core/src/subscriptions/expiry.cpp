@@ -80,7 +80,14 @@ std::size_t Subscriptions::expire() {
       });
       if (queued.empty() && held.empty()) break;
       std::size_t expired = 0;
-      write_txn(store_, catalog, [&](Transaction& txn) { expired = expire_some(txn, one.id, max_age, queued, held); });
+      bool holds = false;
+      write_txn(store_, catalog, [&](Transaction& txn) {
+        // The limit may have been changed since it was read. The next call then goes by the new one.
+        const Definition* current = catalog.find(one.subscription.name);
+        holds = current != nullptr && current->id == one.id && current->subscription.max_age == max_age;
+        expired = holds ? expire_some(txn, one.id, max_age, queued, held) : 0;
+      });
+      if (!holds) break;
       count += expired;
     }
   }

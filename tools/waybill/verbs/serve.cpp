@@ -138,8 +138,9 @@ void serve(const ServeArguments& arguments, const Session& session, Daemon& daem
   api::Audit audit{arguments.audit, session.log()};
   std::unique_ptr<IEventRepository> appending = observer->trace_store(open());
   const StoreTraits traits = appending->store_traits();
-  MaintenanceOptions upkeep = arguments.maintenance;
-  upkeep.retention = retention_by(read_rules(*appending), upkeep.retention, arguments.named_rules, session.log());
+  const StoreRules rules = read_rules(*appending);
+  // This logs where the flags and the rules differ.
+  (void)retention_by(rules, arguments.maintenance.retention, arguments.named_rules, session.log());
   Appender appender{std::move(appending), {.limits = traits.limits}};
   server::StorePool stores{open};
   const Url url = session.store_url();
@@ -165,7 +166,8 @@ void serve(const ServeArguments& arguments, const Session& session, Daemon& daem
   own.has_authority = true;
   own.host = options.address.host;
   own.port = server.port();
-  const BackgroundMaintenance maintenance{upkeep, session.connector(OpenMode::read_write), traits, log};
+  const BackgroundMaintenance maintenance{
+      arguments.maintenance, session.connector(OpenMode::read_write), traits, log, false, rules, arguments.named_rules};
   session.tell("listening on " + own.to_string());
   if (session.common.json) print_line(R"({"listening":")" + own.to_string() + "\"}");
   finish_output();

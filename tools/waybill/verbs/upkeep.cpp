@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <cstdio>
 #include <nlohmann/json.hpp>
+#include <stdexcept>
 #include <thread>
 
 #include "config/arguments.hpp"
@@ -14,6 +15,7 @@
 #include "session.hpp"
 #include "subscriptions/report.hpp"
 #include "verb.hpp"
+#include "waybill/detail/removal_rules.hpp"
 #include "waybill/store_care.hpp"
 
 namespace waybill::cli {
@@ -67,14 +69,12 @@ int tell_what_is_due(const Upkeep& upkeep, IStoreCare* care, Timestamp before, c
   return kDone;
 }
 
-/// A person who names an age means it, as when the disk is full. So the rule does not hold the command back.
-void warn_of_rule(const Upkeep& upkeep, const std::string& asked, Timestamp before, IEventRepository& store,
-                  const Session& session) {
+/// Returns the store's rule, as in `purge-after=7d`, if it would keep events that have finished before that time.
+std::string rule_that_keeps(const Upkeep& upkeep, Timestamp before, IEventRepository& store) {
   const std::string name = std::string{upkeep.verb} + "-after";
-  const std::string rule = read_rules(store).value(name);
-  if (rule.empty() || store.now() - before >= parse_duration(rule).value_or(Duration::max())) return;
-  session.log()(LogLevel::warning, "with " + asked + ", events are " + upkeep.done + " that the store's rule " + name +
-                                       "=" + rule + " would keep");
+  const std::string age = read_removal_rules(store).value(name);
+  const bool keeps = !age.empty() && store.now() - before < parse_duration(age).value_or(Duration::max());
+  return keeps ? name + "=" + age : "";
 }
 
 int run(const Upkeep& upkeep, const UpkeepOptions& options, const Session& session) {
@@ -84,13 +84,24 @@ int run(const Upkeep& upkeep, const UpkeepOptions& options, const Session& sessi
   const auto repository = session.open(options.dry_run ? OpenMode::read_only : OpenMode::read_write);
   const std::string text = options.before.empty() ? format_duration(options.older_than) : options.before;
   const Timestamp before = resolve_time(text, repository->now());
-  warn_of_rule(upkeep, text, before, *repository, session);
+  // A person who names an age means it, as when the disk is full. That overrides the rule of the moment, not a later
+  // one.
+  const std::string overridden = rule_that_keeps(upkeep, before, *repository);
+  if (!overridden.empty())
+    session.log()(LogLevel::warning, "with " + text + ", events are " + upkeep.done + " that the store's rule " +
+                                         overridden + " would keep");
   if (options.dry_run) return tell_what_is_due(upkeep, repository->care(), before, session);
   std::optional<std::size_t> expired;
   if constexpr (kWithSubscriptions) expired = expire_deliveries(*repository);
   const bool progress = ::isatty(STDERR_FILENO) == 1 && !session.common.quiet;
   std::size_t total = 0;
-  while (const std::size_t count = ((*repository).*upkeep.work)(before, options.batch)) {
+  const auto step = [&] {
+    if (const std::string rule = rule_that_keeps(upkeep, before, *repository); !rule.empty() && rule != overridden)
+      throw std::runtime_error("stopped with " + counted(total, "event") + " " + upkeep.done +
+                               ", because the store's rule has changed to " + rule);
+    return ((*repository).*upkeep.work)(before, options.batch);
+  };
+  while (const std::size_t count = step()) {
     total += count;
     if (progress) std::fprintf(stderr, "\r%s: %zu %s\x1b[K\r", upkeep.verb, total, upkeep.done);
     if (options.pause > Duration{0}) std::this_thread::sleep_for(options.pause);  // leaves room for the relays

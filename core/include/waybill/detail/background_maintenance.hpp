@@ -4,8 +4,10 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "waybill/detail/periodic_task.hpp"
+#include "waybill/detail/removal_rules.hpp"
 #include "waybill/relay_service.hpp"
 
 namespace waybill {
@@ -14,16 +16,15 @@ namespace waybill {
 /// only when an age is set, and ignores a store that is away.
 void check_retention(const Retention& retention, const Store& store);
 void check_retention(const Retention& retention, IEventRepository& store);
-/// Returns the retention of a process on a store with these rules. For `named`, see ServiceOptions::named.
-[[nodiscard]] Retention retention_by(const StoreRules& rules, Retention own, std::span<const std::string> named,
-                                     const LogSink& log);
 
-/// Runs a Janitor with a thread and a connection of its own, because its searches may take longer than a lease.
+/// Runs a Janitor with a thread and a connection of its own, because its searches may take longer than a lease. It
+/// follows the store's rules as they change.
 class BackgroundMaintenance {
  public:
+  /// `options` and `named` are what the process itself asks for, and `rules` are those that the store has at first.
   /// With `draining`, nothing is done before drained(). Throws as check_retention().
   BackgroundMaintenance(const MaintenanceOptions& options, Store store, const StoreTraits& traits, LogSink log,
-                        bool draining = false);
+                        bool draining = false, const StoreRules& rules = {}, std::vector<std::string> named = {});
   ~BackgroundMaintenance() { end(); }
   BackgroundMaintenance(const BackgroundMaintenance&) = delete;
   BackgroundMaintenance& operator=(const BackgroundMaintenance&) = delete;
@@ -36,13 +37,18 @@ class BackgroundMaintenance {
   void end() noexcept;
 
  private:
+  [[nodiscard]] bool is_asked_for() const;
+  [[nodiscard]] Retention retention_under(const StoreRules& rules) const;
+  void follow_rules();
   void pass() noexcept;
   void complain(const std::string& complaint);
 
   const Store store_;
   const LogSink log_;
-  const JanitorOptions options_;
-  const bool asked_;
+  const MaintenanceOptions own_;
+  const std::vector<std::string> named_;
+  const bool spares_flash_;
+  JanitorOptions options_;
   const bool draining_;
   std::unique_ptr<IEventRepository> connection_;
   std::optional<Janitor> janitor_;
