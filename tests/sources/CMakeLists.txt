@@ -14,12 +14,15 @@ waybill_test(sources QUICK LIBS waybill::sources waybill::backends ZLIB::ZLIB SO
   reread_test.cpp
   scripted_source.cpp
   store_test.cpp
-  ../support/process.cpp)
+  ../support/process.cpp
+  delivered_rows_test.cpp)
+target_include_directories(waybill_sources_tests PRIVATE "${PROJECT_SOURCE_DIR}/transports/src")
 
 # The parsers of databases' logs need no server. Their tests are part of this program, since one of their own would
 # take as long again to compile.
 if(WAYBILL_WITH_LOG AND WAYBILL_WITH_MYSQL AND WAYBILL_WITH_POSTGRES)
   target_sources(waybill_sources_tests PRIVATE log_url_test.cpp)
-  waybill_sources_in(waybill_sources_tests log_parsers binlog_parser_test binlog_values_test log_place_test pgoutput_test)
+  waybill_sources_in(waybill_sources_tests log_parsers binlog_parser_test binlog_values_test log_place_test pgoutput_test
+    binlog_history_test wal_history_test)
   target_include_directories(waybill_sources_tests PRIVATE "${PROJECT_SOURCE_DIR}/backends/src")
 endif()

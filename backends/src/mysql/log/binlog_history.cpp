@@ -78,27 +78,35 @@ BinlogPlace BinlogStart::asked() const {
   return wanted;
 }
 
+FileFit fit_by_file(const logs::LogPosition& position, const BinlogPlace& place, const BinlogQuestions& server) {
+  // MariaDB has no UUID, and a position of version 0.2 does not name it at all.
+  const bool is_unnamed = server.uuid.empty() && position.node.empty();
+  const auto id_in = [](std::string_view node) { return detail::cut_word(node); };
+  const bool has_its_id = position.server == server.uuid && (is_unnamed || id_in(position.node) == id_in(server.node));
+  if (!has_its_id || place.offset == 0) return FileFit::needs_gtids;
+
+  const std::vector<BinlogServer::File> files = server.files();
+  const auto file = std::find_if(files.begin(), files.end(), [&](const auto& one) { return one.name == place.file; });
+  if (file != files.end() && file->size >= place.offset &&
+      (place.file_begun == 0 || place.file_begun == server.begun(file->name)) &&
+      (!place.has_gtids || server.has_executed(place.gtids)))
+    return FileFit::fits;
+  const bool is_purged = stem_of(place.file) != stem_of(files.front().name) || precedes(place.file, files.front().name);
+  if (place.has_gtids && (is_purged || is_unnamed)) return FileFit::needs_gtids;
+  return is_purged ? FileFit::fits : FileFit::diverged;
+}
+
 BinlogHistory::Fit BinlogHistory::fit(const logs::LogPosition& position) {
   Fit fit{{BinlogPlace::parse(position.at)}};
   BinlogPlace& place = fit.start.place;
   place.has_gtids = place.has_gtids && server_.has_gtids();
-  // MariaDB has no UUID, and a position of version 0.2 does not name it at all.
-  const bool is_unnamed = server_.uuid().empty() && position.node.empty();
-  const auto id_in = [](std::string_view node) { return detail::cut_word(node); };
-  const bool has_its_id =
-      position.server == server_.uuid() && (is_unnamed || id_in(position.node) == id_in(server_.node()));
   fit.is_same_server = position.server == server_.uuid() && position.node == server_.node();
-  if (!has_its_id || place.offset == 0) return fit_by_gtids(position, std::move(fit));
-
-  const std::vector<BinlogServer::File> files = server_.files();
-  const auto file = std::find_if(files.begin(), files.end(), [&](const auto& one) { return one.name == place.file; });
-  if (file != files.end() && file->size >= place.offset &&
-      (place.file_begun == 0 || place.file_begun == begun(file->name)) &&
-      (!place.has_gtids || server_.lacking(place.gtids).empty()))
-    return fit;
-  const bool is_purged = stem_of(place.file) != stem_of(files.front().name) || precedes(place.file, files.front().name);
-  if (place.has_gtids && (is_purged || is_unnamed)) return fit_by_gtids(position, std::move(fit));
-  if (!is_purged) fit.misfit = "its binary log has not what was read, as after a restore or a reset";
+  const FileFit by_file = fit_by_file(position, place,
+                                      {server_.uuid(), server_.node(), [&] { return server_.files(); },
+                                       [&](const std::string& file) { return begun(file); },
+                                       [&](const GtidSet& gtids) { return server_.lacking(gtids).empty(); }});
+  if (by_file == FileFit::needs_gtids) return fit_by_gtids(position, std::move(fit));
+  if (by_file == FileFit::diverged) fit.misfit = "its binary log has not what was read, as after a restore or a reset";
   return fit;
 }
 

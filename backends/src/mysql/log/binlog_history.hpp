@@ -2,6 +2,8 @@
 // Finds places in a server's binary log, and tells whether a position is one of them. GTIDs alone can't: a server that
 // is restored gives the same ones to other transactions.
 
+#include <functional>
+
 #include "mysql/log/binlog_parser.hpp"
 #include "mysql/log/binlog_server.hpp"
 
@@ -19,6 +21,25 @@ struct BinlogStart {
   /// Returns the place as BinlogStream is to ask for it.
   [[nodiscard]] BinlogPlace asked() const;
 };
+
+/// What the comparison of a position with a server's files needs to know. Each function asks the server.
+struct BinlogQuestions {
+  std::string uuid;
+  std::string node;
+  std::function<std::vector<BinlogServer::File>()> files;
+  std::function<std::uint32_t(const std::string& file)> begun;  ///< As BinlogPlace::file_begun.
+  std::function<bool(const GtidSet&)> has_executed;
+};
+
+enum class FileFit {
+  fits,         ///< The reader may ask for the file and the offset. The server tells if they are purged.
+  needs_gtids,  ///< The files say nothing of this position.
+  diverged,     ///< The log is not the one that was read, as after a restore or a reset.
+};
+
+/// `place` is that of the position, without GTIDs if the server has none.
+[[nodiscard]] FileFit fit_by_file(const logs::LogPosition& position, const BinlogPlace& place,
+                                  const BinlogQuestions& server);
 
 /// Makes short connections of its own. Thread-confined. Throws StorageError.
 class BinlogHistory {

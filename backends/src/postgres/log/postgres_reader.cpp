@@ -212,8 +212,7 @@ Timestamp PostgresReader::last_commit() const {
 
 void PostgresReader::release(const logs::LogPosition& safe) {
   const Lsn lsn = parse_lsn(safe.at);
-  // A position from before a gap says nothing of the slot as it is now.
-  if (safe.reads_existing || position_.reads_existing || safe.node != position_.node || lsn < first_) return;
+  if (!may_release(safe, position_, first_)) return;
   if (std::exchange(has_marker_, false)) slot_.drop_marker();
   open_stream();
   stream_->send_status(received_, lsn, false);

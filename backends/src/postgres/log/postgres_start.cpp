@@ -107,7 +107,7 @@ std::string PostgresReader::follow_position(const ReplicationSlot::State& state)
   if (!position_.server.starts_with(server_.cluster + " ")) return follow_into_other_cluster(state);
   if (timeline_of(position_) > server_.timeline && !feed_.adopts)
     refuse_other_server("it is of a later timeline, so this may be a former primary");
-  const SharedHistory history = shared_history(position_, login_, server_, slot_);
+  const SharedHistory history = shared_history(position_, server_, questions_to(login_, server_, slot_));
   at_ = history.resume;
   // A record that is in this database was written on its history.
   if (recorded_ && record_.is_in_database() && recorded_->server == server_.text())

@@ -1,24 +1,18 @@
 #include "postgres/log/wal_history.hpp"
 
-#include "postgres/log/pgoutput.hpp"
 #include "postgres/postgres_binary.hpp"
 
 namespace waybill::postgres {
 namespace {
 
 /// Returns where the server's history has left that timeline, or 0 if it has never been on it.
-Lsn end_of_timeline(std::uint64_t timeline, const PostgresOptions& login, const ServerIdentity& server) {
-  if (timeline > server.timeline) return 0;
-  const std::string history =
-      ReplicationConnection(login).run("TIMELINE_HISTORY " + std::to_string(server.timeline)).at(1);
+Lsn end_of_timeline(std::uint64_t timeline, const std::string& history) {
   for (std::string_view line : detail::split_at('\n', history))
     if (detail::cut_word(line, '\t') == std::to_string(timeline)) return parse_lsn(detail::cut_word(line, '\t'));
   return 0;
 }
 
-/// Returns whether the log has the position's last transaction, with its time. The slot must not have passed it.
-bool has_last_transaction(const logs::LogPosition& position, const PostgresOptions& login, ReplicationSlot& slot) {
-  const Lsn commit = parse_lsn(position.transaction);
+std::optional<Begin> first_transaction(Lsn commit, const PostgresOptions& login, const ReplicationSlot& slot) {
   ReplicationConnection connection(login);
   connection.stream(slot.name(), slot.publication(), commit);
   for (;;) {
@@ -29,12 +23,10 @@ bool has_last_transaction(const logs::LogPosition& position, const PostgresOptio
     }
     logs::ByteReader message(*bytes);
     const std::uint8_t kind = message.byte();
-    if (message.big_endian(8) > commit && kind == 'k') return false;
+    if (message.big_endian(8) > commit && kind == 'k') return std::nullopt;
     if (kind != 'w') continue;
     message.bytes(16);
-    if (message.byte() != 'B') return false;
-    const Begin begin = read_begin(message);
-    return begin.commit == commit && kServerEpoch + Duration{begin.time} == position.committed;
+    return message.byte() == 'B' ? std::optional(read_begin(message)) : std::nullopt;
   }
 }
 
@@ -50,12 +42,16 @@ std::uint64_t timeline_of(const logs::LogPosition& position) {
   return detail::parse_number<std::uint64_t>(position.server.substr(position.server.rfind(' ') + 1)).value_or(0);
 }
 
-SharedHistory shared_history(const logs::LogPosition& position, const PostgresOptions& login,
-                             const ServerIdentity& server, ReplicationSlot& slot) {
+WalQuestions questions_to(const PostgresOptions& login, const ServerIdentity& server, ReplicationSlot& slot) {
+  return {[&] { return ReplicationConnection(login).run("TIMELINE_HISTORY " + std::to_string(server.timeline)).at(1); },
+          [&] { return slot.state(); }, [&](Lsn commit) { return first_transaction(commit, login, slot); }};
+}
+
+SharedHistory shared_history(const logs::LogPosition& position, const ServerIdentity& server, const WalQuestions& ask) {
   const Lsn at = parse_lsn(position.at);
   const Lsn last = parse_lsn(position.transaction);
-  if (timeline_of(position) != server.timeline) {
-    const Lsn fork = end_of_timeline(timeline_of(position), login, server);
+  if (const std::uint64_t timeline = timeline_of(position); timeline != server.timeline) {
+    const Lsn fork = timeline > server.timeline ? 0 : end_of_timeline(timeline, ask.timeline_history());
     return {std::min(at, fork), std::min(at, fork), last != 0 && fork <= last};
   }
   // A position of version 0.2 does not say since when its server had run.
@@ -63,10 +59,17 @@ SharedHistory shared_history(const logs::LogPosition& position, const PostgresOp
   if (has_run_since && at <= server.end) return {at, at};
   // A copy of the disk has the same timeline, and its log may have grown past the position again.
   if (last >= server.end) return {0, 0, true};
-  const ReplicationSlot::State state = slot.state();
+  const ReplicationSlot::State state = ask.slot();
   if (!state.has_slot || state.is_invalidated || last < state.confirmed || position.committed == Timestamp{})
     return {at, 0};
-  return has_last_transaction(position, login, slot) ? SharedHistory{at, last} : SharedHistory{0, 0, true};
+  const std::optional<Begin> begin = ask.first_transaction(last);
+  const bool is_same = begin && begin->commit == last && kServerEpoch + Duration{begin->time} == position.committed;
+  return is_same ? SharedHistory{at, last} : SharedHistory{0, 0, true};
+}
+
+// A position from before a gap says nothing of the slot as it is now.
+bool may_release(const logs::LogPosition& safe, const logs::LogPosition& current, Lsn first) {
+  return !safe.reads_existing && !current.reads_existing && safe.node == current.node && parse_lsn(safe.at) >= first;
 }
 
 }  // namespace waybill::postgres

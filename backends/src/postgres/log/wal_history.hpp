@@ -2,6 +2,9 @@
 // Whether a position holds on a server. After a failover or a restore, the log may have other transactions at the
 // places that were read.
 
+#include <functional>
+
+#include "postgres/log/pgoutput.hpp"
 #include "postgres/log/replication_slot.hpp"
 
 namespace waybill::postgres {
@@ -27,9 +30,23 @@ struct SharedHistory {
   bool has_diverged{false};  ///< Rows were read that this log does not have.
 };
 
-/// Compares a position of this cluster with its log. Throws StorageError.
-[[nodiscard]] SharedHistory shared_history(const logs::LogPosition& position, const PostgresOptions& login,
-                                           const ServerIdentity& server, ReplicationSlot& slot);
+/// What else the comparison may have to learn from the server. Each answer takes a query or a connection.
+struct WalQuestions {
+  std::function<std::string()> timeline_history;  ///< Returns the history file of the server's timeline.
+  std::function<ReplicationSlot::State()> slot;
+  /// Returns the first transaction that the slot sends from that place on, or nullopt if it passes the place without.
+  std::function<std::optional<Begin>(Lsn)> first_transaction;
+};
+
+/// The result refers to its arguments, and its functions throw StorageError.
+[[nodiscard]] WalQuestions questions_to(const PostgresOptions& login, const ServerIdentity& server,
+                                        ReplicationSlot& slot);
+/// Compares a position of this cluster with its log.
+[[nodiscard]] SharedHistory shared_history(const logs::LogPosition& position, const ServerIdentity& server,
+                                           const WalQuestions& ask);
+/// Returns whether the slot may move on to the position `safe`, whose events are stored or delivered. The reader is at
+/// `current`, and has found its slot at `first`.
+[[nodiscard]] bool may_release(const logs::LogPosition& safe, const logs::LogPosition& current, Lsn first);
 [[nodiscard]] std::uint64_t timeline_of(const logs::LogPosition& position);
 
 }  // namespace waybill::postgres

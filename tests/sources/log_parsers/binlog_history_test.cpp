@@ -1,0 +1,71 @@
+// Whether a position holds in the files of a MySQL or MariaDB server, with answers that the tests give for that server.
+
+#include "mysql/log/binlog_history.hpp"
+
+#include "support/catch.hpp"
+
+namespace waybill::test::formats {
+namespace {
+
+using mysql::FileFit;
+
+/// At first the server is as the reader has left it.
+struct BinlogCase {
+  [[nodiscard]] FileFit verdict() const {
+    return mysql::fit_by_file(position, place,
+                              {uuid, node, [&] { return files; }, [&](const std::string&) { return begun; },
+                               [&](const mysql::GtidSet&) { return has_executed; }});
+  }
+
+  logs::LogPosition position{.server = "uuid", .node = "1 db:3306"};
+  mysql::BinlogPlace place{.file = "log.999999", .offset = 500, .file_begun = 1000};
+  std::string uuid{"uuid"};
+  std::string node{"1 db:3306"};
+  std::vector<mysql::BinlogServer::File> files{{"log.999998", 900}, {"log.999999", 500}};
+  std::uint32_t begun{1000};
+  bool has_executed{true};
+};
+
+}  // namespace
+
+TEST_CASE_METHOD(BinlogCase, "binlog: a position holds in the file that it was read from, also on another host") {
+  place.has_gtids = GENERATE(false, true);
+  CHECK(verdict() == FileFit::fits);
+  node = "1 other:3306";
+  place.file_begun = 0;  // It is not known.
+  CHECK(verdict() == FileFit::fits);
+}
+
+TEST_CASE_METHOD(BinlogCase, "binlog: a file's name alone does not prove the history that was read") {
+  place.has_gtids = GENERATE(false, true);
+  SECTION("it is shorter") { files.back().size = 499; }
+  SECTION("it was begun at another time") { begun = GENERATE(999U, 1001U); }
+  SECTION("the log has not come so far") { files.pop_back(); }
+  SECTION("transactions are missing") { place.has_gtids = true, has_executed = false; }
+  CHECK(verdict() == FileFit::diverged);
+}
+
+TEST_CASE_METHOD(BinlogCase, "binlog: the files of another server say nothing of a position") {
+  SECTION("its UUID differs") { uuid = "other"; }
+  SECTION("its id differs") { node = "2 db:3306"; }
+  SECTION("the position was found by GTIDs") { place.offset = 0; }
+  CHECK(verdict() == FileFit::needs_gtids);
+}
+
+TEST_CASE_METHOD(BinlogCase, "binlog: a file that is purged is no other history, and GTIDs tell what is missing") {
+  files = {{GENERATE("log.1000000", "new.000001"), 900}};
+  CHECK(verdict() == FileFit::fits);
+  place.has_gtids = true;
+  CHECK(verdict() == FileFit::needs_gtids);
+}
+
+TEST_CASE_METHOD(BinlogCase, "binlog: a position of version 0.2 may be of any MariaDB server") {
+  position = {};
+  uuid.clear();
+  place.has_gtids = true;
+  CHECK(verdict() == FileFit::fits);
+  begun = 1001;
+  CHECK(verdict() == FileFit::needs_gtids);
+}
+
+}  // namespace waybill::test::formats
