@@ -33,7 +33,9 @@ function(waybill_quick_log_test kind)
     mapping_test.Mapping.test_key_that_comes_again_after_truncate_is_another_event
     mapping_test.Mapping.test_paths_constants_filter_status_and_a_key_of_two_columns
     position_test.Position.test_another_store_is_refused_until_it_adopts_the_log
+    rows_test.Rows.test_a_locked_row_holds_up_no_other_and_is_deleted_by_the_next_run
     rows_test.Rows.test_delayed_row_that_changes_while_no_relay_runs
+    rows_test.Rows.test_straight_through_a_row_is_deleted_but_no_later_row_with_its_key
     ${ARGN})
   # With a WORKING_DIRECTORY instead, ctest would not give the test its folder's label.
   set_property(TEST log.quick.${kind} APPEND PROPERTY ENVIRONMENT PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR})
@@ -45,7 +47,10 @@ waybill_quick_log_test(postgres
   mapping_test.Mapping.test_debeziums_table_with_long_texts_bytes_and_a_numeric_key
   mapping_test.Mapping.test_times_of_each_kind_and_a_time_as_status
   mapping_test.Mapping.test_version_that_is_no_whole_number_makes_a_dead_event
+  position_test.Position.test_a_file_that_holds_no_position_is_neither_replaced_nor_removed
+  rows_test.Rows.test_straight_through_a_dead_event_and_a_row_without_one_keep_only_their_rows
   slot_test.Slot.test_removing_the_source_leaves_nothing
+  slot_test.Slot.test_removing_the_source_leaves_what_others_have_made_under_its_names
   slot_test.Slot.test_slot_that_is_gone_is_a_loss_and_the_table_is_read_again
   slot_test.Slot.test_store_that_is_restored_behind_its_slot_is_a_loss)
 waybill_quick_log_test(mariadb

@@ -38,6 +38,13 @@ class Position(Case):
         self.wait(lambda: len(self.sql.each(f"PURGE BINARY LOGS TO '{self.sql('SHOW BINARY LOGS')[-1][0]}'",
                                             "SHOW BINARY LOGS")) == 1)
 
+    def test_a_file_that_holds_no_position_is_neither_replaced_nor_removed(self):
+        (self.folder / "notes").write_text("buy milk\n")
+        self.drain(MEMORY, position_file="notes", status=1)
+        self.assertIn("holds something else", self.said)
+        self.waybill("consume", self.url(position_file="notes"), "--store", FILE, "--remove", status=2)
+        self.assertEqual((self.folder / "notes").read_text(), "buy milk\n")
+
     def test_another_store_is_refused_until_it_adopts_the_log(self):
         other = "sqlite:other.db"
         self.waybill("init", "--store", other)

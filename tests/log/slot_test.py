@@ -21,6 +21,17 @@ class Slot(Case):
         self.assertNotIn("may be lost", self.said)
         self.assertEqual(len(self.slots()), 1)
 
+    def test_removing_the_source_leaves_what_others_have_made_under_its_names(self):
+        self.sql("CREATE PUBLICATION ours FOR TABLE outboxevent")
+        for kind, argument in ("logical", "pgoutput"), ("physical", True):
+            self.sql(f"SELECT pg_create_{kind}_replication_slot('ours_first', %s)", argument)
+            self.insert([len(kind)])
+            self.assertIn(len(kind), self.drained(slot="ours"))
+            self.waybill("consume", self.url(slot="ours"), "--store", FILE, "--remove")
+            self.assertEqual(self.sql("SELECT slot_name FROM pg_replication_slots"), [("ours_first",)])
+            self.assertEqual(self.sql("SELECT pubname FROM pg_publication"), [("ours",)])
+            self.drop_slots()
+
     def test_application_can_update_a_table_without_a_replica_identity(self):
         self.drain()
         self.insert([1])

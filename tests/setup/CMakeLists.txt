@@ -11,6 +11,8 @@ endfunction()
 
 setup_test(wrong_words wrong_words)
 setup_test(file file)
+setup_test(replacing file -k no_file_is_replaced)
+waybill_quick(setup.replacing)
 setup_test(sqlite database Sqlite)
 if(WAYBILL_WITH_MQTT)
   setup_test(device_to_mqtt journey DeviceToMqtt)

@@ -14,6 +14,13 @@
 #include "waybill/detail/notes.hpp"
 
 namespace waybill::backends {
+namespace {
+
+[[noreturn]] void refuse_replacing(const std::string& path) {
+  throw StorageError(ErrorCode::invalid, "'" + path + "' exists; --force replaces it");
+}
+
+}  // namespace
 
 void throw_file_error(const std::string& doing, const std::string& path) {
   const int number = errno;
@@ -36,12 +43,12 @@ void sync_folder_of(const std::string& path) {
   ::close(folder);
 }
 
-DraftFile::DraftFile(const BackupFile& target) : target_(target.path) {
+DraftFile::DraftFile(const BackupFile& target) : target_(target.path), replaces_(target.replace) {
   std::error_code ignored;
   if (std::filesystem::exists(target_, ignored)) {
     if (!std::filesystem::is_regular_file(target_, ignored))
       throw StorageError(ErrorCode::invalid, "'" + target_ + "' is not a regular file; give the path of one");
-    if (!target.replace) throw StorageError(ErrorCode::invalid, "'" + target_ + "' exists; --force replaces it");
+    if (!replaces_) refuse_replacing(target_);
     target_ = std::filesystem::canonical(target_);  // Replace a symlink's target, not the link.
   }
   path_ = target_ + ".partial-XXXXXX";
@@ -58,7 +65,14 @@ DraftFile::~DraftFile() {
 void DraftFile::write(std::string_view bytes) { write_all(file_, bytes, target_); }
 
 void DraftFile::publish() {
-  if (::fsync(file_) != 0 || std::rename(path_.c_str(), target_.c_str()) != 0) throw_file_error("write", target_);
+  if (::fsync(file_) != 0) throw_file_error("write", target_);
+  // A link replaces nothing. Where the file system has no links, a look just before the renaming has to do.
+  if (!replaces_ && ::link(path_.c_str(), target_.c_str()) == 0) {
+    ::unlink(path_.c_str());
+  } else {
+    if (!replaces_ && ::access(target_.c_str(), F_OK) == 0) refuse_replacing(target_);
+    if (std::rename(path_.c_str(), target_.c_str()) != 0) throw_file_error("write", target_);
+  }
   ::close(std::exchange(file_, -1));
   sync_folder_of(target_);
 }

@@ -24,11 +24,13 @@ class DraftFile {
 
   [[nodiscard]] const std::string& path() const noexcept { return path_; }
   void write(std::string_view bytes);
+  /// Throws `invalid` if a target that may not be replaced has appeared meanwhile.
   void publish();
 
  private:
   std::string target_;
   std::string path_;
+  bool replaces_;
   int file_{-1};
 };
 

@@ -87,6 +87,12 @@ std::string LogPosition::text() const {
   return lines;
 }
 
+bool LogPosition::is_position(std::string_view lines) {
+  for (const std::string_view name : {"server", "at", "transaction"})
+    if (std::string_view line = detail::cut_word(lines, '\n'); detail::cut_word(line) != name) return false;
+  return true;
+}
+
 LogPosition LogPosition::parse(std::string_view lines) {
   LogPosition position;
   std::vector<std::string> names{""};

@@ -63,6 +63,8 @@ struct LogPosition {
   std::map<std::string, TableShape> shapes{};  ///< By the names that LogTables has.
 
   [[nodiscard]] std::string text() const;
+  /// Returns whether the text begins as text() has begun in every release.
+  [[nodiscard]] static bool is_position(std::string_view lines);
   /// Skips the lines that it does not know.
   [[nodiscard]] static LogPosition parse(std::string_view lines);
 };

@@ -54,6 +54,9 @@ std::map<std::string, std::string> PositionRecord::rows() {
 std::optional<LogPosition> PositionRecord::read() {
   text_.reset();
   if (!is_in_database() && std::filesystem::exists(file_)) text_ = read_text_file(file_, "position_file");
+  // The file is replaced with each save, and removed with the source.
+  if (text_ && !text_->empty() && !LogPosition::is_position(*text_))
+    throw ConfigError("position_file: '" + file_ + "' holds something else than a position; name another file");
   if (is_in_database())
     if (auto row = rows().extract(slot_)) text_ = std::move(row.mapped());
   return text_ ? std::optional(LogPosition::parse(*text_)) : std::nullopt;

@@ -127,14 +127,20 @@ BackupFacts restore(const MysqlOptions& store, const BackupFile& file) {
   backends::Statements& statements = connection.statements();
   require_current(statements, "'" + store.database + "'");
   connection.execute(std::string(mysql::kDumpSession));
-  for (const std::string& line : deletes)
-    if (!file.replace)
-      remote::require_empty(statements,
-                            line.substr(mysql::kDumpDelete.size(), line.size() - mysql::kDumpDelete.size() - 1));
+  const auto require_replaceable = [&](const std::string& locking) {
+    for (const std::string& line : deletes)
+      if (!file.replace)
+        remote::require_empty(
+            statements, line.substr(mysql::kDumpDelete.size(), line.size() - mysql::kDumpDelete.size() - 1), locking);
+  };
+  require_replaceable({});
   bool has_forgotten_ids = false;
   for (const std::string& line : alters)
     has_forgotten_ids = mysql::raise_next_id(connection, line) || has_forgotten_ids;
+  // A row may have come meanwhile. At this level the second look locks the empty tables, so that no other can.
+  if (!file.replace) connection.execute("SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ");
   mysql::Transaction transaction(connection);
+  require_replaceable(" FOR UPDATE");
   (void)remote::read_dump(file.path, mysql::kDumpTitle, "MySQL", [&](const std::string& line) {
     if (line.starts_with(mysql::kDumpDelete) || line.starts_with(mysql::kDumpInsert)) connection.execute(line);
   });

@@ -80,7 +80,11 @@ void require_replaceable(Statements& statements, const std::string& table, bool 
                                               ", which does not exist here; create it, "
                                               "and run `waybill init` for it; nothing was restored");
   require_all_rows(statements, {name}, OpenMode::read_write);
-  if (!replace) remote::require_empty(statements, table);
+  if (!replace) {
+    // Without the lock, a row could be committed after the table was found empty, and be deleted.
+    statements.driver().execute("LOCK TABLE " + table + " IN SHARE ROW EXCLUSIVE MODE", "restore");
+    remote::require_empty(statements, table);
+  }
   if (const auto other = first_text(statements.get(sql::postgres::referring_table).add(table)))
     throw StorageError(ErrorCode::invalid,
                        *other + " has a foreign key to " + table + "; restore both with pg_restore");
@@ -121,25 +125,31 @@ BackupFacts back_up(const PostgresOptions& store, const BackupFile& file) {
 
 BackupFacts restore(const PostgresOptions& store, const BackupFile& file) {
   // The whole file is verified first, so that no line of a damaged one is run.
-  const std::string taken = remote::read_dump(file.path, postgres::kTitle, "PostgreSQL", [](const std::string&) {});
+  std::vector<std::string> tables;
+  bool in_rows = false;
+  const auto is_row = [&](const std::string& line) {
+    return std::exchange(in_rows, in_rows ? line != postgres::kEndOfRows : line.starts_with("COPY "));
+  };
+  const std::string taken = remote::read_dump(file.path, postgres::kTitle, "PostgreSQL", [&](const std::string& line) {
+    const std::size_t name = postgres::kDelete.size();
+    if (!is_row(line) && line.starts_with(postgres::kDelete))
+      tables.push_back(line.substr(name, line.size() - name - 1));
+  });
   if (schema_version(postgres::Connection(store).statements()) == 0)
     (void)open_postgres(remote::in_mode(store, OpenMode::create));
   postgres::Copier copier(store, OpenMode::read_write);
   backends::Statements& statements = copier.connection.statements();
   remote::Transaction transaction(copier.connection);
-  bool in_rows = false;
+  // All are looked at first, since a trigger fills a table of copies as its original is restored.
+  for (const std::string& table : tables) postgres::require_replaceable(statements, table, file.replace);
   bool has_forgotten_ids = false;
   (void)remote::read_dump(file.path, postgres::kTitle, "PostgreSQL", [&](const std::string& line) {
-    if (std::exchange(in_rows, in_rows ? line != postgres::kEndOfRows : line.starts_with("COPY ")))
-      return copier.write(line);
+    if (is_row(line)) return copier.write(line);
     if (in_rows) return copier.begin(line);
     if (line.starts_with("SELECT"))  // The SELECT returns a row if the sequence was behind the backup.
       for (const std::string& raise : backends::split_at(line, "; "))
         has_forgotten_ids = first_integer(*statements.driver().prepare(raise)) || has_forgotten_ids;
-    if (!line.starts_with(postgres::kDelete)) return;
-    const std::size_t name = postgres::kDelete.size();
-    postgres::require_replaceable(statements, line.substr(name, line.size() - name - 1), file.replace);
-    statements.driver().execute(line, "restore");
+    if (line.starts_with(postgres::kDelete)) statements.driver().execute(line, "restore");
   });
   note_restore(statements, copier.connection.now(), taken);
   if (has_forgotten_ids) backends::renumber_lost_keys(statements, copier.connection.now());

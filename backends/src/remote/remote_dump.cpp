@@ -38,10 +38,10 @@ std::string read_dump(const std::string& path, std::string_view title, const std
   throw StorageError(ErrorCode::corrupt, "'" + path + "' is truncated or damaged; nothing was restored");
 }
 
-void require_empty(backends::Statements& statements, const std::string& table) {
+void require_empty(backends::Statements& statements, const std::string& table, const std::string& locking) {
   const backends::Dialect& names = *statements.driver().dialect;
   if (table == names.quoted_table("waybill_note") || table == names.quoted_table("waybill_counter")) return;
-  if (first_integer(*statements.driver().prepare("SELECT 1 FROM " + table + " LIMIT 1")))
+  if (first_integer(*statements.driver().prepare("SELECT 1 FROM " + table + " LIMIT 1" + locking)))
     throw StorageError(ErrorCode::invalid, table + " has rows; --force replaces them with the backup's");
 }
 

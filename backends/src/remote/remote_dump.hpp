@@ -39,7 +39,7 @@ class DumpWriter {
 std::string read_dump(const std::string& path, std::string_view title, const std::string& server,
                       const std::function<void(const std::string&)>& use);
 /// Throws StorageError `invalid` if the quoted table has rows. Even an unused store has notes and counters, so those
-/// may.
-void require_empty(backends::Statements& statements, const std::string& table);
+/// may. `locking` ends the SELECT.
+void require_empty(backends::Statements& statements, const std::string& table, const std::string& locking = {});
 
 }  // namespace waybill::remote

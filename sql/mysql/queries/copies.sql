@@ -58,5 +58,8 @@ WHERE c.waybill_id IN ({list}) AND newer.waybill_id IS NULL
 
 -- name: copy_triggers
 -- ? table: name, runs for the table's writers, is up to date.
+-- One that does not write to the copies is the application's, whatever its name. Without the right to drop a trigger,
+-- MariaDB may hide its statement.
 SELECT trigger_name, 1, 1 FROM information_schema.triggers
 WHERE event_object_schema = DATABASE() AND event_object_table = ?
+  AND INSTR(COALESCE(action_statement, 'INTO {copy} '), 'INTO {copy} ') > 0

@@ -78,8 +78,10 @@ DELETE FROM {original} AS t USING {copy} AS c WHERE c.waybill_id IN ({list}) AND
 -- name: copy_triggers
 -- ? table: name, runs for the table's writers, is up to date.
 -- The function has the name of its schema in its search_path, and fails once that schema is renamed.
+-- A trigger that does not write to the copies is the application's, whatever its name.
 SELECT tgname,
        (tgenabled = 'A' OR (tgenabled = 'O' AND NOT {lacks_replicated_rows}))
            AND COALESCE(strpos(array_to_string(proconfig, ' '), pronamespace::regnamespace::text) > 0, true),
        strpos(prosrc, 'waybill_matches') > 0
 FROM pg_trigger JOIN pg_proc ON pg_proc.oid = tgfoid WHERE tgrelid = to_regclass('"' || replace(?, '.', '"."') || '"')
+  AND strpos(prosrc, 'INTO {copy} ') > 0

@@ -64,6 +64,13 @@ TEST_CASE("log: a position that an earlier run has stored is read, and written t
   CHECK(logs::LogPosition::parse("column a\tb\tc\n").shapes.at("").columns.at(0).type == "c");
 }
 
+TEST_CASE("log: no other text is taken for a position, so that its file is not replaced") {
+  CHECK(logs::LogPosition::is_position(logs::LogPosition{}.text()));
+  CHECK(logs::LogPosition::is_position("server 77 timeline 1\nat 0/16B3748\ntransaction \nrows 0\ngeneration \n"));
+  for (const char* text : {"secret\n", "server db.example\nport 5432\n", "servers\nat\ntransaction\n"})
+    CHECK_FALSE(logs::LogPosition::is_position(text));
+}
+
 TEST_CASE("log: a position keeps all its facts, and tables that are alike share their lines") {
   logs::LogPosition position{.reader = "a b", .turn = 2, .store = "s", .written = Timestamp{Duration{3}}};
   position.has_outlasted = position.is_complete = position.fills_gap = true;

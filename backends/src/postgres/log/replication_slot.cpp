@@ -8,12 +8,13 @@ namespace {
 using backends::enclosed;
 using logs::requirement;
 
-// Columns that not all versions have are read through JSON.
+// Columns that not all versions have are read through JSON. A marker is physical and has never held any log.
 constexpr std::string_view kSlotState = R"(
 SELECT /* report */ slot_name = ?, active, wal_status = 'lost' OR to_jsonb(slots) ->> 'invalidation_reason' IS NOT NULL,
     confirmed_flush_lsn::text, plugin = 'pgoutput' AND database = current_database(), restart_lsn::text,
     total_txns > 0, to_jsonb(slots) ->> 'failover' = 'true'
-FROM pg_replication_slots AS slots LEFT JOIN pg_stat_replication_slots USING (slot_name) WHERE slot_name IN (?, ?))";
+FROM pg_replication_slots AS slots LEFT JOIN pg_stat_replication_slots USING (slot_name)
+WHERE slot_name = ? OR (slot_name = ? AND slot_type = 'physical' AND wal_status IS NULL AND NOT active))";
 constexpr std::string_view kPublicationComment =
     "SELECT COALESCE(obj_description(oid, 'pg_publication'), '') FROM pg_publication WHERE pubname = ?";
 // The changes of a partitioned table come under its own name only with publish_via_partition_root.
@@ -216,7 +217,12 @@ std::vector<Finding> ReplicationSlot::requirements(logs::LogTables& tables, bool
 }
 
 void ReplicationSlot::create_marker() { (void)first_integer(statements_.get(kCreateMarker).add(marker_)); }
-void ReplicationSlot::drop_marker() { (void)first_text(statements_.get(kDropSlot).add(marker_)); }
+
+// Somebody else's slot may have the marker's name.
+void ReplicationSlot::drop_marker() {
+  if (state().has_marker) (void)first_text(statements_.get(kDropSlot).add(marker_));
+}
+
 void ReplicationSlot::drop_slot() { (void)first_text(statements_.get(kDropSlot).add(name_)); }
 
 std::vector<std::string> ReplicationSlot::remove() {
