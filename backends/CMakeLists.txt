@@ -30,9 +30,10 @@ if(WAYBILL_WITH_SQLITE)
     find_package(SQLiteCpp REQUIRED)
   endif()
   waybill_sources_in(waybill_backends src/sqlite sqlite_claim sqlite_connection sqlite_delivery sqlite_dialect
-    sqlite_errors sqlite_options sqlite_outbox sqlite_pace sqlite_queries sqlite_repository sqlite_rollup sqlite_schema
-    sqlite_shape sqlite_statement sqlite_store sqlite_table sqlite_types sqlite_upkeep sqlite_wakeup sqlite_wal
-    sqlite_rules sqlite_testing sqlite_write_once sqlite_writer sqlite_own_tables)
+    sqlite_errors sqlite_options sqlite_outbox sqlite_pace sqlite_queries sqlite_repository sqlite_rollup
+    sqlite_statement sqlite_store sqlite_table sqlite_types sqlite_upkeep sqlite_wakeup sqlite_wal sqlite_rules
+    sqlite_testing sqlite_write_once sqlite_writer)
+  waybill_sources_in(waybill_backends src/sqlite/schema sqlite_own_tables sqlite_schema sqlite_shape)
   waybill_sources_in(waybill_backends src/sqlite/recovery sqlite_backup sqlite_damage sqlite_diagnose sqlite_losses
     sqlite_mark sqlite_recovery sqlite_wal_damage sqlite_kept_copies)
   waybill_sources_in(waybill_backends src/sqlite/salvage sqlite_btree sqlite_dependents sqlite_draft sqlite_lost_rows
@@ -121,7 +122,7 @@ endif()
 waybill_cold_sources(waybill_backends survey/ binlog_columns binlog_history binlog_server binlog_statements log_options
   log_tables mysql_log mysql_start position_record postgres_log postgres_sql postgres_start replication_slot row_lookup
   _rules slot_advice wal_history backup builtin diagnose drift errors init_run open options rollup schema
-  sqlite_own_tables sqlite_kept_copies sqlite_definitions sqlite_plan sqlite_tree_copy
+  sqlite_kept_copies sqlite_definitions sqlite_plan sqlite_tree_copy
   sqlite_damage sqlite_draft sqlite_lost_rows sqlite_raw_file sqlite_rebuild sqlite_recovery sqlite_salvage
   sqlite_dependents sqlite_wal_damage _dialect adopted_fields column_times
   shape adopted_filters adopted_sql adopted_table repetitions sql_template table_facts unoffered zone_watch _writer

@@ -224,6 +224,34 @@ TEST_CASE("Waybill writes nothing into the application's outbox that its CHECK f
   CHECK(file.is_sound_for_application());
 }
 
+TEST_CASE("init drops no trigger of the application's that is named like its own") {
+  ApplicationFile file("CREATE TABLE outboxevent (id TEXT PRIMARY KEY, aggregatetype, aggregateid, type, payload)");
+  file.options.table = sqlite_options(Url::parse(file.url("layout=debezium")), {}).table;
+  (void)file.create();
+  SQLite::Database database = file.application();
+  const std::string triggers = "SELECT name FROM sqlite_schema WHERE type = 'trigger' ORDER BY rowid";
+  const std::string own = rows_of(database, triggers).at(0);
+  const std::string theirs = own.substr(0, own.size() - 8) + "20240131";
+  database.exec("CREATE TRIGGER " + theirs + " AFTER INSERT ON outboxevent BEGIN SELECT 1; END");
+  (void)file.create();
+  CHECK(rows_of(database, triggers) == Numbers{own, theirs});
+}
+
+TEST_CASE("a restore replaces a file only when told to and when nobody has it open, and keeps it") {
+  const ApplicationFile file("CREATE TABLE t (name)");
+  const std::string backup = file.options.path + ".backup";
+  (void)back_up(file.options, {backup});
+  file.application().exec("INSERT INTO t VALUES ('later')");
+  CHECK(code_of([&] { (void)restore(file.options, {backup}); }) == ErrorCode::invalid);
+  {
+    SQLite::Database open = file.application();
+    REQUIRE(number_of(open, "SELECT count(*) FROM t") == 1);
+    CHECK(code_of([&] { (void)restore(file.options, {backup, true}); }) == ErrorCode::busy);
+  }
+  SQLite::Database kept(restore(file.options, {backup, true}).set_aside, SQLite::OPEN_READWRITE);
+  CHECK(rows_of(kept, "SELECT name FROM t") == Numbers{"later"});
+}
+
 TEST_CASE("configure leaves an attached file its journal mode and its checkpoints") {
   const StoreFile file;
   (void)file.create();

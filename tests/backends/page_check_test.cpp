@@ -82,20 +82,24 @@ TEST_CASE("a changed byte that SQLite calls a bad page is found") {
   Chance chance("changed bytes");
   ApplicationFile file(script_of_random_tables(chance));
   file.options.salvage = false;
-  std::vector<std::string> pages;
+  std::vector<std::string> tree_pages;
+  std::vector<std::string> all_pages;
   std::size_t size = 0;
   {
     SQLite::Database database = file.application();
     for (int step = 0; step < 30; ++step) change_some_rows(chance, database);
     size = static_cast<std::size_t>(number_of(database, "PRAGMA page_size"));
-    pages = rows_of(database,
-                    "SELECT value FROM json_each('[' || (WITH RECURSIVE n(i) AS (SELECT 2 UNION ALL SELECT i + 1 "
-                    "FROM n, pragma_page_count WHERE i < page_count) SELECT group_concat(i) FROM n) || ']') "
-                    "WHERE value NOT IN (SELECT pageno FROM dbstat WHERE name = 'sqlite_schema')");
+    tree_pages =
+        rows_of(database, "SELECT pageno FROM dbstat WHERE name <> 'sqlite_schema' AND pagetype <> 'overflow'");
+    all_pages =
+        rows_of(database,
+                "WITH RECURSIVE n(i) AS (SELECT 2 UNION ALL SELECT i + 1 FROM n, pragma_page_count "
+                "WHERE i < page_count) SELECT i FROM n EXCEPT SELECT pageno FROM dbstat WHERE name = 'sqlite_schema'");
   }
   const std::string whole = read_file(file.path());
   int found = 0;
   for (int round = 0; round < test_rounds(1500); ++round) {
+    const std::vector<std::string>& pages = chance.percent(70) ? tree_pages : all_pages;
     const std::size_t page = std::stoul(pages[static_cast<std::size_t>(chance.between(0, int(pages.size()) - 1))]);
     const auto at = static_cast<std::size_t>(chance.between(0, chance.percent(70) ? 15 : static_cast<int>(size) - 1));
     std::string bytes = whole;

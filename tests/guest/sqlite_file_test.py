@@ -29,7 +29,7 @@ OBJECTS = (
     "CREATE TABLE {t} (id INTEGER PRIMARY KEY AUTOINCREMENT, name ANY CHECK (mirror(name) <> '')) STRICT",
     "CREATE TABLE {t} (name, size AS (octet_length(name)) STORED); CREATE INDEX {t}_i ON {t} (concat(name, 'x'))",
     "CREATE TABLE {t} (name, doc AS (jsonb_array(name)) STORED)",
-    "CREATE TABLE {t} (name, b, c, PRIMARY KEY (name)) WITHOUT ROWID; CREATE VIEW {t}_v AS SELECT mirror(name) FROM {t}",
+    "CREATE TABLE {t} (name, b, PRIMARY KEY (name)) WITHOUT ROWID; CREATE VIEW {t}_v AS SELECT mirror(name) FROM {t}",
     "CREATE TABLE {t} (name, n); CREATE TRIGGER {t}_t AFTER INSERT ON {t} "
     "BEGIN UPDATE {t} SET n = mirror(new.name) WHERE rowid = new.rowid; END",
     "CREATE VIRTUAL TABLE {t} USING fts5 (name)",
@@ -115,7 +115,8 @@ def state_of(folder, objects):
             if name == "sqlite_sequence":
                 state |= {(name, row[0]): row for row in database.execute(f"SELECT * FROM {name}") if row[0] in objects}
             elif name in objects:
-                state[name] = text, list(database.execute(f"SELECT * FROM '{name}'")) if kind == "table" and root else []
+                has_rows = kind == "table" and root
+                state[name] = text, list(database.execute(f"SELECT * FROM '{name}'")) if has_rows else []
         return state
 
 

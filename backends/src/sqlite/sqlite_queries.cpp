@@ -8,8 +8,8 @@
 #include "common/queries.hpp"
 #include "common/requests.hpp"
 #include "common/rollup.hpp"
+#include "sqlite/schema/sqlite_schema.hpp"
 #include "sqlite/sqlite_operations.hpp"
-#include "sqlite/sqlite_schema.hpp"
 #include "waybill/byte_budget.hpp"
 #include "waybill_sql_sqlite.hpp"
 

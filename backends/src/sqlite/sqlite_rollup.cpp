@@ -4,8 +4,8 @@
 
 #include "common/counters.hpp"
 #include "common/rollup.hpp"
+#include "sqlite/schema/sqlite_schema.hpp"
 #include "sqlite/sqlite_operations.hpp"
-#include "sqlite/sqlite_schema.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::sqlite {

@@ -9,9 +9,9 @@
 #include "sqlite/recovery/sqlite_damage.hpp"
 #include "sqlite/recovery/sqlite_losses.hpp"
 #include "sqlite/recovery/sqlite_recovery.hpp"
+#include "sqlite/schema/sqlite_schema.hpp"
 #include "sqlite/space/sqlite_buffer.hpp"
 #include "sqlite/sqlite_rules.hpp"
-#include "sqlite/sqlite_schema.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill_sql_sqlite.hpp"
 

@@ -7,10 +7,10 @@
 #include "common/counters.hpp"
 #include "common/own_table.hpp"
 #include "common/raw_value.hpp"
+#include "sqlite/schema/sqlite_own_tables.hpp"
+#include "sqlite/schema/sqlite_shape.hpp"
 #include "sqlite/sqlite_errors.hpp"
 #include "sqlite/sqlite_operations.hpp"
-#include "sqlite/sqlite_own_tables.hpp"
-#include "sqlite/sqlite_shape.hpp"
 #include "sqlite/sqlite_writer.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/limits.hpp"
@@ -101,7 +101,7 @@ class Own final : public backends::OwnTable {
     return results;
   }
   void rolled_back() noexcept override { held_.reset(); }
-  std::vector<Finding> findings() override { return with_disk_finding(outbox_findings(rows()), connection_); }
+  std::vector<Finding> findings() override { return outbox_findings(rows()); }
   std::vector<Finding> writer_findings() override {
     return with_disk_finding(own_writer_findings(rows(), shape_rules()), connection_);
   }

@@ -45,4 +45,6 @@ DELETE FROM {original} AS t WHERE ({copy_key}) IN (
 
 -- name: copy_triggers
 -- ? table: name, runs for the table's writers, is up to date.
-SELECT name, 1, 1 FROM sqlite_schema WHERE type = 'trigger' AND tbl_name = ?1 COLLATE NOCASE
+-- One that does not write to the copies is the application's, whatever its name.
+SELECT name, 1, 1 FROM sqlite_schema
+WHERE type = 'trigger' AND tbl_name = ?1 COLLATE NOCASE AND instr(sql, 'INTO {copy} ') > 0

@@ -139,8 +139,9 @@ BackupFacts restore(const SqliteOptions& store, const BackupFile& file) {
   options.path = file.path;
   BackupFacts facts = sqlite::copy_store(options, draft.path(), "");
   sqlite::inherit_access(path, draft.path());
-  if (sqlite::is_on_disk(path)) sqlite::require_unused(path);
-  facts.set_aside = sqlite::keep_replaced(path);
+  // Without `replace`, a store that has appeared meanwhile stays in its place, and publish() refuses.
+  if (file.replace && sqlite::is_on_disk(path)) sqlite::require_unused(path);
+  if (file.replace || !sqlite::is_on_disk(path)) facts.set_aside = sqlite::keep_replaced(path);
   draft.publish();
   options.path = store.path;
   options.mode = OpenMode::create;  // The backup may have an older schema version.

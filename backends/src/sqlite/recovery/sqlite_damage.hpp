@@ -1,7 +1,7 @@
 #pragma once
 // What counts as damage to a file. No definition of the application is run to find it.
 
-#include "sqlite/sqlite_own_tables.hpp"
+#include "sqlite/schema/sqlite_own_tables.hpp"
 
 namespace waybill::sqlite {
 

@@ -6,7 +6,7 @@
 #include "common/counters.hpp"
 #include "common/positions.hpp"
 #include "sqlite/recovery/sqlite_backup.hpp"
-#include "sqlite/sqlite_shape.hpp"
+#include "sqlite/schema/sqlite_shape.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill_sql_sqlite.hpp"
 

@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <set>
 
+#include "sqlite/schema/sqlite_own_tables.hpp"
 #include "sqlite/sqlite_errors.hpp"
-#include "sqlite/sqlite_own_tables.hpp"
 #include "waybill/limits.hpp"
 #include "waybill_sql_sqlite.hpp"
 

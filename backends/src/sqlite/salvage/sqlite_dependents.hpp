@@ -1,7 +1,7 @@
 #pragma once
 // What depends on the rows that the application has lost: its full-text indexes and foreign keys.
 
-#include "sqlite/sqlite_own_tables.hpp"
+#include "sqlite/schema/sqlite_own_tables.hpp"
 
 namespace waybill::sqlite::salvage {
 

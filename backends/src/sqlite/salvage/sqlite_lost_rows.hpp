@@ -5,7 +5,7 @@
 #include <set>
 
 #include "sqlite/salvage/sqlite_draft.hpp"
-#include "sqlite/sqlite_own_tables.hpp"
+#include "sqlite/schema/sqlite_own_tables.hpp"
 
 namespace waybill::sqlite::salvage {
 

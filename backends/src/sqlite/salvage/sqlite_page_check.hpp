@@ -3,7 +3,7 @@
 // modules of the tables, and report what they can't run, or what gives another result here, as damage.
 
 #include "sqlite/salvage/sqlite_definitions.hpp"
-#include "sqlite/sqlite_own_tables.hpp"
+#include "sqlite/schema/sqlite_own_tables.hpp"
 
 namespace waybill::sqlite::salvage {
 

@@ -8,7 +8,7 @@
 #include "common/backups.hpp"
 #include "common/schema/drift.hpp"
 #include "sqlite/recovery/sqlite_damage.hpp"
-#include "sqlite/sqlite_schema.hpp"
+#include "sqlite/schema/sqlite_schema.hpp"
 #include "waybill/quoting.hpp"
 #include "waybill_sql_sqlite.hpp"
 

@@ -16,9 +16,9 @@
 #include "sqlite/salvage/sqlite_dependents.hpp"
 #include "sqlite/salvage/sqlite_rebuild.hpp"
 #include "sqlite/salvage/sqlite_tree_copy.hpp"
+#include "sqlite/schema/sqlite_schema.hpp"
 #include "sqlite/space/sqlite_reserve.hpp"
 #include "sqlite/sqlite_errors.hpp"
-#include "sqlite/sqlite_schema.hpp"
 #include "sqlite/sqlite_wal.hpp"
 #include "waybill/detail/notes.hpp"
 

@@ -1,4 +1,4 @@
-#include "sqlite/sqlite_shape.hpp"
+#include "sqlite/schema/sqlite_shape.hpp"
 
 #include "waybill_sql_sqlite.hpp"
 

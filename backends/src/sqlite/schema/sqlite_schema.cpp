@@ -1,4 +1,4 @@
-#include "sqlite/sqlite_schema.hpp"
+#include "sqlite/schema/sqlite_schema.hpp"
 
 #include <SQLiteCpp/Database.h>
 #include <strings.h>
@@ -8,8 +8,8 @@
 
 #include "common/schema/init_run.hpp"
 #include "common/schema/table_maker.hpp"
-#include "sqlite/sqlite_own_tables.hpp"
-#include "sqlite/sqlite_shape.hpp"
+#include "sqlite/schema/sqlite_own_tables.hpp"
+#include "sqlite/schema/sqlite_shape.hpp"
 #include "waybill/backends/schema_tools.hpp"
 #include "waybill_sql_sqlite.hpp"
 

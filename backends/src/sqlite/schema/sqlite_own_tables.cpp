@@ -1,7 +1,7 @@
-#include "sqlite/sqlite_own_tables.hpp"
+#include "sqlite/schema/sqlite_own_tables.hpp"
 
 #include "common/schema/table_maker.hpp"
-#include "sqlite/sqlite_shape.hpp"
+#include "sqlite/schema/sqlite_shape.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill_sql_sqlite.hpp"
 
