@@ -127,9 +127,11 @@ if(WAYBILL_WITH_ZMQ)
   waybill_library(subscriber SOURCES
     src/zmq/ack_subscriber.cpp
     src/zmq/curve.cpp
+    src/zmq/gate.cpp
     src/zmq/live_stream.cpp
     src/zmq/pub_subscriber.cpp
     src/zmq/readiness.cpp
+    src/zmq/stream_socket.cpp
     src/zmq/subscriber.cpp
     src/zmq/subscriber_url.cpp
     src/zmq/wire.cpp

@@ -43,7 +43,8 @@ if(WAYBILL_WITH_ZMQ)
     zmq_held_test.cpp
     zmq_pub_test.cpp
     zmq_stream_test.cpp
-    zmq_subscriber_test.cpp)
+    zmq_subscriber_test.cpp
+    zmq_flood_test.cpp)
   target_compile_definitions(waybill_transports_tests PRIVATE WAYBILL_WITH_ZMQ=1)
   target_link_libraries(waybill_transports_tests PRIVATE PkgConfig::WAYBILL_ZMQ)
 endif()

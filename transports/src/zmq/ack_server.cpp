@@ -14,8 +14,8 @@ constexpr std::int64_t kLargestFrame = 65'536;  ///< ZeroMQ cuts off whoever sen
 constexpr std::size_t kLargestMessage = 4096;
 constexpr std::size_t kMostPeers = 1000;
 constexpr int kReadAtOnce = 1000;
-constexpr int kMostWaiting = 100;  ///< messages of one subscriber that wait in ZeroMQ
-constexpr int kMostReturns = 5;    ///< of a subscriber that comes back again and again, and never gets past an event
+constexpr std::size_t kMostWaitingAckBytes = 2U << 20U;
+constexpr int kMostReturns = 5;  ///< of a subscriber that comes back again and again, and never gets past an event
 constexpr std::chrono::seconds kAway{5};            ///< without a hello, which comes each second
 constexpr std::chrono::milliseconds kGrace{500};    ///< for a subscriber that is just connecting again
 constexpr std::chrono::milliseconds kBusyLook{20};  ///< while a batch is on its way
@@ -27,10 +27,9 @@ AckServer::AckServer(Premises& premises, const ZmqAckOptions& options)
       required_(options.required),
       quorum_(options.quorum),
       resend_(options.resend),
-      high_water_bytes_(queue_budget(options.high_water_bytes)),
-      high_water_(options.high_water),
+      unsent_(queue_budget(options.high_water_bytes), options.high_water),
       listener_(premises, zmq::socket_type::router, options.endpoint,
-                {.outgoing = options.high_water, .incoming = kMostWaiting, .largest_frame = kLargestFrame}) {
+                {.outgoing = options.high_water, .largest_frame = kLargestFrame}, kMostWaitingAckBytes) {
   thread_ = std::thread([this] { run(); });
 }
 
@@ -72,9 +71,8 @@ AckResult AckServer::deliver(std::vector<AckItem> items, std::int64_t first_sequ
 }
 
 void AckServer::run() {
-  std::vector<zmq::pollitem_t> items{bell_.item(),
-                                     {listener_.socket().handle(), 0, ZMQ_POLLIN, 0},
-                                     {listener_.connections().socket().handle(), 0, ZMQ_POLLIN, 0}};
+  std::vector<zmq::pollitem_t> items{bell_.item(), {listener_.socket().handle(), 0, ZMQ_POLLIN, 0}};
+  listener_.add_items(items);
   if (premises_.doorkeeper) items.push_back({premises_.doorkeeper->socket().handle(), 0, ZMQ_POLLIN, 0});
   bool busy = false;
   while (!stop_) {
@@ -93,7 +91,7 @@ void AckServer::run() {
 
 void AckServer::read_messages() {
   Frames frames;
-  for (int count = 0; count < kReadAtOnce && receive(listener_.socket(), frames); ++count) {
+  for (int count = 0; count < kReadAtOnce && listener_.receive(frames); ++count) {
     const std::string identity(text_of(frames.front()));
     const bool is_one = frames.size() == 2 && frames[1].size() <= kLargestMessage;
     const auto message = is_one ? parse_ack(text_of(frames[1])) : std::nullopt;
@@ -148,7 +146,7 @@ void AckServer::on_hello(const std::string& identity, int connection, const std:
   peer.connection = connection;
   if (peer.identity == identity) return;
   peer.former = std::exchange(peer.identity, identity);
-  peer.unsent.emplace(high_water_bytes_, high_water_);
+  peer.unsent = unsent_.of(identity);
   answer(identity, kind::kWelcome, "{}");
   if (!batch_) return;
   // A new connection: what was on its way to the old one is sent again.

@@ -91,8 +91,7 @@ class AckServer {
   std::vector<std::string> required_;
   std::size_t quorum_;
   Duration resend_;
-  std::size_t high_water_bytes_;
-  int high_water_;
+  UnsentByPeer unsent_;
   std::string epoch_{new_epoch()};
   Listener listener_;
 

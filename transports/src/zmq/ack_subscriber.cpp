@@ -25,7 +25,7 @@ AckSubscriber::AckSubscriber(SubscriberUrl url, SubscriberOptions options, Subsc
 void AckSubscriber::connect() {
   socket_.emplace(context_, zmq::socket_type::dealer);
   // A batch comes, and again when it is not acknowledged, until this subscriber counts as away: no need for a limit.
-  set_receiver_options(*socket_, url_, {.outgoing = kMostWaiting, .incoming = 0});
+  set_receiver_options(*socket_, url_, {.outgoing = kMostWaiting});
   greeted_ = false;
   socket_->connect(url_.endpoint);
   next_hello_ = SteadyClock::now();

@@ -3,7 +3,6 @@
 #include <fcntl.h>
 #include <ifaddrs.h>
 #include <sys/file.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -38,19 +37,35 @@ CurveOptions curve_of(const ZmqListenOptions& options) {
   return {options.curve_key_file, options.clients_file, {}, options.insecure};
 }
 
-void bind(zmq::socket_t& socket, const std::string& endpoint) {
-  const bool is_path = endpoint.starts_with(kIpc);
+[[noreturn]] void refuse_endpoint(const std::string& endpoint, int error, const std::string& why) {
+  if (error == EADDRINUSE) refuse_second(endpoint);
+  throw ConfigError("can't bind " + endpoint + ": " + why +
+                    (endpoint.starts_with(kIpc)
+                         ? "; the path of a socket has at most 107 bytes"
+                         : "; it must be an address of this machine, such as 127.0.0.1 or 0.0.0.0"));
+}
+
+void bind_endpoint(zmq::socket_t& socket, const std::string& endpoint) {
   require_interfaces(endpoint);
   try {
     // Only then: an IPv4 address would come back in IPv6's form.
     socket.set(zmq::sockopt::ipv6, endpoint.find('[') != std::string::npos);
     socket.bind(endpoint);
   } catch (const zmq::error_t& error) {
-    if (error.num() == EADDRINUSE) refuse_second(endpoint);
-    throw ConfigError("can't bind " + endpoint + ": " + error.what() +
-                      (is_path ? "; the path of a socket has at most 107 bytes"
-                               : "; it must be an address of this machine, such as 127.0.0.1 or 0.0.0.0"));
+    refuse_endpoint(endpoint, error.num(), error.what());
   }
+}
+
+/// Only ZeroMQ knows what it takes for a host: an address, an interface, a star.
+std::string with_numeric_host(const std::string& endpoint) {
+  if (endpoint.starts_with(kIpc)) return endpoint;
+  zmq::context_t context;
+  zmq::socket_t socket{context, zmq::socket_type::pub};
+  const std::size_t colon = endpoint.rfind(':');
+  bind_endpoint(socket, endpoint.substr(0, colon) + ":*");
+  const std::string bound = last_endpoint(socket);
+  return endpoint.find('%') != std::string::npos ? endpoint  // ZeroMQ would leave out the zone of an IPv6 address.
+                                                 : bound.substr(0, bound.rfind(':')) + endpoint.substr(colon);
 }
 
 }  // namespace
@@ -73,6 +88,9 @@ Premises::Premises(const std::string& scheme, const ZmqListenOptions& options)
     : curve(curve_of(options)),
       socket_mode(options.socket_mode),
       refusals(scheme + " " + options.endpoint, options.log) {
+  // Otherwise a frame of 40 bytes can hold on to a buffer of 18 KiB. The option has a name only in libzmq's drafts.
+  constexpr int kZeroCopyReceive = 10;
+  zmq_ctx_set(context.handle(), kZeroCopyReceive, 0);
   if (options.clients_file.empty()) return;
   doorkeeper.emplace(context, options.clients_file, refusals);
   try {
@@ -82,36 +100,46 @@ Premises::Premises(const std::string& scheme, const ZmqListenOptions& options)
   }
 }
 
-Listener::Listener(Premises& premises, zmq::socket_type type, const std::string& endpoint, const SocketLimits& limits)
+Listener::Listener(Premises& premises, zmq::socket_type type, const std::string& endpoint, const SocketLimits& limits,
+                   std::size_t most_waiting_bytes)
     : socket_(premises.context, type) {
   require_safe(endpoint, premises.curve);
   set_common_options(socket_, limits);
-  socket_.set(zmq::sockopt::backlog, 4096);  // who finds the queue full tries again only after a second
   if (type == zmq::socket_type::xpub)
     socket_.set(zmq::sockopt::xpub_verbose, true);
   else
     socket_.set(zmq::sockopt::router_mandatory, true);
   set_curve_server(socket_, premises.curve);
   connections_.emplace(premises.context, socket_, premises.refusals);
+  if (!endpoint.starts_with(kIpc) && !endpoint.starts_with("tcp://")) {
+    bind_endpoint(socket_, endpoint);
+    endpoint_ = last_endpoint(socket_);
+    return;
+  }
   if (endpoint.starts_with(kIpc)) premises.locks.take(endpoint.substr(kIpc.size()));
-  bind(socket_, endpoint);
-  if (endpoint.starts_with(kIpc) && premises.socket_mode &&
-      ::chmod(endpoint.c_str() + kIpc.size(), *premises.socket_mode) != 0)
-    throw ConfigError("can't set the mode of " + endpoint + ": " + std::generic_category().message(errno));
-  endpoint_ = last_endpoint(socket_);
+  const std::string numeric = with_numeric_host(endpoint);
+  try {
+    Entrance entrance{listen_at(numeric, premises.socket_mode), most_waiting_bytes, premises.curve.is_on(),
+                      [&refusals = premises.refusals](const char* what) { refusals.count(what); }};
+    endpoint_ = with_bound_port(numeric, entrance.listening.get());
+    gate_ = &premises.gates.emplace_back(socket_, std::move(entrance));
+  } catch (const std::system_error& error) {
+    refuse_endpoint(endpoint, error.code().value(), error.what());
+  }
+}
+
+bool Listener::receive(Frames& frames) {
+  return gate_ != nullptr ? gate_->receive(socket_, frames) : transports::receive(socket_, frames);
+}
+
+void Listener::add_items(std::vector<zmq::pollitem_t>& items) {
+  items.push_back({connections_->socket().handle(), 0, ZMQ_POLLIN, 0});
+  if (gate_ != nullptr) items.push_back(gate_->item());
 }
 
 std::string tried_endpoint(const std::string& endpoint, const ZmqListenOptions& options) {
   require_safe(endpoint, curve_of(options));
-  if (endpoint.starts_with(kIpc)) return endpoint;
-  // Only ZeroMQ knows what it takes for a host: an address, an interface, a star.
-  zmq::context_t context;
-  zmq::socket_t socket{context, zmq::socket_type::pub};
-  const std::size_t colon = endpoint.rfind(':');
-  const std::string any_port = endpoint.substr(0, colon) + ":*";
-  bind(socket, any_port);
-  const std::string bound = last_endpoint(socket);
-  return bound.substr(0, bound.rfind(':')) + endpoint.substr(colon);
+  return with_numeric_host(endpoint);
 }
 
 }  // namespace waybill::transports

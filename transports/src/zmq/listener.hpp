@@ -2,12 +2,14 @@
 // What listens: sockets that are bound, who may connect, and what they share.
 
 #include <functional>
+#include <list>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "waybill/transports/zmq.hpp"
 #include "zmq/doorkeeper.hpp"
+#include "zmq/gate.hpp"
 
 namespace waybill::transports {
 
@@ -27,8 +29,8 @@ class PathLocks {
 };
 
 /// What the sockets of one transport have in common; it outlives them. The order of its members matters: a path is
-/// given up when the context has ended, and its sockets with it; and the doorkeeper is there before any socket is
-/// bound, and longer, since whoever comes while there is none is let in.
+/// given up, and a gate closed, when the context has ended, and its sockets with it; and the doorkeeper is there before
+/// any socket is bound, and longer, since whoever comes while there is none is let in.
 struct Premises {
   /// `scheme` begins each line of the log. Throws ConfigError.
   Premises(const std::string& scheme, const ZmqListenOptions& options);
@@ -37,6 +39,7 @@ struct Premises {
   std::optional<unsigned> socket_mode;
   Refusals refusals;
   PathLocks locks;
+  std::list<Gate> gates;
   zmq::context_t context;
   std::optional<Doorkeeper> doorkeeper;  ///< with clients_file=: one thread polls and answers
 };
@@ -45,9 +48,14 @@ struct Premises {
 /// Thread-confined, but for endpoint().
 class Listener {
  public:
-  /// Throws ConfigError, with what to do.
-  Listener(Premises& premises, zmq::socket_type type, const std::string& endpoint, const SocketLimits& limits);
+  /// `most_waiting_bytes` is as for Entrance. Throws ConfigError, with what to do.
+  Listener(Premises& premises, zmq::socket_type type, const std::string& endpoint, const SocketLimits& limits,
+           std::size_t most_waiting_bytes);
   [[nodiscard]] zmq::socket_t& socket() { return socket_; }
+  /// Use this in place of the free function.
+  [[nodiscard]] bool receive(Frames& frames);
+  /// Adds what its thread must wait for beside the socket, and then answer with connections() and receive().
+  void add_items(std::vector<zmq::pollitem_t>& items);
   [[nodiscard]] ConnectionWatch& connections() { return *connections_; }
   /// With the port it got.
   [[nodiscard]] const std::string& endpoint() const { return endpoint_; }
@@ -55,6 +63,7 @@ class Listener {
  private:
   zmq::socket_t socket_;
   std::optional<ConnectionWatch> connections_;
+  Gate* gate_{nullptr};  ///< An endpoint within the process has none.
   std::string endpoint_;
 };
 

@@ -27,6 +27,9 @@ int zmq_bind(void* s, const char* addr) { return in_libzmq<zmq_bind>(__func__, s
 int zmq_close(void* s) { return in_libzmq<zmq_close>(__func__, s); }
 int zmq_connect(void* s, const char* addr) { return in_libzmq<zmq_connect>(__func__, s, addr); }
 void* zmq_ctx_new() { return in_libzmq<zmq_ctx_new>(__func__); }
+int zmq_ctx_set(void* context, int option, int optval) {
+  return in_libzmq<zmq_ctx_set>(__func__, context, option, optval);
+}
 int zmq_ctx_term(void* context) { return in_libzmq<zmq_ctx_term>(__func__, context); }
 int zmq_curve_keypair(char* z85_public_key, char* z85_secret_key) {
   return in_libzmq<zmq_curve_keypair>(__func__, z85_public_key, z85_secret_key);

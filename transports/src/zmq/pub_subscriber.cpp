@@ -13,9 +13,10 @@
 namespace waybill::transports {
 namespace {
 
-constexpr std::int64_t kWidestWindow = 2000;        ///< events on their way here during a replay,
-constexpr std::int64_t kNarrowestWindow = 16;       ///< … fewer when they are large:
-constexpr std::int64_t kWindowBytes = 16 << 20;     ///< … together
+constexpr std::int64_t kWidestWindow = 2000;     ///< events on their way here during a replay,
+constexpr std::int64_t kNarrowestWindow = 16;    ///< … fewer when they are large:
+constexpr std::int64_t kWindowBytes = 16 << 20;  ///< … together
+constexpr std::size_t kFramesOfEvent = 3;
 constexpr std::size_t kMostHeld = 20'000;           ///< live events held back while catching up …
 constexpr std::size_t kMostHeldBytes = 64U << 20U;  ///< … and their bytes; beyond, they are replayed later
 constexpr std::chrono::seconds kFirstAnswer{5};     ///< so long a request may be without an answer …
@@ -36,27 +37,28 @@ PubSubscriber::PubSubscriber(SubscriberUrl url, SubscriberOptions options, Subsc
       answer_patience_(kFirstAnswer) {
   if (!bookmark_ && options_.from_start) bookmark_ = Bookmark{};
   // With a limit on what goes out it drops what does not fit of its own subscriptions.
-  set_receiver_options(live_, url_, {.outgoing = 0, .incoming = url_.high_water});
-  set_receiver_options(replay_, url_, {.outgoing = kMostWaiting, .incoming = 0});  // no more comes than it asked for
+  set_receiver_options(live_, url_, {.outgoing = 0});
+  set_receiver_options(replay_, url_, {.outgoing = kMostWaiting});  // no more comes than it asked for
   replay_.set(zmq::sockopt::linger, 0);
   for (const std::string& topic : options_.topics) live_.set(zmq::sockopt::subscribe, topic);
   if (options_.topics.empty()) live_.set(zmq::sockopt::subscribe, "");
   // Behind the topics: the heartbeat that it brings says that they are in force.
   live_.set(zmq::sockopt::subscribe, kHeartbeatTopic);
-  live_.connect(url_.endpoint);
+  gate_.emplace(live_, url_.endpoint, kFramesOfEvent * static_cast<std::size_t>(url_.high_water));
   heard_ = SteadyClock::now();
 }
 
 std::size_t PubSubscriber::poll(Duration longest) {
   const std::uint64_t before = stats_.received;
-  std::vector<zmq::pollitem_t> items{{live_.handle(), 0, ZMQ_POLLIN, 0}, {replay_.handle(), 0, ZMQ_POLLIN, 0}};
+  std::vector<zmq::pollitem_t> items{
+      {live_.handle(), 0, ZMQ_POLLIN, 0}, {replay_.handle(), 0, ZMQ_POLLIN, 0}, gate_->item()};
   wait_for(items, std::min(longest, time_to_work()));
   readiness_.arm({}, Duration{0});  // It stays so if a callback throws.
   read_live();
   read_replay();
   ask_when_due();
   if (std::exchange(moved_, false) && callbacks_.progress) callbacks_.progress(*bookmark_);
-  readiness_.arm({&live_, &replay_}, time_to_work());
+  readiness_.arm({&live_, &replay_}, time_to_work(), gate_->item().fd);
   return static_cast<std::size_t>(stats_.received - before);
 }
 
@@ -76,7 +78,7 @@ void PubSubscriber::warn(const std::string& line) const {
 void PubSubscriber::read_live() {
   Frames frames;
   ReceivedEvent event;
-  for (int count = 0; count < kReadAtOnce && !stopped() && receive(live_, frames); ++count) {
+  for (int count = 0; count < kReadAtOnce && !stopped() && gate_->receive(live_, frames); ++count) {
     heard_ = SteadyClock::now();
     on_message(frames, event);
   }
@@ -94,7 +96,7 @@ void PubSubscriber::on_message(Frames& frames, ReceivedEvent& event) {
       ++stats_.malformed;
     return;
   }
-  const auto place = frames.size() == 3 ? parse_place(text_of(frames[1])) : std::nullopt;
+  const auto place = frames.size() == kFramesOfEvent ? parse_place(text_of(frames[1])) : std::nullopt;
   if (!place || place->sequence <= 0) {
     ++stats_.malformed;
     return;

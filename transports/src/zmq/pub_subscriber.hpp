@@ -7,6 +7,7 @@
 
 #include "waybill/memory_budget.hpp"
 #include "waybill/transports/subscriber.hpp"
+#include "zmq/gate.hpp"
 #include "zmq/live_stream.hpp"
 #include "zmq/readiness.hpp"
 #include "zmq/seen.hpp"
@@ -64,6 +65,7 @@ class PubSubscriber final : public Subscriber {
   SubscriberOptions options_;
   SubscriberCallbacks callbacks_;
   SubscriberStats stats_;
+  std::optional<Gate> gate_;  ///< of the live socket
   zmq::context_t context_;
   zmq::socket_t live_;
   zmq::socket_t replay_;

@@ -21,10 +21,11 @@ constexpr std::chrono::milliseconds kShortestBeat{10};     ///< between heartbea
 constexpr std::chrono::seconds kTimeToCatchUp{1};
 constexpr std::chrono::milliseconds kRoomLook{1};
 
+/// ZeroMQ takes in all subscriptions that wait before any of them can be counted, so few may wait.
+constexpr std::size_t kMostWaitingSubscriptionBytes = 64U << 10U;
+
 }  // namespace
 
-// ZeroMQ takes in subscriptions for as long as there are some, so a flood would keep it, and the relay, busy for ever:
-// with one at a time there is an end to it, and a count.
 Publisher::Publisher(Premises& premises, const ZmqPubOptions& options, Head head, std::string replay,
                      std::optional<Position> start)
     : premises_(premises),
@@ -33,7 +34,8 @@ Publisher::Publisher(Premises& premises, const ZmqPubOptions& options, Head head
       heartbeat_(options.heartbeat),
       unsent_(queue_budget(options.high_water_bytes), options.high_water),
       listener_(premises, zmq::socket_type::xpub, options.endpoint,
-                {.outgoing = options.high_water, .incoming = 1, .largest_frame = kLargestSubscriptionFrame}),
+                {.outgoing = options.high_water, .largest_frame = kLargestSubscriptionFrame},
+                kMostWaitingSubscriptionBytes),
       head_(std::move(head)) {
   thread_ = std::thread([this] { run(); });
 }
@@ -95,9 +97,8 @@ void Publisher::note_topic(const Outgoing& one) {
 
 void Publisher::run() {
   // Its descriptor, not the socket itself: another thread may be using that.
-  std::vector<zmq::pollitem_t> items{bell_.item(),
-                                     {nullptr, listener_.socket().get(zmq::sockopt::fd), ZMQ_POLLIN, 0},
-                                     {listener_.connections().socket().handle(), 0, ZMQ_POLLIN, 0}};
+  std::vector<zmq::pollitem_t> items{bell_.item(), {nullptr, listener_.socket().get(zmq::sockopt::fd), ZMQ_POLLIN, 0}};
+  listener_.add_items(items);
   if (premises_.doorkeeper) items.push_back({premises_.doorkeeper->socket().handle(), 0, ZMQ_POLLIN, 0});
   bool more = false;
   while (!stop_) {
@@ -155,10 +156,13 @@ void Publisher::cut_off(int connection) {
 bool Publisher::read_subscriptions() {
   Frames frames;
   int count = 0;
-  for (; count < kSubscriptionsAtOnce && receive(listener_.socket(), frames); ++count) {
+  for (; count < kSubscriptionsAtOnce && listener_.receive(frames); ++count) {
     const std::string_view text = text_of(frames.front());
     const int connection = zmq_msg_get(frames.front().handle(), ZMQ_SRCFD);
-    if (is_flood(connection, text.size()))
+    // ZeroMQ takes any frame for a subscription that looks like one, also those behind the last that is kept here.
+    bool floods = frames.size() == kMostFrames;
+    for (const zmq::message_t& frame : frames) floods = is_flood(connection, frame.size()) || floods;
+    if (floods)
       cut_off(connection);
     else if (text.empty() || (text.front() != '\x00' && text.front() != '\x01'))
       premises_.refusals.count("a subscriber sent what is no subscription");

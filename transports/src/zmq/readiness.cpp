@@ -34,8 +34,9 @@ int Readiness::descriptor() {
   return epoll_;
 }
 
-void Readiness::arm(std::initializer_list<zmq::socket_t*> sockets, Duration longest) noexcept {
+void Readiness::arm(std::initializer_list<zmq::socket_t*> sockets, Duration longest, int other) noexcept {
   if (epoll_ < 0) return;
+  if (other >= 0) add_to_set(epoll_, other);
   try {
     for (zmq::socket_t* socket : sockets) {
       add_to_set(epoll_, socket->get(zmq::sockopt::fd));

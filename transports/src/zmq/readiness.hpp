@@ -18,9 +18,9 @@ class Readiness {
 
   /// It is readable at first, so that the loop begins with a poll. Throws std::system_error.
   [[nodiscard]] int descriptor();
-  /// Call it after the last use of the sockets. The descriptor is then readable when one of them has a message, or
-  /// after `longest`.
-  void arm(std::initializer_list<zmq::socket_t*> sockets, Duration longest) noexcept;
+  /// Call it after the last use of the sockets. The descriptor is then readable when one of them has a message, when
+  /// the descriptor `other` is, or after `longest`.
+  void arm(std::initializer_list<zmq::socket_t*> sockets, Duration longest, int other = -1) noexcept;
 
  private:
   int epoll_{-1};

@@ -20,7 +20,7 @@ constexpr std::size_t kPage = 500;  ///< events looked at before the next client
 constexpr std::size_t kPageBytes = 4U << 20U;
 constexpr std::size_t kMostSessions = 1000;
 constexpr int kRequestsAtOnce = 100;
-constexpr int kMostRequestsWaiting = 10;   ///< messages of one client that wait in ZeroMQ
+constexpr std::size_t kMostWaitingRequestBytes = 2U << 20U;
 constexpr std::chrono::seconds kIdle{60};  ///< a client that grants no credit for so long has gone
 constexpr std::chrono::milliseconds kRest{10};
 
@@ -43,15 +43,14 @@ ReplayServer::ReplayServer(Premises& premises, const ZmqPubOptions& options, con
     : publication_(publication),
       refusals_(premises.refusals),
       routes_(options.routes),
-      most_unsent_(std::min(kMostUnsentBytes, queue_budget(options.high_water_bytes))),
+      unsent_(std::min(kMostUnsentBytes, queue_budget(options.high_water_bytes)), static_cast<int>(kMostCredit)),
       open_store_(options.open_store),
       epochs_(options.open_store, options.endpoint, options.log) {
   require_replayable(options);
   epochs_.begin(publication.head().epoch, std::nullopt);
   listener_.emplace(premises, zmq::socket_type::router, options.replay,
-                    SocketLimits{.outgoing = static_cast<int>(kMostCredit) + 100,
-                                 .incoming = kMostRequestsWaiting,
-                                 .largest_frame = kLargestReplayFrame});
+                    SocketLimits{.outgoing = static_cast<int>(kMostCredit) + 100, .largest_frame = kLargestReplayFrame},
+                    kMostWaitingRequestBytes);
   thread_ = std::thread([this] { run(); });
 }
 
@@ -82,9 +81,8 @@ std::optional<Position> next_position(const ZmqPubOptions& options) try {
 }
 
 void ReplayServer::run() {
-  std::vector<zmq::pollitem_t> items{bell_.item(),
-                                     {listener_->socket().handle(), 0, ZMQ_POLLIN, 0},
-                                     {listener_->connections().socket().handle(), 0, ZMQ_POLLIN, 0}};
+  std::vector<zmq::pollitem_t> items{bell_.item(), {listener_->socket().handle(), 0, ZMQ_POLLIN, 0}};
+  listener_->add_items(items);
   bool again = false;
   while (!stop_) {
     const Duration rest = sessions_.empty() ? kUntilWoken : Duration{kRest};
@@ -101,7 +99,7 @@ void ReplayServer::open_store() {
 
 void ReplayServer::read_requests() {
   Frames frames;
-  for (int count = 0; count < kRequestsAtOnce && receive(listener_->socket(), frames); ++count) {
+  for (int count = 0; count < kRequestsAtOnce && listener_->receive(frames); ++count) {
     const std::string peer(text_of(frames.front()));
     if (frames.size() == 2) {
       take(peer, text_of(frames[1]));
@@ -138,7 +136,7 @@ void ReplayServer::begin(const std::string& peer, ReplayRequest request) {
     return;
   }
   const Head head = publication_.head();
-  Session session{.unsent = UnsentBytes(most_unsent_, static_cast<int>(kMostCredit))};
+  Session session{.unsent = unsent_.of(peer)};
   session.request = std::move(request.request);
   session.epoch = head.epoch;
   session.credit = std::min(request.credit, kMostCredit);

@@ -66,7 +66,7 @@ class ReplayServer {
   const Publication& publication_;
   Refusals& refusals_;
   RouteFilter routes_;
-  std::size_t most_unsent_;
+  UnsentByPeer unsent_;
   std::function<std::unique_ptr<IEventRepository>()> open_store_;
   std::unique_ptr<IEventRepository> store_;
   EpochLog epochs_;

@@ -27,7 +27,7 @@ void unload(void*, void* hint) {
 
 void set_common_options(zmq::socket_t& socket, const SocketLimits& limits) {
   socket.set(zmq::sockopt::sndhwm, limits.outgoing);
-  socket.set(zmq::sockopt::rcvhwm, limits.incoming);
+  socket.set(zmq::sockopt::rcvhwm, 0);
   socket.set(zmq::sockopt::maxmsgsize, limits.largest_frame);
   socket.set(zmq::sockopt::linger, 1 * kMilliseconds);
   socket.set(zmq::sockopt::handshake_ivl, 5 * kMilliseconds);
@@ -75,6 +75,11 @@ zmq::message_t UnsentBytes::frame(std::string_view text) const {
   cargo.release();  // it is the frame's now
   *bytes_ += text.size();
   return counted;
+}
+
+UnsentBytes UnsentByPeer::of(const std::string& peer) {
+  if (!counts_.contains(peer)) std::erase_if(counts_, [](const auto& one) { return one.second.is_unused(); });
+  return counts_.try_emplace(peer, most_bytes_, most_messages_).first->second;
 }
 
 void wait_for(std::vector<zmq::pollitem_t>& items, Duration longest) {

@@ -4,6 +4,7 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -18,15 +19,14 @@ using Frames = std::vector<zmq::message_t>;
 
 struct SocketLimits {
   int outgoing{1000};                  ///< messages waiting for each peer; 0: no limit
-  int incoming{1000};                  ///< … and from each
   std::int64_t largest_frame{65'536};  ///< bytes of a frame that is taken; the peer of a larger one is cut off
 };
 
-/// Sets high-water marks, TCP's keep-alive (a silent peer is given up after 11 s), a bounded handshake and a bounded
-/// wait at closing. Call it before bind or connect.
+/// Sets the limits, TCP's keep-alive (a silent peer is given up after 11 s), a bounded handshake and a bounded wait at
+/// closing. Call it before bind or connect.
 ///
-/// No socket may use ZMQ_HEARTBEAT_IVL. When a connection ends while its incoming queue is full, libzmq aborts the
-/// process at the next PING that it sends or answers (its issues 3937 and 4364). That endangers the peer, too.
+/// What comes in has no limit, and no socket may set ZMQ_RCVHWM: gate.hpp says why, and has the limit instead. Nor may
+/// one use ZMQ_HEARTBEAT_IVL, which would abort a peer that has such a limit.
 void set_common_options(zmq::socket_t& socket, const SocketLimits& limits);
 
 /// The frames of one message without waiting, at most `kMostFrames` of them; false: none is there.
@@ -52,11 +52,25 @@ class UnsentBytes {
   UnsentBytes(std::size_t most_bytes, int most_messages);
   [[nodiscard]] zmq::message_t frame(std::string_view text) const;
   [[nodiscard]] bool is_full() const { return *bytes_ >= most_; }
+  /// True when no copy and no frame shares the count.
+  [[nodiscard]] bool is_unused() const { return bytes_.use_count() == 1; }
 
  private:
   std::size_t most_;
   std::size_t smallest_counted_;                     ///< smaller frames are bounded well enough by their number
   std::shared_ptr<std::atomic<std::size_t>> bytes_;  ///< shared with the frames, which outlive whoever made them
+};
+
+/// One count for each peer of a ROUTER. It lasts while frames wait, so a peer can't get a new one by asking again.
+class UnsentByPeer {
+ public:
+  UnsentByPeer(std::size_t most_bytes, int most_messages) : most_bytes_(most_bytes), most_messages_(most_messages) {}
+  [[nodiscard]] UnsentBytes of(const std::string& peer);
+
+ private:
+  std::size_t most_bytes_;
+  int most_messages_;
+  std::map<std::string, UnsentBytes> counts_;
 };
 
 /// Where the socket was bound or connected last, with the port it got.

@@ -1,0 +1,122 @@
+#pragma once
+// A gate bounds what waits in a ZeroMQ socket, by passing its peers' bytes on only while there is room for them.
+//
+// libzmq's own limit, ZMQ_RCVHWM, can't be used. If a connection ends while that limit holds its input back, the next
+// heartbeat (PING) in the input aborts the process (libzmq's issue 4364). Nor does that limit count the frames of a
+// message that never ends. So the socket has no limit and only a private endpoint, and its peers connect to the gate.
+
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include "zmq/frame_meter.hpp"
+#include "zmq/stream_socket.hpp"
+#include "zmq/zmq_api.hpp"
+
+namespace waybill::transports {
+
+/// For a gate that peers connect to.
+struct Entrance {
+  OwnedDescriptor listening;
+  std::size_t most_waiting_bytes{0};  ///< of all peers together; each frame counts 128 more than its size
+  bool encrypted{false};
+  std::function<void(const char*)> refused;  ///< It gets a constant text, in the gate's thread.
+};
+
+/// It has a thread of its own. Its methods are for the thread that uses the socket. It must outlive the socket's
+/// context, so that what is sent last still leaves.
+class Gate {
+ public:
+  /// Binds the socket. Throws std::system_error and zmq::error_t.
+  Gate(zmq::socket_t& socket, Entrance entrance);
+  /// Connects the socket to the endpoint, and again whenever the connection ends. Throws as the other.
+  Gate(zmq::socket_t& socket, std::string endpoint, std::size_t most_waiting_frames);
+  /// Waits a second at most for peers to take what was sent.
+  ~Gate();
+  Gate(const Gate&) = delete;
+  Gate& operator=(const Gate&) = delete;
+  Gate(Gate&&) = delete;
+  Gate& operator=(Gate&&) = delete;
+
+  /// As the free function, which must not be used on the socket: this makes room for more.
+  [[nodiscard]] bool receive(zmq::socket_t& socket, Frames& frames);
+  /// Wait for this beside the socket. It is readable while the gate is shut, and then receive() must be called.
+  [[nodiscard]] zmq::pollitem_t item() const { return owner_bell_.item(); }
+
+ private:
+  using SteadyClock = std::chrono::steady_clock;
+  struct Link;
+
+  /// One of a link's two connections.
+  struct End {
+    Link* link{nullptr};
+    OwnedDescriptor connection;
+    std::string unsent{};      ///< Nothing more is read from the other end until this has gone.
+    bool broken{false};        ///< Nothing can be sent, but there may be something left to read.
+    std::uint32_t awaited{0};  ///< epoll's events
+  };
+
+  /// Joins a peer to the socket.
+  struct Link {
+    End peer;
+    End socket;
+    std::string name{};
+    FrameMeter meter{};
+    std::atomic<std::int64_t> unfinished{0};  ///< The load that has come since a message of this peer was received.
+    SteadyClock::time_point heartbeats_until{};
+    bool greeted{false};  ///< libzmq has accepted the connection.
+    bool held{false};     ///< The peer has sent something, and waits for the gate to open.
+    bool ended{false};
+  };
+
+  void start();
+  void run();
+  void admit();
+  [[nodiscard]] OwnedDescriptor dial(int for_connection);
+  void on_event(End& end, std::uint32_t events);
+  void pass_on(End& from, End& to);
+  static void send_to(End& end, std::string_view bytes);
+  void count(Link& link, std::string_view bytes);
+  [[nodiscard]] bool is_heartbeat(Link& link, std::uint64_t size, bool is_command) const;
+  [[nodiscard]] std::int64_t load_of(std::uint64_t frame_size) const;
+  [[nodiscard]] std::int64_t settle(const Frames& frames);
+  void add_load(std::int64_t load);
+  void watch(Link& link);
+  void watch(int descriptor, void* tag, std::uint32_t& awaited, std::uint32_t events);
+  void finish(Link& link);
+  /// Lets held links go on if the gate is open, and closes those that have ended.
+  void tidy();
+
+  Entrance entrance_;
+  std::string onward_;  ///< Where a connection that was accepted leads.
+  const bool dials_;    ///< The socket connects to the gate, and the gate to its peer.
+  const std::int64_t most_waiting_;
+  std::atomic<std::int64_t> waiting_{0};
+  std::atomic<bool> shut_{false};
+  std::atomic<bool> stop_{false};
+  Bell bell_;
+  Bell owner_bell_;
+  std::mutex mutex_;  ///< Guards changes of `shut_` with `owner_bell_`, and of `links_`.
+  std::map<std::string, std::unique_ptr<Link>> links_;
+
+  // Only the gate's thread uses these.
+  OwnedDescriptor epoll_;
+  std::uint32_t awaited_connections_{0};
+  SteadyClock::time_point rest_until_{};  ///< No connection is accepted before.
+  std::chrono::milliseconds dial_pause_{0};
+  int ungreeted_{0};
+  std::deque<Link*> held_;
+  std::vector<Link*> ended_;
+  std::vector<char> buffer_;
+  std::thread thread_;
+};
+
+}  // namespace waybill::transports
