@@ -76,6 +76,17 @@ TEST_CASE("http: what a status says of an event that goes alone") {
   CHECK(meet(http_reply(404), "wait_on=404").kind == Kind::unavailable);
 }
 
+TEST_CASE("http: only a whole answer with a status from 200 to 299 delivers") {
+  CHECK(meet(http_reply(299)).kind == Kind::delivered);
+  CHECK(meet(http_reply(300)).kind != Kind::delivered);
+  CHECK(meet(http_reply(600)).kind != Kind::delivered);
+  for (const char* begun : {"HTTP/1.1 100 Continue\r\n\r\n", "HTTP/1.1 199 Soon\r\n\r\n", "OK\r\n",
+                            "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhalf"}) {
+    INFO(begun);
+    CHECK(meet({begun, HttpReply::Then::close}).kind != Kind::delivered);
+  }
+}
+
 TEST_CASE("http: a redirect is not followed, and the reason says where it leads") {
   HttpServer elsewhere([](const HttpRequest&) { return http_reply(200); });
   const Outcome moved = meet(http_reply(307, {}, "Location: " + elsewhere.url() + "\r\n"));

@@ -226,6 +226,20 @@ TEST_CASE("a line torn by a full disk is completed before anything else is writt
   CHECK(numbers == std::vector<std::string>{"E0", "E1", "E2", "other", "E2", "E3"});
 }
 
+TEST_CASE("an event is delivered only with the last byte of its line") {
+  const TempDir dir;
+  const int fd = ::open((dir.path() / "out.ndjson").c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+  const auto events = sample_events(2);
+  const std::size_t line_feeds = GENERATE(0U, 1U);
+  std::vector<Outcome> outcomes;
+  {
+    const FileSizeLimit full_disk{static_cast<rlim_t>(to_json(events[0]).size() + line_feeds)};
+    outcomes = make_line_transport(std::make_shared<LineSink>(fd), LineFormat::event)->deliver(events, kBudget);
+  }
+  ::close(fd);
+  CHECK(count_kind(outcomes, Kind::delivered) == line_feeds);
+}
+
 TEST_CASE("a reader that stands still costs the budget, and the output stays whole afterwards") {
   Pipe pipe{Pipe::Size::smallest};
   const auto transport = line_transport(pipe.writer());
