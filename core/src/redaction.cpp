@@ -43,6 +43,8 @@ Views pieces_between(std::string_view text, std::string_view marks) {
   return pieces;
 }
 
+bool looks_random(std::string_view escaped);
+
 /// Cuts any text where a URL would be cut. All members are views into it.
 struct UrlPieces {
   explicit UrlPieces(std::string_view whole)
@@ -75,11 +77,22 @@ struct UrlPieces {
     if (!has_authority) return scheme != "sqlite" && scheme != "memory" && scheme != "exec";
     if (has_bad_port() || has_part(scheme, "@")) return true;
     if (!has_part(rest, "@")) return false;
-    if (!is_web()) return login.empty() ? !path.starts_with('/') || has_port : has_part(login, ":");
+    if (!is_web()) return may_hide_login_in_path();
     // Web addresses often hold one: /@me, /users/a@b.
     const bool is_surely_host = has_part(host, ".") || host == "localhost" || host.starts_with('[');
     const bool follows_closely = has_part(up_to(rest.substr(1), "/="), "@") && !rest.starts_with("/@");
     return (has_port || has_part(login, ":")) && !is_surely_host && follows_closely;
+  }
+
+  /// For a URL that is no web address, and has an @ behind its host.
+  [[nodiscard]] bool may_hide_login_in_path() const {
+    // A list of whole URLs, as in `nats://TOKEN@a:1,nats://TOKEN@b:1`, seems to end its hosts at the second //.
+    if (!login.empty()) return has_part(login, ":") || (path.starts_with("//") && has_part(path, "@"));
+    // A key in base64 may have a slash, as in `redis://ab3/Xy9=@host`.
+    const std::string_view front = up_to(text.substr(scheme.size() + 3), "@?");
+    const bool may_be_key =
+        takes_bare_secret(scheme) && has_part(path, "@") && !has_part(front, ".") && looks_random(front);
+    return !path.starts_with('/') || has_port || may_be_key;
   }
 
   std::string_view text;
@@ -126,10 +139,25 @@ void add_possible_password(const UrlPieces& url, Views& secrets) {
   if (start < at) secrets.push_back(url.text.substr(start, at - start));
 }
 
+/// True when the URL has nothing but the user to log in with, so that this may be a token. A database's password may
+/// also come from the environment.
+bool has_only_user(const UrlPieces& url) {
+  const auto is_other_login = [](std::string_view option) {
+    return is_among(up_to(option, "="), "password_file|password_command|creds_file");
+  };
+  const Views options = pieces_between(url.query, "&");
+  const std::string_view user = up_to(url.login, ":");
+  return !user.empty() && behind_mark(url.login, user).empty() && !is_database_scheme(url.scheme) &&
+         std::none_of(options.begin(), options.end(), is_other_login);
+}
+
 void add_login(const UrlPieces& url, Views& secrets) {
   const std::string_view user = up_to(url.login, ":");
   const std::string_view password = behind_mark(url.login, user);
-  if (url.is_web() && !user.empty() && (password.empty() || looks_random(user)))
+  const bool is_bare = takes_bare_secret(url.scheme) && user.size() == url.login.size();
+  const bool is_token = url.is_web() ? !user.empty() && (password.empty() || looks_random(user))
+                                     : has_only_user(url) && (is_bare || looks_random(user));
+  if (is_token)
     secrets.push_back(url.login);
   else if (user.size() < url.login.size())
     secrets.push_back(password);
@@ -226,6 +254,8 @@ std::string without_unknown_values(std::string_view text, std::span<const Option
   };
   Views secrets = secrets_of_url(text);
   add_unknown_options(behind_mark(text, up_to(text, "?")), is_known, secrets);
+  // Without options, the scheme may be unknown too, as `tls://TOKEN@host` is.
+  if (const UrlPieces url{text}; known.empty() && has_only_user(url)) secrets.push_back(url.login);
   return with_stars(text, std::move(secrets));
 }
 

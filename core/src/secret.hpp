@@ -35,6 +35,11 @@ inline constexpr std::string_view kHeaderOption = "header";
          });
 }
 
+/// True where clients take a login without a colon for a token or a password, and not for a user's name.
+[[nodiscard]] inline bool takes_bare_secret(std::string_view scheme) {
+  return scheme == "nats" || scheme == "redis" || scheme == "rediss";
+}
+
 [[nodiscard]] inline bool takes_host_list(std::string_view scheme) {
   constexpr std::array<std::string_view, 13> kClustered{"amqp",  "amqps",  "kafka",   "mariadb",  "mqtt",
                                                         "mqtts", "mysql",  "nats",    "postgres", "postgresql",

@@ -49,7 +49,7 @@ class Parser {
     if (left_.substr(0, 2) == "//") {
       left_.remove_prefix(2);
       url_.has_authority = true;
-      read_authority(take_until(left_, "/?"));
+      read_authority(take_authority());
     }
     read_path(take_until(left_, "?"));
     if (!left_.empty()) read_query(left_.substr(1));
@@ -106,6 +106,24 @@ class Parser {
       fail("bad scheme; it starts with a lower-case letter, then lower-case letters, digits, + . -");
     url_.scheme = scheme;
     left_.remove_prefix(colon + 1);
+  }
+
+  /// Clients of NATS write a cluster as a list of whole URLs. This returns such a list in the form `LOGIN@HOST,HOST`.
+  [[nodiscard]] std::string take_authority() {
+    std::string authority{take_until(left_, "/?")};
+    const std::string login = authority.substr(0, authority.find('@') + 1);
+    const std::string scheme = url_.scheme + ":";
+    while (takes_host_list(url_.scheme) && authority.ends_with("," + scheme) && left_.starts_with("//")) {
+      left_.remove_prefix(2);
+      std::string_view next = take_until(left_, "/?");
+      if (const std::size_t at = next.find('@'); at != std::string_view::npos) {
+        if (next.substr(0, at + 1) != login) fail("the hosts of a list share one login; write it before the first");
+        next.remove_prefix(at + 1);
+      }
+      authority.resize(authority.size() - scheme.size());
+      authority += next;
+    }
+    return authority;
   }
 
   void read_authority(std::string_view authority) {

@@ -73,7 +73,9 @@ TEST_CASE("a URL without a secret is shown as it is") {
         "sqlite:/var/lib/relay@shop/a.db", "exec:mail ops@a.example", "zmq+pub+ipc:///run/a@b", "zmq+pub://*:5556",
         "mysql://u@h:3306/db?password_file=/run/relay@a.service/pw", "http://[::1]:80/OrderPaidNotificationHandler",
         "http://h/order-paid-notifications-v2/ORDER_PAID_2026_11_30/{topic}", "http://h/?proxy=http://p:3128",
-        "http://h/a1b2c3d4e5f6a7b8c9?hide_path=no"}) {
+        "http://h/a1b2c3d4e5f6a7b8c9?hide_path=no", "nats://ann@h/a?password_file=f", "nats://ann@h/a?creds_file=f",
+        "rediss://ann@a,b/s?password_file=f", "mqtt://sensor-7@h/t", "amqp://guest@h/", "redis://h/orders@eu",
+        "postgres://a1b2c3d4e5f6a7b8c9@h/db"}) {
     CHECK(redact_url(url) == url);
     CHECK(Url::parse(url).redacted() == url);
   }
@@ -84,6 +86,15 @@ TEST_CASE("only the secrets of a URL are hidden") {
       {"http://u:QZ@h:1/@me", "http://u:***@h:1/@me"},
       {"https://QZ@h/", "https://***@h/"},
       {"https://QZ:@h/", "https://***@h/"},
+      {"nats://QZ@h/a", "nats://***@h/a"},
+      {"nats://QZ@a:1,b:2/a?tls=yes", "nats://***@a:1,b:2/a?tls=yes"},
+      {"nats://QZ@a:1,nats://QZ@b:2/a", "nats://***@b:2/a"},
+      {"nats://QZ@a,QZ@b/a", "nats://***@b/a"},
+      {"redis://QZ@h/s", "redis://***@h/s"},
+      {"rediss://:QZ@h/s", "rediss://:***@h/s"},
+      {"rediss://Zk3v9Qp/L2mXw7RtY5uNb=@h/s", "rediss://***@h/s"},
+      {"mqtt://Zk3v9QpL2mXw7RtY5uNb@h/t", "mqtt://***@h/t"},
+      {"sqs://AKIA1B2C3D4E5F6G7H8J:QZ@h/q", "sqs://AKIA1B2C3D4E5F6G7H8J:***@h/q"},
       {"http://u:12/QZ@h/x", "http://***@h/x"},
       {"mysql://u:QZ/db", "mysql://u:***/db"},
       {"http://h:1/x?proxy=http://u:QZ@p:2&mode=batch", "http://h:1/x?proxy=http://***@p:2&mode=batch"},
@@ -100,6 +111,13 @@ TEST_CASE("only the secrets of a URL are hidden") {
     CHECK(redact_url(url) == shown);
     CHECK(without_secrets("route '" + shown + "': down") == "route '" + shown + "': down");
   }
+}
+
+TEST_CASE("a list of whole URLs is a list of hosts with one login") {
+  CHECK(Url::parse("nats://T@a:1,nats://T@b,nats://[::1]:3/s?x=1") == Url::parse("nats://T@a:1,b,[::1]:3/s?x=1"));
+  CHECK(Url::parse("nats://a,nats://b") == Url::parse("nats://a,b"));
+  CHECK_THROWS_WITH(Url::parse("nats://QZ@a,nats://ZQ@b"),
+                    Catch::Matchers::Contains("one login") && !Catch::Matchers::Contains("Q"));
 }
 
 TEST_CASE("no message tells the password of a URL in it") {

@@ -16,6 +16,7 @@ add_executable(waybill_command
   config/toml_text.cpp
   config/variables.cpp
   config/warnings.cpp
+  config/weak_security.cpp
   daemon/daemon.cpp
   daemon/listen_check.cpp
   daemon/reload.cpp

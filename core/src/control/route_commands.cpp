@@ -13,6 +13,7 @@
 #include "waybill/detail/notes.hpp"
 #include "waybill/health.hpp"
 #include "waybill/quoting.hpp"
+#include "waybill/redaction.hpp"
 
 namespace waybill {
 namespace {
@@ -36,7 +37,10 @@ std::string pause_key(const nlohmann::json& commands, const RouteState& route) {
   for (const auto& entry : commands.items()) {
     const nlohmann::json& pause = member_at(entry.value(), "paused");
     const nlohmann::json& beside = member_at(pause, "beside");
-    if (text_at(pause, "target") == route.target() && std::find(beside.begin(), beside.end(), own) == beside.end())
+    // Earlier releases have hidden less of a URL.
+    const std::string target = text_at(pause, "target");
+    if ((target == route.target() || without_secrets(target) == route.target()) &&
+        std::find(beside.begin(), beside.end(), own) == beside.end())
       return entry.key();
   }
   return own;

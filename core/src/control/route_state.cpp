@@ -8,6 +8,7 @@
 #include "relay/recent_attempts.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/detail/route_commands.hpp"
+#include "waybill/redaction.hpp"
 
 namespace waybill {
 namespace {
@@ -17,6 +18,9 @@ std::optional<unsigned> percent_in(const nlohmann::json& entry) {
   return static_cast<unsigned>(count_at(entry, "success_percent"));
 }
 
+/// Relays of earlier releases have written a token before a broker's host into the name.
+std::string name_in(const nlohmann::json& entry) { return without_secrets(text_at(entry, "name")); }
+
 RouteState route_in(const nlohmann::json& entry) {
   DestinationState state{time_at(entry, "down_since"), time_at(entry, "next_try"), text_at(entry, "error"),
                          time_at(entry, "error_time"), static_cast<std::size_t>(count_at(entry, "endpoints_paused"))};
@@ -25,7 +29,7 @@ RouteState route_in(const nlohmann::json& entry) {
   for (const nlohmann::json& one : member_at(entry, "endpoints"))
     state.endpoints.push_back({text_at(one, "endpoint"), time_at(one, "since").value_or(Timestamp{}),
                                time_at(one, "next_try").value_or(Timestamp{}), text_at(one, "last_error")});
-  RouteState route{RoutePattern::parse(text_at(entry, "pattern")), text_at(entry, "name"), std::move(state),
+  RouteState route{RoutePattern::parse(text_at(entry, "pattern")), name_in(entry), std::move(state),
                    duration_at(entry, "longest_pause")};
   if (entry.contains("ordered")) route.ordering = Ordering::aggregate;
   if (entry.contains("skips_dead")) route.dead_head = DeadHead::skip;
@@ -36,13 +40,13 @@ RouteState route_in(const nlohmann::json& entry) {
 nlohmann::json route_entry(const RouteState& route, std::uint64_t relay, const nlohmann::json& before) {
   DestinationState state = route.destination;
   for (const nlohmann::json& old : before) {
-    if (state.last_error_time || text_at(old, "name") != route.name) continue;
+    if (state.last_error_time || name_in(old) != route.name) continue;
     state.last_error = text_at(old, "error");  // The last error outlasts a restart.
     state.last_error_time = time_at(old, "error_time");
   }
   // The latest news comes first.
-  const auto latest = std::find_if(before.begin(), before.end(),
-                                   [&](const nlohmann::json& old) { return text_at(old, "name") == route.name; });
+  const auto latest =
+      std::find_if(before.begin(), before.end(), [&](const nlohmann::json& old) { return name_in(old) == route.name; });
   if (latest != before.end()) {
     state.failing_since = failing_since(state, time_at(*latest, "failing_since"));
     if (!state.success_percent) state.success_percent = percent_in(*latest);

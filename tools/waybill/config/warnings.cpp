@@ -6,6 +6,7 @@
 #include <array>
 
 #include "config/command_line.hpp"
+#include "config/weak_security.hpp"
 #include "session.hpp"
 #include "waybill/error.hpp"
 #include "waybill/quoting.hpp"
@@ -62,8 +63,7 @@ void warn_of_url(const LogSink& log, std::string_view text) {
   }
   for (const auto& [option, value] : url.query)
     if (names_secret_file(option)) warn_if_all_may_read(log, value);
-  if (url.scheme == "http" && (url.option("ca_file") != nullptr || url.option("client_cert_file") != nullptr))
-    log(LogLevel::warning, "'" + url.redacted() + "' names a certificate, but is not encrypted; write https://");
+  for (const Finding& weak : weak_security(text)) log(LogLevel::warning, weak.detail + "; " + weak.advice);
   // These refuse a name that they don't know.
   if (url.scheme == "http" || url.scheme == "https" || brokers::find_broker(url.scheme) != nullptr) return;
   std::erase_if(url.query, [](const auto& option) { return option.first == "template"; });

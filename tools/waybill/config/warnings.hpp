@@ -13,7 +13,8 @@ class Session;
 /// Warns if every user may read this file of secrets. An empty path or a missing file is ignored.
 void warn_if_all_may_read(const LogSink& log, const std::string& path);
 
-/// Warns of such files among the options of a URL, and of a {name} that nothing fills in. A bad URL is ignored.
+/// Warns of such files among the options of a URL, of its weak_security(), and of a {name} that nothing fills in. A bad
+/// URL is ignored.
 void warn_of_url(const LogSink& log, std::string_view text);
 
 /// Warns of the store's URL, and of a configuration file that all may read although its URLs hold secrets.

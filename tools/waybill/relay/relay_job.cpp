@@ -66,6 +66,7 @@ void warn_of_routes(const ServiceOptions& options) {
 
 void warn_of_subscriptions(const Session& store, Duration lease) {
   const Duration most = lease * 2 / 3;
+  for (const auto& [one, start] : store.common.subscriptions) warn_of_url(store.log(), one.to);
   for (const auto& [one, start] : store.common.subscriptions)
     if (one.deadline > most)
       store.log()(LogLevel::warning, "subscription '" + one.name + "': a batch ends after " + format_duration(most) +

@@ -71,13 +71,24 @@ NatsOwned<natsConnection> connect_nats(const Settings& settings, const Host& hos
   set(api.natsOptions_SetWriteDeadline(options, whole_milliseconds(settings.timeout)));
   const natsErrHandler keep_quiet = [](natsConnection*, natsSubscription*, natsStatus, void*) {};
   set(api.natsOptions_SetErrorHandler(options, keep_quiet, nullptr));
+  const std::string& credentials = settings.options.text("creds_file");
+  if (!credentials.empty()) set(api.natsOptions_SetUserCredentialsFromFiles(options, credentials.c_str(), nullptr));
+  if (settings.tls.on) secure_nats(options, settings.tls, host);
+  if (!settings.user.empty() && settings.password.empty() && credentials.empty()) {
+    // NATS writes a token as nats://TOKEN@HOST. If the server knows no such token, it may be a user without a password.
+    set(api.natsOptions_SetToken(options, settings.user.c_str()));
+    natsConnection* connection = nullptr;
+    const natsStatus status = api.natsConnection_Connect(&connection, options);
+    if (status != NATS_CONNECTION_AUTH_FAILED) {
+      set(status);
+      return {connection, api.natsConnection_Destroy};
+    }
+    set(api.natsOptions_SetToken(options, nullptr));
+  }
   if (!settings.user.empty())
     set(api.natsOptions_SetUserInfo(options, settings.user.c_str(), settings.password.c_str()));
   else if (!settings.password.empty())
     set(api.natsOptions_SetToken(options, settings.password.c_str()));
-  if (const std::string& file = settings.options.text("creds_file"); !file.empty())
-    set(api.natsOptions_SetUserCredentialsFromFiles(options, file.c_str(), nullptr));
-  if (settings.tls.on) secure_nats(options, settings.tls, host);
   return make_nats("can't connect", api.natsConnection_Destroy, api.natsConnection_Connect, options);
 }
 
