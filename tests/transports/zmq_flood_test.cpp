@@ -303,8 +303,9 @@ TEST_CASE("asking for a replay again and again does not lift the limit on what w
   const WirePeer other(bed.path("replay"), "DEALER");
   for (int number = 0; number < 60; ++number) {
     (void)greedy.write(wire_frame(R"({"type":"replay","request":"r","after":"0.0","credit":100})"));
-    (void)other.write(wire_frame("?"));  // Its answer shows that the relay has had a turn.
-    REQUIRE(other.hears("error"));
+    // The end of this replay shows that each client has had a turn.
+    (void)other.write(wire_frame(R"({"type":"replay","request":"r","after":"0.0","topics":["none"],"credit":1})"));
+    REQUIRE(other.hears("\3end"));
   }
   CHECK(heap.look() <= 24 * kMebibyte);
 }
