@@ -434,6 +434,16 @@ TEST_CASE("a replay passes other topics in whole pages") {
   CHECK(pages.load() < 60);  // 125 in pages of the first credit
 }
 
+TEST_CASE("a publisher replaces no file that is not a socket") {
+  const TempDir folder;
+  const std::filesystem::path path = folder.path() / "orders.db";
+  write_file(path, "rows");
+  ZmqPubOptions options;
+  options.endpoint = "ipc://" + path.string();
+  CHECK_THROWS_WITH(make_zmq_pub_transport(options), Catch::Matchers::Contains("no socket"));
+  CHECK(read_file(path) == "rows");
+}
+
 TEST_CASE("an endpoint has one publisher, and a stranger's topic is refused") {
   PublisherBed bed;
   CHECK_THROWS_WITH(make_zmq_pub_transport(bed.options), Catch::Matchers::Contains("is bound already"));

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <ifaddrs.h>
 #include <sys/file.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -75,6 +76,10 @@ PathLocks::~PathLocks() {
 }
 
 void PathLocks::take(const std::string& path) {
+  struct stat there {};
+  if (::stat(path.c_str(), &there) == 0 && !S_ISSOCK(there.st_mode))
+    throw ConfigError("can't bind ipc://" + path +
+                      ": that would replace a file which is no socket; choose another path");
   const std::string name = path + ".lock";
   const int file = ::open(name.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
   if (file < 0)
