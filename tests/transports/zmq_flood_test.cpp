@@ -10,7 +10,10 @@
 
 #include <array>
 #include <atomic>
+#include <csignal>
+#include <filesystem>
 #include <list>
+#include <set>
 #include <thread>
 #include <zmq.hpp>
 
@@ -201,6 +204,22 @@ TEST_CASE("a subscriber that is busy keeps little more than hwm messages") {
   int sent = 0;
   while (sent < 10'000 && publisher.write(event) == WirePeer::Written::all) ++sent;
   CHECK(sent < 1000);
+}
+
+TEST_CASE("a subscriber's threads leave the signals to its program") {
+  using Threads = std::set<std::filesystem::path>;
+  const auto threads = [] { return Threads(std::filesystem::directory_iterator("/proc/self/task"), {}); };
+  const PublisherBed bed;
+  const Threads before = threads();
+  Reader reader(bed.url());
+  reader.join();
+  for (const std::filesystem::path& thread : threads()) {
+    if (before.contains(thread)) continue;
+    CHECK(eventually([&] {  // libzmq's threads block them once they run.
+      const std::string status = read_file(thread / "status");
+      return (std::stoull(status.substr(status.find("SigBlk:") + 7), nullptr, 16) >> (SIGTERM - 1) & 1U) == 1;
+    }));
+  }
 }
 
 struct FloodKind {
