@@ -8,6 +8,7 @@
 #include "config/command_line.hpp"
 #include "config/route_arguments.hpp"
 #include "config/source_list.hpp"
+#include "config/weak_security.hpp"
 #include "output/finding_table.hpp"
 #include "output/health_report.hpp"
 #include "output/json_text.hpp"
@@ -30,10 +31,10 @@ constexpr int kUnknown = 3;  ///< The other exit statuses are the levels of find
 
 constexpr const char* kDoctorExamples =
     R"(Exit status: 0 ok, 1 warning, 2 error, 3 unknown (the store can't be opened, or wrong usage). Each finding is
-printed with the name of its check. The checks named destination, durability, relays, held-up, source and rules change
-the exit status only with --strict; their warnings are printed either way. The checks of a database's log (see --from)
-always affect the exit status. If no relay is running, `doctor` says so at once, but warns only when the oldest
-unfinished event is an hour old, because a relay may run on a schedule.
+printed with the name of its check. The checks named destination, durability, security, relays, held-up, source and
+rules change the exit status only with --strict; their warnings are printed either way. The checks of a database's log
+(see --from) always affect the exit status. If no relay is running, `doctor` says so at once, but warns only when the
+oldest unfinished event is an hour old, because a relay may run on a schedule.
 
 Examples:
   waybill doctor --store sqlite:events.db
@@ -146,6 +147,9 @@ class Examination {
     });
     guarded({"in-progress"}, true, [&] { add(progress_finding(store), true); });
     guarded({"clock-step"}, true, [&] { add(ahead_finding(store), true); });
+    guarded({"security"}, strict, [&] {
+      for (Finding& finding : weak_security(session.common, store)) add(std::move(finding), strict);
+    });
     StoreHealth health;
     std::exception_ptr unread;
     guarded({"routes"}, true, [&] {
@@ -263,9 +267,9 @@ int run_doctor(const Session& session, const DoctorArguments& arguments) {
 
 Action define_doctor(CLI::App& app, Session& session) {
   const auto arguments = std::make_shared<DoctorArguments>();
-  app.add_flag(
-      "--strict", arguments->strict,
-      "let the checks named destination, durability, relays, held-up, source and rules change the exit status too");
+  app.add_flag("--strict", arguments->strict,
+               "let the checks named destination, durability, security, relays, held-up, source and rules change the "
+               "exit status too");
   if constexpr (kExaminesBrokers)
     add_list(app, "--to", arguments->to,
              "also ask this broker for settings that can lose events; by default the destinations of --config")

@@ -8,6 +8,7 @@
 #include "config/arguments.hpp"
 #include "config/header_options.hpp"
 #include "config/route_arguments.hpp"
+#include "config/weak_security.hpp"
 #include "output/finding_table.hpp"
 #include "output/json_text.hpp"
 #include "output/new_file.hpp"
@@ -139,6 +140,7 @@ class SetupJob {
       const DestinationSurvey destination = survey_destination(route.url, choices_.database.has_topic, context);
       route.url = with_absolute_paths(destination.url);
       findings_.insert(findings_.end(), destination.findings.begin(), destination.findings.end());
+      for (Finding& finding : weak_security(route.url)) findings_.push_back(std::move(finding));
     }
     arrange_routes(routes, {});
     choices_.routes = std::move(routes);
