@@ -131,7 +131,12 @@ Store::Store(const SqliteOptions& options) : asked_(with_clock_and_boot(options)
   if (recovers() && !copy.all().empty() &&
       !guarded("note", [&] { return rows().note(note_name(table(), notes::kRules)); }))
     write_note(*this, notes::kRules, copy.to_note(), backends::NoteChange::add);  // A recovery has lost the note.
-  if (const std::optional<StoreRules> rules = asked.read(*this, traits(), [&] { return now(); })) {
+  // The rules that `init` records must outlast a power cut, whatever is asked for events.
+  const bool syncs_rules = options_.mode == OpenMode::create && options_.durability != Durability::full;
+  if (syncs_rules) guarded("rules", [&] { connection().set_durability(Durability::full); });
+  const std::optional<StoreRules> rules = asked.read(*this, traits(), [&] { return now(); });
+  if (syncs_rules) guarded("rules", [&] { connection().set_durability(options_.durability); });
+  if (rules) {
     asked.log_differences(*rules);
     if (writes) keep_copy_of_rules(options, *rules);
     if (const RuleValues ruled = asked.values_by(*rules); std::exchange(values_, ruled) != ruled) open_with_values();
