@@ -47,13 +47,12 @@ class Sqlite:
         return connection
 
     def spoil_a_page(self):
-        """Zeroes the page of a table that nobody uses, and returns False if a reader has kept that page in the WAL."""
+        """Zeroes the page of an unused index of Waybill's, and returns False if a reader has kept it in the WAL."""
         with closing(self.connect()) as writer, closing(self.connect()) as other:
-            writer.execute("CREATE TABLE IF NOT EXISTS spoiled (value)")
             writer.execute(self.begin)
             _, frames, moved = other.execute("PRAGMA wal_checkpoint(PASSIVE)").fetchone()
             (size,), = writer.execute("PRAGMA page_size")
-            (page,), = writer.execute("SELECT rootpage FROM sqlite_master WHERE name = 'spoiled'")
+            (page,), = writer.execute("SELECT rootpage FROM sqlite_master WHERE name = 'idx_inbox_consume_time'")
             if frames == moved >= 0:  # To close the file in this process would drop the locks of its connections.
                 subprocess.run(["dd", "if=/dev/zero", f"of={self.path}", f"bs={size}", f"seek={page - 1}", "count=1",
                                 "conv=notrunc", "status=none"], check=True)
