@@ -18,7 +18,9 @@ TESTED_ELSEWHERE = {
     **dict.fromkeys(["copy_missed_rows", "copy_fill_column", "copy_any_pending", "create_copy_function"],
                     "tests/adopted/migration_test.cpp"),
     "copy_lacks_replicated_rows": "tests/guest",
-    "salvage_trees": "tests/backends/salvage_test.cpp",
+    **dict.fromkeys(["salvage_trees", "add_definition"], "tests/backends/salvage_test.cpp"),
+    **dict.fromkeys(["computes_values", "redefine_root"], "tests/backends/application_file_test.cpp"),
+    **dict.fromkeys(["has_other_tables", "bytes_of_tables"], "tests/backends/deletion_test.cpp"),
 }
 # Faults, by how their names begin, in guards that follow from the others: those lead to an index, or save a write.
 ASIDE = ("without publish_status = 4", "without deleted <> 0")
@@ -169,6 +171,7 @@ DROP_INDEX = "CREATE INDEX idx_outbox_drop ON biz_outbox_event (version, topic)"
 case("in_drop_order", rows(lambda e: e.version == 1, by="topic", limit=LIMIT), sqlite=[1, LIMIT], names=BY_TOPIC,
      after=DROP_INDEX)
 case("drop_order_in_use", lambda w: [DROP_INDEX], sqlite=[], after=DROP_INDEX)
+case("drop_order_in_use", lambda w: [], sqlite=[], after="CREATE INDEX idx_outbox_drop ON waybill_note (value)")
 case("counters_with_prefix", rows(lambda r: r.name == "b", lambda r: ("", r.value), "counter"), sqlite=["b"], columns=2)
 case("inbox_forget", rows(lambda r: r.consume_time < LATER, lambda r: r.event_no, "inbox", limit=2), [LATER, 2],
      shows="event_no")
@@ -342,6 +345,8 @@ case("count_by_indexes", finished_by_rest, sqlite=[], columns=6)
 case("count_by_indexes", finished_less_deleted, mysql=[], columns=6)
 case("count_dead", counts(lambda e: dead(e) and not e.deleted), sqlite=[])
 case("count_unsettled", counts(unsettled), sqlite=[])
+case("count_leased", counts(lambda e: is_in(e, HELD)), sqlite=[])
+case("has_number", lambda w: [0], sqlite=["no such number"])
 case("count_of_aggregate_type", counts(lambda e: e.aggregate_type == "a"), sqlite=["a", PAST, LATER])
 case("count_of_aggregate_type", lambda w: [0], sqlite=["a", NOW, NOW])
 case("count_of_time", counts(recent), sqlite=[None, PAST, LATER])
