@@ -4,6 +4,7 @@
 #include <compare>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -42,6 +43,8 @@ struct EndpointLimits {
   std::map<Endpoint, std::size_t> most;  ///< 0 means paused and 1 a probe. Endpoints not listed have no limit.
   std::size_t probes{1};        ///< The number limits the probes of all endpoints, to leave room for healthy ones.
   std::uint64_t recoveries{0};  ///< The count rises when a limit is raised, so that skipped events may go now.
+  /// Unless it is empty, a claim takes only the events whose type it accepts. It must be thread-safe.
+  std::function<bool(std::string_view event_type)> takes_type{};
 };
 
 /// Counts the events of one claim against the EndpointLimits of its routes. It is meant for those who implement a

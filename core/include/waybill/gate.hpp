@@ -3,9 +3,11 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <utility>
@@ -44,6 +46,7 @@ class Gate {
     std::uint64_t outage_{0};  ///< the gate's count when it was given
     bool trial_{false};
     bool single_{false};
+    bool has_passed_{false};  ///< It has widened the ramp, which it does once however often it is reported.
     std::shared_ptr<const EndpointLimits> endpoints_;
   };
   /// What a report changed.
@@ -74,7 +77,7 @@ class Gate {
   /// has had all that its rate allows.
   [[nodiscard]] Pass admit(std::size_t most, Timestamp now);
   /// Tells the gate what became of the events; those not attempted use up nothing. News are `down` with each failed
-  /// trial.
+  /// trial. The events of one pass may be reported in parts.
   Report report(Pass& pass, std::span<const Event> events, std::span<const Outcome> outcomes, Timestamp now);
   /// The same for a destination with one endpoint.
   News report(Pass& pass, std::span<const Outcome> outcomes, Timestamp now);
@@ -86,6 +89,13 @@ class Gate {
   /// By an operator: nothing is admitted until it is taken back. Passes that were given stay good.
   void set_paused(bool paused);
   [[nodiscard]] bool is_paused() const;
+  /// A window says whether its deliveries take so long that it takes hardly any event ahead. Such work is shared among
+  /// relays by claims, and not by partitions. Like a pause, it holds for this gate alone.
+  void set_slow(bool is_slow) noexcept { slow_ = is_slow; }
+  [[nodiscard]] bool is_slow() const noexcept { return slow_; }
+  /// Claims pass over the events of all other types, which then show as paused endpoints. `on_other` is told of each
+  /// such type when it is first seen, and must be thread-safe.
+  void take_only(std::set<std::string> event_types, std::function<void(const PausedEndpoint&)> on_other = {});
   /// For a destination that is paused because it stays down: after each failure nothing is admitted for so long, and
   /// then one event. 0 takes that back. Like an operator's pause, it holds for this gate alone.
   void set_probe_interval(Duration interval) noexcept { probe_interval_ = interval; }
@@ -124,6 +134,7 @@ class Gate {
   struct Shared;
   std::shared_ptr<Shared> shared_;
   std::atomic<bool> paused_{false};
+  std::atomic<bool> slow_{false};
   std::atomic<Duration> probe_interval_{Duration{0}};
 };
 

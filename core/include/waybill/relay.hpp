@@ -1,5 +1,6 @@
 #pragma once
 // The relay's loop body: recover, settle and claim, deliver. No thread, no clock, no sleep, no randomness of its own.
+// Claimed events pass through a window for each route; see docs/contributing/architecture.md.
 
 #include <atomic>
 #include <functional>
@@ -18,8 +19,6 @@
 
 namespace waybill {
 
-struct Outcomes;
-
 /// Where matching events go.
 struct Route {
   RoutePattern pattern;
@@ -27,7 +26,7 @@ struct Route {
   std::unique_ptr<ITransport> transport;  ///< empty: another relay's route; its events are left alone
   RetryPolicy retry{};
   std::shared_ptr<Gate> gate{std::make_shared<Gate>()};  ///< breaker and rate; one for all workers of the route
-  std::optional<Duration> budget{};  ///< for one batch; by default RelayOptions::delivery_budget, and never longer
+  std::optional<Duration> budget{};  ///< for a delivery or batch; by default and at most the `delivery_budget`
   bool cancel_dead{false};           ///< dead events are cancelled, whatever their type, but for critical ones
   std::string advice{};              ///< ends the warning of a run of dead events: what an operator can do
   /// How long the transport lets one try take. Without a `budget`, a batch gets the time for every try that it begins,
@@ -44,9 +43,8 @@ struct RelayOptions {
   std::vector<std::string> critical;  ///< event-type globs: never cancelled automatically, whatever cancel_dead says
   std::function<void()> on_claim{};   ///< called when a claim has brought events, once they are in in_flight()
   std::function<Partitions()> partitions{};  ///< asked before each claim; empty: all
-  /// Makes the relay overlap: while a batch is delivered, the one before is settled and the next one claimed. Runs both
-  /// halves, in any order or at once, and returns when both have ended. `exchange` uses the store, and does not throw.
   using Half = std::function<void()>;
+  /// It is not called. To settle and claim during deliveries, set `on_work`.
   std::function<void(const Half& deliver, const Half& exchange)> side_by_side{};
   /// Time since any moment, for deliveries that can't ask the store. Must be thread-safe.
   std::function<Duration()> stopwatch{};
@@ -57,6 +55,17 @@ struct RelayOptions {
   std::size_t smallest_batch{0};
   /// While a destination is failing (DestinationState::failing_since), its events wait without losing an attempt.
   bool waits_while_failing{false};
+
+  /// With it, a relay whose one transport has a window_sender() delivers beside its steps, and not within them. A step
+  /// calls it when the window has work again: call Relay::deliver() then, until that returns false. It needs
+  /// `stopwatch` and `on_outcomes`.
+  std::function<void()> on_work{};
+  /// Relay::deliver() calls it when Relay::step_due_in() has become shorter. Must be quick, and must not throw.
+  std::function<void()> on_outcomes{};
+  /// With `on_work`, the window holds two batches, and any transport delivers beside the steps.
+  bool overlap{false};
+  /// Outcomes wait so long at most for others to share their commit, and a tenth of it if events may wait for them.
+  Duration record_within{std::chrono::milliseconds{250}};
 };
 
 /// Tokens between claim and settle, for the heartbeat. Thread-safe.
@@ -90,10 +99,11 @@ struct StepResult {
   std::string finished;               ///< a destination is gone for good: stop, and say this
   bool at_rest{false};  ///< time alone brings no work, but for next_due: no step is needed until the store has news
   std::optional<Duration> rescan_in{};  ///< as in ClaimResult: step again after so long, news or not
-  std::size_t locked{0};  ///< outcomes that wait for rows that others have locked; a step at next_due tries again
+  std::size_t locked{0};     ///< outcomes that wait for rows that others have locked; a step at next_due tries again
+  std::size_t under_way{0};  ///< events in a window that delivers beside the steps; see Relay::step_due_in()
 };
 
-/// Thread-confined. The repository must outlive it.
+/// Thread-confined, but for deliver(). The repository must outlive it.
 class Relay {
  public:
   /// `random` gives numbers in [0, 1) for jitter. Throws ConfigError for options that contradict each other.
@@ -106,12 +116,17 @@ class Relay {
   /// One round. On a StorageError everything delivered is kept and settled by the next step.
   [[nodiscard]] StepResult step();
   /// Settles what was delivered and gives back what was claimed and not delivered; claims nothing. No attempt counted.
-  /// It waits for rows that others have locked only after all the rest is settled.
+  /// It waits for rows that others have locked only after all the rest is settled. Call it again while `under_way`.
   StepResult finish();
+  /// For RelayOptions::on_work: fills the free slots, and waits up to `wait` for outcomes. Returns false once nothing
+  /// is under way or waits. It never uses the store. One thread at a time may call it, beside any other method.
+  [[nodiscard]] bool deliver(Duration wait);
+  /// Returns in how long the window needs a step, whatever the store does; nullopt: not before `on_outcomes`.
+  [[nodiscard]] std::optional<Duration> step_due_in();
   /// For a drain: the next steps look wherever an event may have been overlooked, and say `more` until they have.
   void look_everywhere() noexcept;
 
-  [[nodiscard]] InFlight& in_flight() noexcept { return in_flight_; }
+  [[nodiscard]] InFlight& in_flight() noexcept;
   [[nodiscard]] const std::vector<Route>& routes() const noexcept;
   /// True when nothing claimed or delivered waits to be settled.
   [[nodiscard]] bool settled() const noexcept;
@@ -121,34 +136,8 @@ class Relay {
   void interrupt() noexcept;
 
  private:
-  struct State;
-
-  /// The store's time; while the store does not answer, the last it said: an outcome must not be lost for want of it.
-  [[nodiscard]] Timestamp last_known_time() noexcept;
-  void recover(Timestamp now, StepResult& result);
-  [[nodiscard]] ClaimRequest next_request() const;
-  void claim_ahead(StepResult& result);
-  void deliver_ahead(StepResult& result);
-  [[nodiscard]] bool may_claim_beside(std::span<const Event> events);
-  void exchange_beside(const std::function<void(const std::function<Timestamp()>&)>& deliver, bool claims,
-                       StepResult& result);
-  void give_back_ahead(StepResult& result);
-  void keep(Outcomes done, StepResult& result);
-  void settle_and_claim(const ClaimRequest& request, StepResult& result);
-  void settle(Outcomes& outcomes, StepResult& result);
-  void retry_locked(StepResult& result);
-  void say_when_locked(StepResult& result) const;
-  void account(Outcomes& outcomes, std::span<const SettleStatus> statuses, StepResult& result);
-  void log(LogLevel level, const std::string& line) const;
-
-  IEventRepository& repository_;
-  std::unique_ptr<State> state_;
-  const RelayOptions& options_;  ///< in state_
-  ITelemetry& telemetry_;
-  LogSink log_;
-  InFlight in_flight_;
-  std::optional<Timestamp> next_recovery_;
-  Timestamp last_time_{};
+  class Impl;
+  std::unique_ptr<Impl> impl_;
 };
 
 }  // namespace waybill

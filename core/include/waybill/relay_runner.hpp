@@ -34,8 +34,8 @@ struct RunnerOptions {
   /// Called by a worker when events have moved, the store has news or a gate was steered, so that work on the side
   /// needs no timer. Must be thread-safe and quick, and must not throw.
   std::function<void()> on_activity{};
-  /// Each worker settles and claims on a second thread while it delivers, so its repository is used by two threads in
-  /// turn. A worker then holds up to three batches; see "What a crash repeats" in docs/concepts/delivery.md.
+  /// Each worker's window holds two batches, and a transport without a window_sender() delivers on a second thread,
+  /// while the worker settles and claims. See "What a crash repeats" in docs/concepts/delivery.md.
   bool overlap{false};
   /// Not empty: shares the aggregates with the store's other relays that say the same. They must have the same routes.
   std::string partition_group{};
@@ -86,7 +86,7 @@ class RelayRunner {
   /// drain ends on an error that waiting can't mend (corrupt, schema, denied, invalid). Only what open() throws is
   /// thrown.
   [[nodiscard]] RunSummary run();
-  /// How long ago the slowest worker ended a step; 0 before run(). Thread-safe.
+  /// How long ago the slowest worker ended a step, or began a call that blocks; 0 before run(). Thread-safe.
   [[nodiscard]] Duration since_last_step() const;
   /// Why the relay does not do its work: it has not begun, its store is away, or a worker has ended no step for longer
   /// than a wait, a lease and its route's timeout take. Empty: it does, whatever its destinations do. Thread-safe.

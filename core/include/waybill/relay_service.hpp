@@ -7,6 +7,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -31,6 +32,8 @@ struct RouteOptions {
   std::optional<unsigned> workers{};  ///< By default ServiceOptions::workers.
   /// The label is shown in place of the URL, and commands take it. It has 1 to 64 letters, digits, `.`, `_` and `-`.
   std::string label{};
+  /// Unless it is empty, the route takes only events of these types, and leaves the others to other relays.
+  std::set<std::string> event_types{};
 
   /// Returns the pattern with the label, or else with the URL without its secrets: the route's name in logs, metrics
   /// and all views.

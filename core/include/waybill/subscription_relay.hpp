@@ -11,7 +11,8 @@
 namespace waybill {
 
 struct SubscriptionOptions {
-  /// These are the defaults of all subscriptions. `claim.owner` must be unique, and `stopwatch` must be set.
+  /// These are the defaults of all subscriptions. `claim.owner` must be unique, and `stopwatch` must be set. With
+  /// `on_outcomes`, which asks for a step, later steps record and refill a delivery while it runs.
   RelayOptions relay{};
   RetryPolicy retry{};
   /// These come from the relay's configuration. They are stored without their secrets, and begin at the given start.
@@ -27,7 +28,7 @@ struct SubscriptionOptions {
 /// Serves all subscriptions of a store over one connection. A step queues new events, records outcomes and claims more,
 /// for all subscriptions in one transaction. Thread-confined, except for the deliveries that it hands out.
 ///
-/// A subscription is leased as a whole, so across all relays it has only one batch under way at a time.
+/// A subscription is leased as a whole, so across all relays it has only one window at a time.
 class SubscriptionRelay {
  public:
   struct Step {

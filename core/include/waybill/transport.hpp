@@ -26,7 +26,7 @@ struct Outcome {
   };
   Kind kind{Kind::not_attempted};
   std::string reason;                   ///< why not delivered, or what the destination answered; no payload, no secret
-  std::optional<Duration> retry_after;  ///< retry, unavailable: the destination's wish
+  std::optional<Duration> retry_after;  ///< the destination's wish; not_attempted: when the event is due again
   /// A failure speaks only of the endpoint that these fields of the event choose: `unavailable` pauses it alone.
   /// None: of the whole destination. A transport names the same fields each time.
   EndpointFields endpoint{};
@@ -51,6 +51,8 @@ struct Outcome {
   [[nodiscard]] static Outcome not_attempted(std::string why) { return {Kind::not_attempted, std::move(why), {}}; }
 };
 
+class ISender;  // sender.hpp
+
 /// Thread-compatible: one instance per relay worker.
 class ITransport {
  public:
@@ -64,11 +66,15 @@ class ITransport {
 
   /// Empty while this instance may still deliver; else why it never will again (its pipe was closed, say).
   [[nodiscard]] virtual std::string finished() const { return {}; }
+
+  /// Returns what delivers events one by one through a window, and lives as long as the transport. A RelayRunner or
+  /// SubscriptionRunner then uses that in place of deliver(). nullptr: the window holds one batch at a time.
+  [[nodiscard]] virtual ISender* window_sender() { return nullptr; }
 };
 
-/// Within ITransport::deliver(), on the thread that a relay has called it on: whether the relay stops, or the batch's
-/// subscription has been paused, changed or removed. A transport should then begin no further event, and answer
-/// not_attempted for those.
+/// Within ITransport::deliver() or ISender::advance(), on the thread that a relay has called it on: whether the relay
+/// stops, or the subscription has been paused, changed or removed. A transport should then begin no further event, and
+/// answer not_attempted for those.
 [[nodiscard]] bool is_delivery_paused();
 /// In the same place: whether the relay's stop has reached its deadline. A transport should then end what it has begun
 /// and return, with not_attempted for the events whose fate it does not know.

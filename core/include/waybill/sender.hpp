@@ -1,0 +1,86 @@
+#pragma once
+// The port to a destination that takes events through a window: each event begins when a slot is free, and has its
+// outcome as soon as that is known. docs/contributing/architecture.md explains the window.
+
+#include <cstddef>
+#include <span>
+#include <vector>
+
+#include "waybill/transport.hpp"
+
+namespace waybill {
+
+/// An event that has begun. It and its event stay valid until it is ended or put back.
+struct Delivery {
+  const Event* event{nullptr};
+  Duration budget{0};  ///< It must end within so long from its beginning.
+};
+
+/// Hands a sender the events that may begin, and takes their outcomes. It keeps the order of each aggregate.
+class IWindow {
+ public:
+  virtual ~IWindow() = default;
+
+  /// Returns the earliest event of an aggregate that has nothing under way, or nullptr if none may begin now.
+  [[nodiscard]] virtual Delivery* begin_next() = 0;
+  /// Returns the next event of the aggregate, or nullptr. `last` is the latest of it under way. This is for a sender
+  /// that keeps the order itself, so that no event arrives unless those before it have.
+  [[nodiscard]] virtual Delivery* begin_follower(Delivery& last) = 0;
+  /// `unavailable` also gives back the waiting events of its endpoint, or of the whole destination. `not_attempted`
+  /// gives this one back to the store, where it is due after Outcome::retry_after.
+  virtual void end(Delivery& delivery, Outcome outcome) = 0;
+  /// The event waits for another turn, as if it had not begun.
+  virtual void put_back(Delivery& delivery) = 0;
+};
+
+/// Delivers the events of one window. Thread-compatible, except for wake().
+class ISender {
+ public:
+  virtual ~ISender() = default;
+
+  /// Returns how many deliveries it has under way at most. The number never changes.
+  [[nodiscard]] virtual std::size_t slots() const = 0;
+  /// Begins events for its free slots, waits up to `wait` for one to end, and ends those whose outcome it knows. It may
+  /// return sooner, and later only while it is in a call that blocks. While deliveries are under way, it is called
+  /// again and again with the same window. At is_delivery_interrupted() it ends them all.
+  virtual void advance(IWindow& window, Duration wait) = 0;
+  /// Shortens the wait of a running or the next advance(), because the window has new events. Thread-safe.
+  virtual void wake() noexcept {}
+  /// Forgets all that is under way, without ending it. It is called after advance() has thrown.
+  virtual void abandon() noexcept {}
+  /// If any is set, the endpoints that these fields choose share the slots: one that is slow gets half of them at most.
+  [[nodiscard]] virtual EndpointFields shared_by() const { return {}; }
+};
+
+/// Implements ITransport::deliver() with a sender. `timeout` is how long one of its tries may take: none begins that
+/// the end of the budget would cut short, if the budget has room for a whole one.
+[[nodiscard]] std::vector<Outcome> deliver_batch(ISender& sender, std::span<const Event> events, Duration budget,
+                                                 Duration timeout);
+
+/// The base of a sender that watches or changes what passes between a window and another sender.
+class ForwardingSender : public ISender, protected IWindow {
+ public:
+  [[nodiscard]] std::size_t slots() const override { return inner_.slots(); }
+  void advance(IWindow& window, Duration wait) override {
+    window_ = &window;
+    inner_.advance(*this, wait);
+  }
+  void wake() noexcept override { inner_.wake(); }
+  void abandon() noexcept override { inner_.abandon(); }
+  [[nodiscard]] EndpointFields shared_by() const override { return inner_.shared_by(); }
+
+ protected:
+  /// The other sender must outlive it.
+  explicit ForwardingSender(ISender& inner) : inner_(inner) {}
+
+  Delivery* begin_next() override { return window_->begin_next(); }
+  Delivery* begin_follower(Delivery& last) override { return window_->begin_follower(last); }
+  void end(Delivery& delivery, Outcome outcome) override { window_->end(delivery, std::move(outcome)); }
+  void put_back(Delivery& delivery) override { window_->put_back(delivery); }
+
+ private:
+  ISender& inner_;
+  IWindow* window_{nullptr};
+};
+
+}  // namespace waybill
