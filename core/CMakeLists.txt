@@ -9,8 +9,8 @@ waybill_sources_in(waybill_core src appender change_log delivery_policy endpoint
 waybill_sources_in(waybill_core src/driver_urls database_url driver_options)
 waybill_sources_in(waybill_core src/codec binary_body cloudevents codec envelope json json_grammar json_object json_path
   quick_json)
-waybill_sources_in(waybill_core src/relay batch_scheduler blame breaker death_runs dispatcher endpoint_breakers gate
-  lease outage_note outage_watch partition_lease rate_limit relay)
+waybill_sources_in(waybill_core src/relay batch_sender blame breaker death_runs deliver_batch dispatcher endpoint_breakers
+  gate judge lease outage_note outage_watch partition_lease rate_limit relay route_window window)
 waybill_sources_in(waybill_core src/runner drain_rounds heartbeat idle_workers predecessors relay_runner runner_entry
   stop_on_signals subscription_runner)
 waybill_sources_in(waybill_core src/admin activity cause counts cures explain_event failure_groups health holdups losses
@@ -21,7 +21,7 @@ waybill_sources_in(waybill_core src/rules rule_specs ruled_options store_rules)
 waybill_sources_in(waybill_core src/service address_check background_maintenance periodic_task
   relay_service route_share shared_destination source_threads status_writer store_plan store_service store_supervisor)
 waybill_sources_in(waybill_core src/subscriptions deliveries expiry fan_out fan_out_record history inspection queue records
-  scans subscription subscription_relay subscriptions transaction worker)
+  scans subscription subscription_relay subscriptions transaction worker leases under_way)
 waybill_sources_in(waybill_core src/write_once claims delivery_record new_event_queue settlements shared unwritten_rows
   write_once)
 if(WAYBILL_WITH_SUBSCRIPTIONS)

@@ -11,7 +11,7 @@
 namespace waybill {
 
 /// An event that has begun. It and its event stay valid until it is ended or put back.
-struct Delivery {
+struct BegunEvent {
   const Event* event{nullptr};
   Duration budget{0};  ///< It must end within so long from its beginning.
 };
@@ -22,15 +22,15 @@ class IWindow {
   virtual ~IWindow() = default;
 
   /// Returns the earliest event of an aggregate that has nothing under way, or nullptr if none may begin now.
-  [[nodiscard]] virtual Delivery* begin_next() = 0;
+  [[nodiscard]] virtual BegunEvent* begin_next() = 0;
   /// Returns the next event of the aggregate, or nullptr. `last` is the latest of it under way. This is for a sender
   /// that keeps the order itself, so that no event arrives unless those before it have.
-  [[nodiscard]] virtual Delivery* begin_follower(Delivery& last) = 0;
+  [[nodiscard]] virtual BegunEvent* begin_follower(BegunEvent& last) = 0;
   /// `unavailable` also gives back the waiting events of its endpoint, or of the whole destination. `not_attempted`
   /// gives this one back to the store, where it is due after Outcome::retry_after.
-  virtual void end(Delivery& delivery, Outcome outcome) = 0;
+  virtual void end(BegunEvent& delivery, Outcome outcome) = 0;
   /// The event waits for another turn, as if it had not begun.
-  virtual void put_back(Delivery& delivery) = 0;
+  virtual void put_back(BegunEvent& delivery) = 0;
 };
 
 /// Delivers the events of one window. Thread-compatible, except for wake().
@@ -73,10 +73,10 @@ class ForwardingSender : public ISender, protected IWindow {
   /// The other sender must outlive it.
   explicit ForwardingSender(ISender& inner) : inner_(inner) {}
 
-  Delivery* begin_next() override { return window_->begin_next(); }
-  Delivery* begin_follower(Delivery& last) override { return window_->begin_follower(last); }
-  void end(Delivery& delivery, Outcome outcome) override { window_->end(delivery, std::move(outcome)); }
-  void put_back(Delivery& delivery) override { window_->put_back(delivery); }
+  BegunEvent* begin_next() override { return window_->begin_next(); }
+  BegunEvent* begin_follower(BegunEvent& last) override { return window_->begin_follower(last); }
+  void end(BegunEvent& delivery, Outcome outcome) override { window_->end(delivery, std::move(outcome)); }
+  void put_back(BegunEvent& delivery) override { window_->put_back(delivery); }
 
  private:
   ISender& inner_;

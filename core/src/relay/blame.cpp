@@ -10,6 +10,8 @@ constexpr std::size_t kMostRemembered = 10'000;
 constexpr int kMostPatience = 1000;
 /// A batch that fails sooner was refused, whatever its size.
 constexpr Duration kSlowFailure = std::chrono::milliseconds{200};
+/// An event that takes so long to fail steps back at once, because as a probe it would keep all others waiting.
+constexpr Duration kHang = std::chrono::seconds{1};
 constexpr Duration kFirstPutOff = std::chrono::seconds{2};
 constexpr Duration kLongestPutOff = std::chrono::minutes{5};
 
@@ -48,7 +50,7 @@ std::optional<Duration> DoubtfulFailures::put_off(const Event& event, const Outc
 }
 
 std::vector<DoubtfulFailures::StepBack> DoubtfulFailures::judge(std::span<const Event> events,
-                                                                std::span<Outcome> outcomes) {
+                                                                std::span<Outcome> outcomes, Duration took) {
   std::vector<StepBack> stepping_back;
   for (std::size_t at = 0; at < events.size(); ++at) {
     Outcome& outcome = outcomes[at];
@@ -69,7 +71,7 @@ std::vector<DoubtfulFailures::StepBack> DoubtfulFailures::judge(std::span<const 
       own.count = 1;
       outcome.kind = Outcome::Kind::retry;
       outcome.maybe_all = false;
-    } else if (++own.count >= (own.has_stepped_back ? endpoint.patience : endpoint.first_patience)) {
+    } else if (++own.count >= (own.has_stepped_back ? endpoint.patience : endpoint.first_patience) || took >= kHang) {
       own.count = 0;
       if (!std::exchange(own.has_stepped_back, true))
         endpoint.first_patience = std::min(2 * endpoint.first_patience, kMostPatience);

@@ -31,7 +31,8 @@ class DoubtfulFailures {
   };
 
   /// Turns the outcomes that are the events' fault into retries, or into `not_attempted` if they never count.
-  [[nodiscard]] std::vector<StepBack> judge(std::span<const Event> events, std::span<Outcome> outcomes);
+  /// `took` is the longest time that one of them took.
+  [[nodiscard]] std::vector<StepBack> judge(std::span<const Event> events, std::span<Outcome> outcomes, Duration took);
 
  private:
   static constexpr int kFirstPatience = 3;

@@ -8,6 +8,8 @@ namespace waybill {
 namespace {
 
 constexpr Duration kLongestTrial = std::chrono::minutes{1};  // a worker that hangs must not keep the others out
+/// A destination that has answered again is not kept from all others by one delivery that hangs.
+constexpr Duration kLongestStepOfRamp = std::chrono::seconds{1};
 constexpr Duration kTrialLook = std::chrono::milliseconds{100};
 constexpr Duration kWorkersDiffer = std::chrono::seconds{1};
 /// Claims of one event take turns among new, delayed and failed ones, so one of these comes to the next suspect.
@@ -48,6 +50,7 @@ Gate::Pass& Gate::Pass::operator=(Pass&& other) noexcept {
   std::swap(outage_, other.outage_);
   std::swap(trial_, other.trial_);
   std::swap(single_, other.single_);
+  std::swap(has_passed_, other.has_passed_);
   std::swap(endpoints_, other.endpoints_);
   return *this;
 }
@@ -73,7 +76,8 @@ Gate::Pass Gate::admit(std::size_t most, Timestamp now) {
   pass.gate_ = this;
   pass.outage_ = shared_->outages;
   shared_->rate.take(pass.events_);
-  if (pass.trial_) shared_->trial_until = now + kLongestTrial;
+  const bool is_probe = shared_->state.down_since || probe_interval() > Duration{0};
+  if (pass.trial_) shared_->trial_until = now + (is_probe ? kLongestTrial : kLongestStepOfRamp);
   pass.single_ = shared_->single_passes > 0;
   if (pass.single_) --shared_->single_passes;
   return pass;
@@ -89,8 +93,7 @@ bool Gate::isolate(Pass& pass, Timestamp now) {
   const std::lock_guard lock(shared_->mutex);
   now = steadied(now);
   shared_->single_passes = kSinglePasses;
-  if (pass.trial_) return true;
-  if (pass.events_ == 0 || pass.outage_ != shared_->outages || on_trial(now)) return false;
+  if (!pass.trial_ && (pass.events_ == 0 || pass.outage_ != shared_->outages || on_trial(now))) return false;
   shared_->trial_until = now + kLongestTrial;
   return pass.trial_ = true;
 }
@@ -175,7 +178,7 @@ Gate::News Gate::conclude(Pass& pass, std::optional<Duration> down_for, Timestam
     shared_->state.next_try = shared_->breaker.probe_time();
     return News::down;
   }
-  shared_->breaker.succeeded();
+  if (!std::exchange(pass.has_passed_, true)) shared_->breaker.succeeded();
   shared_->state.next_try.reset();
   return std::exchange(shared_->state.down_since, std::nullopt) ? News::back : News::none;
 }

@@ -1,7 +1,6 @@
 #include "waybill/relay.hpp"
 
 #include <algorithm>
-#include <exception>
 #include <iterator>
 #include <utility>
 
@@ -13,9 +12,6 @@
 namespace waybill {
 namespace {
 
-/// A batch that is claimed ahead spends its time in waiting: only so long a part of it.
-constexpr int kBudgetPerWait = 8;
-constexpr unsigned kMostStepsInTurn = 256;
 /// Most locks are those of another relay or of the heartbeat, and last for one commit.
 constexpr Duration kFirstLockedPause = std::chrono::milliseconds{5};
 
@@ -29,11 +25,6 @@ void fence_superseded(std::span<Settlement> outcomes, std::span<const Event> cla
   for (Settlement& outcome : outcomes)
     for (const Event& event : claimed)
       if (event.id == outcome.token.id && token_of(event) == outcome.token) --outcome.token.version;
-}
-
-bool is_one_aggregate(std::span<const Event> events) {
-  return std::all_of(events.begin(), events.end(),
-                     [&](const Event& one) { return same_aggregate(one, events.front()); });
 }
 
 }  // namespace
@@ -64,166 +55,158 @@ std::size_t InFlight::size() const {
   return tokens_.size();
 }
 
-/// What lasts from one step to the next.
-struct Relay::State {
-  /// Claimed, and not delivered yet.
-  struct Batch {
-    std::vector<Event> events;
-    Dispatcher::Passes passes;
-    bool full{false};        ///< there may be more like it
-    bool supersedes{false};  ///< one of its ids was in flight already
-  };
+class Relay::Impl {
+ public:
+  Impl(IEventRepository& repository, std::vector<Route> routes, RelayOptions options, std::function<double()> random,
+       ITelemetry& telemetry, LogSink log)
+      : dispatcher(std::move(routes), std::move(options), std::move(random), telemetry, log,
+                   [this] { return last_known_time(); }),
+        repository_(repository),
+        telemetry_(telemetry),
+        log_(std::move(log)) {}
+
+  [[nodiscard]] StepResult step();
+  StepResult finish();
+  [[nodiscard]] bool is_settled() {
+    return unsettled_.settlements.empty() && locked_.settlements.empty() && dispatcher.held() == 0;
+  }
 
   Dispatcher dispatcher;
-  Outcomes unsettled{};
-  /// Outcomes whose rows another transaction has locked. They stay in flight, and are tried apart from the others.
-  Outcomes locked{};
-  Timestamp locked_tried{};
-  Duration locked_pause{0};
-  Batch ahead{};
-  std::exception_ptr error{};  ///< of the store beside the last delivery, for the next step to throw
-  bool quick{false};           ///< the last delivery was, and nothing came back from it untried
-  unsigned steps_in_turn{0};   ///< before it claims ahead again
-  unsigned next_in_turn{1};
+  InFlight in_flight;
   std::uint64_t full_scans{0};  ///< how many were asked for
+
+ private:
+  /// The store's time; while the store does not answer, the last it said: an outcome must not be lost for want of it.
+  [[nodiscard]] Timestamp last_known_time() noexcept;
+  void recover(Timestamp now, StepResult& result);
+  [[nodiscard]] bool records_now(RouteWindow& window);
+  void collect();
+  void exchange(StepResult& result);
+  void keep(Outcomes done);
+  [[nodiscard]] std::vector<Event> settle_and_claim(const ClaimRequest& request, StepResult& result);
+  void settle(Outcomes& outcomes, StepResult& result);
+  void retry_locked(StepResult& result);
+  void say_when_locked(StepResult& result) const;
+  void account(Outcomes& outcomes, std::span<const SettleStatus> statuses, StepResult& result);
+  [[nodiscard]] StepResult completed(StepResult result);
+  void log(LogLevel level, const std::string& line) const;
+
+  IEventRepository& repository_;
+  const RelayOptions& options_{dispatcher.options()};
+  ITelemetry& telemetry_;
+  LogSink log_;
+  Outcomes unsettled_;
+  /// Outcomes whose rows another transaction has locked. They stay in flight, and are tried apart from the others.
+  Outcomes locked_;
+  Timestamp locked_tried_{};
+  Duration locked_pause_{0};
+  StepResult untold_;            ///< The counts of outcomes that no step has returned yet.
+  bool has_slow_events_{false};  ///< The store has yet to learn that events have been under way for long.
+  std::optional<Timestamp> next_recovery_;
+  Timestamp last_time_{};
 };
 
 Relay::Relay(IEventRepository& repository, std::vector<Route> routes, RelayOptions options,
              std::function<double()> random, ITelemetry& telemetry, LogSink log)
-    : repository_(repository),
-      state_(new State{{std::move(routes), std::move(options), std::move(random), telemetry, log}}),
-      options_(state_->dispatcher.options()),
-      telemetry_(telemetry),
-      log_(std::move(log)) {
-  if (options_.side_by_side && !options_.stopwatch) throw ConfigError("a relay that overlaps needs a stopwatch");
-}
+    : impl_(std::make_unique<Impl>(repository, std::move(routes), std::move(options), std::move(random), telemetry,
+                                   std::move(log))) {}
 
 Relay::~Relay() = default;
 
-const std::vector<Route>& Relay::routes() const noexcept { return state_->dispatcher.routes(); }
-bool Relay::settled() const noexcept {
-  return state_->unsettled.settlements.empty() && state_->locked.settlements.empty() && state_->ahead.events.empty();
-}
-void Relay::request_stop() noexcept { state_->dispatcher.request_stop(); }
-void Relay::interrupt() noexcept { state_->dispatcher.interrupt(); }
-void Relay::look_everywhere() noexcept { ++state_->full_scans; }
+StepResult Relay::step() { return impl_->step(); }
+StepResult Relay::finish() { return impl_->finish(); }
+bool Relay::deliver(Duration wait) { return impl_->dispatcher.deliver(wait); }
+std::optional<Duration> Relay::step_due_in() { return impl_->dispatcher.step_due_in(); }
+InFlight& Relay::in_flight() noexcept { return impl_->in_flight; }
+const std::vector<Route>& Relay::routes() const noexcept { return impl_->dispatcher.routes(); }
+bool Relay::settled() const noexcept { return impl_->is_settled(); }
+void Relay::request_stop() noexcept { impl_->dispatcher.request_stop(); }
+void Relay::interrupt() noexcept { impl_->dispatcher.interrupt(); }
+void Relay::look_everywhere() noexcept { ++impl_->full_scans; }
 
-StepResult Relay::step() {
-  State& state = *state_;
-  if (state.error) std::rethrow_exception(std::exchange(state.error, nullptr));
+StepResult Relay::Impl::step() {
   StepResult result;
   const Timestamp now = repository_.now();
   // Retry times that are not stored yet go back with a clock that was set back.
   if (last_time_ - now > std::chrono::seconds{1})
-    for (Outcomes* outcomes : {&state.unsettled, &state.locked})
+    for (Outcomes* outcomes : {&unsettled_, &locked_})
       for (Settlement& outcome : outcomes->settlements)
         if (is_failure(outcome.command) && outcome.next_retry_time) *outcome.next_retry_time -= last_time_ - now;
   last_time_ = now;
-  if (now < state.locked_tried || now >= state.locked_tried + state.locked_pause) retry_locked(result);
+  if (RouteWindow* const window = dispatcher.beside()) {
+    has_slow_events_ = window->tend() || has_slow_events_;
+    if (records_now(*window)) collect();
+  }
+  if (now < locked_tried_ || now >= locked_tried_ + locked_pause_) retry_locked(result);
   recover(now, result);
-  if (state.dispatcher.is_any_blocked(state.ahead.passes)) give_back_ahead(result);
-  if (state.ahead.events.empty()) claim_ahead(result);
-  if (state.ahead.events.empty() && repository_.write_deferred()) result.more = true;
-  deliver_ahead(result);
-  state.dispatcher.set_next_due(result, last_time_);
+  exchange(result);
+  dispatcher.set_next_due(result, last_time_);
   say_when_locked(result);
   if (result.recovered > 0 && result.recovered == options_.recovery_limit) result.more = true;
-  return result;
+  return completed(std::move(result));
 }
 
-ClaimRequest Relay::next_request() const {
+// Outcomes that free followers would be due in a moment, so they join a claim, unless that is only a read.
+bool Relay::Impl::records_now(RouteWindow& window) {
+  return window.has_due_outcomes() ||
+         (repository_.write_once() == nullptr && window.window().load().frees_aggregate && window.room().events > 0);
+}
+
+void Relay::Impl::collect() {
+  if (dispatcher.beside() == nullptr) return;
+  Outcomes done;
+  dispatcher.collect(last_known_time(), done);
+  keep(std::move(done));
+}
+
+void Relay::Impl::exchange(StepResult& result) {
   ClaimRequest request = options_.claim;
-  request.full_scan = state_->full_scans;
+  request.full_scan = full_scans;
   if (options_.partitions) request.partitions = options_.partitions();
   if (request.partitions.bits == 0) request.limit = 0;
-  return request;
-}
-
-void Relay::claim_ahead(StepResult& result) {
-  ClaimRequest request = next_request();
-  Dispatcher::Passes passes = state_->dispatcher.admit(request, last_time_);
-  settle_and_claim(request, result);
-  state_->ahead.passes = std::move(passes);
-}
-
-void Relay::deliver_ahead(StepResult& result) {
-  State& state = *state_;
-  State::Batch batch = std::exchange(state.ahead, {});
-  if (batch.events.empty()) return;
-  const bool wants_more = batch.full && may_claim_beside(batch.events);
+  Dispatcher::Passes passes = dispatcher.admit(request, last_time_);
+  std::vector<Event> claimed = settle_and_claim(request, result);
+  const bool is_full = claimed.size() == request.limit || result.more;
+  RouteWindow* const window = dispatcher.beside();
+  if (window != nullptr) window->expect_more(is_full);
+  if (claimed.empty()) {
+    passes.clear();
+    // Rows that were put off wait while the window is full, as they do while claims are.
+    if ((result.looked || dispatcher.held() == 0 || has_slow_events_) && repository_.write_deferred())
+      result.more = true;
+    has_slow_events_ = false;
+    return;
+  }
   Outcomes done;
-  Duration took{0};
-  const auto deliver = [&](const Dispatcher::Clock& clock) {
-    const Duration begun = options_.side_by_side ? options_.stopwatch() : Duration{0};
-    state.dispatcher.deliver(std::move(batch.events), batch.passes, clock, done);
-    if (options_.side_by_side) took = options_.stopwatch() - begun;
-  };
-  if (wants_more || (options_.side_by_side && !state.unsettled.settlements.empty()))
-    exchange_beside(deliver, wants_more, result);
-  else
-    deliver([this] { return last_known_time(); });
-  if (state.ahead.supersedes) fence_superseded(done.settlements, state.ahead.events);
-  state.quick = done.counts.released == 0 && took < options_.delivery_budget / kBudgetPerWait;
-  keep(std::move(done), result);
+  if (dispatcher.take(std::move(claimed), std::move(passes), last_known_time(), done)) options_.on_work();
+  keep(std::move(done));
+  if (window != nullptr)
+    result.more =
+        result.more || has_slow_events_ || !unsettled_.settlements.empty() || (is_full && window->room().events > 0);
 }
 
-// With order, what is being delivered blocks its followers: a claim beside it may walk many of them for nothing.
-bool Relay::may_claim_beside(std::span<const Event> events) {
-  State& state = *state_;
-  if (!options_.side_by_side || !state.quick) return false;
-  if (options_.claim.ordering == Ordering::aggregate && is_one_aggregate(events)) return false;
-  if (state.steps_in_turn == 0) return true;
-  --state.steps_in_turn;
-  return false;
-}
-
-// The two halves share nothing that either changes. The store is the other half's, so the time is reckoned.
-void Relay::exchange_beside(const std::function<void(const std::function<Timestamp()>&)>& deliver, bool claims,
-                            StepResult& result) {
-  State& state = *state_;
-  const Timestamp then = last_known_time();
-  const Duration begun = options_.stopwatch();
-  ClaimRequest request = next_request();
-  Dispatcher::Passes passes = claims ? state.dispatcher.admit(request, then) : Dispatcher::Passes{};
-  if (!claims) request.limit = 0;
-  options_.side_by_side([&] { deliver([&] { return then + (options_.stopwatch() - begun); }); },
-                        [&] {
-                          try {
-                            settle_and_claim(request, result);
-                          } catch (const std::exception&) {
-                            state.error = std::current_exception();
-                          }
-                        });
-  last_time_ = then + (options_.stopwatch() - begun);
-  if (!state.ahead.events.empty()) state.ahead.passes = std::move(passes);
-  if (!claims || options_.claim.ordering == Ordering::none) return;
-  state.next_in_turn = state.ahead.full ? 1 : std::min(2 * state.next_in_turn, kMostStepsInTurn);
-  state.steps_in_turn = state.next_in_turn - 1;
-}
-
-void Relay::give_back_ahead(StepResult& result) {
-  Outcomes done;
-  const State::Batch batch = std::exchange(state_->ahead, {});
-  for (const Event& event : batch.events) state_->dispatcher.release(event, done);
-  keep(std::move(done), result);
-}
-
-void Relay::keep(Outcomes done, StepResult& result) {
-  result.delivered += done.counts.delivered;
-  result.retried += done.counts.retried;
-  result.rejected += done.counts.rejected;
-  result.released += done.counts.released;
-  done.events.clear();
-  Outcomes& all = state_->unsettled;
-  if (all.settlements.empty()) {
-    all = std::move(done);
+void Relay::Impl::keep(Outcomes done) {
+  add(untold_, done.counts);
+  if (unsettled_.settlements.empty()) {
+    unsettled_ = std::move(done);
   } else {
-    std::move(done.settlements.begin(), done.settlements.end(), std::back_inserter(all.settlements));
-    std::move(done.origins.begin(), done.origins.end(), std::back_inserter(all.origins));
+    std::move(done.settlements.begin(), done.settlements.end(), std::back_inserter(unsettled_.settlements));
+    std::move(done.origins.begin(), done.origins.end(), std::back_inserter(unsettled_.origins));
   }
 }
 
-Timestamp Relay::last_known_time() noexcept {
+StepResult Relay::Impl::completed(StepResult result) {
+  untold_.next_due = result.next_due;
+  add(result, std::exchange(untold_, {}));
+  result.under_way = dispatcher.held();
+  if (result.under_way > 0) {
+    result.limited = true;
+    result.at_rest = false;
+  }
+  return result;
+}
+
+Timestamp Relay::Impl::last_known_time() noexcept {
   try {
     last_time_ = repository_.now();
   } catch (const StorageError&) {
@@ -232,51 +215,55 @@ Timestamp Relay::last_known_time() noexcept {
   return last_time_;
 }
 
-StepResult Relay::finish() {
+StepResult Relay::Impl::finish() {
   StepResult result;
-  give_back_ahead(result);
-  settle(state_->unsettled, result);
+  if (RouteWindow* const window = dispatcher.beside()) {
+    window->window().give_back();
+    has_slow_events_ = window->tend() || has_slow_events_;
+    collect();
+  }
+  settle(unsettled_, result);
   retry_locked(result);
-  if (state_->locked.settlements.empty()) return result;
-  for (Settlement& settlement : state_->locked.settlements) settlement.skip_locked = false;
-  account(state_->locked, repository_.settle(state_->locked.settlements), result);
-  return result;
+  if (std::exchange(has_slow_events_, false)) (void)repository_.write_deferred();
+  if (locked_.settlements.empty() || dispatcher.held() > 0) return completed(std::move(result));
+  for (Settlement& settlement : locked_.settlements) settlement.skip_locked = false;
+  account(locked_, repository_.settle(locked_.settlements), result);
+  return completed(std::move(result));
 }
 
-void Relay::settle(Outcomes& outcomes, StepResult& result) {
+void Relay::Impl::settle(Outcomes& outcomes, StepResult& result) {
   if (outcomes.settlements.empty()) return;
   skip_locked_rows(outcomes.settlements);
   account(outcomes, repository_.settle(outcomes.settlements), result);
 }
 
-void Relay::retry_locked(StepResult& result) {
-  State& state = *state_;
-  if (state.locked.settlements.empty()) return;
+void Relay::Impl::retry_locked(StepResult& result) {
+  if (locked_.settlements.empty()) return;
   const Timestamp begun = last_time_;
-  const Duration before = state.locked_pause;
-  settle(state.locked, result);
-  state.locked_tried = last_known_time();
+  const Duration before = locked_pause_;
+  settle(locked_, result);
+  locked_tried_ = last_known_time();
   const Duration doubled = std::clamp(2 * before, kFirstLockedPause, kLongestLockedPause);
   // A store may have to wait to find a lock. A longer pause then leaves the time to other events.
-  state.locked_pause = Pacing{4, doubled, std::chrono::seconds{10}}.pause_after(state.locked_tried - begun);
-  if (state.locked.settlements.empty())
-    state.locked_pause = Duration{0};
-  else if (before < kLongestLockedPause && state.locked_pause >= kLongestLockedPause)
-    log(LogLevel::warning, "event " + std::to_string(state.locked.settlements.front().token.id) +
+  locked_pause_ = Pacing{4, doubled, std::chrono::seconds{10}}.pause_after(locked_tried_ - begun);
+  if (locked_.settlements.empty())
+    locked_pause_ = Duration{0};
+  else if (before < kLongestLockedPause && locked_pause_ >= kLongestLockedPause)
+    log(LogLevel::warning, "event " + std::to_string(locked_.settlements.front().token.id) +
                                ": another transaction has locked its row; the outcome is recorded when that one ends");
 }
 
-void Relay::say_when_locked(StepResult& result) const {
-  result.locked = state_->locked.settlements.size();
+void Relay::Impl::say_when_locked(StepResult& result) const {
+  result.locked = locked_.settlements.size();
   if (result.locked == 0) return;
-  const Timestamp due = state_->locked_tried + state_->locked_pause;
+  const Timestamp due = locked_tried_ + locked_pause_;
   result.next_due = std::min(result.next_due.value_or(due), due);
   result.limited = true;
 }
 
 // Expired leases have a transaction of their own, so that nothing which hinders it keeps this relay from its own
 // events.
-void Relay::recover(Timestamp now, StepResult& result) {
+void Relay::Impl::recover(Timestamp now, StepResult& result) {
   const bool stepped_back = next_recovery_ && *next_recovery_ - now > options_.recovery_interval;
   if (next_recovery_ && now < *next_recovery_ && !stepped_back) return;
   const std::vector<ExpiredLease> leases = repository_.expired(options_.recovery_limit);
@@ -284,15 +271,16 @@ void Relay::recover(Timestamp now, StepResult& result) {
   if (leases.size() == options_.recovery_limit) next_recovery_ = now;  // there are more
   if (leases.empty()) return;
   // Some of the leases may be ours, and an outcome that is known saves a repetition.
-  settle(state_->unsettled, result);
+  collect();
+  settle(unsettled_, result);
   retry_locked(result);
   Outcomes expiries;
-  for (const ExpiredLease& lease : leases) state_->dispatcher.expire(lease, now, expiries);
+  for (const ExpiredLease& lease : leases) dispatcher.expire(lease, now, expiries);
   settle(expiries, result);
 }
 
-void Relay::settle_and_claim(const ClaimRequest& request, StepResult& result) {
-  std::vector<Settlement>& outcomes = state_->unsettled.settlements;
+std::vector<Event> Relay::Impl::settle_and_claim(const ClaimRequest& request, StepResult& result) {
+  std::vector<Settlement>& outcomes = unsettled_.settlements;
   skip_locked_rows(outcomes);
   ExchangeResult exchanged;
   if (request.limit == 0)
@@ -301,18 +289,19 @@ void Relay::settle_and_claim(const ClaimRequest& request, StepResult& result) {
     exchanged.claimed = repository_.claim(request);
   else
     exchanged = repository_.exchange(outcomes, request);
-  const std::vector<Event>& claimed = state_->ahead.events = std::move(exchanged.claimed.events);
-  state_->ahead.full = claimed.size() == request.limit || exchanged.claimed.more;
-  account(state_->unsettled, exchanged.settled, result);
-  const std::size_t held = in_flight_.size();
-  in_flight_.add(claimed);
-  state_->ahead.supersedes = in_flight_.size() < held + claimed.size();
-  if (state_->ahead.supersedes) fence_superseded(state_->locked.settlements, claimed);
+  std::vector<Event> claimed = std::move(exchanged.claimed.events);
+  account(unsettled_, exchanged.settled, result);
+  const std::size_t held = in_flight.size();
+  in_flight.add(claimed);
+  if (in_flight.size() < held + claimed.size()) {
+    fence_superseded(locked_.settlements, claimed);
+    if (RouteWindow* const window = dispatcher.beside()) window->window().supersede(claimed);
+  }
   if (!claimed.empty() && options_.on_claim) options_.on_claim();
   for (const Event& event : exchanged.claimed.dead) {
-    const std::size_t route = first_match(routes(), event.publish_channel, event.topic);
+    const std::size_t route = first_match(dispatcher.routes(), event.publish_channel, event.topic);
     ++result.dead;
-    telemetry_.count("events_dead_total", {state_->dispatcher.name_of(route), event.event_type}, 1);
+    telemetry_.count("events_dead_total", {dispatcher.name_of(route), event.event_type}, 1);
     log(LogLevel::warning, utf8::for_message(event.event_no) + " is dead: " + event.fail_reason.value_or(""));
   }
   result.claimed += claimed.size();
@@ -322,26 +311,27 @@ void Relay::settle_and_claim(const ClaimRequest& request, StepResult& result) {
   result.limited = exchanged.claimed.limited;
   result.rescan_in = exchanged.claimed.rescan_in;
   result.next_due = exchanged.claimed.next_due;
+  return claimed;
 }
 
 // Empties `answered`. What was locked is kept for another try, but for an expiry: the next look finds that again.
-void Relay::account(Outcomes& answered, std::span<const SettleStatus> statuses, StepResult& result) {
-  const bool is_first_try = &answered == &state_->unsettled;
+void Relay::Impl::account(Outcomes& answered, std::span<const SettleStatus> statuses, StepResult& result) {
+  const bool is_first_try = &answered == &unsettled_;
   const Outcomes outcomes = std::exchange(answered, {});
   for (std::size_t at = 0; at < statuses.size(); ++at) {
     const Settlement& settlement = outcomes.settlements[at];
     const Outcomes::Origin& origin = outcomes.origins[at];
     const bool is_expiry = settlement.command == Command::expire;
     if (statuses[at] == SettleStatus::locked) {
-      if (!is_expiry) state_->locked.add(settlement, origin.route, origin.event_type);
+      if (!is_expiry) locked_.add(settlement, origin.route, origin.event_type);
       if (is_first_try && options_.debug)
         options_.debug("event " + std::to_string(settlement.token.id) + ": its row is locked; the outcome is put off");
       continue;
     }
     // An expiry may name an event that this relay still holds, and whose lease the heartbeat has just extended.
-    if (!is_expiry) in_flight_.remove({&settlement, 1});
+    if (!is_expiry) in_flight.remove({&settlement, 1});
     ++result.settled;
-    const Labels labels{state_->dispatcher.name_of(origin.route), origin.event_type};
+    const Labels labels{dispatcher.name_of(origin.route), origin.event_type};
     if (statuses[at] == SettleStatus::fenced) {
       // Somebody else's recovery is no news to us.
       if (is_expiry) continue;
@@ -363,7 +353,7 @@ void Relay::account(Outcomes& answered, std::span<const SettleStatus> statuses, 
   }
 }
 
-void Relay::log(LogLevel level, const std::string& line) const {
+void Relay::Impl::log(LogLevel level, const std::string& line) const {
   if (log_) log_(level, line);
 }
 

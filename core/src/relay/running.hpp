@@ -13,6 +13,9 @@ namespace waybill {
 /// lease several times as long before it lets others recover the event.
 inline constexpr Duration kLongestLockedPause = std::chrono::milliseconds{500};
 
+/// An event that has not begun so long after its claim goes back to the store.
+inline constexpr Duration kLongestWait = std::chrono::seconds{2};
+
 [[nodiscard]] inline std::function<double()> random_source() {
   return [engine = std::mt19937_64(std::random_device{}())]() mutable {
     return std::uniform_real_distribution<double>(0.0, 1.0)(engine);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <exception>
+#include <utility>
 
 #include "waybill/store_care.hpp"
 
@@ -81,7 +82,7 @@ Duration IdleWorkers::poll_interval(const RelayWorker& worker) const {
   return recovery > Duration{0} ? std::min(options_.poll, recovery) : options_.poll;
 }
 
-void IdleWorkers::wait(RelayWorker& worker, SteadyTime until) {
+bool IdleWorkers::wait(RelayWorker& worker, SteadyTime until) {
   std::unique_lock lock(mutex_);
   const Sleeper sleeper = wake_ups_.begin_wait(worker.number, worker.hears_commits, worker.alarms_seen);
   bool saw_commit = false;
@@ -97,15 +98,32 @@ void IdleWorkers::wait(RelayWorker& worker, SteadyTime until) {
     }
     lock.lock();
   }
+  // The store can't tell wake() from a commit, but the step for the outcomes will claim too.
+  const bool has_outcomes = std::exchange(worker.has_outcomes, false);
+  saw_commit = saw_commit && !has_outcomes;
+  const bool goes_on = has_outcomes && !is_interrupted(sleeper);
   if (wake_ups_.end_wait(sleeper, saw_commit)) changed_.notify_all();
   lock.unlock();
   if (saw_commit) note_activity();
   if (error) std::rethrow_exception(error);
+  return goes_on;
+}
+
+void IdleWorkers::await_outcomes(RelayWorker& worker, Duration longest) {
+  std::unique_lock lock(mutex_);
+  changed_.wait_for(lock, longest, [&] { return std::exchange(worker.has_outcomes, false); });
+}
+
+void IdleWorkers::note_outcomes(RelayWorker& worker) noexcept {
+  const std::lock_guard lock(mutex_);
+  if (std::exchange(worker.has_outcomes, true)) return;
+  if (wake_ups_.watcher() == worker.number && worker.hears_commits) worker.repository->wake();
+  changed_.notify_all();
 }
 
 // The caller holds the mutex.
 bool IdleWorkers::is_interrupted(const Sleeper& sleeper) const {
-  return stop_.is_stopping() || wake_ups_.is_woken(sleeper);
+  return stop_.is_stopping() || wake_ups_.is_woken(sleeper) || workers_[sleeper.worker]->has_outcomes;
 }
 
 // Waits until the next poll is due, and then polls.

@@ -31,8 +31,13 @@ class IdleWorkers {
   [[nodiscard]] bool has_missed_alarm(const RelayWorker& worker) const;
   /// Returns the longest time to wait after a step that found nothing to do.
   [[nodiscard]] Duration plan_wait(RelayWorker& worker, const StepResult& step) const;
-  /// Returns at `until`, or sooner when there may be work. Throws StorageError.
-  void wait(RelayWorker& worker, SteadyTime until);
+  /// Returns at `until`, or sooner when there may be work. Returns true for note_outcomes(). Throws
+  /// StorageError.
+  [[nodiscard]] bool wait(RelayWorker& worker, SteadyTime until);
+  /// Waits for note_outcomes() alone, also after the stop.
+  void await_outcomes(RelayWorker& worker, Duration longest);
+  /// Implements RelayOptions::on_outcomes, so it is for any thread.
+  void note_outcomes(RelayWorker& worker) noexcept;
 
   /// Runs RunnerOptions::steer, and wakes all workers if it has paused or resumed a route.
   void steer(RelayWorker& worker);
@@ -61,7 +66,7 @@ class IdleWorkers {
   const RunnerOptions& options_;
   const StopDeadline& stop_;
   ITelemetry& telemetry_;
-  mutable std::mutex mutex_;  ///< It guards `wake_ups_`.
+  mutable std::mutex mutex_;  ///< It guards `wake_ups_`, and RelayWorker::has_outcomes.
   std::condition_variable changed_;
   WakeUps wake_ups_;
   std::atomic<Duration> clock_offset_{};  ///< The store's clock less the steady one, at the last poll.

@@ -105,9 +105,9 @@ void RelayRunner::Impl::open() {
     apply_order_rules(read_rules(*first), claim.ordering, claim.dead_head, {}, log_);
   for (std::size_t route = 0; route < options_.workers.size(); ++route)
     for (unsigned number = 0; number < options_.workers[route]; ++number) {
-      workers_.push_back(std::make_unique<RelayWorker>(
-          workers_.size(), first ? std::exchange(first, nullptr) : open_repository_(), open_routes_(route),
-          options_of_next_worker(route), options_.overlap, telemetry_, log_));
+      workers_.push_back(
+          std::make_unique<RelayWorker>(workers_.size(), first ? std::exchange(first, nullptr) : open_repository_(),
+                                        open_routes_(route), options_of_next_worker(route), telemetry_, log_));
       const std::vector<Route>& routes = workers_.back()->relay.routes();
       gates[route] = routes[std::min(route, routes.size() - 1)].gate;
     }
@@ -125,6 +125,8 @@ RelayOptions RelayRunner::Impl::options_of_next_worker(std::size_t route) {
   RelayOptions options = options_.relay;
   if (worker_count() > 1) options.claim.owner += "/" + std::to_string(workers_.size());
   if (!options_.partition_group.empty()) options.partitions = [this, route] { return sharing_->held(route); };
+  options.overlap = options_.overlap;
+  options.on_outcomes = [this, number = workers_.size()] { idle_.note_outcomes(*workers_[number]); };
   options.on_claim = [this, number = workers_.size()] {
     if (options_.relay.on_claim) options_.relay.on_claim();
     try {
@@ -251,6 +253,7 @@ void RelayRunner::Impl::work(RelayWorker& worker) {
     }
   }
   finish(worker);
+  worker.deliveries.end();
   if (const std::string failure = stop_.is_stopping() ? "" : lost.failure(*worker.repository); !failure.empty()) {
     const std::lock_guard lock(mutex_);
     if (summary_.store_error.empty()) summary_.store_error = failure;
@@ -277,9 +280,11 @@ bool RelayRunner::Impl::step(RelayWorker& worker) {
     stop();
     return false;
   }
-  if (result.claimed > 0 || result.more || worker.relay.in_flight().size() > result.locked) return true;
+  if (result.more || worker.relay.in_flight().size() > result.locked + result.under_way) return true;
+  if (result.claimed > 0 && result.under_way == 0) return true;
   // A drain is not over while partitions change hands.
-  if (may_end && sharing_ && (!sharing_->renew(*worker.repository) || idle_.has_missed_alarm(worker))) {
+  if (may_end && result.under_way == 0 && sharing_ &&
+      (!sharing_->renew(*worker.repository) || idle_.has_missed_alarm(worker))) {
     pause(sharing_->interval() / 8);
     return true;
   }
@@ -302,23 +307,35 @@ void RelayRunner::Impl::wait_for_work(RelayWorker& worker, const StepResult& res
   // its writers, so each first ignores commits for a multiple of what its empty claim `took`.
   const int others = static_cast<int>(workers_.size() - 1);
   const Duration quiet = Pacing{kPausePerWorker * others, Duration{0}, std::min(wait, options_.poll)}.pause_after(took);
-  if (result.looked && quiet > Duration{0}) pause(quiet);
-  idle_.wait(worker, until);
+  const Duration moment = options_.relay.record_within / 10;
+  if (result.looked && result.claimed == 0 && quiet > Duration{0})
+    pause(result.under_way > 0 ? std::min(quiet, moment) : quiet);
+  // The first outcome ends the wait. If it is due in a moment, the worker lets others join it.
+  for (bool has_outcomes = false;; has_outcomes = true) {
+    const std::optional<Duration> due = worker.relay.step_due_in();
+    if (due == Duration{0} || (has_outcomes && due.value_or(Duration::max()) > moment)) return;
+    if (!idle_.wait(worker, due ? std::min<SteadyTime>(until, Clock::now() + *due) : until)) return;
+  }
 }
 
 void RelayRunner::Impl::finish(RelayWorker& worker) {
-  const SteadyTime give_up = Clock::now() + options_.shutdown_deadline;
+  if (!worker.relay.settled()) worker.relay.request_stop();
+  SteadyTime give_up = Clock::now() + options_.shutdown_deadline;
   for (;;) {
+    if (worker.deliveries.is_busy()) give_up = Clock::now() + options_.shutdown_deadline;
     try {
-      count(worker.relay.finish());
-      return;
+      const StepResult result = worker.relay.finish();
+      count(result);
+      if (result.under_way == 0) return;
+      idle_.await_outcomes(worker, worker.relay.step_due_in().value_or(kLongestLockedPause));
+      continue;
     } catch (const std::exception& error) {
       const auto* storage = dynamic_cast<const StorageError*>(&error);
       const bool again = storage != nullptr && waiting_helps(storage->code()) && Clock::now() < give_up;
       log_(LogLevel::error,
            std::string("recording the last outcomes: ") + error.what() +
                (again ? "" : "; the leases will run out, and what was delivered will be delivered again"));
-      if (!again) return;
+      if (!again) return worker.relay.interrupt();
     }
     std::this_thread::sleep_for(Backoff::kFirst);
   }
@@ -336,7 +353,8 @@ Duration RelayRunner::Impl::since_last_step() const {
   Duration longest{0};
   if (!heartbeat_.is_any_worker_running()) return longest;
   for (const auto& worker : workers_)
-    if (!worker->ended) longest = std::max(longest, worker->status.since_last_step());
+    if (!worker->ended)
+      longest = std::max({longest, worker->status.since_last_step(), worker->deliveries.blocked_for()});
   return longest;
 }
 

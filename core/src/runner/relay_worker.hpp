@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "relay/running.hpp"
-#include "runner/side_thread.hpp"
+#include "runner/delivery_thread.hpp"
 #include "runner/stop_deadline.hpp"
 #include "waybill/relay_runner.hpp"
 
@@ -49,21 +49,20 @@ class WorkerStatus {
   bool is_asleep_{false};
 };
 
-/// One thread of a RelayRunner, with its own connection, transports and Relay. Other threads may use the atomic
-/// members, `status`, and the methods of `repository` and `relay` that are thread-safe.
+/// One worker of a RelayRunner, with its own connection, transports and Relay. Other threads may use the atomic
+/// members, `status`, and the methods of `repository`, `relay` and `deliveries` that are thread-safe.
 class RelayWorker {
  public:
   RelayWorker(std::size_t place, std::unique_ptr<IEventRepository> store, std::vector<Route> routes,
-              const RelayOptions& options, bool overlap, ITelemetry& telemetry, const LogSink& log)
+              RelayOptions options, ITelemetry& telemetry, const LogSink& log)
       : number(place),
         repository(std::move(store)),
-        relay(*repository, std::move(routes), overlap ? overlapping(options, side) : options, random_source(),
-              telemetry, log) {}
+        relay(*repository, std::move(routes), with_thread(std::move(options)), random_source(), telemetry, log) {}
 
   const std::size_t number;  ///< Its place among the runner's workers.
-  SideThread side;
   std::unique_ptr<IEventRepository> repository;
   Relay relay;
+  DeliveryThread deliveries{relay};
   WorkerStatus status;
   std::atomic<bool> ended{false};
   /// The worker's last step has claimed, so it can wait for the next commit. A store reports every commit since the
@@ -72,11 +71,12 @@ class RelayWorker {
   std::atomic<bool> is_held{false};  ///< `waybill resume` or `waybill try` may give it work.
   bool at_rest{false};               ///< No lease that runs out can bring it work.
   std::uint64_t alarms_seen{0};      ///< WakeUps::alarms() when its last step began.
+  bool has_outcomes{false};          ///< Its window needs a step sooner. IdleWorkers guards this.
   std::thread thread;
 
  private:
-  static RelayOptions overlapping(RelayOptions options, SideThread& side) {
-    options.side_by_side = [&side](const auto& deliver, const auto& exchange) { side.run(deliver, exchange); };
+  RelayOptions with_thread(RelayOptions options) {
+    options.on_work = [this] { deliveries.notify(); };
     options.stopwatch = steady_time;
     return options;
   }

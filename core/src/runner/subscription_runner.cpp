@@ -74,11 +74,17 @@ class SubscriptionRunner::Impl {
   }
 
  private:
-  static SubscriptionRunnerOptions completed(SubscriptionRunnerOptions options) {
+  SubscriptionRunnerOptions completed(SubscriptionRunnerOptions options) {
     RelayOptions& relay = options.subscriptions.relay;
     const std::string unique = unique_owner();
     relay.claim.owner = relay.claim.owner.empty() ? unique : relay.claim.owner + unique.substr(unique.rfind(':'));
     relay.stopwatch = steady_time;
+    relay.on_outcomes = [this] {
+      const std::lock_guard lock(mutex_);
+      ++ended_;
+      store_->wake();
+      changed_.notify_all();
+    };
     if (options.most_threads == 0) throw ConfigError("subscriptions need at least one thread");
     return options;
   }

@@ -115,6 +115,7 @@ std::unique_ptr<RelayRunner> StoreService::open_runner() {
   if (!write_once_) options.partition_group = listed_.partition_group;
   options.partition_owner = listed_.partition_owner;
   options.trust_wakeups = traits_.wakes_for_all_work;
+  if (traits_.spares_flash) options.relay.record_within *= 4;
   options.steer = [this](IEventRepository& own) {
     subscriptions_->notice(own);
     const bool has_news = share_.has_news();

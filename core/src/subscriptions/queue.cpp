@@ -117,19 +117,27 @@ std::unordered_map<Id, Id> Queue::blockers(const ClaimRequest& request, const st
 }
 
 /// Returns the candidates in id order, and notes in `claim` whether and when there is more.
-std::vector<Queue::Candidate> Queue::choose(const ClaimRequest& request, std::uint64_t turn, Claim& claim) {
+std::vector<Queue::Candidate> Queue::choose(const ClaimRequest& request, std::uint64_t turn, UnderWay& under_way,
+                                            Claim& claim) {
   const bool ordered = request.ordering == Ordering::aggregate;
   const Timestamp now = txn_.now;
-  std::vector<Tables::Queued> queued = tables_.queued(id_, {request.limit});
-  std::vector<Held> due = tables_.held_by_time(id_, Held::kNever, 1);
+  UnderWay::Front front = under_way.first_queued(tables_, id_, request.limit);
+  std::vector<Tables::Queued>& queued = front.queued;
+  std::vector<Held> due = under_way.first_due(tables_, id_, Held::kNever, 1);
   if (!due.empty() && due.front().due > now) claim.next_due = std::exchange(due, {}).front().due;
-  claim.more = queued.size() == request.limit || !due.empty();
+  claim.more = front.has_more;
   if (!due.empty()) {
     const ClaimShares shares = claim_shares(request.limit, request.retry_percent, turn);
     const std::size_t most =
         std::max(std::min(shares.retries + shares.scheduled, request.limit), request.limit - queued.size());
-    due = tables_.held_by_time(id_, now, most);
+    due = under_way.first_due(tables_, id_, now, most);
+    // A held delivery may follow a queued one that is behind the followers which were passed over.
+    const bool is_hidden = ordered && front.last_seen && queued.size() < request.limit;
+    const auto is_unseen = [&](const Held& row) { return tables_.is_before(*front.last_seen, row.event); };
+    if (is_hidden) std::erase_if(due, is_unseen);
+    claim.more = claim.more || !due.empty() || !is_hidden;
     if (ordered) due = due_runs(request, due, most);
+    if (is_hidden) std::erase_if(due, is_unseen);
     if (!ordered) queued.resize(std::min(queued.size(), request.limit - due.size()));
   }
 
@@ -171,13 +179,13 @@ std::vector<const Event*> Queue::read(std::vector<Candidate>& candidates, const 
   return events;
 }
 
-Claim Queue::claim(const ClaimRequest& request, const Subscription& subscription, EventCache& cache,
-                   std::uint64_t turn) {
+Claim Queue::claim(const ClaimRequest& request, const Subscription& subscription, EventCache& cache, std::uint64_t turn,
+                   UnderWay under_way) {
   adopt_terms(request);
   const std::optional<std::int32_t> attempts = attempts_of(subscription);
   const bool ordered = request.ordering == Ordering::aggregate;
   Claim claim{.time = txn_.now};
-  std::vector<Candidate> candidates = choose(request, turn, claim);
+  std::vector<Candidate> candidates = choose(request, turn, under_way, claim);
   const std::vector<const Event*> events = read(candidates, request, cache);
   if (const Progress* progress = txn_.progress(id_)) claim.given_up = progress->given_up();
 
@@ -192,6 +200,7 @@ Claim Queue::claim(const ClaimRequest& request, const Subscription& subscription
   claim.events.reserve(events.size());
   for (std::size_t at = 0; at < events.size(); ++at) {
     Candidate& one = candidates[at];
+    if (under_way.holds_back(one.row)) continue;
     const auto blocker = one.held ? first_held.end() : first_held.find(one.row.aggregate);
     const bool behind = stopped.contains(one.row.aggregate) ||
                         (blocker != first_held.end() && tables_.is_before(blocker->second, one.row.event));

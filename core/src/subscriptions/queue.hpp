@@ -11,6 +11,7 @@
 
 #include "fan_out_record.hpp"
 #include "transaction.hpp"
+#include "under_way.hpp"
 #include "waybill/event_repository.hpp"
 
 namespace waybill::subscribed {
@@ -54,7 +55,7 @@ class Queue {
 
   /// Obeys `limit`, `max_bytes`, `ordering`, `dead_head` and `retry_percent`. The caller takes the lease.
   [[nodiscard]] Claim claim(const ClaimRequest& request, const Subscription& subscription, EventCache& cache,
-                            std::uint64_t turn);
+                            std::uint64_t turn, UnderWay under_way);
   /// Rebuilds another relay's claim from its unfinished deliveries. Its events have no payloads.
   [[nodiscard]] Claim claim_of(const Ids& batch, std::optional<std::int32_t> attempts);
   /// Records the outcomes of a claim. Returns the indexes of the settlements that made a delivery dead.
@@ -77,7 +78,8 @@ class Queue {
     bool held{false};
   };
 
-  [[nodiscard]] std::vector<Candidate> choose(const ClaimRequest& request, std::uint64_t turn, Claim& claim);
+  [[nodiscard]] std::vector<Candidate> choose(const ClaimRequest& request, std::uint64_t turn, UnderWay& under_way,
+                                              Claim& claim);
   [[nodiscard]] std::vector<const Event*> read(std::vector<Candidate>& candidates, const ClaimRequest& request,
                                                EventCache& cache);
   [[nodiscard]] std::unordered_set<Id> still_claimed(const Claim& claim);

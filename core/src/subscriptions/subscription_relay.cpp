@@ -4,11 +4,10 @@
 #include <mutex>
 
 #include "deliveries.hpp"
-#include "exchange.hpp"
 #include "fan_out.hpp"
+#include "leases.hpp"
 #include "pacing.hpp"
 #include "queue.hpp"
-#include "relay/recent_attempts.hpp"
 #include "relay/running.hpp"
 #include "scans.hpp"
 #include "waybill/subscriptions.hpp"
@@ -42,7 +41,7 @@ class SubscriptionRelay::Impl {
   using Id = subscribed::Id;
   using Worker = subscribed::Worker;
   using Transaction = subscribed::Transaction;
-  using Batch = subscribed::Batch;
+  using OpenLease = subscribed::OpenLease;
   using Exchange = subscribed::Exchange;
 
  public:
@@ -59,7 +58,7 @@ class SubscriptionRelay::Impl {
   void stop_dispatchers(void (Dispatcher::*tell)() noexcept) {
     const std::lock_guard lock(mutex_);
     is_stopping_ = true;
-    for (const auto& batch : under_way_) (batch->dispatcher.get()->*tell)();
+    for (const auto& [id, lease] : under_way_) (lease->dispatcher.get()->*tell)();
   }
   [[nodiscard]] bool is_any_down() const {
     return std::any_of(workers_.begin(), workers_.end(),
@@ -68,9 +67,6 @@ class SubscriptionRelay::Impl {
 
  private:
   [[nodiscard]] Duration time() const { return stopwatch_(); }
-  [[nodiscard]] bool is_ours(const subscribed::Progress* leased, const Batch& batch) const {
-    return leased != nullptr && leased->version == batch.version && leased->owner == context_.options.relay.claim.owner;
-  }
   template <class Visit>
   void for_each_scan(Visit visit) {
     visit(pending_scan_);
@@ -84,13 +80,12 @@ class SubscriptionRelay::Impl {
   void follow(Transaction& txn);
   void refresh_due_times(Transaction& txn);
   [[nodiscard]] bool is_ready(const Worker& worker, Timestamp now) const;
+  [[nodiscard]] bool has_room(Id id, const Worker& worker) const;
+  [[nodiscard]] bool collect_due(bool all);
   [[nodiscard]] bool look(std::size_t room);
   void exchange(Transaction& txn, Exchange& done, std::size_t room, bool works);
-  void settle(Transaction& txn, const Batch& batch, Exchange& done);
-  [[nodiscard]] bool take_over(Transaction& txn, Id id, Worker& worker, Exchange& done);
-  void claim(Transaction& txn, Id id, Worker& worker, subscribed::EventCache& cache, Exchange& done);
   void account(Exchange& done, Step& step);
-  [[nodiscard]] std::function<void()> delivery_of(std::shared_ptr<Batch> batch);
+  void renew(subscribed::LeaseChange& change, Step& step);
   void scan();
   void run_periodic_tasks();
   void set_next_due(Step& step, std::size_t room);
@@ -103,11 +98,10 @@ class SubscriptionRelay::Impl {
   std::optional<std::int64_t> followed_;  ///< The workers were made from this revision.
   std::map<Id, Worker> workers_;
   Id last_served_{0};
-  std::set<std::shared_ptr<Batch>> under_way_;  ///< Only steps change the set, and they hold the mutex for that.
+  std::map<Id, std::shared_ptr<OpenLease>>
+      under_way_;  ///< Only steps change the map, and they hold the mutex for that.
   std::mutex mutex_;
-  bool is_stopping_{false};       ///< The mutex guards this flag.
-  subscribed::Batches returned_;  ///< Deliveries add to it under the mutex.
-  subscribed::Batches unsettled_;
+  bool is_stopping_{false};           ///< The mutex guards this flag.
   std::optional<std::int64_t> turn_;  ///< The workers know all changes up to this Head::turn.
   bool has_any_{false};
   bool is_stale_{false};     ///< Others have written since the last refresh.
@@ -146,25 +140,25 @@ void SubscriptionRelay::Impl::follow_clock() {
 }
 
 bool SubscriptionRelay::Impl::is_heartbeat_due() const {
-  const auto is_due = [now = time()](const auto& batch) { return now >= batch->heartbeat_at; };
+  const auto is_due = [now = time()](const auto& one) { return now >= one.second->heartbeat_at; };
   return std::any_of(under_way_.begin(), under_way_.end(), is_due);
 }
 
 // Any write extends the leases, so that a lease need outlast only one wait for the store's lock. All are extended when
-// the first is due, so that hundreds of slow batches share one transaction.
+// the first is due, so that hundreds of slow deliveries share one transaction.
 bool SubscriptionRelay::Impl::write_with_heartbeat(const subscribed::Work& work) {
   const Duration length = context_.options.relay.claim.lease;
   std::optional<Duration> extended;
   const bool has_any = write_txn(store_, catalog_, [&](Transaction& txn) {
     extended = is_heartbeat_due() ? std::optional(time()) : std::nullopt;
-    for (const auto& batch : under_way_)
-      if (extended && is_ours(txn.progress(batch->subscription), *batch))
-        txn.change_progress(batch->subscription).set_lease(Lease::starting(txn.now, length));
+    for (const auto& [id, lease] : under_way_)
+      if (extended && subscribed::holds(txn.progress(id), *lease, context_.options.relay.claim.owner))
+        txn.change_progress(id).set_lease(Lease::starting(txn.now, length));
     work(txn);
   });
   if (!has_any) extended = time();  // No subscription is left, and so no lease.
-  for (const auto& batch : under_way_)
-    if (extended) batch->heartbeat_at = *extended + Lease::heartbeat_interval(length);
+  for (const auto& [id, lease] : under_way_)
+    if (extended) lease->heartbeat_at = *extended + Lease::heartbeat_interval(length);
   return has_any;
 }
 
@@ -204,24 +198,43 @@ bool SubscriptionRelay::Impl::is_ready(const Worker& worker, Timestamp now) cons
   return worker.work_at <= now && worker.is_served() && worker.gate().next_time(now) <= now;
 }
 
+// The deliveries of a lease that was lost, or of an earlier definition, end before others begin.
+bool SubscriptionRelay::Impl::has_room(Id id, const Worker& worker) const {
+  const auto open = under_way_.find(id);
+  if (open == under_way_.end()) return true;
+  Dispatcher& dispatcher = *open->second->dispatcher;
+  if (open->second->is_lost || !worker.uses(dispatcher)) return dispatcher.held() == 0;
+  return dispatcher.beside()->room().events > 0;
+}
+
+// Returns whether there are outcomes to record.
+bool SubscriptionRelay::Impl::collect_due(bool all) {
+  bool has_any = false;
+  for (const auto& [id, lease] : under_way_) {
+    RouteWindow& window = *lease->dispatcher->beside();
+    (void)window.tend();
+    if (all || window.has_due_outcomes()) lease->collect(time());
+    has_any = has_any || !lease->done.settlements.empty();
+  }
+  return has_any;
+}
+
 // Finds out, without taking the write lock, whether there is anything to write.
 bool SubscriptionRelay::Impl::look(std::size_t room) {
   bool work = false;
   has_any_ = read_txn(store_, catalog_, [&](Transaction& txn) {
     follow(txn);
     refresh_due_times(txn);
-    const auto can_go = [&](const auto& one) { return !one.second.busy && is_ready(one.second, txn.now); };
+    const auto can_go = [&](const auto& one) {
+      return is_ready(one.second, txn.now) && has_room(one.first, one.second);
+    };
     work = (room > 0 && std::any_of(workers_.begin(), workers_.end(), can_go)) || subscribed::has_news(txn);
   });
   return work;
 }
 
 SubscriptionRelay::Step SubscriptionRelay::Impl::step(std::size_t room, bool works) {
-  {
-    const std::lock_guard lock(mutex_);
-    unsettled_.insert(unsettled_.end(), returned_.begin(), returned_.end());
-    returned_.clear();
-  }
+  const bool has_outcomes = collect_due(!works);
   follow_clock();
   if (is_heartbeat_due()) write_with_heartbeat([](Transaction&) {});
   // Outages go before the outcomes, or a crash could leave a destination paused with no event left to probe it.
@@ -232,7 +245,8 @@ SubscriptionRelay::Step SubscriptionRelay::Impl::step(std::size_t room, bool wor
     scan();
   }
   Step step;
-  if (!unsettled_.empty() || (works && (more_events_ || !found_.empty() || look(room)))) {
+  if (has_outcomes || (works && (more_events_ || !found_.empty() || look(room)))) {
+    (void)collect_due(true);  // Those that are not due yet share the commit.
     Exchange done;
     has_any_ = write_with_heartbeat([&](Transaction& txn) { exchange(txn, done = {}, room, works); });
     account(done, step);
@@ -249,10 +263,13 @@ SubscriptionRelay::Step SubscriptionRelay::Impl::step(std::size_t room, bool wor
 
 void SubscriptionRelay::Impl::exchange(Transaction& txn, Exchange& done, std::size_t room, bool works) {
   follow(txn);
+  subscribed::Leases leases(txn, context_.options.relay, done);
   std::set<Id> back;
-  for (const auto& batch : unsettled_) {
-    settle(txn, *batch, done);
-    back.insert(batch->subscription);
+  for (const auto& [id, lease] : under_way_) {
+    if (lease->done.settlements.empty()) continue;
+    leases.settle(lease);
+    back.insert(id);
+    if (is_ahead(lease->claim.time, txn.now)) periodic_at_ = Duration::min();
   }
   done.last_served = last_served_;
   done.found = found_;
@@ -263,15 +280,18 @@ void SubscriptionRelay::Impl::exchange(Transaction& txn, Exchange& done, std::si
     for (const std::set<Id>* ids : {&txn.given, &back})
       for (const Id id : *ids)
         if (const auto worker = workers_.find(id); worker != workers_.end()) worker->second.work_at = Timestamp{};
-    subscribed::EventCache cache(txn.tables);
     auto next = workers_.upper_bound(last_served_);
     std::size_t tried = 0;
-    for (std::size_t left = workers_.size();
-         left > 0 && done.claimed.size() < room && tried < subscribed::kClaimsAtOnce; --left, ++next) {
+    for (std::size_t left = workers_.size(); left > 0 && done.claims < room && tried < subscribed::kClaimsAtOnce;
+         --left, ++next) {
       if (next == workers_.end()) next = workers_.begin();
       auto& [id, worker] = *next;
-      if ((worker.busy && !back.contains(id)) || !is_ready(worker, txn.now)) continue;
-      claim(txn, id, worker, cache, done);
+      if (!is_ready(worker, txn.now) || !has_room(id, worker)) continue;
+      const auto open = under_way_.find(id);
+      // The clock may have been set since follow_clock(), as while this transaction waited for its lock.
+      if (leases.take_over(id, worker, steps_.read(txn.now, time()).unstepped) &&
+          !(txn.progress(id)->catch_up_to && subscribed::catch_up(txn, catalog_.get(worker.subscription().name))))
+        leases.claim(id, worker, open != under_way_.end() ? open->second : nullptr);
       done.last_served = id;
       ++tried;
     }
@@ -281,137 +301,65 @@ void SubscriptionRelay::Impl::exchange(Transaction& txn, Exchange& done, std::si
   done.turn = txn.head.turn + (txn.changed ? 1 : 0);
 }
 
-void SubscriptionRelay::Impl::settle(Transaction& txn, const Batch& batch, Exchange& done) {
-  const subscribed::Progress* leased = txn.progress(batch.subscription);
-  if (leased == nullptr) return;
-  if (!is_ours(leased, batch)) {
-    done.fenced.push_back(&batch);
-    return;
-  }
-  for (const std::size_t place : subscribed::Queue(txn, batch.subscription).settle(batch.claim, batch.done.settlements))
-    done.died.emplace_back(&batch, place);
-  batch.history.record(txn, batch.subscription);
-  subscribed::Progress& progress = txn.change_progress(batch.subscription);
-  progress.end_lease();
-  if (is_ahead(batch.claim.time, txn.now)) periodic_at_ = Duration::min();
-  const DestinationState state = batch.dispatcher->routes().front().gate->state();
-  progress.down_since = state.down_since && progress.down_since ? progress.down_since : state.down_since;
-  progress.failing_since = failing_since(state, progress.failing_since);
-  if (state.success_percent) progress.success_percent = state.success_percent;
-  if (state.last_error_time <= progress.error_time) return;
-  progress.error = clip_reason(state.last_error);
-  progress.error_time = state.last_error_time;
-}
-
-// Returns false while another relay's lease holds. One that has run out is treated as a route's is.
-bool SubscriptionRelay::Impl::take_over(Transaction& txn, Id id, Worker& worker, Exchange& done) {
-  const subscribed::Progress* known = txn.progress(id);
-  if (known == nullptr) {  // Its row was deleted by hand, which changes no revision.
-    done.work_at.emplace_back(id, Worker::kNoWork);
-    return false;
-  }
-  // If this relay holds the lease but has no batch for it, the answer to its COMMIT was lost.
-  if (known->owner.empty() || known->owner == context_.options.relay.claim.owner) return true;
-  // The clock may have been set since follow_clock(), as while this transaction waited for its lock.
-  subscribed::correct_lease(txn, id, steps_.read(txn.now, time()).unstepped);
-  if (known->is_leased(txn.now)) {
-    done.work_at.emplace_back(id, known->lease_end);
-    return false;
-  }
-  Batch& batch = *done.recovered.emplace_back(std::make_shared<Batch>(Batch{id, 0, worker.dispatcher(txn.now)}));
-  subscribed::Queue queue(txn, id);
-  batch.claim = queue.claim_of(known->batch, subscribed::attempts_of(worker.subscription()));
-  for (const Event& event : batch.claim.events)
-    batch.dispatcher->expire({token_of(event), event.event_type, event.retry_count, event.max_retry_count,
-                              event.publish_channel, event.topic},
-                             txn.now, batch.done);
-  for (const std::size_t place : queue.settle(batch.claim, batch.done.settlements))
-    done.died.emplace_back(&batch, place);
-  batch.history.add_expired({known->version, txn.now, {}, txn.tables.has_fixed_create_time()}, batch.claim.events);
-  batch.history.record(txn, id);
-  txn.change_progress(id).end_lease();
-  return true;
-}
-
-void SubscriptionRelay::Impl::claim(Transaction& txn, Id id, Worker& worker, subscribed::EventCache& cache,
-                                    Exchange& done) {
-  const ClaimRequest& own = context_.options.relay.claim;
-  if (!take_over(txn, id, worker, done)) return;
-  const subscribed::Progress* known = txn.progress(id);
-  if (known->catch_up_to && subscribed::catch_up(txn, catalog_.get(worker.subscription().name))) return;
-  auto batch = std::make_shared<Batch>(Batch{id, known->version + 1, worker.dispatcher(txn.now)});
-  ClaimRequest request = batch->dispatcher->options().claim;
-  batch->passes = batch->dispatcher->admit(request, txn.now);
-  if (request.limit == 0) return;
-  batch->claim = subscribed::Queue(txn, id).claim(request, worker.subscription(), cache, worker.turn++);
-  done.work_at.emplace_back(id, batch->claim.more ? Timestamp{} : batch->claim.next_due.value_or(Worker::kNoWork));
-  if (batch->claim.events.empty()) return;
-  subscribed::Progress& progress = txn.change_progress(id);
-  progress.version = batch->version;
-  progress.owner = own.owner;
-  progress.batch = subscribed::events_of(batch->claim.rows);
-  progress.set_lease(Lease::starting(txn.now, own.lease));
-  batch->heartbeat_at = time() + Lease::heartbeat_interval(own.lease);
-  batch->done.observer =
-      [&history = batch->history, lease = batch->version, with_time = txn.tables.has_fixed_create_time()](
-          std::span<const Event> events, std::span<const Outcome> outcomes, Timestamp ended, Duration took) {
-        history.add({lease, ended, took, with_time}, events, outcomes);
-      };
-  done.claimed.push_back(std::move(batch));
-}
-
 void SubscriptionRelay::Impl::account(Exchange& done, Step& step) {
   StepResult& result = step.result;
   ITelemetry& telemetry = context_.telemetry;
-  for (const auto& [batch, place] : done.died)
-    telemetry.count("events_dead_total", {batch->dispatcher->name_of(0), batch->done.origins[place].event_type}, 1);
+  for (const auto& [lease, place] : done.died)
+    telemetry.count("events_dead_total", {lease->dispatcher->name_of(0), lease->done.origins[place].event_type}, 1);
   result.dead = done.died.size();
-  for (const auto& batch : done.recovered) {
-    result.recovered += batch->claim.events.size();
-    for (const Event& event : batch->claim.events)
-      telemetry.count("leases_recovered_total", {batch->dispatcher->name_of(0), event.event_type}, 1);
+  for (const auto& lease : done.recovered) {
+    result.recovered += lease->claim.events.size();
+    for (const Event& event : lease->claim.events)
+      telemetry.count("leases_recovered_total", {lease->dispatcher->name_of(0), event.event_type}, 1);
   }
-  for (const Batch* batch : done.fenced) {
-    const std::size_t count = batch->done.settlements.size();
+  for (const OpenLease* lease : done.fenced) {
+    const std::size_t count = lease->done.settlements.size();
     result.fenced += count;
-    telemetry.count("events_fenced_total", {batch->dispatcher->name_of(0)}, count);
+    telemetry.count("events_fenced_total", {lease->dispatcher->name_of(0)}, count);
     if (context_.log)
-      context_.log(LogLevel::warning, std::string(batch->dispatcher->name_of(0)) + ": the lease was lost before " +
+      context_.log(LogLevel::warning, std::string(lease->dispatcher->name_of(0)) + ": the lease was lost before " +
                                           std::to_string(count) +
                                           " outcomes were recorded; they may be delivered again");
   }
   if (done.unwanted != 0) telemetry.count("events_unwanted_total", {}, done.unwanted);
-  for (const auto& batch : std::exchange(unsettled_, {})) {
-    add(result, batch->done.counts);
-    result.settled += batch->done.settlements.size();
-    const std::lock_guard lock(mutex_);
-    under_way_.erase(batch);
-    if (const auto worker = workers_.find(batch->subscription); worker != workers_.end()) worker->second.busy = false;
+  for (const auto& [id, lease] : under_way_) {
+    add(result, lease->done.counts);
+    result.settled += lease->done.settlements.size();
+    lease->done = {.observer = std::move(lease->done.observer)};
+    lease->history = {};
   }
   for (const auto& [id, when] : done.work_at) workers_.at(id).work_at = when;
-  for (std::shared_ptr<Batch>& batch : done.claimed) {
-    workers_.at(batch->subscription).busy = true;
-    result.claimed += batch->claim.events.size();
-    step.deliveries.push_back(delivery_of(batch));
-    const std::lock_guard lock(mutex_);
-    if (is_stopping_) batch->dispatcher->request_stop();
-    under_way_.insert(std::move(batch));
-  }
+  for (auto& [id, change] : done.changes) renew(change, step);
   turn_ = done.turn;
   last_served_ = done.last_served;
   more_events_ = done.more_events;
   found_ = std::move(done.found);
 }
 
-std::function<void()> SubscriptionRelay::Impl::delivery_of(std::shared_ptr<Batch> batch) {
-  const Timestamp claimed = batch->claim.time;
-  return [this, batch = std::move(batch), claimed, begun = time()]() mutable {
-    batch->dispatcher->deliver(
-        std::move(batch->claim.events), batch->passes, [&] { return claimed + (time() - begun); }, batch->done);
-    batch->passes.clear();
+void SubscriptionRelay::Impl::renew(subscribed::LeaseChange& change, Step& step) {
+  OpenLease& lease = *change.lease;
+  std::vector<Event> events = std::exchange(change.claim.events, {});
+  lease.version = change.version;
+  lease.claim = std::move(change.claim);
+  lease.is_lost = change.is_lost;
+  if (lease.is_lost) lease.dispatcher->beside()->window().give_back();
+  {
     const std::lock_guard lock(mutex_);
-    returned_.push_back(std::move(batch));
-  };
+    if (is_stopping_) lease.dispatcher->request_stop();
+    if (lease.claim.rows.empty())
+      under_way_.erase(lease.subscription);
+    else
+      under_way_[lease.subscription] = change.lease;
+  }
+  if (events.empty()) return;
+  step.result.claimed += events.size();
+  lease.claimed_at = change.claimed_at;
+  lease.heartbeat_at = change.claimed_at + Lease::heartbeat_interval(context_.options.relay.claim.lease);
+  const Timestamp now = lease.claim.time + (time() - lease.claimed_at);
+  if (!lease.dispatcher->take(std::move(events), std::move(change.passes), now, lease.done)) return;
+  step.deliveries.emplace_back([dispatcher = lease.dispatcher] {
+    while (dispatcher->deliver(kInterruptLook)) continue;
+  });
 }
 
 // While fan_out() has work enough, scans take their longest pause, since they would mostly find what it is about to.
@@ -448,11 +396,17 @@ void SubscriptionRelay::Impl::set_next_due(Step& step, std::size_t room) {
   Timestamp next = by_store_clock(periodic_at_);
   if (is_stale_) next = std::min(next, now + refreshes_.left());
   if (const auto look = outages_.next_look()) next = std::min(next, by_store_clock(*look));
-  for (const auto& batch : under_way_) next = std::min(next, by_store_clock(batch->heartbeat_at));
   result.more = more_events_;
+  for (const auto& [id, lease] : under_way_) {
+    const auto worker = workers_.find(id);
+    lease->dispatcher->beside()->expect_more(worker != workers_.end() && worker->second.work_at <= now);
+    next = std::min(next, by_store_clock(lease->heartbeat_at));
+    if (const auto due = lease->dispatcher->step_due_in()) next = std::min(next, now + *due);
+    result.more = result.more || !lease->done.settlements.empty();
+  }
   result.limited = is_stale_;
   for (const auto& [id, worker] : workers_) {
-    if (worker.busy || !worker.has_work()) continue;
+    if (!worker.has_work() || !has_room(id, worker)) continue;
     const Timestamp open = worker.gate().next_time(now);
     const Timestamp when = std::max(worker.work_at, open);
     if (when <= now)

@@ -1,6 +1,7 @@
 #include "worker.hpp"
 
 #include <algorithm>
+#include <utility>
 
 #include "waybill/delivery_policy.hpp"
 #include "waybill/subscriptions.hpp"
@@ -18,17 +19,26 @@ class OpenedOnDemand final : public ITransport {
   explicit OpenedOnDemand(std::function<std::unique_ptr<ITransport>()> open) : open_(std::move(open)) {}
 
   std::vector<Outcome> deliver(std::span<const Event> events, Duration budget) override {
-    try {
-      if (!transport_) transport_ = open_();
-    } catch (const std::exception& error) {
-      throw TransportError(error.what());
-    }
+    if (!failure_) open();
+    if (!transport_) throw TransportError(std::exchange(failure_, std::nullopt).value_or(""));
     return transport_->deliver(events, budget);
+  }
+  ISender* window_sender() override {
+    open();
+    return transport_ ? transport_->window_sender() : nullptr;
   }
 
  private:
+  void open() try {
+    failure_.reset();
+    if (!transport_) transport_ = open_();
+  } catch (const std::exception& error) {
+    failure_ = error.what();
+  }
+
   std::function<std::unique_ptr<ITransport>()> open_;
   std::unique_ptr<ITransport> transport_;
+  std::optional<std::string> failure_;  ///< The next deliver() reports it, and does not try again.
 };
 
 Subscription without_secrets(Subscription subscription) {
@@ -98,7 +108,7 @@ OutageWatch::Destination Worker::destination() const {
 void Worker::open(Timestamp now) { make_dispatcher(context_.options.open(subscription_, now), now); }
 
 void Worker::close_if_unused() {
-  if (!std::exchange(used_, false) && !subscription_.configured) dispatcher_.reset();
+  if (!std::exchange(used_, false) && !subscription_.configured && dispatcher_.use_count() == 1) dispatcher_.reset();
 }
 
 const std::shared_ptr<Dispatcher>& Worker::dispatcher(Timestamp now) {
@@ -132,7 +142,6 @@ void Worker::make_dispatcher(std::unique_ptr<ITransport> transport, Timestamp no
   secrets_ = one.secrets(now).size();
   dispatcher_ = std::make_shared<Dispatcher>(std::move(routes), std::move(options), context_.random, context_.telemetry,
                                              context_.log);
-  dispatcher_->let_pause_end_batch();
 }
 
 }  // namespace waybill::subscribed

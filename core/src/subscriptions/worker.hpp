@@ -3,6 +3,7 @@
 
 #include "records.hpp"
 #include "relay/dispatcher.hpp"
+#include "under_way.hpp"
 #include "waybill/subscription_relay.hpp"
 
 namespace waybill::subscribed {
@@ -39,11 +40,13 @@ class Worker {
   [[nodiscard]] Gate& gate() const noexcept { return *gate_; }
   [[nodiscard]] OutageWatch::Destination destination() const;
   [[nodiscard]] const std::shared_ptr<Dispatcher>& dispatcher(Timestamp now);
+  /// Returns whether the dispatcher is still that of the definition.
+  [[nodiscard]] bool uses(const Dispatcher& dispatcher) const noexcept { return dispatcher_.get() == &dispatcher; }
 
   static constexpr Timestamp kNoWork = Timestamp::max();
   Timestamp work_at{};  ///< A claim before this time would find nothing.
-  bool busy{false};     ///< A batch is under way.
   std::uint64_t turn{0};
+  KnownAggregates aggregates{};
 
  private:
   void make_dispatcher(std::unique_ptr<ITransport> transport, Timestamp now);

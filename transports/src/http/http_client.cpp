@@ -396,6 +396,7 @@ struct HttpClient::Multi {
   Multi(const Multi&) = delete;
   Multi& operator=(const Multi&) = delete;
   CURLM* handle;
+  std::atomic<bool> is_woken{false};
 };
 
 HttpClient::HttpClient(const HttpOptions& options) {
@@ -448,11 +449,16 @@ std::optional<Ended> HttpClient::next(Duration most) {
       return std::nullopt;
     } else {
       const Duration left = std::min<Duration>(most - (steady_time() - begun), kInterruptLook);
-      if (left <= Duration{0}) return std::nullopt;
+      if (left <= Duration{0} || multi_->is_woken.exchange(false)) return std::nullopt;
       const auto wait = std::chrono::ceil<std::chrono::milliseconds>(left);
       curl_multi_poll(multi_->handle, nullptr, 0, static_cast<int>(wait.count()), nullptr);
     }
   }
+}
+
+void HttpClient::wake() noexcept {
+  multi_->is_woken = true;
+  curl_multi_wakeup(multi_->handle);
 }
 
 std::string HttpClient::try_connection(std::string url, Duration timeout) && {

@@ -24,8 +24,10 @@ class HttpClient {
   [[nodiscard]] bool idle() const noexcept;
   void start(std::size_t tag, Request request, std::chrono::milliseconds timeout);
   /// Waits until a request has ended; not when idle. nullopt: the delivery was interrupted, and all are abandoned.
-  /// It also returns nullopt once `most` has passed, and then the requests go on.
+  /// It also returns nullopt once `most` has passed or at wake(), and then the requests go on.
   [[nodiscard]] std::optional<Ended> next(Duration most = Duration::max());
+  /// Ends the wait of a running or the next call of next(). Thread-safe.
+  void wake() noexcept;
   /// Connects, with TLS and through the proxy as a request would, and sends nothing. Returns why it failed, or an empty
   /// text. It uses the client up.
   [[nodiscard]] std::string try_connection(std::string url, Duration timeout) &&;

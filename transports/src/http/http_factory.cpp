@@ -2,11 +2,14 @@
 
 #include <strings.h>
 
+#include <algorithm>
 #include <filesystem>
+#include <mutex>
 
 #include "common/store_origin.hpp"
 #include "http/http_message.hpp"
 #include "http/http_options.hpp"
+#include "http/http_sender.hpp"
 
 namespace waybill::transports {
 namespace {
@@ -17,7 +20,7 @@ bool sets_host(const std::string& line) { return ::strncasecmp(line.c_str(), "Ho
 
 /// Reads the files that its URL names again when they have changed: secrets, tokens and certificates are replaced
 /// without a restart.
-class FreshHttpTransport final : public ITransport {
+class FreshHttpTransport final : public ITransport, public ISender {
  public:
   FreshHttpTransport(Url url, const OpenContext& context)
       : url_(std::move(url)),
@@ -30,14 +33,39 @@ class FreshHttpTransport final : public ITransport {
         inner_(open()) {}
 
   [[nodiscard]] std::vector<Outcome> deliver(std::span<const Event> events, Duration budget) override {
-    if (Stamps now = stamps(); now != stamps_) {
-      stamps_ = std::move(now);
-      renew();
-    }
+    follow_files();
     return inner_->deliver(events, budget);
+  }
+  [[nodiscard]] ISender* window_sender() override { return inner_->window_sender() != nullptr ? this : nullptr; }
+
+  [[nodiscard]] std::size_t slots() const override { return sender_of(inner_).slots(); }
+  // The requests that were begun with the old files go on beside the new ones.
+  void advance(IWindow& window, Duration wait) override {
+    const bool is_due = sender_of(inner_).is_idle() || steady_time() - looked_at_ >= kLookEvery;
+    if (!stamps_.empty() && !old_ && is_due) follow_files();
+    HttpSender& sender = sender_of(inner_);
+    sender.advance(window, old_ ? std::min(wait, kShortWait) : wait);
+    if (!old_) return;
+    sender_of(old_).advance(window, sender.is_idle() ? std::min(wait, kShortWait) : Duration{0});
+    if (sender_of(old_).is_idle()) old_.reset();
+  }
+  void wake() noexcept override {
+    const std::lock_guard lock(mutex_);
+    sender_of(inner_).wake();
+  }
+  void abandon() noexcept override {
+    sender_of(inner_).abandon();
+    old_.reset();
   }
 
  private:
+  static constexpr Duration kLookEvery = std::chrono::milliseconds{100};
+  static constexpr Duration kShortWait = std::chrono::milliseconds{5};
+
+  [[nodiscard]] static HttpSender& sender_of(const std::unique_ptr<ITransport>& transport) {
+    return static_cast<HttpSender&>(*transport);
+  }
+
   struct Stamp {
     fs::file_time_type written{};
     std::uintmax_t size{0};
@@ -67,9 +95,21 @@ class FreshHttpTransport final : public ITransport {
     return make_http_transport(std::move(options));
   }
 
-  void renew() {
+  void follow_files() {
+    looked_at_ = steady_time();
+    Stamps now = stamps();
+    if (now == stamps_) return;
+    stamps_ = std::move(now);
     try {
-      inner_ = open();
+      std::unique_ptr<ITransport> other = open();
+      {
+        const std::lock_guard lock(mutex_);
+        std::swap(inner_, other);
+      }
+      if (other->window_sender() != nullptr && !sender_of(other).is_idle()) {
+        sender_of(other).retire();
+        old_ = std::move(other);
+      }
       if (log_) log_(LogLevel::info, url_.host + ": its files have changed and were read again");
     } catch (const ConfigError& error) {  // half written, perhaps: then it will change once more
       if (log_)
@@ -84,7 +124,10 @@ class FreshHttpTransport final : public ITransport {
   std::function<std::string(std::string_view)> refuse_address_;
   std::function<std::string()> origin_;
   Stamps stamps_;
+  Duration looked_at_{0};
+  std::mutex mutex_;  ///< It is held to replace `inner_`, and by wake().
   std::unique_ptr<ITransport> inner_;
+  std::unique_ptr<ITransport> old_;
 };
 
 TransportRegistry::Entry entry(const std::string& scheme) {

@@ -12,6 +12,7 @@ namespace {
 using Blames = Verdict::Blames;
 using Kind = Outcome::Kind;
 
+constexpr long kForbidden = 403;
 constexpr long kGone = 410;
 constexpr long kBusy = 503;
 
@@ -90,6 +91,24 @@ Verdict judge(const Ended& ended, const HttpOptions& options, Timestamp now) {
     outcome.reason += "; the receiver wants no more: this address pauses for " + format_duration(options.gone_pause);
   }
   return verdict;
+}
+
+void name_endpoint(Verdict& verdict, const Ended& ended, EndpointFields fields, bool is_alone) {
+  Outcome& outcome = verdict.outcome;
+  if (verdict.blames != Blames::host) outcome.endpoint = fields;
+  outcome.maybe_all =
+      verdict.blames == Blames::either && fields.any() && !verdict.put_off && ended.status != kForbidden;
+  outcome.never_counts = verdict.blames == Blames::endpoint;
+  outcome.in_doubt = outcome.never_counts && is_alone;
+}
+
+Outcome outcome_of_doubt(const Verdict& verdict, bool is_alone, bool has_worked) {
+  Outcome outcome = verdict.outcome;
+  outcome.in_doubt = is_alone;
+  if (!has_worked || verdict.put_off) return outcome;
+  outcome.kind = Kind::retry;
+  outcome.maybe_all = false;
+  return outcome;
 }
 
 }  // namespace waybill::transports

@@ -1,12 +1,11 @@
-// Keeps up to `concurrency` requests in flight, one per aggregate.
+// The transport of `mode=batch`, which sends many events in one request, and one request at a time.
 
 #include <algorithm>
 #include <chrono>
 #include <map>
 
-#include "common/aggregate_window.hpp"
 #include "common/shortest_try.hpp"
-#include "http/http_client.hpp"
+#include "http/http_sender.hpp"
 #include "waybill/codec.hpp"
 #include "waybill/in_order.hpp"
 
@@ -18,9 +17,6 @@ using Blames = Verdict::Blames;
 using SteadyClock = std::chrono::steady_clock;
 using std::chrono::milliseconds;
 
-/// Failures in a row after which a batch asks no further: more than it takes to halve 10,000 events down to one.
-constexpr int kEnough = 16;
-constexpr long kForbidden = 403;
 constexpr long kUnsupportedMedia = 415;
 
 class HttpTransport final : public ITransport {
@@ -33,7 +29,7 @@ class HttpTransport final : public ITransport {
   /// An event that is down as `unavailable`, but may be what the destination can't take.
   struct Doubt {
     std::size_t at;
-    bool put_off;  ///< as in Verdict
+    Verdict verdict;
   };
 
   /// What an endpoint has done in one batch.
@@ -54,14 +50,12 @@ class HttpTransport final : public ITransport {
     std::vector<Outcome> outcomes{};
     std::map<Endpoint, Address> addresses{};
     std::vector<Address*> address_of{};  ///< by event
-    int failures{0};                     ///< in a row that may be the destination's; kEnough: no further
+    int failures{0};                     ///< in a row that may be the destination's; see kEnoughFailures
     std::vector<Doubt> doubtful{};
     Gzip gzip{Gzip::not_asked};
     std::string gzip_answer{};  ///< to the last compressed request that failed
   };
 
-  void deliver_each(Batch& batch);
-  [[nodiscard]] bool start(Batch& batch, std::size_t at);
   void deliver_batches(Batch& batch);
   void deliver_part(Batch& batch, std::span<const std::size_t> part, const std::vector<std::string>& objects,
                     StoppedAggregates& stopped);
@@ -102,10 +96,7 @@ std::vector<Outcome> HttpTransport::deliver(std::span<const Event> events, Durat
     ++address->events;
     batch.address_of.push_back(address);
   }
-  if (options_.mode == HttpMode::batch)
-    deliver_batches(batch);
-  else
-    deliver_each(batch);
+  deliver_batches(batch);
   settle_doubts(batch);
   hold_back_followers(events, batch.outcomes);
   return std::move(batch.outcomes);
@@ -114,39 +105,10 @@ std::vector<Outcome> HttpTransport::deliver(std::span<const Event> events, Durat
 std::optional<milliseconds> HttpTransport::time_for_one(const Batch& batch, std::size_t at, Outcome& instead) const {
   const auto left = std::chrono::floor<milliseconds>(batch.deadline - SteadyClock::now());
   const auto full = std::chrono::ceil<milliseconds>(options_.timeout);
-  const bool open = batch.failures < kEnough && !batch.address_of[at]->closed;
+  const bool open = batch.failures < kEnoughFailures && !batch.address_of[at]->closed;
   if (open && left >= shortest_try(full, batch.budget)) return std::min(left, full);
   instead = Outcome::not_attempted(open ? "the batch's time is up" : "the destination takes nothing now");
   return std::nullopt;
-}
-
-void HttpTransport::deliver_each(Batch& batch) {
-  AggregateWindow window(batch.events, options_.concurrency);
-  for (;;) {
-    while (const auto at = window.next())
-      if (!start(batch, *at)) window.end(*at, false);
-    if (window.idle()) return;
-    const std::optional<Ended> next = client_.next();
-    if (!next) return;
-    const Ended& ended = *next;
-    const Verdict verdict = verdict_of(batch, ended);
-    batch.outcomes[ended.tag] = verdict.outcome;
-    if (verdict.blames == Blames::either) batch.doubtful.push_back({ended.tag, verdict.put_off});
-    window.end(ended.tag, verdict.outcome.kind == Outcome::Kind::delivered);
-  }
-}
-
-/// An event that can't be started gets its outcome here.
-bool HttpTransport::start(Batch& batch, std::size_t at) {
-  const auto time = time_for_one(batch, at, batch.outcomes[at]);
-  if (!time) return false;
-  try {
-    client_.start(at, writer_.write(batch.events[at], wall_clock()), *time);
-    return true;
-  } catch (const InvalidEvent& error) {
-    batch.outcomes[at] = Outcome::rejected(error.what());
-    return false;
-  }
 }
 
 // By count and bytes, one after the other: events of one aggregate may stand in several.
@@ -198,8 +160,7 @@ void HttpTransport::deliver_part(Batch& batch, std::span<const std::size_t> part
       deliver_part(batch, std::span(tried).subspan(half), objects, stopped);
       return;
     }
-    if (verdict.blames == Blames::either && tried.size() == 1)
-      batch.doubtful.push_back({tried.front(), verdict.put_off});
+    if (verdict.blames == Blames::either && tried.size() == 1) batch.doubtful.push_back({tried.front(), verdict});
   }
   for (const std::size_t at : tried)
     batch.outcomes[at] = deliver_in_turn(stopped, batch.events[at], [&](const Event&) { return verdict.outcome; });
@@ -252,24 +213,21 @@ HttpTransport::Gzip HttpTransport::ask_about_gzip(const Batch& batch, std::size_
 Verdict HttpTransport::verdict_of(Batch& batch, const Ended& ended) const {
   Verdict verdict = judge(ended, options_, wall_clock());
   Address& address = *batch.address_of[ended.tag];
-  if (verdict.blames != Blames::host) verdict.outcome.endpoint = fields_;
+  name_endpoint(verdict, ended, fields_, address.events == 1);
   switch (verdict.blames) {
     case Blames::nobody:
     case Blames::event:
       address.worked = true;
-      if (batch.failures < kEnough) batch.failures = 0;
+      if (batch.failures < kEnoughFailures) batch.failures = 0;
       break;
     case Blames::either:
       ++batch.failures;
-      verdict.outcome.maybe_all = fields_.any() && !verdict.put_off && ended.status != kForbidden;
       break;
     case Blames::endpoint:
       address.closed = true;
-      verdict.outcome.never_counts = true;
-      verdict.outcome.in_doubt = address.events == 1;
       break;
     case Blames::host:
-      batch.failures = kEnough;
+      batch.failures = kEnoughFailures;
       break;
   }
   return verdict;
@@ -279,22 +237,17 @@ bool HttpTransport::is_taken(const Ended& ended) const {
   return judge(ended, options_, wall_clock()).blames == Blames::nobody;
 }
 
-// Where an endpoint dealt with others, the doubtful events are what it can't take. Where it dealt with nobody it is
-// down, unless an event was alone: the relay decides on that one by its other batches.
 void HttpTransport::settle_doubts(Batch& batch) {
   for (const Doubt& doubt : batch.doubtful) {
     const Address& address = *batch.address_of[doubt.at];
-    Outcome& outcome = batch.outcomes[doubt.at];
-    outcome.in_doubt = address.events == 1;
-    if (!address.worked || doubt.put_off) continue;
-    outcome.kind = Outcome::Kind::retry;
-    outcome.maybe_all = false;
+    batch.outcomes[doubt.at] = outcome_of_doubt(doubt.verdict, address.events == 1, address.worked);
   }
 }
 
 }  // namespace
 
 std::unique_ptr<ITransport> make_http_transport(HttpOptions options) {
+  if (options.mode != HttpMode::batch) return std::make_unique<HttpSender>(std::move(options));
   return std::make_unique<HttpTransport>(std::move(options));
 }
 

@@ -1,0 +1,89 @@
+#include "relay/batch_sender.hpp"
+
+#include <algorithm>
+
+#include "waybill/in_order.hpp"
+
+namespace waybill {
+namespace {
+
+/// The next round gets only part of the rest, because a transport may encode or send all that it is given. If it held
+/// events back although nothing failed, it would do so again, so no round follows.
+std::size_t size_of_next_round(std::span<const Outcome> outcomes) {
+  std::size_t answered = 0;
+  bool has_failed = false;
+  for (const Outcome& outcome : outcomes) {
+    if (outcome.kind == Outcome::Kind::not_attempted) continue;
+    if (!outcome.maybe_all) ++answered;
+    has_failed = has_failed || outcome.kind != Outcome::Kind::delivered;
+  }
+  return has_failed || answered == outcomes.size() ? 2 * answered : 0;
+}
+
+}  // namespace
+
+void BatchSender::send_claim(Duration longest) {
+  const std::optional<ClaimTerms> terms = window_.choose_claim();
+  if (!terms) return;
+  const Duration started = window_.time();
+  // This relay may have stood still since the claim. If that outlasted the lease, the events belong to others now.
+  const Duration of_relay = std::min(longest, terms->send_until - started);
+  const bool may_begin = of_relay > Duration{0} && !is_delivery_paused() && !route_.gate->is_paused();
+  const Duration budget = budget_of(route_, of_relay);
+  Duration left = budget;
+  std::vector<BegunEvent*> batch = window_.begin_batch(may_begin ? SIZE_MAX : 0);
+  for (bool is_first = true; !batch.empty(); is_first = false) {
+    std::vector<Outcome> outcomes = attempt(batch, left);
+    const Duration before = std::exchange(left, budget - since(started));
+    // An event that may have failed only because earlier rounds used up the time is released without losing an attempt.
+    for (Outcome& outcome : outcomes)
+      if (!is_first && left <= before / 50 && outcome.kind == Outcome::Kind::retry && !outcome.retry_after)
+        outcome = Outcome::not_attempted("the batch's time was up");
+    const bool has_time = left > budget / 2 && (route_.budget || left > route_.timeout) && !is_delivery_paused();
+    const std::size_t next = has_time ? size_of_next_round(outcomes) : 0;
+    window_.end_batch(batch, std::move(outcomes));
+    batch = window_.begin_batch(next);
+  }
+}
+
+// After a batch has made the transport throw, events are sent one by one, so that only the guilty one loses an attempt.
+// Later batches are sent the same way, until one of them is finished within its time.
+std::vector<Outcome> BatchSender::attempt(std::span<BegunEvent* const> batch, Duration budget) {
+  std::vector<Event> copies;
+  if (static_cast<std::size_t>(batch.back()->event - batch.front()->event) >= batch.size())
+    for (const BegunEvent* one : batch) copies.push_back(*one->event);
+  const std::span<const Event> events(copies.empty() ? batch.front()->event : copies.data(), batch.size());
+  const Duration started = window_.time();
+  if (!one_by_one_)
+    if (std::optional<std::vector<Outcome>> outcomes = offer(events, budget)) return std::move(*outcomes);
+  Duration left = budget;
+  std::vector<Outcome> outcomes = deliver_in_order(events, [&](const Event& event) -> Outcome {
+    left = budget - since(started);
+    if (left <= Duration{0}) return Outcome::not_attempted("the batch's time is up");
+    return offer(std::span(&event, 1), left)->front();
+  });
+  one_by_one_ = left <= Duration{0};
+  return outcomes;
+}
+
+// Returns nullopt if a batch made the transport throw anything but TransportError, since one event may be the cause.
+std::optional<std::vector<Outcome>> BatchSender::offer(std::span<const Event> events, Duration budget) const {
+  std::vector<Outcome> outcomes;
+  try {
+    outcomes = route_.transport->deliver(events, budget);
+  } catch (const TransportError& error) {
+    outcomes.assign(events.size(), Outcome::unavailable(error.what()));
+  } catch (const std::exception& error) {
+    if (events.size() > 1) return std::nullopt;
+    outcomes.push_back(Outcome::retry(std::string("the transport failed: ") + error.what()));
+  }
+  if (outcomes.size() != events.size()) {
+    if (log_)
+      log_(LogLevel::error, route_.name + ": the transport gave " + std::to_string(outcomes.size()) + " outcomes for " +
+                                std::to_string(events.size()) + " events");
+    outcomes.resize(events.size(), Outcome::not_attempted("the transport did not say"));
+  }
+  return outcomes;
+}
+
+}  // namespace waybill

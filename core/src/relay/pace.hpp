@@ -1,0 +1,50 @@
+#pragma once
+// How long a destination's deliveries take, and so how many of them are a second's work.
+
+#include <algorithm>
+#include <cmath>
+#include <cstddef>
+
+#include "waybill/time.hpp"
+
+namespace waybill {
+
+/// Divides the time for which slots were in use by the deliveries that have ended. So one that hangs counts while it
+/// lasts, and not only at its end. What is older than a second, or than a few rounds of the slots, fades; idle time
+/// changes nothing. Thread-compatible.
+class Pace {
+ public:
+  /// Call it before the number of slots in use changes, with that number.
+  void pass(std::size_t in_use, Duration now) noexcept {
+    const double seconds = std::chrono::duration<double>(now - at_).count();
+    at_ = now;
+    if (in_use == 0 || seconds <= 0) return;
+    const double kept = std::exp(-seconds);
+    busy_ = busy_ * kept + static_cast<double>(in_use) * seconds;
+    ended_ *= kept;
+  }
+  void note_end(std::size_t slots) noexcept {
+    const double most = std::max(16.0, 4 * static_cast<double>(slots));
+    if (++ended_ <= most) return;
+    busy_ *= most / ended_;
+    ended_ = most;
+  }
+
+  /// Returns how many events the slots finish in that time; 0 before the first has ended.
+  [[nodiscard]] std::size_t events_in(Duration time, std::size_t slots) const noexcept {
+    constexpr double kMost = 1e6;
+    const double work = ended_ * static_cast<double>(slots) * std::chrono::duration<double>(time).count();
+    return static_cast<std::size_t>(work > busy_ * kMost ? kMost : work > 0 ? work / busy_ : 0);
+  }
+  /// Returns whether a delivery takes longer than that on average, even if all those in the slots ended now.
+  [[nodiscard]] bool is_slower_than(Duration time, std::size_t in_use) const noexcept {
+    return busy_ > (ended_ + static_cast<double>(in_use)) * std::chrono::duration<double>(time).count();
+  }
+
+ private:
+  Duration at_{0};
+  double busy_{0};  ///< In seconds.
+  double ended_{0};
+};
+
+}  // namespace waybill

@@ -1,0 +1,78 @@
+#pragma once
+// One route's window, with its transport on one side and the sizes of its claims on the other.
+
+#include "relay/batch_sender.hpp"
+#include "relay/batch_size.hpp"
+#include "relay/blame.hpp"
+#include "relay/slow_endpoints.hpp"
+#include "relay/stop_request.hpp"
+
+namespace waybill {
+
+/// Thread-confined, but one other thread at a time may call deliver().
+class RouteWindow {
+ public:
+  struct Setting {
+    const RelayOptions& options;
+    const StopRequest& stop;
+    const LogSink& log;
+    std::function<Duration()> stopwatch;
+    bool uses_sender;       ///< Otherwise the transport gets whole batches, even if it has a sender.
+    bool pause_ends_batch;  ///< Otherwise a batch that has begun is finished.
+  };
+  struct Room {
+    std::size_t events{0};
+    std::size_t bytes{0};
+  };
+
+  /// The route, and what the setting refers to, must outlive it.
+  RouteWindow(Route& route, Setting setting);
+
+  /// Asks the transport for its sender. deliver() does that too, for a transport that is opened on its thread.
+  void find_sender();
+  [[nodiscard]] Window& window() noexcept { return window_; }
+  [[nodiscard]] bool has_sender() const noexcept { return sender_ != nullptr; }
+  /// Returns what the next claim may take.
+  [[nodiscard]] Room room();
+  [[nodiscard]] std::shared_ptr<const EndpointLimits> endpoint_limits(const Gate::Pass& pass);
+  /// Call it after each step: with false if its claim has shown that the store has nothing more for now.
+  void expect_more(bool is_expected);
+  /// `left` is the rest of the relay's budget since the claim. Returns whether somebody must now call deliver().
+  [[nodiscard]] bool add(std::vector<Event> events, Gate::Pass pass, Timestamp now, Duration left);
+  /// Returns whether a suspect may begin now. If not, the window takes nothing until its deliveries have ended or have
+  /// proved to be slow.
+  [[nodiscard]] bool clear_for_suspect();
+
+  /// Gives back what must not wait any longer. Returns true if events have now been under way for kLongestWait.
+  [[nodiscard]] bool tend();
+  [[nodiscard]] bool has_due_outcomes();
+  /// Returns when the window needs the next step, on its stopwatch.
+  [[nodiscard]] std::optional<Duration> next_step();
+  /// Sizes the next claims by these outcomes, which the Judge has seen. `held` is what the window held with them.
+  void learn(const EndedEvents& ended, Duration took, const WindowLoad& held);
+
+  /// Takes one turn of the transport.
+  [[nodiscard]] Window::Turn deliver(Duration wait);
+
+ private:
+  [[nodiscard]] WindowLimits limits() const;
+  [[nodiscard]] std::optional<Duration> time_to_free_followers(const WindowLoad& load) const;
+
+  Route& route_;
+  Setting setting_;
+  Window window_;
+  BatchSender batches_;
+  std::atomic<ISender*> sender_{nullptr};
+  std::size_t slots_{0};      ///< It is set before `sender_`, and read after it.
+  EndpointFields shared_by_;  ///< The same holds here.
+  BatchLimit limit_;
+  std::optional<BatchSize> size_;  ///< It is set if the options have a smallest batch.
+  SlowEndpoints slow_endpoints_;
+  bool expects_more_{true};
+  bool was_quick_{false};  ///< The last whole batch was, and nothing came back from it untried.
+  bool is_slow_{false};
+  Duration active_at_{0};
+  std::optional<Duration> quiet_until_;  ///< A suspect waits for the deliveries under way until then.
+};
+
+}  // namespace waybill

@@ -1,0 +1,430 @@
+#include "relay/window.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "waybill/byte_budget.hpp"
+#include "waybill/detail/hash.hpp"
+#include "waybill/detail/long_texts.hpp"
+
+namespace waybill {
+namespace {
+
+constexpr const char* kBehindFailure = "an earlier event of its aggregate was not delivered";
+
+std::uint64_t hash_of_aggregate(const Event& event) {
+  return detail::fnv1a(event.aggregate_id, detail::fnv1a({"\0", 1}, detail::fnv1a(event.aggregate_type)));
+}
+
+bool stops_aggregate(const ClaimTerms& terms, const Event& event, const Outcome& outcome) {
+  return outcome.kind != Outcome::Kind::delivered && terms.ordering == Ordering::aggregate &&
+         !(terms.dead_head == DeadHead::skip && is_fatal(event, outcome));
+}
+
+}  // namespace
+
+bool Window::add(std::vector<Event> events, ClaimTerms terms, std::span<const std::size_t> held) {
+  std::optional<std::vector<Event>> whole = detail::with_long_texts(events);
+  const Duration now = time();
+  const std::lock_guard lock(mutex_);
+  Claim& claim = claims_.emplace_back(Claim{std::move(terms), std::move(events), std::move(whole)});
+  insert(claim, claim.with_long_texts ? *claim.with_long_texts : claim.stored);
+  load_.last_begin = now;
+  const std::size_t ended = load_.ended;
+  for (const std::size_t at : held) claim.entries[at].outcome.claim_again = true;
+  for (Entry& entry : claim.entries)
+    if (entry.outcome.claim_again || is_blocked(*entry.event)) give_back(entry, now);
+  blocked_events_ += load_.ended - ended;
+  return !std::exchange(is_delivering_, true);
+}
+
+void Window::lend(std::span<const Event> events, ClaimTerms terms) {
+  const std::lock_guard lock(mutex_);
+  insert(claims_.emplace_back(Claim{std::move(terms)}), events);
+}
+
+void Window::insert(Claim& claim, std::span<const Event> events) {
+  claim.entries.resize(events.size());
+  claim.open = events.size();
+  for (std::size_t at = 0; at < events.size(); ++at) {
+    const std::uint64_t hash = hash_of_aggregate(events[at]);
+    Aggregate& aggregate = aggregates_.try_emplace(hash, Aggregate{hash}).first->second;
+    Entry& entry = claim.entries[at];
+    entry.event = &events[at];
+    entry.budget = claim.terms.budget;
+    entry.claim = &claim;
+    entry.aggregate = &aggregate;
+    entry.number = ++numbers_;
+    entry.before = std::exchange(aggregate.last, &entry);
+    (entry.before != nullptr ? entry.before->behind : aggregate.first) = &entry;
+    if (entry.before == nullptr) set_ready(entry, true);
+    claim.bytes += content_bytes(events[at]);
+  }
+  load_.waiting += events.size();
+  load_.bytes += claim.bytes;
+}
+
+void Window::set_limits(const WindowLimits& limits) {
+  const std::lock_guard lock(mutex_);
+  const std::size_t slots = limits_.slots;
+  limits_ = limits;
+  limits_.slots = slots;
+}
+
+void Window::set_slots(std::size_t slots) {
+  const std::lock_guard lock(mutex_);
+  limits_.slots = slots;
+}
+
+WindowLoad Window::load() {
+  const Duration now = time();
+  const std::lock_guard lock(mutex_);
+  WindowLoad load = load_at(now);
+  for (const Claim& claim : claims_) load.bytes_of_late += claim.is_late ? claim.bytes : 0;
+  return load;
+}
+
+std::optional<Duration> Window::plan_record() {
+  const Duration now = time();
+  const std::lock_guard lock(mutex_);
+  return told_ = time_to_record(load_at(now), limits_);
+}
+
+WindowLoad Window::load_at(Duration now) {
+  pace_.pass(slots_in_use(), now);
+  WindowLoad load = load_;
+  load.ready = ready_.size();
+  load.claims = claims_.size();
+  load.work_ahead = pace_.events_in(limits_.ahead, limits_.slots);
+  return load;
+}
+
+bool Window::is_slower_than(Duration time) {
+  const std::lock_guard lock(mutex_);
+  return pace_.is_slower_than(time, slots_in_use());
+}
+
+bool Window::is_delivering() const {
+  const std::lock_guard lock(mutex_);
+  return is_delivering_;
+}
+
+void Window::give_back(const std::function<bool(const ClaimTerms&)>& chosen) {
+  const Duration now = time();
+  const std::lock_guard lock(mutex_);
+  for (Claim& claim : claims_)
+    if (!chosen || chosen(claim.terms)) give_back_waiting(claim, now);
+}
+
+// Of a transport that takes whole batches, only a claim that waits behind another is ever late.
+bool Window::give_back_late() {
+  const Duration now = time();
+  const std::lock_guard lock(mutex_);
+  bool has_slow_events = false;
+  for (Claim& claim : claims_) {
+    if (claim.is_late || now < claim.terms.begin_until) continue;
+    claim.is_late = true;
+    if (limits_.slots == 0 && (&claim == &claims_.front() || &claim == chosen_)) continue;
+    give_back_waiting(claim, now);
+    has_slow_events = has_slow_events || claim.open > 0;
+  }
+  return has_slow_events;
+}
+
+std::optional<Duration> Window::next_late() const {
+  const std::lock_guard lock(mutex_);
+  for (const Claim& claim : claims_)
+    if (!claim.is_late && claim.open > 0 && (limits_.slots != 0 || claims_.size() > 1)) return claim.terms.begin_until;
+  return std::nullopt;
+}
+
+void Window::supersede(std::span<const Event> claimed) {
+  const std::lock_guard lock(mutex_);
+  for (Claim& claim : claims_)
+    for (Entry& entry : claim.entries)
+      for (const Event& event : claimed)
+        if (entry.state != State::taken && entry.event->id == event.id && token_of(*entry.event) == token_of(event))
+          entry.is_superseded = true;
+}
+
+void Window::for_each_open(const std::function<void(const Event&, Duration)>& visit) const {
+  const Duration now = time();
+  const std::lock_guard lock(mutex_);
+  for (const Claim& claim : claims_)
+    for (const Entry& entry : claim.entries)
+      if (entry.state < State::ended)
+        visit(*entry.event, entry.state == State::under_way ? now - entry.times.begun : Duration{0});
+}
+
+std::vector<EndedEvents> Window::take_ended(std::size_t& blocked) {
+  std::vector<EndedEvents> all;
+  std::list<Claim> finished;  // They are freed after the lock, which the other side may be waiting for.
+  const std::lock_guard lock(mutex_);
+  for (auto next = claims_.begin(); next != claims_.end();) {
+    const auto claim = next++;
+    if (claim->ended.empty() || (limits_.slots == 0 && claim->open > 0)) continue;
+    all.push_back(take_ended_of(*claim));
+    if (claim->open > 0) continue;
+    if (chosen_ == &*claim) chosen_ = nullptr;
+    finished.splice(finished.end(), claims_, claim);
+  }
+  load_.frees_aggregate = load_.must_record = load_.has_finished_claim = false;
+  told_.reset();
+  blocked_.clear();
+  blocked += std::exchange(blocked_events_, 0);
+  return all;
+}
+
+EndedEvents Window::take_ended_of(Claim& claim) {
+  EndedEvents taken{claim.terms};
+  std::sort(claim.ended.begin(), claim.ended.end());
+  const bool is_whole = claim.ended.size() == claim.entries.size();
+  taken.outcomes.reserve(claim.ended.size());
+  taken.times.reserve(claim.ended.size());
+  if (!is_whole) taken.events.reserve(claim.ended.size());
+  for (const std::size_t at : claim.ended) {
+    Entry& entry = claim.entries[at];
+    const std::size_t bytes = content_bytes(*entry.event);
+    claim.bytes -= bytes;
+    load_.bytes -= bytes;
+    entry.state = State::taken;
+    taken.outcomes.push_back(std::move(entry.outcome));
+    taken.times.push_back(entry.times);
+    if (claim.stored.empty()) continue;
+    if (entry.is_superseded) --claim.stored[at].version;
+    if (!is_whole) taken.events.push_back(std::move(claim.stored[at]));
+    if (claim.with_long_texts) (*claim.with_long_texts)[at] = {};
+  }
+  if (is_whole) taken.events = std::move(claim.stored);
+  load_.ended -= claim.ended.size();
+  claim.ended.clear();
+  return taken;
+}
+
+BegunEvent* Window::begin_next() {
+  const Duration now = time();
+  const std::lock_guard lock(mutex_);
+  while (!ready_.empty())
+    if (Entry& entry = *ready_.front(); may_begin(entry, now)) {
+      begin(entry, now);
+      return &entry;
+    }
+  return nullptr;
+}
+
+BegunEvent* Window::begin_follower(BegunEvent& last) {
+  const Duration now = time();
+  const std::lock_guard lock(mutex_);
+  Entry* const entry = static_cast<Entry&>(last).behind;
+  if (entry == nullptr || entry->state != State::waiting || !may_begin(*entry, now)) return nullptr;
+  begin(*entry, now);
+  return entry;
+}
+
+/// Gives the event back if it may not begin.
+bool Window::may_begin(Entry& entry, Duration now) {
+  const bool is_late = now > entry.claim->terms.begin_until;
+  if (!is_late && !is_delivery_paused()) return true;
+  entry.outcome.reason = is_late ? "the batch's time is up" : "the relay stops, or its destination was paused";
+  give_back(entry, now);
+  return false;
+}
+
+void Window::end(BegunEvent& delivery, Outcome outcome) {
+  const Duration now = time();
+  const std::lock_guard lock(mutex_);
+  finish(static_cast<Entry&>(delivery), std::move(outcome), now);
+}
+
+void Window::put_back(BegunEvent& delivery) {
+  const Duration now = time();
+  const std::lock_guard lock(mutex_);
+  wait_again(static_cast<Entry&>(delivery), now);
+}
+
+void Window::end_all(const Outcome& outcome) {
+  const Duration now = time();
+  const std::lock_guard lock(mutex_);
+  std::vector<Entry*> lost;
+  for (Claim& claim : claims_)
+    for (Entry& entry : claim.entries)
+      if (entry.state == State::under_way) lost.push_back(&entry);
+  // A sender that fails before it begins anything would otherwise be called for ever.
+  if (lost.empty() && !ready_.empty()) begin(*lost.emplace_back(ready_.front()), now);
+  const auto last = std::max_element(lost.rbegin(), lost.rend(),
+                                     [](const Entry* a, const Entry* b) { return a->times.begun < b->times.begun; });
+  for (Entry* entry : lost) {
+    const bool is_meant = outcome.kind == Outcome::Kind::unavailable || entry == *last;
+    finish(*entry, is_meant ? outcome : Outcome::not_attempted(outcome.reason), now);
+  }
+}
+
+Window::Turn Window::end_turn() {
+  const Duration now = time();
+  const std::lock_guard lock(mutex_);
+  const std::optional<Duration> due = time_to_record(load_at(now), limits_);
+  is_delivering_ = load_.open() > 0;
+  const bool has_news = due && (!told_ || *due < *told_);
+  if (has_news) told_ = due;
+  return {is_delivering_, has_news || !is_delivering_};
+}
+
+std::optional<ClaimTerms> Window::choose_claim() {
+  const std::lock_guard lock(mutex_);
+  const auto found = std::find_if(claims_.begin(), claims_.end(), [](const Claim& one) { return one.open > 0; });
+  chosen_ = found == claims_.end() ? nullptr : &*found;
+  return chosen_ != nullptr ? std::optional(chosen_->terms) : std::nullopt;
+}
+
+std::vector<BegunEvent*> Window::begin_batch(std::size_t most) {
+  const Duration now = time();
+  const std::lock_guard lock(mutex_);
+  std::vector<BegunEvent*> batch;
+  if (chosen_ == nullptr) return batch;
+  if (most == 0) give_back_waiting(*chosen_, now);
+  batch.reserve(std::min(most, chosen_->open));
+  for (auto entry = chosen_->entries.begin(); entry != chosen_->entries.end() && batch.size() < most; ++entry)
+    if (entry->state == State::waiting) {
+      begin(*entry, now);
+      batch.push_back(&*entry);
+    }
+  return batch;
+}
+
+void Window::end_batch(std::span<BegunEvent* const> batch, std::vector<Outcome> outcomes) {
+  const Duration now = time();
+  const std::lock_guard lock(mutex_);
+  const auto is_untried = [](const Outcome& one) {
+    return one.kind == Outcome::Kind::not_attempted && !one.claim_again;
+  };
+  for (std::size_t at = 0; at < batch.size(); ++at)
+    if (is_untried(outcomes[at])) {
+      static_cast<Entry*>(batch[at])->outcome = outcomes[at];
+      wait_again(static_cast<Entry&>(*batch[at]), now);
+    }
+  for (std::size_t at = 0; at < batch.size(); ++at)
+    if (!is_untried(outcomes[at])) finish(static_cast<Entry&>(*batch[at]), std::move(outcomes[at]), now);
+}
+
+// The rest changes the states, under the lock.
+
+bool Window::is_blocked(const Event& event) const {
+  return !blocked_.empty() && blocked_.contains(Endpoint::of(blocked_by_, event));
+}
+
+void Window::begin(Entry& entry, Duration now) {
+  pace_.pass(slots_in_use(), now);
+  set_ready(entry, false);
+  entry.state = State::under_way;
+  entry.times = {now, now, true};
+  ++entry.aggregate->under_way;
+  --load_.waiting;
+  ++load_.under_way;
+  load_.last_begin = now;
+}
+
+void Window::leave_slot(Entry& entry, State state, Duration now) {
+  pace_.pass(slots_in_use(), now);
+  entry.state = state;
+  entry.times.ended = now;
+  --entry.aggregate->under_way;
+  --load_.under_way;
+  ++load_.waiting;  // A finished event counts as waiting, since its outcome does.
+}
+
+void Window::finish(Entry& entry, Outcome outcome, Duration now) {
+  leave_slot(entry, State::finished, now);
+  if (outcome.kind != Outcome::Kind::not_attempted) pace_.note_end(limits_.slots);
+  entry.outcome = std::move(outcome);
+  if (entry.outcome.kind == Outcome::Kind::unavailable) block(entry, now);
+  if (entry.state == State::finished) move_on(*entry.aggregate, now);
+}
+
+void Window::wait_again(Entry& entry, Duration now) {
+  leave_slot(entry, State::waiting, now);
+  if (entry.is_behind_failure || is_blocked(*entry.event))
+    give_back(entry, now);
+  else
+    move_on(*entry.aggregate, now);
+}
+
+void Window::block(const Entry& failed, Duration now) {
+  ++blocked_events_;
+  if (is_blocked(*failed.event) && (failed.outcome.endpoint.any() || !blocked_by_.any())) return;
+  blocked_by_ = failed.outcome.endpoint;
+  blocked_.insert(Endpoint::of(blocked_by_, *failed.event));
+  const std::size_t ended = load_.ended;
+  for (Claim& claim : claims_)
+    for (Entry& entry : claim.entries)
+      if (entry.state == State::waiting && is_blocked(*entry.event)) {
+        entry.outcome.reason = "the destination takes nothing now";
+        give_back(entry, now);
+      }
+  blocked_events_ += load_.ended - ended;
+}
+
+void Window::give_back(Entry& entry, Duration now) {
+  if (entry.state != State::waiting) return;
+  Aggregate& aggregate = *entry.aggregate;
+  if (entry.claim->terms.ordering == Ordering::aggregate) hold_back_followers(entry, now);
+  remove(entry, now);
+  move_on(aggregate, now);
+}
+
+void Window::give_back_waiting(Claim& claim, Duration now) {
+  if (claim.open == 0) return;
+  for (Entry& entry : claim.entries) give_back(entry, now);
+}
+
+void Window::hold_back_followers(const Entry& entry, Duration now) {
+  for (Entry* next = entry.behind; next != nullptr && !next->is_behind_failure;) {
+    Entry& follower = *std::exchange(next, next->behind);
+    follower.is_behind_failure = true;
+    if (follower.state != State::waiting) continue;
+    if (follower.outcome.reason.empty()) follower.outcome.reason = kBehindFailure;
+    remove(follower, now);
+  }
+}
+
+// Passes on the outcomes at the front of the aggregate, and lets its next event begin.
+void Window::move_on(Aggregate& aggregate, Duration now) {
+  while (aggregate.first != nullptr && aggregate.first->state == State::finished) {
+    Entry& entry = *aggregate.first;
+    // It has to arrive again, after the one that failed. What a transport says of a whole batch is taken as it is.
+    if (entry.is_behind_failure && limits_.slots != 0) entry.outcome = Outcome::not_attempted(kBehindFailure);
+    if (stops_aggregate(entry.claim->terms, *entry.event, entry.outcome)) hold_back_followers(entry, now);
+    const bool is_last = entry.behind == nullptr && entry.claim->terms.ordering == Ordering::aggregate;
+    load_.frees_aggregate = load_.frees_aggregate || is_last;
+    remove(entry, now);
+  }
+  if (aggregate.first == nullptr)
+    aggregates_.erase(std::uint64_t{aggregate.hash});
+  else if (aggregate.under_way == 0)
+    set_ready(*aggregate.first, true);
+}
+
+void Window::remove(Entry& entry, Duration now) {
+  set_ready(entry, false);
+  (entry.before != nullptr ? entry.before->behind : entry.aggregate->first) = entry.behind;
+  (entry.behind != nullptr ? entry.behind->before : entry.aggregate->last) = entry.before;
+  if (entry.state == State::waiting) entry.times = {now, now, false};
+  entry.state = State::ended;
+  Claim& claim = *entry.claim;
+  claim.ended.push_back(static_cast<std::size_t>(&entry - claim.entries.data()));
+  if (--claim.open == 0) load_.has_finished_claim = true;
+  --load_.waiting;
+  if (load_.ended++ == 0) load_.first_end = now;
+  const Outcome::Kind kind = entry.outcome.kind;
+  load_.must_record = load_.must_record || kind == Outcome::Kind::unavailable || kind == Outcome::Kind::not_attempted;
+}
+
+void Window::set_ready(Entry& entry, bool is_ready) {
+  if (std::exchange(entry.is_ready, is_ready) == is_ready) return;
+  if (is_ready && (ready_.empty() || ready_.back()->number < entry.number)) return ready_.push_back(&entry);
+  if (!is_ready && ready_.front() == &entry) return ready_.pop_front();
+  const auto place =
+      std::partition_point(ready_.begin(), ready_.end(), [&](const Entry* one) { return one->number < entry.number; });
+  is_ready ? ready_.insert(place, &entry) : ready_.erase(place);
+}
+
+}  // namespace waybill

@@ -1,0 +1,85 @@
+#pragma once
+
+#include <atomic>
+#include <condition_variable>
+#include <mutex>
+#include <system_error>
+#include <thread>
+#include <utility>
+
+#include "waybill/relay.hpp"
+
+namespace waybill {
+
+/// Calls Relay::deliver() on a thread of its own, which starts with the first work. Thread-confined, but for the const
+/// methods.
+class DeliveryThread {
+ public:
+  /// The relay must outlive it.
+  explicit DeliveryThread(Relay& relay) : relay_(relay) {}
+  ~DeliveryThread() { end(); }
+  DeliveryThread(const DeliveryThread&) = delete;
+  DeliveryThread& operator=(const DeliveryThread&) = delete;
+
+  /// Implements RelayOptions::on_work.
+  void notify() {
+    try {
+      if (!thread_.joinable()) thread_ = std::thread([this] { serve(); });
+    } catch (const std::system_error&) {
+      return deliver();  // The system has no thread to spare.
+    }
+    set(has_work_);
+  }
+  /// Waits for the deliveries under way.
+  void end() {
+    if (!thread_.joinable()) return;
+    set(ends_);
+    thread_.join();
+    ends_ = false;
+  }
+
+  [[nodiscard]] bool is_busy() const noexcept { return turn_begun_.load() != kIdle; }
+  /// Returns for how long the transport has not returned.
+  [[nodiscard]] Duration blocked_for() const noexcept {
+    const Duration begun = turn_begun_;
+    return begun == kIdle ? Duration{0} : steady_time() - begun;
+  }
+
+ private:
+  static constexpr Duration kIdle = Duration::max();
+
+  void set(bool& flag) {
+    {
+      const std::lock_guard lock(mutex_);
+      flag = true;
+    }
+    changed_.notify_one();
+  }
+
+  void deliver() {
+    do {
+      turn_begun_ = steady_time();
+    } while (relay_.deliver(kInterruptLook));
+    turn_begun_ = kIdle;
+  }
+
+  void serve() {
+    for (;;) {
+      std::unique_lock lock(mutex_);
+      changed_.wait(lock, [this] { return has_work_ || ends_; });
+      if (!std::exchange(has_work_, false)) return;
+      lock.unlock();
+      deliver();
+    }
+  }
+
+  Relay& relay_;
+  std::mutex mutex_;
+  std::condition_variable changed_;
+  bool has_work_{false};
+  bool ends_{false};
+  std::atomic<Duration> turn_begun_{kIdle};
+  std::thread thread_;
+};
+
+}  // namespace waybill

@@ -1,0 +1,145 @@
+#include "leases.hpp"
+
+#include <algorithm>
+
+#include "deliveries.hpp"
+#include "relay/recent_attempts.hpp"
+
+namespace waybill::subscribed {
+namespace {
+
+void erase_settled(Claim& claim, const std::unordered_set<Id>& settled) {
+  std::size_t kept = 0;
+  for (std::size_t at = 0; at < claim.rows.size(); ++at) {
+    if (settled.contains(claim.rows[at].event)) continue;
+    std::swap(claim.rows[kept], claim.rows[at]);
+    claim.held[kept++] = claim.held[at];
+  }
+  claim.rows.resize(kept);
+  claim.held.resize(kept);
+}
+
+/// Adds the rows of an earlier claim, in the store's order.
+void merge_into(Claim& claim, Claim earlier, Tables& tables) {
+  if (earlier.rows.empty()) return;
+  const std::vector<Held> rows = std::exchange(claim.rows, {});
+  const std::vector<bool> held = std::exchange(claim.held, {});
+  for (std::size_t own = 0, old = 0; own < rows.size() || old < earlier.rows.size();) {
+    const bool is_own =
+        old == earlier.rows.size() || (own < rows.size() && tables.is_before(rows[own].event, earlier.rows[old].event));
+    claim.held.push_back(is_own ? held[own] : earlier.held[old]);
+    claim.rows.push_back(is_own ? rows[own++] : earlier.rows[old++]);
+  }
+  claim.given_up = earlier.given_up;
+}
+
+void note_destination(Progress& progress, const DestinationState& state) {
+  progress.down_since = state.down_since && progress.down_since ? progress.down_since : state.down_since;
+  progress.failing_since = failing_since(state, progress.failing_since);
+  if (state.success_percent) progress.success_percent = state.success_percent;
+  if (state.last_error_time <= progress.error_time) return;
+  progress.error = clip_reason(state.last_error);
+  progress.error_time = state.last_error_time;
+}
+
+}  // namespace
+
+LeaseChange& Leases::change_of(const std::shared_ptr<OpenLease>& lease) {
+  const auto [found, is_new] = done_.changes.try_emplace(lease->subscription);
+  if (is_new)
+    found->second = {lease,
+                     lease->version,
+                     lease->claim,
+                     {},
+                     !holds(txn_.progress(lease->subscription), *lease, options_.claim.owner)};
+  return found->second;
+}
+
+void Leases::settle(const std::shared_ptr<OpenLease>& lease) {
+  const Id id = lease->subscription;
+  std::unordered_set<Id> settled;
+  for (const Settlement& one : lease->done.settlements) settled.insert(one.token.id);
+  LeaseChange& change = change_of(lease);
+  erase_settled(change.claim, settled);
+  if (change.is_lost) {
+    if (txn_.progress(id) != nullptr) done_.fenced.push_back(lease.get());
+    return;
+  }
+  for (const std::size_t place : Queue(txn_, id).settle(lease->claim, lease->done.settlements))
+    done_.died.emplace_back(lease.get(), place);
+  lease->history.record(txn_, id);
+  Progress& progress = txn_.change_progress(id);
+  note_destination(progress, lease->dispatcher->routes().front().gate->state());
+  if (change.claim.rows.empty()) return progress.end_lease();
+  std::erase_if(progress.batch, [&](Id event) { return settled.contains(event); });
+  change.version = ++progress.version;
+}
+
+bool Leases::take_over(Id id, Worker& worker, Timestamp unstepped) {
+  const Progress* known = txn_.progress(id);
+  if (known == nullptr) {  // Its row was deleted by hand, which changes no revision.
+    done_.work_at.emplace_back(id, Worker::kNoWork);
+    return false;
+  }
+  // If this relay holds the lease but has no deliveries for it, the answer to its COMMIT was lost.
+  if (known->owner.empty() || known->owner == options_.claim.owner) return true;
+  correct_lease(txn_, id, unstepped);
+  if (known->is_leased(txn_.now)) {
+    done_.work_at.emplace_back(id, known->lease_end);
+    return false;
+  }
+  OpenLease& lease = *done_.recovered.emplace_back(new_lease(id, worker.dispatcher(txn_.now)));
+  Queue queue(txn_, id);
+  lease.claim = queue.claim_of(known->batch, attempts_of(worker.subscription()));
+  for (const Event& event : lease.claim.events)
+    lease.dispatcher->expire({token_of(event), event.event_type, event.retry_count, event.max_retry_count,
+                              event.publish_channel, event.topic},
+                             txn_.now, lease.done);
+  for (const std::size_t place : queue.settle(lease.claim, lease.done.settlements))
+    done_.died.emplace_back(&lease, place);
+  lease.history.add_expired({known->version, txn_.now, {}, txn_.tables.has_fixed_create_time()}, lease.claim.events);
+  lease.history.record(txn_, id);
+  txn_.change_progress(id).end_lease();
+  return true;
+}
+
+void Leases::claim(Id id, Worker& worker, const std::shared_ptr<OpenLease>& open) {
+  const std::shared_ptr<Dispatcher> dispatcher = worker.dispatcher(txn_.now);
+  const Claim none;
+  const Claim& under_way = open ? change_of(open).claim : none;
+  const bool goes_on = !under_way.rows.empty();
+  if (goes_on && (change_of(open).is_lost || open->dispatcher != dispatcher)) return;
+  ClaimRequest request = dispatcher->options().claim;
+  Dispatcher::Passes passes = dispatcher->admit(request, txn_.now);
+  if (request.limit == 0) return;
+  Claim claim = Queue(txn_, id).claim(request, worker.subscription(), cache_, worker.turn++,
+                                      {under_way.rows, request.ordering, worker.aggregates});
+  done_.work_at.emplace_back(id, claim.more ? Timestamp{} : claim.next_due.value_or(Worker::kNoWork));
+  if (claim.events.empty()) return;
+  ++done_.claims;
+  Progress& progress = txn_.change_progress(id);
+  if (!goes_on) progress.batch.clear();
+  for (const Held& row : claim.rows) progress.batch.push_back(row.event);
+  std::sort(progress.batch.begin(), progress.batch.end(), [&](Id a, Id b) { return txn_.tables.is_before(a, b); });
+  progress.owner = options_.claim.owner;
+  progress.set_lease(Lease::starting(txn_.now, options_.claim.lease));
+  merge_into(claim, under_way, txn_.tables);
+  done_.changes[id] = {goes_on ? open : new_lease(id, dispatcher),
+                       ++progress.version,
+                       std::move(claim),
+                       std::move(passes),
+                       false,
+                       options_.stopwatch()};
+}
+
+std::shared_ptr<OpenLease> Leases::new_lease(Id id, std::shared_ptr<Dispatcher> dispatcher) const {
+  auto lease = std::make_shared<OpenLease>(OpenLease{id, 0, std::move(dispatcher)});
+  lease->done.observer = [&own = *lease, with_time = txn_.tables.has_fixed_create_time()](
+                             std::span<const Event> events, std::span<const Outcome> outcomes, Timestamp ended,
+                             Duration took) {
+    own.history.add({own.version, ended, took, with_time}, events, outcomes);
+  };
+  return lease;
+}
+
+}  // namespace waybill::subscribed
