@@ -14,7 +14,7 @@ waybill_test(engine QUICK LIBS waybill::backends SOURCES
   locked_outcome_test.cpp
   order_property_test.cpp
   outage_test.cpp
-  overlap_test.cpp
+  window_test.cpp
   receiving_test.cpp
   relay_test.cpp
   route_test.cpp
@@ -28,6 +28,7 @@ waybill_test(engine QUICK LIBS waybill::backends SOURCES
   subscription_lease_test.cpp
   subscription_meddling_test.cpp
   subscription_runner_test.cpp
+  subscription_window_test.cpp
   telemetry_test.cpp
   time_guard_test.cpp
   wake_ups_test.cpp

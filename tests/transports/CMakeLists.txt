@@ -25,7 +25,8 @@ if(WAYBILL_WITH_HTTP)
     http_outcome_test.cpp
     http_secrets_test.cpp
     http_server.cpp
-    http_transport_test.cpp)
+    http_transport_test.cpp
+    http_window_test.cpp)
   target_compile_definitions(waybill_transports_tests PRIVATE WAYBILL_WITH_HTTP=1)
   target_link_libraries(waybill_transports_tests PRIVATE OpenSSL::Crypto)
 endif()

@@ -1,0 +1,100 @@
+// A subscription whose deliveries are recorded and refilled while others run.
+
+#include "engine/subscription_fixture.hpp"
+#include "engine/window_fixture.hpp"
+
+namespace waybill::test {
+namespace {
+
+/// A delivery returns only when its window is empty, so the test's script runs while the destination waits.
+class SubscriptionWindow : public Subscribing {
+ protected:
+  SubscriptionWindow() {
+    settings.relay.claim.ordering = Ordering::aggregate;
+    settings.relay.on_outcomes = [] {};
+    settings.open = [this](const Subscription&, Timestamp) {
+      return std::make_unique<SlotTransport>(slots, [this] { take_turn(); });
+    };
+    slots.answer = all_but_slow;
+    subscribe({.name = "a"});
+  }
+
+  /// Runs each part of the script in turn, each once the relay has come to rest beside the slow events.
+  void play(std::deque<std::function<void()>> parts) {
+    script = std::move(parts);
+    drain();
+    CHECK(script.empty());
+  }
+  void take_turn() {
+    const SubscriptionRelay::Step step = relay->step(10);
+    REQUIRE(step.deliveries.empty());
+    wait(50ms);
+    quiet_turns = step.result.more || step.result.claimed + step.result.settled > 0 ? 0 : quiet_turns + 1;
+    if (quiet_turns < 10) return;
+    quiet_turns = 0;
+    if (script.empty()) {
+      slots.answer = [](const Event&) { return Outcome::delivered(); };
+      return;
+    }
+    script.front()();
+    script.pop_front();
+  }
+
+  Slots slots;
+  std::deque<std::function<void()>> script;
+  int quiet_turns{0};
+};
+
+TEST_CASE_METHOD(SubscriptionWindow, "a subscription delivers and records other events beside one that hangs") {
+  append({"slow"});
+  append_many(300);
+  play({[&] {
+          CHECK(first_stats().delivered == 300);
+          append({"later"});
+        },
+        [&] { CHECK(first_stats().delivered == 301); }});
+  CHECK(first_stats().delivered == 302);
+  CHECK(slots.begun.size() == 302);
+}
+
+TEST_CASE_METHOD(SubscriptionWindow, "followers of a hanging delivery wait in their order, and hold up nobody") {
+  const bool fails = GENERATE(false, true);
+  append(make_event("slow", "orders", "hot"));
+  Names hot;
+  for (int at = 0; at < 1500; ++at) append(make_event(hot.emplace_back("f" + std::to_string(at)), "orders", "hot"));
+  append({"other"});
+  play({[&] {
+    CHECK(slots.begun == Names{"slow", "other"});
+    if (fails) slots.answers["slow"] = Outcome::retry("500");
+  }});
+  if (fails) {
+    CHECK(slots.begun.size() == 2);
+    wait(1min);
+    drain();
+  }
+  CHECK(Names(slots.begun.begin() + (fails ? 3 : 2), slots.begun.end()) == hot);
+  CHECK(first_stats().delivered == 1502);
+}
+
+TEST_CASE_METHOD(SubscriptionWindow, "a retry comes when it is due, beside a delivery that hangs") {
+  slots.answers["flaky"] = Outcome::retry("500");
+  append({"slow", "flaky"});
+  const auto wait_20s = [&] { wait(20s); };
+  play({wait_20s, wait_20s, wait_20s, [&] { CHECK(slots.begun == Names{"slow", "flaky", "flaky"}); }});
+  CHECK(first_stats().delivered == 2);
+}
+
+TEST_CASE_METHOD(SubscriptionWindow, "a lease that runs out costs only the deliveries that were not recorded") {
+  append({"slow", "quick"});
+  play({[&] {
+    wait(1min);
+    const std::unique_ptr<SubscriptionRelay> other = start("other");
+    CHECK(other->step(1).result.recovered == 1);
+  }});
+  CHECK(delivery_of("quick").attempts == 0);
+  CHECK(delivery_of("slow").attempts == 1);
+  CHECK(slots.begun == Names{"slow", "quick"});
+}
+
+}  // namespace
+}  // namespace waybill::test
