@@ -53,7 +53,7 @@ constexpr Description kFailures{
     "route_failures_total",
     "A route has had this many failures of this kind (failed, rejected or dead), summed over all event types."};
 constexpr auto kHistograms = std::to_array<Description>({
-    {"delivery_seconds", "Delivering a batch took this long."},
+    {"delivery_seconds", "Delivering an event took this long, or a batch where the destination takes whole batches."},
     {"event_age_at_delivery_seconds", "This much time passed between an event's create_time and its delivery."},
 });
 

@@ -23,7 +23,7 @@ constexpr const char* kRelayExamples =
 stay in the store.
 
 A [[route]] section of --config defines a route as --to does. It can also set the route's workers, rate limit, retry
-policy, time limit for a batch, circuit breaker, and what becomes of its dead events. Every route has workers of its
+policy, time limit for a delivery, circuit breaker, and what becomes of its dead events. Every route has workers of its
 own, so a destination that is down or hangs delays no other route.
 
 [[store]] sections of --config, each with a name, a url and maybe [[store.route]]s, make one relay deliver from all of
@@ -175,10 +175,10 @@ void turn_to_messages(Session& session) {
 }
 
 void add_delivery_options(CLI::App& app, RelayArguments& arguments) {
-  add_count(app, "--batch", arguments.service.batch, "events claimed at a time", {1, 10000});
+  add_count(app, "--batch", arguments.service.batch, "the most events that a worker holds at a time", {1, 10000});
   add_count(app, "--workers", arguments.workers, "threads that claim and deliver, for each route", {1, kMostWorkers});
   app.add_flag("--overlap", arguments.service.overlap,
-               "while one batch is delivered, record the last batch's outcomes and claim the next; a crash then "
+               "hold two batches, so that a fast destination gets the next while the last is recorded; a crash then "
                "repeats up to two batches");
   app.add_flag("--partitions", arguments.service.partitions,
                "relays that have this flag and the same routes each deliver a separate share of the aggregates");
