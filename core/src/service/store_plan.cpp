@@ -7,6 +7,7 @@
 #include "waybill/detail/route_state.hpp"
 #include "waybill/detail/wording.hpp"
 #include "waybill/owner.hpp"
+#include "waybill/sender.hpp"
 
 namespace waybill {
 namespace {
@@ -35,22 +36,46 @@ class LoggedTransport final : public ITransport {
   [[nodiscard]] std::vector<Outcome> deliver(std::span<const Event> events, Duration budget) override {
     debug_(route_ + " is given " + counted(events.size(), "event"));
     std::vector<Outcome> outcomes = inner_->deliver(events, budget);
-    for (std::size_t at = 0; at < std::min(events.size(), outcomes.size()); ++at) {
-      const Event& event = events[at];
-      const Outcome& outcome = outcomes[at];
-      debug_(route_ + " " + shown_number(event.event_no) + " (" + event.event_type + ", " +
-             counted(event.event_payload.size(), "byte") + ", attempt " +
-             std::to_string(std::int64_t{event.retry_count} + 1) + "): " + outcome_word(outcome.kind) +
-             (outcome.reason.empty() || outcome.kind == Outcome::Kind::delivered ? "" : ": " + outcome.reason));
-    }
+    for (std::size_t at = 0; at < std::min(events.size(), outcomes.size()); ++at) log(events[at], outcomes[at]);
     return outcomes;
   }
   [[nodiscard]] std::string finished() const override { return inner_->finished(); }
+  [[nodiscard]] ISender* window_sender() override {
+    if (ISender* inner = sender_ ? nullptr : inner_->window_sender()) sender_ = std::make_unique<Sender>(*inner, *this);
+    return sender_.get();
+  }
 
  private:
+  class Sender final : public ForwardingSender {
+   public:
+    Sender(ISender& inner, const LoggedTransport& transport) : ForwardingSender(inner), transport_(transport) {}
+
+   private:
+    BegunEvent* begin_next() override { return logged(ForwardingSender::begin_next()); }
+    BegunEvent* begin_follower(BegunEvent& last) override { return logged(ForwardingSender::begin_follower(last)); }
+    void end(BegunEvent& delivery, Outcome outcome) override {
+      transport_.log(*delivery.event, outcome);
+      ForwardingSender::end(delivery, std::move(outcome));
+    }
+    BegunEvent* logged(BegunEvent* begun) const {
+      if (begun != nullptr) transport_.debug_(transport_.route_ + " is given " + shown_number(begun->event->event_no));
+      return begun;
+    }
+
+    const LoggedTransport& transport_;
+  };
+
+  void log(const Event& event, const Outcome& outcome) const {
+    debug_(route_ + " " + shown_number(event.event_no) + " (" + event.event_type + ", " +
+           counted(event.event_payload.size(), "byte") + ", attempt " +
+           std::to_string(std::int64_t{event.retry_count} + 1) + "): " + outcome_word(outcome.kind) +
+           (outcome.reason.empty() || outcome.kind == Outcome::Kind::delivered ? "" : ": " + outcome.reason));
+  }
+
   std::unique_ptr<ITransport> inner_;
   std::string route_;
   std::function<void(std::string_view)> debug_;
+  std::unique_ptr<Sender> sender_;
 };
 
 std::string advice_for(const std::string& url, const std::string& general) {

@@ -4,12 +4,14 @@
 #include <array>
 #include <chrono>
 #include <string>
+#include <unordered_map>
 #include <utility>
 #include <vector>
 
 #include "otlp/exporter.hpp"
 #include "waybill/forwarding_repository.hpp"
 #include "waybill/quoting.hpp"
+#include "waybill/sender.hpp"
 
 namespace waybill::otlp {
 namespace {
@@ -154,8 +156,52 @@ class TracedTransport final : public ITransport {
 
   [[nodiscard]] std::string finished() const override { return inner_->finished(); }
 
+  [[nodiscard]] ISender* window_sender() override {
+    if (ISender* inner = sender_ ? nullptr : inner_->window_sender()) sender_ = std::make_unique<Sender>(*inner, *this);
+    return sender_.get();
+  }
+
  private:
-  void record(TracedCall& call, std::span<const Event> events, const std::vector<Outcome>& outcomes) const {
+  /// Each delivery is a call of its own.
+  class Sender final : public ForwardingSender {
+   public:
+    Sender(ISender& inner, const TracedTransport& transport) : ForwardingSender(inner), transport_(transport) {}
+
+    void advance(IWindow& window, Duration wait) override {
+      try {
+        ForwardingSender::advance(window, wait);
+      } catch (const TransportError& error) {
+        const Outcome outcome = Outcome::unavailable(error.what());
+        for (auto& [delivery, call] : calls_) transport_.record(call, {delivery->event, 1}, {&outcome, 1});
+        throw;
+      }
+    }
+    void abandon() noexcept override {
+      ForwardingSender::abandon();
+      calls_.clear();
+    }
+
+   private:
+    BegunEvent* begin_next() override { return timed(ForwardingSender::begin_next()); }
+    BegunEvent* begin_follower(BegunEvent& last) override { return timed(ForwardingSender::begin_follower(last)); }
+    void end(BegunEvent& delivery, Outcome outcome) override {
+      if (auto call = calls_.extract(&delivery)) transport_.record(call.mapped(), {delivery.event, 1}, {&outcome, 1});
+      ForwardingSender::end(delivery, std::move(outcome));
+    }
+    void put_back(BegunEvent& delivery) override {
+      calls_.erase(&delivery);
+      ForwardingSender::put_back(delivery);
+    }
+    BegunEvent* timed(BegunEvent* begun) {
+      if (begun != nullptr) calls_.try_emplace(begun, transport_.exporter_, Operation::deliver);
+      return begun;
+    }
+
+    const TracedTransport& transport_;
+    std::unordered_map<const BegunEvent*, TracedCall> calls_;
+  };
+
+  void record(TracedCall& call, std::span<const Event> events, std::span<const Outcome> outcomes) const {
     constexpr std::array<std::string_view, 4> kKinds{"delivered", "retry", "rejected", "unavailable"};
     call.end(events.size());
     for (std::size_t at = 0; at < std::min(events.size(), outcomes.size()); ++at) {
@@ -172,6 +218,7 @@ class TracedTransport final : public ITransport {
   const std::string route_;
   const std::unique_ptr<ITransport> inner_;
   Exporter& exporter_;
+  std::unique_ptr<Sender> sender_;
 };
 
 class ExportingObserver final : public cli::Observer {

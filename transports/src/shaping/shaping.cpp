@@ -5,12 +5,14 @@
 #include <chrono>
 #include <map>
 #include <mutex>
+#include <unordered_map>
 
 #include "shaping/body_template.hpp"
 #include "shaping/field_picker.hpp"
 #include "waybill/binary_body.hpp"
 #include "waybill/codec.hpp"
 #include "waybill/in_order.hpp"
+#include "waybill/sender.hpp"
 #include "waybill/text_file.hpp"
 
 namespace waybill::transports {
@@ -22,7 +24,7 @@ constexpr std::array<OptionSpec, 3> kShapingOptions{{
     {"template_file", OptionType::text, "", "file that holds the Mustache template"},
 }};
 
-/// A relay sizes its batches by the stored payloads, and a template can make much of little.
+/// A relay sizes its batches and windows by the stored payloads, and a template can make much of little.
 constexpr std::size_t kMostBatchGrowth = 16U << 20;
 
 /// Thread-compatible.
@@ -67,6 +69,80 @@ class PayloadShape {
   std::optional<BodyTemplate> template_;
 };
 
+/// Shapes each event when it begins, and keeps the result until it ends.
+class ShapingSender final : public ForwardingSender {
+ public:
+  ShapingSender(ISender& inner, PayloadShape& shape) : ForwardingSender(inner), shape_(shape) {}
+
+  void abandon() noexcept override {
+    ForwardingSender::abandon();
+    under_way_.clear();
+    growth_ = 0;
+  }
+
+ private:
+  struct Shaped : BegunEvent {
+    BegunEvent* original{nullptr};
+    Event copy{};
+    std::size_t growth{0};
+  };
+
+  BegunEvent* begin_next() override {
+    while (growth_ <= kMostBatchGrowth) {
+      BegunEvent* next = ForwardingSender::begin_next();
+      if (next == nullptr) break;
+      try {
+        return shaped(*next);
+      } catch (const InvalidEvent& error) {
+        ForwardingSender::end(*next, Outcome::rejected(error.what()));
+      }
+    }
+    return nullptr;
+  }
+
+  BegunEvent* begin_follower(BegunEvent& last) override {
+    if (growth_ > kMostBatchGrowth) return nullptr;
+    BegunEvent* next = ForwardingSender::begin_follower(*static_cast<Shaped&>(last).original);
+    try {
+      return next == nullptr ? nullptr : shaped(*next);
+    } catch (const InvalidEvent&) {
+      ForwardingSender::put_back(*next);  // It is rejected when its turn has come.
+      return nullptr;
+    }
+  }
+
+  void end(BegunEvent& delivery, Outcome outcome) override {
+    ForwardingSender::end(forget(delivery), std::move(outcome));
+  }
+  void put_back(BegunEvent& delivery) override { ForwardingSender::put_back(forget(delivery)); }
+
+  /// Throws InvalidEvent.
+  BegunEvent* shaped(BegunEvent& original) {
+    Event copy = shape_.apply(*original.event);
+    const std::size_t size = copy.event_payload.size();
+    Shaped& one = under_way_[&original];
+    one = {{&one.copy, original.budget},
+           &original,
+           std::move(copy),
+           size - std::min(size, original.event->event_payload.size())};
+    growth_ += one.growth;
+    return &one;
+  }
+
+  /// Returns the window's own delivery.
+  BegunEvent& forget(BegunEvent& delivery) {
+    const auto& one = static_cast<Shaped&>(delivery);
+    BegunEvent& original = *one.original;
+    growth_ -= one.growth;
+    under_way_.erase(&original);
+    return original;
+  }
+
+  PayloadShape& shape_;
+  std::unordered_map<const BegunEvent*, Shaped> under_way_;
+  std::size_t growth_{0};  ///< By so many bytes the payloads under way are larger than the stored ones.
+};
+
 class ShapingTransport final : public ITransport {
  public:
   ShapingTransport(std::unique_ptr<PayloadShape> shape, std::unique_ptr<ITransport> inner)
@@ -101,6 +177,12 @@ class ShapingTransport final : public ITransport {
 
   [[nodiscard]] std::string finished() const override { return inner_->finished(); }
 
+  [[nodiscard]] ISender* window_sender() override {
+    if (ISender* inner = sender_ ? nullptr : inner_->window_sender())
+      sender_ = std::make_unique<ShapingSender>(*inner, *shape_);
+    return sender_.get();
+  }
+
  private:
   /// An event is rejected only in its turn. The transport's own outcomes keep the order, and may say `claim_again`.
   static void hold_back_rejected(std::span<const Event> events, std::span<Outcome> outcomes) {
@@ -112,6 +194,7 @@ class ShapingTransport final : public ITransport {
   }
 
   std::unique_ptr<PayloadShape> shape_;
+  std::unique_ptr<ShapingSender> sender_;  ///< It ends last, since the transport may refer to its events.
   std::unique_ptr<ITransport> inner_;
 };
 

@@ -7,6 +7,7 @@
 #include "measures/measures.hpp"
 #include "tcp_meter.hpp"
 #include "waybill/new_event.hpp"
+#include "waybill/sender.hpp"
 #include "waybill/transports/broker.hpp"
 #ifdef WAYBILL_WITH_SERVE
 #include "loopback.hpp"
@@ -17,7 +18,7 @@ namespace {
 
 constexpr std::size_t kReadings = 10'000;
 
-/// Looks at the connections after each batch, because the relay closes them when it ends.
+/// Looks at the connections after each batch or advance(), because the relay closes them when it ends.
 class MeteredTransport final : public ITransport {
  public:
   MeteredTransport(std::unique_ptr<ITransport> inner, TcpMeter& meter) : inner_(std::move(inner)), meter_(meter) {}
@@ -27,10 +28,28 @@ class MeteredTransport final : public ITransport {
     meter_.look();
     return outcomes;
   }
+  [[nodiscard]] ISender* window_sender() override {
+    if (ISender* inner = sender_ ? nullptr : inner_->window_sender())
+      sender_ = std::make_unique<Sender>(*inner, meter_);
+    return sender_.get();
+  }
 
  private:
+  class Sender final : public ForwardingSender {
+   public:
+    Sender(ISender& inner, TcpMeter& meter) : ForwardingSender(inner), meter_(meter) {}
+    void advance(IWindow& window, Duration wait) override {
+      ForwardingSender::advance(window, wait);
+      meter_.look();
+    }
+
+   private:
+    TcpMeter& meter_;
+  };
+
   std::unique_ptr<ITransport> inner_;
   TcpMeter& meter_;
+  std::unique_ptr<Sender> sender_;
 };
 
 /// One a second, like {"c":21.5}. Values and microseconds are random, as regular ones would flatter compression.
