@@ -7,8 +7,10 @@
 #include <map>
 #include <random>
 #include <set>
+#include <thread>
 
 #include "support/catch.hpp"
+#include "transports/played_window.hpp"
 #include "waybill/new_event.hpp"
 #include "waybill/redaction.hpp"
 #include "waybill/transports/broker.hpp"
@@ -24,6 +26,7 @@ struct Scene {
   std::mt19937 chance{};
   std::size_t collects_until_lost{SIZE_MAX};
   bool silent{false};
+  Duration each{0};         ///< Above 0, the link is slow: the oldest message is confirmed after so long.
   bool keeps_order{false};  ///< The broker takes nothing of a key behind a message that it has not taken.
   std::size_t connections{0};
   std::size_t widest{0};
@@ -47,6 +50,12 @@ class WhimsicalProducer final : public brokers::IProducer {
 
   void collect(Duration /*wait*/, std::vector<Receipt>& receipts) override {
     if (scene().silent) return;
+    if (scene().each > Duration{0}) {
+      std::this_thread::sleep_for(scene().each);
+      receipts.push_back({held_.front().first});
+      held_.erase(held_.begin());
+      return;
+    }
     const auto is_mute = [](auto& one) { return one.second->type == "mute"; };
     if (std::any_of(held_.begin(), held_.end(), is_mute)) {
       for (const auto& one : held_)
@@ -118,6 +127,9 @@ constexpr Duration kAmple = std::chrono::hours{1};
 void check_fates(std::span<const Event> events, std::span<const Outcome> outcomes, bool connection_held) {
   std::map<std::string, std::vector<std::size_t>> confirmed;
   std::set<std::string> stopped;
+  const bool was_lost = std::any_of(outcomes.begin(), outcomes.end(), [](const Outcome& one) {
+    return one.kind == Outcome::Kind::unavailable && !one.endpoint.any();
+  });
   for (std::size_t at = 0; at < events.size(); ++at) {
     const std::string key = events[at].aggregate_type + "/" + events[at].aggregate_id;
     const std::string& fate = events[at].event_type;
@@ -126,10 +138,10 @@ void check_fates(std::span<const Event> events, std::span<const Outcome> outcome
       REQUIRE(outcome.kind == Outcome::Kind::not_attempted);
     else if (outcome.kind == Outcome::Kind::unavailable)
       REQUIRE((outcome.endpoint.any() ? fate == "homeless" : !connection_held));
-    else if (fate == "homeless")
-      REQUIRE(outcome.kind == Outcome::Kind::not_attempted);
+    else if (outcome.kind == Outcome::Kind::not_attempted)
+      REQUIRE((fate == "homeless" || was_lost));
     else
-      REQUIRE(outcome.kind == (fate == "fine" ? Outcome::Kind::delivered : Outcome::Kind::rejected));
+      REQUIRE(outcome.kind == (fate == "bad" || fate == "poison" ? Outcome::Kind::rejected : Outcome::Kind::delivered));
     if (outcome.kind == Outcome::Kind::delivered)
       confirmed[key].push_back(at);
     else
@@ -185,18 +197,67 @@ TEST_CASE("the silence of one topic pauses that endpoint alone") {
   CHECK(outcomes[2].kind == Outcome::Kind::not_attempted);
 }
 
-TEST_CASE("events that waited behind a silent topic are not blamed") {
+TEST_CASE("events that waited behind a silent topic go through a new connection") {
   const std::vector events{destined(0, 0, "mute"), destined(1, 1, "fine")};
   const auto outcomes = whimsical("{event_type}?timeout=10ms&in_flight=1")->deliver(events, kAmple);
   CHECK(outcomes[0].endpoint.any());
-  CHECK(outcomes[1].kind == Outcome::Kind::not_attempted);
+  CHECK(outcomes[1].kind == Outcome::Kind::delivered);
+  CHECK(scene().connections == 2);
 }
 
-TEST_CASE("silence costs no attempt where the aggregate chooses the topic") {
+TEST_CASE("the silence of a partition, or of an aggregate's own topic, costs no attempt and pauses nothing") {
+  const std::string topic = GENERATE("orders", "{aggregate_id}");
   const std::vector events{destined(0, 0, "mute"), destined(1, 2, "fine")};
-  const auto outcomes = whimsical("{aggregate_id}?timeout=10ms")->deliver(events, kAmple);
-  CHECK(outcomes[0].kind == Outcome::Kind::unavailable);
+  const auto outcomes = whimsical(topic + "?timeout=10ms")->deliver(events, kAmple);
+  CHECK(outcomes[0].kind == Outcome::Kind::not_attempted);
+  CHECK(outcomes[0].retry_after == std::chrono::milliseconds{10});
+  CHECK(outcomes[0].reason == "Whim at localhost:1: no confirmation within 10ms: it sulks");
   CHECK(outcomes[1].kind == Outcome::Kind::delivered);
+}
+
+TEST_CASE("new events are sent and ended while a message waits for its receipt") {
+  const auto transport = whimsical("{event_type}?timeout=10m&in_flight=2");
+  PlayedWindow window;
+  window.add(destined(0, 0, "mute"));
+  for (std::size_t place = 1; place < 5; ++place) {
+    window.add(destined(place, place, "fine"));
+    REQUIRE(window.run_until_ended(*transport, std::to_string(place)));
+  }
+  CHECK(window.under_way() == 1);
+  CHECK(scene().connections == 1);
+}
+
+TEST_CASE("a message whose time is up ends alone, and those that have time left are sent again") {
+  const auto transport = whimsical("{event_type}?timeout=10m");
+  REQUIRE(transport->deliver(std::vector{destined(9, 9, "fine")}, kAmple).front().kind == Outcome::Kind::delivered);
+  scene().silent = true;
+  PlayedWindow window;
+  window.add(destined(0, 0, "mute"), std::chrono::milliseconds{10});
+  window.add(destined(1, 1, "fine"));
+  REQUIRE(window.run_until_ended(*transport, "0"));
+  CHECK(window.ended.size() == 1);
+  scene().silent = false;
+  REQUIRE(window.run_until_ended(*transport, "1"));
+  CHECK(window.ended.at("1").kind == Outcome::Kind::delivered);
+  CHECK(scene().connections == 2);
+}
+
+TEST_CASE("a link on which receipts keep coming is not silent, however long a message waits") {
+  const auto transport = whimsical("orders?timeout=" + format_duration(brief_patience()));
+  scene().each = Duration{brief_patience()} / 100;
+  std::vector<Event> events;
+  for (std::size_t at = 0; at < 120; ++at) events.push_back(destined(at, at, "fine"));
+  for (const Outcome& outcome : transport->deliver(events, kAmple)) REQUIRE(outcome.kind == Outcome::Kind::delivered);
+  CHECK(scene().connections == 1);
+}
+
+TEST_CASE("the bodies in flight to a broker are bounded") {
+  const auto transport = whimsical("orders?timeout=10m");
+  std::vector<Event> events;
+  for (std::size_t at = 0; at < 8; ++at)
+    events.emplace_back(destined(at, at, "fine")).event_payload = '"' + std::string(std::size_t{1} << 20U, 'x') + '"';
+  CHECK(transport->deliver(events, kAmple).back().kind == Outcome::Kind::delivered);
+  CHECK(scene().widest == 4);
 }
 
 TEST_CASE("a connection that the broker closed while it was idle is no outage") {

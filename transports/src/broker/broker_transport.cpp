@@ -1,16 +1,14 @@
 // This transport serves every broker. It decides what is sent when, and what the receipts mean for the events.
 
 #include <algorithm>
-#include <set>
-#include <unordered_map>
+#include <map>
+#include <unordered_set>
 #include <utility>
 
 #include "broker/binding.hpp"
 #include "broker/connector.hpp"
-#include "common/aggregate_window.hpp"
-#include "common/shortest_try.hpp"
 #include "common/store_origin.hpp"
-#include "waybill/in_order.hpp"
+#include "waybill/sender.hpp"
 #include "waybill/transports/broker.hpp"
 
 namespace waybill::brokers {
@@ -18,214 +16,357 @@ namespace {
 
 /// Bodies are limited, since the relay, the message and the client library each hold a copy.
 constexpr std::size_t kMostBytesInFlight = std::size_t{4} << 20U;
+/// Nothing can wake a producer, so it waits only briefly while a new event could be sent.
+constexpr std::chrono::milliseconds kFirstCollect{2};
+constexpr std::chrono::milliseconds kLongestCollect{25};
+/// Before a connection is given up, its other messages get at least so long to be confirmed.
+constexpr std::chrono::milliseconds kLastReceipts{250};
+/// A confirmation shows for so many refusals, and for so long, that their addresses are at fault and not the broker.
+constexpr std::size_t kRefusalsPerWitness = 100;
+constexpr std::chrono::seconds kWitnessLasts{1};
+constexpr std::size_t kMostSuspects = 20'000;
 
-/// Holds the state of one call of deliver().
-class Dispatch {
- public:
-  Dispatch(Connector<IProducer>& connector, const MessageWriter& writer, std::string origin,
-           std::span<const Event> events, Duration budget)
-      : connector_(connector),
-        writer_(writer),
-        origin_(std::move(origin)),
-        events_(events),
-        outcomes_(events.size()),
-        window_(events, connector.settings().in_flight),
-        budget_(budget),
-        shortest_(transports::shortest_try(timeout_, budget)) {}
-  /// The destructor disconnects if messages are in flight: the client may refer to them, and their receipts would reach
-  /// a new batch.
-  ~Dispatch() {
-    if (!flying_.empty()) connector_.disconnect();
-  }
-  Dispatch(const Dispatch&) = delete;
-  Dispatch& operator=(const Dispatch&) = delete;
-
-  [[nodiscard]] std::vector<Outcome> run() {
-    for (bool more = true; more;) {
-      try {
-        fill_window();
-        more = !window_.idle();
-        if (more) await_receipts();
-      } catch (const TransportError& error) {
-        take_receipts();
-        lose_connection(error.what());
-      }
-    }
-    if (confirmed_ && !writer_.fields_say_all()) charge_the_misaddressed();
-    hold_back_followers(events_, outcomes_);
-    return std::move(outcomes_);
-  }
-
- private:
-  void fill_window() {
-    while (bytes_ < kMostBytesInFlight) {
-      const auto at = window_.next();
-      if (!at) return;
-      if (ended_)
-        end(*at, *ended_);
-      else if (budget_.left() < shortest_)
-        end(*at, Outcome::not_attempted("the batch's time is up"));
-      else if (!closed_.empty() && closed_.contains(Endpoint::of(fields_, events_[*at])))
-        end(*at, Outcome::not_attempted("its topic takes nothing now"));
-      else
-        send(*at);
-    }
-  }
-
-  void send(std::size_t at) {
-    try {
-      hand_over(at, writer_.write(events_[at], origin_));
-    } catch (const InvalidEvent& error) {
-      return end(at, Outcome::rejected(error.what()));
-    }
-    for (std::optional last = at; last;) last = send_follower_of(*last);
-  }
-
-  /// Sends the next event of the aggregate without waiting, if the client keeps it behind the last one, and returns it.
-  std::optional<std::size_t> send_follower_of(std::size_t last) try {
-    const auto at = window_.follower_of(last);
-    if (!at || bytes_ >= kMostBytesInFlight) return std::nullopt;
-    const Message& before = flying_.at(last);
-    if (!connector_.client()->keeps_order_behind(before)) return std::nullopt;
-    Message message = writer_.write(events_[*at], origin_);
-    if (message.topic != before.topic || message.key != before.key) return std::nullopt;
-    window_.join(last);
-    hand_over(*at, std::move(message));
-    return at;
-  } catch (const InvalidEvent&) {
-    return std::nullopt;  // The event is rejected when its turn has come.
-  }
-
-  void hand_over(std::size_t at, Message written) {
-    const Message& message = flying_.emplace(at, std::move(written)).first->second;
-    bytes_ += message.body.size();
-    IProducer& producer = connector_.connect(budget_.left());
-    if (flying_.size() == 1) silence_ = Countdown{timeout_};
-    producer.send(at, message);
-  }
-
-  void await_receipts() {
-    IProducer& producer = *connector_.client();
-    producer.collect(std::min<Duration>({silence_.left(), budget_.left(), kInterruptLook}), receipts_);
-    take_receipts();
-    if (!ended_ && is_delivery_interrupted()) ended_ = Outcome::not_attempted("the relay stopped");
-    if (!ended_ && (flying_.empty() || (!silence_.over() && !budget_.over()))) return;
-    const std::string trouble = producer.trouble();
-    const std::string reason =
-        (silence_.over() ? "no confirmation within " + format_duration(timeout_) : "no confirmation in time") +
-        (trouble.empty() ? "" : ": " + trouble);
-    const bool had_a_try = !confirmed_ || timeout_ - silence_.left() >= shortest_;
-    if (!ended_ && !had_a_try) ended_ = Outcome::not_attempted("the batch's time was up");
-    if (!ended_) pause_the_silent(reason);
-    may_be_stale_ = false;
-    lose_connection(reason);
-  }
-
-  /// A timeout pauses only the endpoints in flight. The relay learns from the others whether all are down.
-  void pause_the_silent(const std::string& reason) {
-    connector_.disconnect();  // first, because the client may refer to the messages
-    Outcome silent = Outcome::unavailable(connector_.told(reason));
-    silent.endpoint = fields_;
-    silent.maybe_all = fields_.any();
-    for (const auto& [at, message] : std::exchange(flying_, {})) end(at, silent);
-    ended_ = fields_.any() ? Outcome::not_attempted("another topic was silent") : silent;
-  }
-
-  void take_receipts() {
-    if (receipts_.empty()) return;
-    silence_ = Countdown{timeout_};
-    may_be_stale_ = false;
-    for (const Receipt& receipt : receipts_) {
-      const auto found = flying_.find(receipt.tag);
-      if (found == flying_.end()) continue;
-      bytes_ -= found->second.body.size();
-      flying_.erase(found);
-      take(receipt);
-    }
-    receipts_.clear();
-  }
-
-  void take(const Receipt& receipt) {
-    const std::size_t at = receipt.tag;
-    switch (receipt.kind) {
-      case Receipt::Kind::confirmed:
-        confirmed_ = true;
-        return end(at, Outcome::delivered());
-      case Receipt::Kind::again:
-        return window_.repeat(at);
-      case Receipt::Kind::suspect:
-        if (!window_.alone()) return window_.repeat_alone(at);
-        [[fallthrough]];
-      case Receipt::Kind::rejected:
-        return end(at, Outcome::rejected(connector_.told(receipt.reason)));
-      case Receipt::Kind::no_topic:
-        end(at, Outcome::unavailable(connector_.told(receipt.reason)));
-        outcomes_[at].endpoint = fields_;
-        if (writer_.fields_say_all()) closed_.insert(Endpoint::of(fields_, events_[at]));
-        return;
-      case Receipt::Kind::no_broker:
-        ended_ = Outcome::unavailable(connector_.told(receipt.reason));
-        return end(at, *ended_);
-    }
-  }
-
-  /// With nothing in flight nothing is lost: the next message gets a new connection.
-  void lose_connection(const std::string& reason) {
-    connector_.disconnect();
-    const bool was_stale = std::exchange(may_be_stale_, false) && !fresh_.over();
-    if (!ended_ && !was_stale && !flying_.empty()) ended_ = Outcome::unavailable(connector_.told(reason));
-    for (const auto& [at, message] : flying_) window_.repeat(at);
-    flying_.clear();
-    bytes_ = 0;
-  }
-
-  /// A topic made from the aggregate can't be paused alone, so its events spend an attempt if others get through.
-  void charge_the_misaddressed() {
-    for (Outcome& outcome : outcomes_)
-      if (!ended_ && outcome.kind == Outcome::Kind::unavailable) outcome.kind = Outcome::Kind::retry;
-  }
-
-  void end(std::size_t at, Outcome outcome) {
-    window_.end(at, outcome.kind == Outcome::Kind::delivered);
-    outcomes_[at] = std::move(outcome);
-  }
-
-  Connector<IProducer>& connector_;
-  const MessageWriter& writer_;
-  EndpointFields fields_{writer_.fields()};
-  Duration timeout_{connector_.settings().timeout};
-  std::string origin_;
-  std::span<const Event> events_;
-  std::vector<Outcome> outcomes_;
-  transports::AggregateWindow window_;
-  Countdown budget_;
-  Duration shortest_;  ///< With less of the budget left, nothing is sent.
-  Countdown silence_{timeout_};
-  Countdown fresh_{timeout_ / 4};  ///< A connection that the broker closed while idle fails within this time.
-  bool may_be_stale_{connector_.client() != nullptr};
-  bool confirmed_{false};
-  std::unordered_map<std::size_t, Message> flying_;
-  std::size_t bytes_{0};
-  std::vector<Receipt> receipts_;
-  std::set<Endpoint> closed_;
-  std::optional<Outcome> ended_;  ///< Once it is set, all remaining events get this outcome.
-};
-
-class BrokerTransport final : public ITransport {
+class BrokerTransport final : public ITransport, private ISender {
  public:
   BrokerTransport(const Broker& broker, const Url& url, const OpenContext& context)
       : connector_(broker, broker.producer, url),
         writer_(broker, connector_.settings()),
-        origin_(transports::origin_of_store(context)) {}
+        read_origin_(transports::origin_of_store(context)) {}
 
   [[nodiscard]] std::vector<Outcome> deliver(std::span<const Event> events, Duration budget) override {
-    return Dispatch(connector_, writer_, origin_ ? origin_() : "", events, budget).run();
+    return deliver_batch(*this, events, budget, timeout_);
   }
+  [[nodiscard]] ISender* window_sender() override { return this; }
 
  private:
+  using Clock = std::chrono::steady_clock;
+  using Time = Clock::time_point;
+
+  /// An endpoint that has messages in flight.
+  struct Lane {
+    std::size_t flying{0};
+    Time confirmed_at{};
+  };
+  using Lanes = std::map<Endpoint, Lane>;
+
+  /// A message whose receipt has not come.
+  struct Flight {
+    BegunEvent* delivery;
+    Message message;
+    Lanes::iterator lane;
+    Time sent_at;
+    Time deadline;
+  };
+  using Flights = std::map<std::size_t, Flight>;  ///< By tag, so the oldest is first.
+
+  /// An event whose own address was refused, while it is not known whether the broker takes others.
+  struct Refusal {
+    BegunEvent* delivery;
+    Outcome outcome;
+    Time deadline;
+  };
+
+  [[nodiscard]] std::size_t slots() const override { return connector_.settings().in_flight; }
+  [[nodiscard]] EndpointFields shared_by() const override { return fields_; }
+
+  void advance(IWindow& window, Duration wait) override {
+    window_ = &window;
+    try {
+      fill_slots();
+      if (flights_.empty()) return end_refusals(Outcome::Kind::unavailable);
+      await_receipts(wait);
+    } catch (const TransportError& error) {
+      if (take_receipts()) lose_connection(error.what());
+    }
+  }
+
+  void abandon() noexcept override {
+    hang_up();
+    refusals_.clear();
+    receipts_.clear();
+  }
+
+  // Sending
+
+  [[nodiscard]] bool has_room() const { return flights_.size() < slots() && bytes_ < kMostBytesInFlight; }
+
+  [[nodiscard]] bool may_begin(Time now) const {
+    if (refusals_.size() >= kRefusalsPerWitness || (!refusals_.empty() && now >= refusals_.front().deadline))
+      return false;
+    if (flights_.empty()) return true;
+    const Flight& oldest = flights_.begin()->second;
+    const Duration last_moment = std::min<Duration>(kLastReceipts, oldest.delivery->budget / 4);
+    return turn_ == Turn::shared && has_room() && now < std::min(overdue_at(), oldest.deadline - last_moment);
+  }
+
+  void fill_slots() {
+    if (flights_.empty()) turn_ = Turn::shared;
+    for (const Time now = Clock::now(); may_begin(now);) {
+      BegunEvent* next = window_->begin_next();
+      if (next == nullptr) {
+        if (flights_.empty() && !suspects_.empty()) suspects_.clear();
+        return;
+      }
+      if (is_suspect(*next) && !flights_.empty()) {
+        turn_ = Turn::awaited;
+        return window_->put_back(*next);
+      }
+      send(*next);
+    }
+  }
+
+  [[nodiscard]] bool is_suspect(const BegunEvent& delivery) const {
+    return !suspects_.empty() && suspects_.contains(delivery.event->event_no);
+  }
+
+  void send(BegunEvent& delivery) {
+    Message message;
+    try {
+      if (read_origin_) origin_ = read_origin_();
+      read_origin_ = nullptr;
+      message = writer_.write(*delivery.event, origin_);
+    } catch (const InvalidEvent& error) {
+      return window_->end(delivery, Outcome::rejected(error.what()));
+    } catch (const TransportError& error) {
+      return window_->end(delivery, Outcome::unavailable(error.what()));
+    }
+    if (is_suspect(delivery)) turn_ = Turn::alone;
+    for (const Flight* last = &hand_over(delivery, std::move(message)); last != nullptr;)
+      last = send_follower_of(*last);
+  }
+
+  /// Sends the next event of the aggregate without waiting, if the client keeps it behind the last one.
+  const Flight* send_follower_of(const Flight& last) {
+    if (turn_ != Turn::shared || !has_room()) return nullptr;
+    const auto client_agrees = [&] {
+      client_declines_ = !connector_.client()->keeps_order_behind(last.message);
+      return !client_declines_;
+    };
+    // A follower begins in vain if the client declines, but asking costs Kafka's client work where there is none.
+    const bool asks_first = client_declines_;
+    if (asks_first && !client_agrees()) return nullptr;
+    BegunEvent* next = window_->begin_follower(*last.delivery);
+    if (next == nullptr) return nullptr;
+    try {
+      if (!is_suspect(*next) && (asks_first || client_agrees())) {
+        Message message = writer_.write(*next->event, origin_);
+        if (message.topic == last.message.topic && message.key == last.message.key)
+          return &hand_over(*next, std::move(message));
+      }
+    } catch (const InvalidEvent&) {  // NOLINT(bugprone-empty-catch): it is rejected when its turn has come.
+    }
+    window_->put_back(*next);
+    return nullptr;
+  }
+
+  const Flight& hand_over(BegunEvent& delivery, Message message) {
+    const Time now = Clock::now();
+    const auto lane = lanes_.try_emplace(Endpoint::of(fields_, *delivery.event)).first;
+    ++lane->second.flying;
+    bytes_ += message.body.size();
+    auto& [tag, flight] = *flights_.emplace_hint(
+        flights_.end(), ++tags_, Flight{&delivery, std::move(message), lane, now, now + delivery.budget});
+    if (flights_.size() == 1) {
+      stale_until_ = connector_.client() != nullptr ? now + timeout_ / 4 : Time{};
+      connector_.connect(delivery.budget);
+      flight.sent_at = Clock::now();
+      note_new_oldest(flight.sent_at);
+    }
+    collect_wait_ = kFirstCollect;
+    connector_.client()->send(tag, flight.message);
+    return flight;
+  }
+
+  // Receipts
+
+  void await_receipts(Duration wait) {
+    const Time now = Clock::now();
+    wait = std::min<Duration>({wait, kInterruptLook, std::chrono::ceil<Duration>(give_up_at() - now)});
+    if (may_begin(now)) wait = std::min(wait, collect_wait_);
+    collect_wait_ = std::min<Duration>(2 * collect_wait_, kLongestCollect);
+    connector_.client()->collect(std::max(wait, Duration{0}), receipts_);
+    if (!take_receipts()) return;
+    if (is_delivery_interrupted()) return end_all(Outcome::not_attempted("the relay stopped"));
+    if (!flights_.empty() && Clock::now() >= give_up_at()) end_the_overdue();
+  }
+
+  /// Returns false if one of them says that the broker takes nothing, which ends all.
+  bool take_receipts() {
+    if (receipts_.empty()) return true;
+    const Time now = Clock::now();
+    const std::size_t oldest = flights_.empty() ? 0 : flights_.begin()->first;
+    std::optional<Outcome> down;
+    for (const Receipt& receipt : receipts_) {
+      const auto found = flights_.find(receipt.tag);
+      if (found == flights_.end()) continue;
+      longest_gap_ = std::max(longest_gap_, now - std::max(heard_at_, found->second.sent_at));
+      if (receipt.kind == Receipt::Kind::no_broker) {
+        down = Outcome::unavailable(connector_.told(receipt.reason));
+        continue;
+      }
+      take(receipt, found->second, now);
+      bytes_ -= found->second.message.body.size();
+      if (--found->second.lane->second.flying == 0) lanes_.erase(found->second.lane);
+      flights_.erase(found);
+    }
+    receipts_.clear();
+    heard_at_ = now;
+    stale_until_ = {};
+    collect_wait_ = kFirstCollect;
+    if (!flights_.empty() && flights_.begin()->first != oldest) note_new_oldest(now);
+    if (down) end_all(*down);
+    return !down;
+  }
+
+  void take(const Receipt& receipt, const Flight& flight, Time now) {
+    BegunEvent& delivery = *flight.delivery;
+    if (turn_ == Turn::alone && receipt.kind != Receipt::Kind::again) suspects_.erase(delivery.event->event_no);
+    switch (receipt.kind) {
+      case Receipt::Kind::confirmed:
+        flight.lane->second.confirmed_at = confirmed_at_ = now;
+        witnessed_ = 0;
+        window_->end(delivery, Outcome::delivered());
+        return end_refusals(Outcome::Kind::retry);
+      case Receipt::Kind::suspect:
+        if (turn_ != Turn::alone) return put_back_suspect(delivery);
+        [[fallthrough]];
+      case Receipt::Kind::rejected:
+        return window_->end(delivery, Outcome::rejected(connector_.told(receipt.reason)));
+      case Receipt::Kind::no_topic:
+        return take_refusal(flight, receipt.reason, now);
+      case Receipt::Kind::again:
+      case Receipt::Kind::no_broker:
+        return window_->put_back(delivery);
+    }
+  }
+
+  void put_back_suspect(BegunEvent& delivery) {
+    if (suspects_.size() >= kMostSuspects) suspects_.clear();  // Those that another relay has taken would stay.
+    suspects_.insert(delivery.event->event_no);
+    window_->put_back(delivery);
+  }
+
+  /// A topic made from the aggregate can't be paused alone, so its events spend an attempt if others get through.
+  void take_refusal(const Flight& flight, const std::string& reason, Time now) {
+    Outcome outcome = Outcome::unavailable(connector_.told(reason));
+    outcome.endpoint = fields_;
+    if (writer_.fields_say_all()) return window_->end(*flight.delivery, std::move(outcome));
+    refusals_.push_back({flight.delivery, std::move(outcome), flight.deadline});
+    if (now < confirmed_at_ + kWitnessLasts && witnessed_++ < kRefusalsPerWitness) end_refusals(Outcome::Kind::retry);
+  }
+
+  void end_refusals(Outcome::Kind kind) {
+    for (Refusal& refusal : std::exchange(refusals_, {})) {
+      refusal.outcome.kind = kind;
+      window_->end(*refusal.delivery, std::move(refusal.outcome));
+    }
+  }
+
+  // Time limits
+
+  void note_new_oldest(Time now) {
+    oldest_since_ = now;
+    longest_gap_ = {};
+  }
+
+  /// A message's time counts from when none before it is in flight, since on a slow link it waits behind those.
+  [[nodiscard]] Time overdue_at() const { return oldest_since_ + timeout_; }
+
+  /// A producer can't withdraw one message, so the connection goes with it. What else is in flight then may arrive
+  /// twice, which is why the connection stays while receipts keep coming at their pace.
+  [[nodiscard]] Time give_up_at() const {
+    const auto moment = std::min<Clock::duration>(timeout_, std::max<Clock::duration>(kLastReceipts, 2 * longest_gap_));
+    const Time quiet = std::max(heard_at_, flights_.rbegin()->second.sent_at) + moment;
+    return std::min(flights_.begin()->second.deadline, std::max(overdue_at(), quiet));
+  }
+
+  void end_the_overdue() {
+    const Time now = Clock::now();
+    const Flight& oldest = flights_.begin()->second;
+    const bool is_silent = now >= overdue_at();
+    const bool lacked_time =
+        !is_silent && heard_at_ >= oldest.sent_at && now - oldest_since_ < oldest.delivery->budget / 2;
+    const std::string trouble = connector_.client()->trouble();
+    const std::string reason = connector_.told(
+        (is_silent ? "no confirmation within " + format_duration(timeout_) : "no confirmation in time") +
+        (trouble.empty() ? "" : ": " + trouble));
+    std::vector<BegunEvent*> young;
+    std::vector<std::pair<BegunEvent*, Outcome>> overdue;
+    for (const auto& [tag, flight] : flights_)
+      if (now - flight.sent_at < timeout_ && flight.deadline > now)
+        young.push_back(flight.delivery);
+      else
+        overdue.emplace_back(flight.delivery, lacked_time ? Outcome::not_attempted("its time was up on a slow link")
+                                                          : outcome_of_silence(flight, reason));
+    hang_up();
+    // They wait again first, so that `unavailable` gives them back with the rest of their endpoint.
+    std::for_each(young.rbegin(), young.rend(), [&](BegunEvent* delivery) { window_->put_back(*delivery); });
+    for (auto& [delivery, outcome] : overdue) window_->end(*delivery, std::move(outcome));
+    end_refusals(Outcome::Kind::unavailable);
+  }
+
+  /// Silence pauses only its endpoint, and the relay learns from the others whether all are down. If the endpoint has
+  /// confirmed other messages meanwhile, only a part of it is sick, such as a partition, and the event alone waits.
+  [[nodiscard]] Outcome outcome_of_silence(const Flight& flight, const std::string& reason) const {
+    if (flight.lane->second.confirmed_at >= flight.sent_at) return {Outcome::Kind::not_attempted, reason, timeout_};
+    Outcome silent = Outcome::unavailable(reason);
+    silent.endpoint = fields_;
+    silent.maybe_all = fields_.any();
+    return silent;
+  }
+
+  // The end of a connection
+
+  /// With nothing in flight nothing is lost: the next message gets a new connection.
+  void lose_connection(const std::string& reason) {
+    if (!flights_.empty() && Clock::now() >= stale_until_)
+      return end_all(Outcome::unavailable(connector_.told(reason)));
+    const Flights lost = hang_up();
+    std::for_each(lost.rbegin(), lost.rend(), [&](const auto& one) { window_->put_back(*one.second.delivery); });
+  }
+
+  void end_all(const Outcome& outcome) {
+    for (const auto& [tag, flight] : hang_up()) window_->end(*flight.delivery, outcome);
+    end_refusals(Outcome::Kind::unavailable);
+  }
+
+  /// Returns what was in flight, without its lanes.
+  Flights hang_up() {
+    connector_.disconnect();
+    lanes_.clear();
+    bytes_ = 0;
+    return std::exchange(flights_, {});
+  }
+
+  /// A suspect is sent with nothing else in flight: it is `awaited` until the others have ended, and then `alone`.
+  enum class Turn { shared, awaited, alone };
+
+  Flights flights_;  ///< The client may refer to the messages, so they end after the connector.
   Connector<IProducer> connector_;
-  MessageWriter writer_;
-  std::function<std::string()> origin_;
+  const MessageWriter writer_;
+  const EndpointFields fields_{writer_.fields()};
+  const Duration timeout_{connector_.settings().timeout};
+  std::function<std::string()> read_origin_;  ///< It is empty once the origin is known.
+  std::string origin_;
+
+  IWindow* window_{nullptr};
+  Lanes lanes_;
+  std::size_t tags_{0};
+  std::size_t bytes_{0};
+  std::vector<Receipt> receipts_;
+  Duration collect_wait_{kFirstCollect};
+  bool client_declines_{false};  ///< The client's last answer was that a follower must wait.
+
+  std::unordered_set<std::string> suspects_;  ///< Their event numbers.
+  Turn turn_{Turn::shared};
+  std::vector<Refusal> refusals_;
+  Time confirmed_at_{Time::min()};
+  std::size_t witnessed_{0};  ///< So many refusals have followed the last confirmation.
+
+  Time heard_at_{};
+  Time oldest_since_{};
+  Clock::duration longest_gap_{};  ///< The longest that a receipt was waited for, since `oldest_since_`.
+  Time stale_until_{};             ///< A connection that the broker closed while it was idle fails before this time.
 };
 
 }  // namespace

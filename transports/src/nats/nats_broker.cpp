@@ -72,7 +72,7 @@ class NatsProducer final : public IProducer {
   ~NatsProducer() override { api_.natsConnection_Close(connection_.get()); }
 
   void send(std::size_t tag, const Message& message) override {
-    // The tag won't do, because the next batch uses it again and a second listener on the subject may answer late.
+    // The tag won't do, because a caller may use it again and a second listener on the subject may answer late.
     const std::size_t number = ++sent_;
     pending_[number] = {tag, &message};
     if (!is_nats_subject(message.topic, false) || (message.topic.starts_with('$') && !system_subjects_))
