@@ -5,6 +5,7 @@
 #include <set>
 #include <zmq_addon.hpp>
 
+#include "transports/played_window.hpp"
 #include "transports/zmq_ack_bed.hpp"
 
 namespace waybill::test {
@@ -216,13 +217,46 @@ TEST_CASE("only what is not acknowledged is sent again on the same connection") 
   CHECK(batch.get() == "++");
 }
 
+TEST_CASE("an event ends when it is acknowledged, and new ones are sent while others are open") {
+  AckBed bed({"a"}, 0, never_resent());
+  BareMember a(bed, "a");
+  ISender& sender = *bed.transport->window_sender();
+  PlayedWindow window;
+  window.add(sample_event("1", "A"));
+  window.add(sample_event("2", "A"));
+  sender.advance(window, 0s);
+  a.get(2);
+  a.ack(1, 1);
+  REQUIRE(window.run_until_ended(*bed.transport, "1"));
+  window.add(sample_event("3", "B"));
+  sender.advance(window, 0s);
+  a.get(3);
+  CHECK(window.under_way() == 2);
+  a.ack(2, 3);
+  REQUIRE(window.run_until_ended(*bed.transport, "3"));
+  for (const auto& [number, outcome] : window.ended) CHECK(outcome.kind == kDelivered);
+  CHECK(a.sequences == std::vector<std::int64_t>{1, 2, 3});
+}
+
+TEST_CASE("a subscriber gets the events of several aggregates in the store's order") {
+  AckBed bed({"a"});
+  Member a(bed.url(), "a");
+  std::vector<Event> events;
+  for (const char* aggregate : {"A", "B", "A", "C", "B"}) {
+    events.push_back(sample_event(std::to_string(events.size() + 1), aggregate));
+    events.back().id = std::ssize(events);
+  }
+  CHECK(kinds(bed.deliver(events)) == std::vector(5, kDelivered));
+  CHECK(a.numbers() == WireTexts{"1", "2", "3", "4", "5"});
+}
+
 TEST_CASE("too few subscribers for the quorum cost no attempt, and a name has 1 to 64 bytes") {
   AckBed bed({}, 2);
   BareMember a(bed, std::string(64, 'a'));
   CHECK(a.welcomes == 1);
   for (const std::string& name : {std::string{}, std::string(65, 'b')})
     a.refused({nlohmann::json{{"type", "hello"}, {"name", name}}.dump()});
-  CHECK(bed.transport->deliver(sample_events(1), 1ms).at(0).kind == Outcome::Kind::unavailable);
+  CHECK(bed.transport->deliver(sample_events(1), kBudget).at(0).kind == Outcome::Kind::unavailable);
 }
 
 /// A relay that sends what the test says, and a real subscriber of it.

@@ -18,7 +18,7 @@ constexpr std::size_t kMostWaitingAckBytes = 2U << 20U;
 constexpr int kMostReturns = 5;  ///< of a subscriber that comes back again and again, and never gets past an event
 constexpr std::chrono::seconds kAway{5};            ///< without a hello, which comes each second
 constexpr std::chrono::milliseconds kGrace{500};    ///< for a subscriber that is just connecting again
-constexpr std::chrono::milliseconds kBusyLook{20};  ///< while a batch is on its way
+constexpr std::chrono::milliseconds kBusyLook{20};  ///< while items are open
 
 }  // namespace
 
@@ -39,35 +39,36 @@ AckServer::~AckServer() {
   thread_.join();
 }
 
-AckResult AckServer::deliver(std::vector<AckItem> items, std::int64_t first_sequence, Duration budget) {
-  std::unique_lock lock(mutex_);
-  for (auto& [name, peer] : peers_) {
-    peer.states.assign(items.size(), State::unsent);
-    peer.returns = 0;
-  }
-  batch_ = Batch{std::move(items), first_sequence, SteadyClock::now()};
+void AckServer::add(std::vector<AckItem> items) {
+  const std::lock_guard lock(mutex_);
+  if (items_.empty()) busy_since_ = SteadyClock::now();
+  for (AckItem& item : items) items_.emplace_back(std::move(item));
+  for (auto& [name, peer] : peers_) peer.states.resize(items_.size(), State::unsent);
   bell_.ring();
-  AckResult result;
-  const auto deadline = SteadyClock::now() + budget;
-  std::size_t taken = 0;  // So many of the first items are delivered.
-  while (!over_.wait_until(lock, std::min<SteadyClock::time_point>(deadline, SteadyClock::now() + kInterruptLook),
-                           [this] { return is_over(); })) {
-    const std::size_t before = taken;
-    while (taken < batch_->items.size() && is_delivered(taken)) ++taken;
-    const auto left = deadline - SteadyClock::now();
-    result.lacked_time = result.lacked_time || (taken > before && left < budget / 2) || is_delivery_interrupted();
-    if (left <= Duration{0} || is_delivery_interrupted()) break;
-  }
-  result.lacked_time = result.lacked_time || batch_->caught_up_at > deadline - budget / 2;
-  result.away = who_is_away();
-  for (std::size_t index = 0; index < batch_->items.size(); ++index) result.delivered.push_back(is_delivered(index));
-  for (const auto& [name, peer] : peers_) {
-    const bool all =
-        std::all_of(peer.states.begin(), peer.states.end(), [](State state) { return state == State::acknowledged; });
-    if (!all) result.missing += (result.missing.empty() ? "" : ", ") + name;
-  }
-  batch_.reset();
-  return result;
+}
+
+AckNews AckServer::await(Duration wait) {
+  std::unique_lock lock(mutex_);
+  changed_.wait_for(lock, wait, [this] { return woken_ || !news_.delivered.empty() || is_stuck(); });
+  woken_ = false;
+  return {std::exchange(news_.delivered, {}), is_stuck(), news_.progress_at};
+}
+
+void AckServer::wake() {
+  const std::lock_guard lock(mutex_);
+  woken_ = true;
+  changed_.notify_all();
+}
+
+AckFailure AckServer::give_up() {
+  const std::lock_guard lock(mutex_);
+  AckFailure failure{who_is_away(), {}};
+  for (const auto& [name, peer] : peers_)
+    if (first_open(peer) < first_sequence_ + std::ssize(items_))
+      failure.missing += (failure.missing.empty() ? "" : ", ") + name;
+  drop_first(items_.size());
+  news_.delivered.clear();
+  return failure;
 }
 
 void AckServer::run() {
@@ -82,11 +83,39 @@ void AckServer::run() {
     const std::lock_guard lock(mutex_);
     listener_.connections().look([this](int connection) { on_end(connection); });
     read_messages();
-    busy = batch_.has_value();
+    busy = !items_.empty();
     if (!busy) continue;
-    for (auto& [name, peer] : peers_) send_batch(name, peer);
-    if (is_over()) over_.notify_all();
+    for (auto& [name, peer] : peers_) send_open(name, peer);
+    note_deliveries();
+    if (!news_.delivered.empty() || is_stuck()) changed_.notify_all();
   }
+}
+
+void AckServer::note_deliveries() {
+  for (std::size_t index = 0; index < items_.size(); ++index) {
+    if (!items_[index] || !is_delivered(index)) continue;
+    items_[index].reset();
+    news_.delivered.push_back(first_sequence_ + static_cast<std::int64_t>(index));
+  }
+  const auto open = std::find_if(items_.begin(), items_.end(), [](const auto& item) { return item.has_value(); });
+  if (open == items_.begin()) return;
+  news_.progress_at = SteadyClock::now();
+  drop_first(static_cast<std::size_t>(open - items_.begin()));
+}
+
+void AckServer::drop_first(std::size_t count) {
+  const auto length = static_cast<std::ptrdiff_t>(count);
+  items_.erase(items_.begin(), items_.begin() + length);
+  first_sequence_ += length;
+  for (auto& [name, peer] : peers_) {
+    peer.states.erase(peer.states.begin(), peer.states.begin() + length);
+    if (peer.next < first_sequence_) peer.returns = 0;
+  }
+}
+
+std::int64_t AckServer::first_open(const Peer& peer) const {
+  const auto is_open = [](State state) { return state != State::acknowledged; };
+  return first_sequence_ + (std::find_if(peer.states.begin(), peer.states.end(), is_open) - peer.states.begin());
 }
 
 void AckServer::read_messages() {
@@ -148,12 +177,11 @@ void AckServer::on_hello(const std::string& identity, int connection, const std:
   peer.former = std::exchange(peer.identity, identity);
   peer.unsent = unsent_.of(identity);
   answer(identity, kind::kWelcome, "{}");
-  if (!batch_) return;
+  if (items_.empty()) return;
   // A new connection: what was on its way to the old one is sent again.
-  peer.states.resize(batch_->items.size(), State::unsent);
+  peer.states.resize(items_.size(), State::unsent);
   std::replace(peer.states.begin(), peer.states.end(), State::sent, State::unsent);
-  const auto open = std::find(peer.states.begin(), peer.states.end(), State::unsent);
-  const auto next = static_cast<std::size_t>(open - peer.states.begin());
+  const std::int64_t next = first_open(peer);
   peer.returns = std::exchange(peer.next, next) == next ? peer.returns + 1 : 1;
 }
 
@@ -161,35 +189,38 @@ void AckServer::on_ack(const std::string& identity, const AckMessage& ack) {
   const auto peer = std::find_if(peers_.begin(), peers_.end(), [&](const auto& one) {
     return one.second.identity == identity || one.second.former == identity;
   });
-  if (peer == peers_.end() || !batch_ || ack.epoch != epoch_) return;
-  peer->second.heard = SteadyClock::now();
-  peer->second.moved_at = peer->second.heard;
-  if (ack.upto > peer->second.acknowledged && ack.upto < batch_->first_sequence)
-    batch_->caught_up_at = peer->second.heard;
-  peer->second.acknowledged = std::max(peer->second.acknowledged, ack.upto);
-  const auto size = static_cast<std::int64_t>(batch_->items.size());
-  const std::int64_t from = std::max(ack.from - batch_->first_sequence, std::int64_t{0});
-  const std::int64_t upto = std::min(ack.upto - batch_->first_sequence, size - 1);
-  for (std::int64_t at = from; at <= upto; ++at)
-    peer->second.states[static_cast<std::size_t>(at)] = State::acknowledged;
+  if (peer == peers_.end() || ack.epoch != epoch_) return;
+  Peer& sender = peer->second;
+  sender.heard = SteadyClock::now();
+  // Whoever acknowledges later items only has missed one, which must be sent again even while new ones keep coming.
+  if (ack.from <= first_open(sender)) sender.moved_at = sender.heard;
+  if (ack.upto > sender.acknowledged && ack.upto < first_sequence_) news_.progress_at = sender.heard;
+  const std::int64_t last = std::min(ack.upto, first_sequence_ + std::ssize(items_) - 1);
+  sender.acknowledged = std::max(sender.acknowledged, last);
+  for (std::int64_t sequence = std::max(ack.from, first_sequence_); sequence <= last; ++sequence)
+    sender.states[static_cast<std::size_t>(sequence - first_sequence_)] = State::acknowledged;
 }
 
-void AckServer::send_batch(const std::string& name, Peer& peer) {
+void AckServer::send_open(const std::string& name, Peer& peer) {
   if (!counts(name) || !is_there(peer)) return;
   const auto now = SteadyClock::now();
   const bool again = now - peer.moved_at > resend_;
-  for (std::size_t index = 0; index < peer.states.size(); ++index) {
-    const bool due = peer.states[index] == State::unsent || (again && peer.states[index] == State::sent);
-    if (!due) continue;
-    if (!send_item(peer, index)) return;
-    peer.states[index] = State::sent;
-    peer.moved_at = now;
+  bool owes = false;
+  for (std::size_t index = 0; index < items_.size(); ++index) {
+    const std::optional<AckItem>& item = items_[index];
+    State& state = peer.states[index];
+    if (!item || state == State::acknowledged) continue;
+    if (state == State::unsent || again) {
+      if (!send_item(peer, *item)) return;
+      state = State::sent;
+      if (!owes) peer.moved_at = now;
+    }
+    owes = true;
   }
 }
 
-bool AckServer::send_item(Peer& peer, std::size_t index) {
+bool AckServer::send_item(Peer& peer, const AckItem& item) {
   if (peer.unsent->is_full()) return false;
-  const AckItem& item = batch_->items[index];
   Frames frames;
   for (const std::string_view text : {std::string_view(peer.identity), kind::kEvent, std::string_view(item.topic),
                                       std::string_view(item.attributes), std::string_view(item.payload)})
@@ -206,9 +237,8 @@ bool AckServer::send_item(Peer& peer, std::size_t index) {
 bool AckServer::is_there(const Peer& peer) const { return SteadyClock::now() - peer.heard < kAway; }
 
 bool AckServer::is_delivered(std::size_t index) const {
-  const auto acknowledged = static_cast<std::size_t>(std::count_if(peers_.begin(), peers_.end(), [&](const auto& one) {
-    return index < one.second.states.size() && one.second.states[index] == State::acknowledged;
-  }));
+  const auto acknowledged = static_cast<std::size_t>(std::count_if(
+      peers_.begin(), peers_.end(), [&](const auto& one) { return one.second.states[index] == State::acknowledged; }));
   return acknowledged >= needed();
 }
 
@@ -225,14 +255,12 @@ std::string AckServer::who_is_away() const {
   return std::to_string(there) + " subscribers are there, the quorum is " + std::to_string(quorum_);
 }
 
-bool AckServer::is_over() const {
-  bool all = true;
-  for (std::size_t index = 0; all && index < batch_->items.size(); ++index) all = is_delivered(index);
-  if (all) return true;
+bool AckServer::is_stuck() const {
+  if (items_.empty()) return false;
   const auto able = static_cast<std::size_t>(std::count_if(peers_.begin(), peers_.end(), [&](const auto& one) {
     return is_there(one.second) && one.second.returns <= kMostReturns;
   }));
-  return able < needed() && SteadyClock::now() - batch_->started > kGrace;
+  return able < needed() && SteadyClock::now() - busy_since_ > kGrace;
 }
 
 }  // namespace waybill::transports

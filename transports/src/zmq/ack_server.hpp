@@ -3,6 +3,7 @@
 
 #include <atomic>
 #include <condition_variable>
+#include <deque>
 #include <map>
 #include <mutex>
 #include <optional>
@@ -15,23 +16,29 @@
 
 namespace waybill::transports {
 
-/// One event of a batch; its sequence follows that of the one before.
+/// One event for the subscribers; its sequence follows that of the one before.
 struct AckItem {
   std::string topic;
   std::string attributes;
   std::string payload;
 };
 
-/// What became of a batch.
-struct AckResult {
-  std::vector<bool> delivered;  ///< by item: acknowledged by all that must
-  std::string away;             ///< why nothing more could come; empty: they are there, and did not acknowledge
-  std::string missing;          ///< who has not acknowledged everything
-  /// Acknowledgements still came in the second half of the batch's time, or the relay has interrupted it.
-  bool lacked_time{false};
+/// What has become of the items since the last look.
+struct AckNews {
+  std::vector<std::int64_t> delivered;  ///< the sequences that all who must have acknowledged
+  bool is_stuck{false};                 ///< somebody who must is away, or keeps failing at one item
+  /// When the first open item last was delivered, or a subscriber got further with items that were given up, which it
+  /// has to work through before the open ones.
+  std::chrono::steady_clock::time_point progress_at{};
 };
 
-/// deliver() is for one thread at a time; all else happens in a thread of its own.
+/// Why items were still open when they were given up.
+struct AckFailure {
+  std::string away;     ///< why nothing more could come; empty: they are there, and did not acknowledge
+  std::string missing;  ///< who has not acknowledged everything
+};
+
+/// Its methods are for one thread at a time, but for wake(); all else happens in a thread of its own.
 class AckServer {
  public:
   /// Throws ConfigError.
@@ -40,8 +47,13 @@ class AckServer {
   AckServer(const AckServer&) = delete;
   AckServer& operator=(const AckServer&) = delete;
 
-  /// Waits until all items are acknowledged, somebody who must is away, or the budget is used up.
-  [[nodiscard]] AckResult deliver(std::vector<AckItem> items, std::int64_t first_sequence, Duration budget);
+  /// Sends the items behind those that are open. Sequences count from 1, over all calls.
+  void add(std::vector<AckItem> items);
+  /// Waits up to `wait` for an item to be delivered, for the open ones to be stuck, or for wake().
+  [[nodiscard]] AckNews await(Duration wait);
+  void wake();
+  /// Forgets all items, also those that were delivered since the last await().
+  AckFailure give_up();
   [[nodiscard]] const std::string& endpoint() const { return listener_.endpoint(); }
   [[nodiscard]] const std::string& epoch() const { return epoch_; }
 
@@ -54,19 +66,12 @@ class AckServer {
     std::string former;  ///< the identity before: an acknowledgement of its may still be on its way
     int connection{-1};  ///< its descriptor
     SteadyClock::time_point heard{};
-    SteadyClock::time_point moved_at{};   ///< the last item that was sent or acknowledged
-    std::vector<State> states{};          ///< of the batch
-    std::size_t next{0};                  ///< the first item that was not acknowledged when it last came back,
+    SteadyClock::time_point moved_at{};   ///< since then it has owed its first open item
+    std::deque<State> states{};           ///< of the items
+    std::int64_t next{0};                 ///< the first sequence that was not acknowledged when it last came back,
     int returns{0};                       ///< … so many times without getting past it
     std::int64_t acknowledged{0};         ///< the highest sequence
     std::optional<UnsentBytes> unsent{};  ///< of its connection
-  };
-  struct Batch {
-    std::vector<AckItem> items;
-    std::int64_t first_sequence{0};
-    SteadyClock::time_point started{};
-    /// When a subscriber last got further with earlier batches, which it has to work through before this one.
-    SteadyClock::time_point caught_up_at{};
   };
 
   void run();
@@ -77,15 +82,19 @@ class AckServer {
   void on_ack(const std::string& identity, const AckMessage& ack);
   void refuse(const std::string& identity, const char* counted, std::string_view message);
   void answer(const std::string& identity, std::string_view kind, const std::string& text);
-  void send_batch(const std::string& name, Peer& peer);
-  [[nodiscard]] bool send_item(Peer& peer, std::size_t index);
+  void send_open(const std::string& name, Peer& peer);
+  [[nodiscard]] bool send_item(Peer& peer, const AckItem& item);
+  void note_deliveries();
+  void drop_first(std::size_t count);
+  /// Returns the sequence of the first item that it has not acknowledged.
+  [[nodiscard]] std::int64_t first_open(const Peer& peer) const;
   [[nodiscard]] bool counts(const std::string& name) const;
   [[nodiscard]] bool is_there(const Peer& peer) const;
   /// How many must acknowledge an event.
   [[nodiscard]] std::size_t needed() const { return required_.empty() ? quorum_ : required_.size(); }
   [[nodiscard]] bool is_delivered(std::size_t index) const;
   [[nodiscard]] std::string who_is_away() const;
-  [[nodiscard]] bool is_over() const;
+  [[nodiscard]] bool is_stuck() const;
 
   Premises& premises_;
   std::vector<std::string> required_;
@@ -97,9 +106,13 @@ class AckServer {
 
   Bell bell_;
   std::mutex mutex_;  ///< guards what follows
-  std::condition_variable over_;
-  std::map<std::string, Peer> peers_;  ///< by name
-  std::optional<Batch> batch_;
+  std::condition_variable changed_;
+  std::map<std::string, Peer> peers_;         ///< by name
+  std::deque<std::optional<AckItem>> items_;  ///< from the first that is open; nullopt: delivered
+  std::int64_t first_sequence_{1};
+  SteadyClock::time_point busy_since_{};
+  AckNews news_;
+  bool woken_{false};
   std::atomic<bool> stop_{false};
   std::thread thread_;
 };

@@ -1,8 +1,10 @@
+#include <algorithm>
+#include <map>
 #include <utility>
 
 #include "waybill/binary_body.hpp"
 #include "waybill/codec.hpp"
-#include "waybill/in_order.hpp"
+#include "waybill/sender.hpp"
 #include "waybill/transports/zmq.hpp"
 #include "zmq/ack_server.hpp"
 
@@ -17,31 +19,72 @@ ZmqAckOptions checked(ZmqAckOptions options) {
   return options;
 }
 
-class ZmqAckTransport final : public ITransport {
+class ZmqAckTransport final : public ITransport, private ISender {
  public:
   explicit ZmqAckTransport(const ZmqAckOptions& options) : premises_("zmq+ack", options), server_(premises_, options) {
     if (options.log) options.log(LogLevel::info, "waiting for subscribers on " + server_.endpoint());
   }
 
   [[nodiscard]] std::vector<Outcome> deliver(std::span<const Event> events, Duration budget) override {
-    std::vector<AckItem> items;
-    const std::int64_t first = sequence_ + 1;
-    std::vector<Outcome> outcomes = deliver_in_order(events, [&](const Event& event) {
-      try {
-        items.push_back(prepare(event, sequence_ + 1));
-        ++sequence_;
-        return Outcome::delivered();  // unless judge() says otherwise
-      } catch (const InvalidEvent& error) {
-        return Outcome::rejected(error.what());
-      }
-    });
-    if (!items.empty()) judge(server_.deliver(std::move(items), first, budget), outcomes);
-    // Whoever has acknowledged an event behind one that was not delivered knows it when it comes again.
-    hold_back_followers(events, outcomes);
-    return outcomes;
+    return deliver_batch(*this, events, budget, Duration{0});
   }
+  [[nodiscard]] ISender* window_sender() override { return this; }
 
  private:
+  using Clock = std::chrono::steady_clock;
+
+  struct Sent {
+    BegunEvent* delivery;
+    Clock::time_point deadline;
+  };
+
+  /// A subscriber works through its events one by one. It is sent all that the window has, so that it never idles.
+  [[nodiscard]] std::size_t slots() const override { return 1; }
+  void wake() noexcept override { server_.wake(); }
+  void abandon() noexcept override {
+    server_.give_up();
+    sent_.clear();
+  }
+
+  void advance(IWindow& window, Duration wait) override {
+    send_all(window);
+    if (sent_.empty()) return;
+    const Duration left = std::chrono::ceil<Duration>(sent_.begin()->second.deadline - Clock::now());
+    const transports::AckNews news = server_.await(std::min<Duration>({wait, left, kInterruptLook}));
+    for (const std::int64_t sequence : news.delivered)
+      window.end(*sent_.extract(sequence).mapped().delivery, Outcome::delivered());
+    if (sent_.empty()) return;
+    const Sent& first = sent_.begin()->second;
+    if (is_delivery_interrupted())
+      give_up(window, "the relay stopped");
+    else if (news.is_stuck || Clock::now() >= first.deadline)
+      give_up(window, news.progress_at > first.deadline - first.delivery->budget / 2 ? "its time was up" : "");
+  }
+
+  /// Subscribers get the events in the store's order, so the aggregates are merged by id.
+  void send_all(IWindow& window) {
+    std::multimap<std::int64_t, BegunEvent*> heads;
+    while (BegunEvent* head = window.begin_next()) heads.emplace_hint(heads.end(), head->event->id, head);
+    if (heads.empty()) return;
+    const Clock::time_point now = Clock::now();
+    std::vector<AckItem> items;
+    std::int64_t sequence = sequence_;
+    while (!heads.empty()) {
+      BegunEvent& next = *heads.extract(heads.begin()).mapped();
+      try {
+        items.push_back(prepare(*next.event, sequence + 1));
+      } catch (const InvalidEvent& error) {
+        window.end(next, Outcome::rejected(error.what()));
+        continue;
+      }
+      sent_.emplace_hint(sent_.end(), ++sequence, Sent{&next, now + next.budget});
+      // Whoever has acknowledged an event behind one that was not delivered knows it when it comes again.
+      if (BegunEvent* follower = window.begin_follower(next)) heads.emplace(follower->event->id, follower);
+    }
+    server_.add(std::move(items));
+    sequence_ = sequence;
+  }
+
   [[nodiscard]] AckItem prepare(const Event& event, std::int64_t sequence) const {
     return {event.topic.value_or(""),
             to_cloudevent_attributes(event, {{"epoch", std::string_view(server_.epoch())},
@@ -51,27 +94,26 @@ class ZmqAckTransport final : public ITransport {
   }
 
   /// Subscribers take events in their order, so only the first that is missing costs an attempt: those behind it may
-  /// never have had their turn.
-  static void judge(const transports::AckResult& result, std::vector<Outcome>& outcomes) {
+  /// never have had their turn. With an `excuse`, none does.
+  void give_up(IWindow& window, const std::string& excuse) {
+    const transports::AckFailure failure = server_.give_up();
     bool blamed = false;
-    std::size_t item = 0;
-    for (Outcome& outcome : outcomes) {
-      const bool was_sent = outcome.kind == Outcome::Kind::delivered;
-      if (!was_sent || result.delivered[item++]) continue;
-      if (!result.away.empty())
-        outcome = Outcome::unavailable(result.away);
-      else if (result.lacked_time)
-        outcome = Outcome::not_attempted("the batch's time was up");
+    for (const auto& [sequence, sent] : std::exchange(sent_, {})) {
+      if (!failure.away.empty())
+        window.end(*sent.delivery, Outcome::unavailable(failure.away));
+      else if (!excuse.empty())
+        window.end(*sent.delivery, Outcome::not_attempted(excuse));
       else if (!std::exchange(blamed, true))
-        outcome = Outcome::retry("not acknowledged in time by " + result.missing);
+        window.end(*sent.delivery, Outcome::retry("not acknowledged in time by " + failure.missing));
       else
-        outcome = Outcome::not_attempted("it waited behind an event that was not acknowledged");
+        window.end(*sent.delivery, Outcome::not_attempted("it waited behind an event that was not acknowledged"));
     }
   }
 
   transports::Premises premises_;
   transports::AckServer server_;
   std::int64_t sequence_{0};
+  std::map<std::int64_t, Sent> sent_;  ///< by sequence
 };
 
 }  // namespace
