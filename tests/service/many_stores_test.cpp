@@ -1,6 +1,10 @@
 // One service for several stores, which take turns at their destinations.
 
+#include <list>
+#include <thread>
+
 #include "service/service_fixture.hpp"
+#include "waybill/sender.hpp"
 
 namespace waybill::test {
 namespace {
@@ -20,6 +24,46 @@ class TwoStores : public ServiceFixture {
   }
 
   WatchedStore b;
+};
+
+/// What the senders of all stores see together. Events whose number begins with `slow` end only when they are let go.
+struct TwoSlotReceiver {
+  SharedLines begun;
+  std::atomic<int> under_way{0};
+  std::atomic<bool> was_crowded{false};
+  std::atomic<int> to_let_go{0};
+};
+
+class TwoSlotTransport final : public ITransport, private ISender {
+ public:
+  explicit TwoSlotTransport(TwoSlotReceiver& receiver) : receiver_(receiver) {}
+  std::vector<Outcome> deliver(std::span<const Event> events, Duration budget) override {
+    return deliver_batch(*this, events, budget, 0s);
+  }
+  ISender* window_sender() override { return this; }
+
+ private:
+  [[nodiscard]] std::size_t slots() const override { return 2; }
+  void advance(IWindow& window, Duration /*wait*/) override {
+    while (BegunEvent* next = open_.size() < slots() ? window.begin_next() : nullptr) {
+      open_.push_back(next);
+      if (++receiver_.under_way > 2) receiver_.was_crowded = true;
+      receiver_.begun.add(next->event->event_no);
+    }
+    if (!open_.empty()) std::this_thread::sleep_for(1ms);
+    open_.remove_if([&](BegunEvent* one) {
+      if (one->event->event_no.starts_with("slow")) {
+        if (receiver_.to_let_go <= 0) return false;
+        --receiver_.to_let_go;
+      }
+      --receiver_.under_way;
+      window.end(*one, Outcome::delivered());
+      return true;
+    });
+  }
+
+  TwoSlotReceiver& receiver_;
+  std::list<BegunEvent*> open_;
 };
 
 }  // namespace
@@ -60,6 +104,35 @@ TEST_CASE_METHOD(TwoStores, "a stop gives back the events that wait for their tu
   CHECK(b.status_of("b1") == Status::pending);
   CHECK(offers.count("waits for its turn among the stores") > 0);
   delivery.release();
+}
+
+TEST_CASE_METHOD(TwoStores, "stores share the slots of a route, so that one's hanging event does not hold the other") {
+  TwoSlotReceiver receiver;
+  SharedLines lines;
+  options.lease = kForever;
+  options.debug = [&](std::string_view line) { lines.add(line); };
+  route_both_to("test:");
+  connectors.open_route = [&](const std::string&, const OpenContext&) {
+    return std::make_unique<TwoSlotTransport>(receiver);
+  };
+  append_numbered({"slow1"});
+  RelayService service(options, connectors);
+  service.start();
+  CHECK(eventually([&] { return receiver.begun.count("slow1") == 1; }));
+  b.append_numbered({"b1", "b2", "b3"});
+  CHECK(eventually([&] { return b.status_of("b3") == Status::succeeded; }));
+  CHECK(lines.count("store b: *=test: is given b1") > 0);
+  CHECK(lines.count("attempt 1): delivered") > 0);
+
+  append_numbered({"slow2"});
+  CHECK(eventually([&] { return receiver.begun.count("slow2") == 1; }));
+  b.append_numbered({"b4"});
+  CHECK(eventually([&] { return b.status_of("b4") != Status::pending; }));
+  CHECK(receiver.begun.count("b4") == 0);
+  receiver.to_let_go = 1;
+  CHECK(eventually([&] { return b.status_of("b4") == Status::succeeded; }));
+  CHECK_FALSE(receiver.was_crowded);
+  receiver.to_let_go = 1;
 }
 
 TEST_CASE_METHOD(TwoStores, "a drain goes back to a store that had to wait while another probed their destination") {

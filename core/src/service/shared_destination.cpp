@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "waybill/sender.hpp"
+
 namespace waybill {
 namespace {
 
@@ -11,6 +13,136 @@ bool knows_no_store(std::string_view url) {
 }
 
 }  // namespace
+
+/// Lets a store's own sender begin a delivery only in a slot that is free among all stores. Those who were refused
+/// one are served in the order of their arrival, so that a store with a backlog can't keep a quiet one out.
+class SharedDestination::SlotSharer final : public ForwardingSender {
+ public:
+  SlotSharer(SharedDestination& destination, ISender& own)
+      : ForwardingSender(own), shared_(destination), own_slots_(own.slots()) {}
+  ~SlotSharer() override {
+    const std::lock_guard lock(shared_.mutex_);
+    leave_queue();
+    free_slots(taken_);
+  }
+  SlotSharer(const SlotSharer&) = delete;
+  SlotSharer& operator=(const SlotSharer&) = delete;
+
+  // A sender is in the queue only during this call, since no further call may come. It keeps its ticket for one.
+  void advance(IWindow& window, Duration wait) override {
+    has_ended_one_ = false;
+    ForwardingSender::advance(window, wait);
+    std::unique_lock lock(shared_.mutex_);
+    if (!shared_.slot_queue_.contains(ticket_)) return;
+    if (taken_ == 0 && !has_ended_one_)
+      called_.wait_for(lock, std::min<Duration>(wait, kInterruptLook), [this] { return woken_ || may_take(); });
+    woken_ = false;
+    if (may_take()) {
+      lock.unlock();
+      ForwardingSender::advance(window, Duration{0});
+      lock.lock();
+    }
+    const bool is_served = may_take();
+    leave_queue();
+    if (is_served) ticket_ = 0;
+  }
+
+  void wake() noexcept override {
+    ForwardingSender::wake();
+    const std::lock_guard lock(shared_.mutex_);
+    woken_ = true;
+    called_.notify_one();
+  }
+
+  void abandon() noexcept override {
+    ForwardingSender::abandon();
+    const std::lock_guard lock(shared_.mutex_);
+    leave_queue();
+    free_slots(taken_);
+  }
+
+ private:
+  BegunEvent* begin_next() override {
+    if (!take_slot()) return nullptr;
+    BegunEvent* next = ForwardingSender::begin_next();
+    if (next != nullptr) return next;
+    const std::lock_guard lock(shared_.mutex_);
+    leave_queue();
+    ticket_ = 0;
+    free_slots(1);
+    return nullptr;
+  }
+
+  BegunEvent* begin_follower(BegunEvent& last) override {
+    BegunEvent* next = ForwardingSender::begin_follower(last);
+    if (next == nullptr || take_slot()) return next;
+    ForwardingSender::put_back(*next);
+    return nullptr;
+  }
+
+  void end(BegunEvent& delivery, Outcome outcome) override {
+    ForwardingSender::end(delivery, std::move(outcome));
+    has_ended_one_ = true;
+    const std::lock_guard lock(shared_.mutex_);
+    free_slots(1);
+  }
+
+  void put_back(BegunEvent& delivery) override {
+    ForwardingSender::put_back(delivery);
+    const std::lock_guard lock(shared_.mutex_);
+    free_slots(1);
+  }
+
+  /// The first of the queue keeps its place while slots are free and it has room, so that a broker gets many at once.
+  bool take_slot() {
+    const std::lock_guard lock(shared_.mutex_);
+    if (!may_take()) {
+      if (ticket_ == 0) ticket_ = ++shared_.tickets_;
+      shared_.slot_queue_.emplace(ticket_, this);
+      return false;
+    }
+    ++shared_.slots_taken_;
+    if (++taken_ >= own_slots_ || !has_free_slot()) leave_queue();
+    if (!shared_.slot_queue_.contains(ticket_)) ticket_ = 0;
+    return true;
+  }
+
+  // The rest needs the lock.
+
+  [[nodiscard]] bool has_free_slot() const { return shared_.slots_taken_ < shared_.workers_ * own_slots_; }
+
+  [[nodiscard]] bool may_take() const {
+    const auto& queue = shared_.slot_queue_;
+    return has_free_slot() && (queue.empty() || (ticket_ != 0 && ticket_ <= queue.begin()->first));
+  }
+
+  void leave_queue() {
+    if (shared_.slot_queue_.erase(ticket_) != 0) call_next();
+  }
+
+  void free_slots(std::size_t count) {
+    const bool were_all_taken = !has_free_slot();
+    taken_ -= count;
+    shared_.slots_taken_ -= count;
+    if (were_all_taken) call_next();
+  }
+
+  void call_next() const {
+    if (shared_.slot_queue_.empty() || !has_free_slot()) return;
+    SlotSharer& next = *shared_.slot_queue_.begin()->second;
+    if (&next == this) return;
+    next.ForwardingSender::wake();
+    next.called_.notify_one();
+  }
+
+  SharedDestination& shared_;
+  const std::size_t own_slots_;
+  std::size_t taken_{0};
+  std::uint64_t ticket_{0};  ///< 0: it has not been refused a slot since it last got one.
+  bool has_ended_one_{false};
+  bool woken_{false};
+  std::condition_variable called_;
+};
 
 class SharedDestination::Borrower final : public ITransport {
  public:
@@ -35,6 +167,13 @@ class SharedDestination::Borrower final : public ITransport {
     }
   }
   [[nodiscard]] std::string finished() const override { return own_ ? own_->finished() : destination_.finished(); }
+  [[nodiscard]] ISender* window_sender() override {
+    ISender* own = own_ ? own_->window_sender() : nullptr;
+    // A service limits the calls of all workers itself, and each of its slots takes many events.
+    if (own == nullptr || destination_.route_.url.starts_with("service:")) return own;
+    if (!sharer_) sharer_ = std::make_unique<SlotSharer>(destination_, *own);
+    return sharer_.get();
+  }
 
  private:
   static std::vector<Outcome> untried(std::span<const Event> events) {
@@ -44,6 +183,7 @@ class SharedDestination::Borrower final : public ITransport {
 
   SharedDestination& destination_;
   std::unique_ptr<ITransport> own_;
+  std::unique_ptr<SlotSharer> sharer_;
   std::uint64_t ticket_{0};
 };
 

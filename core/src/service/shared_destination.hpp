@@ -1,9 +1,10 @@
 #pragma once
-// Where a route leads, and how several stores take turns there.
+// Where a route leads, and how several stores share it.
 
 #include <condition_variable>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -14,7 +15,8 @@
 namespace waybill {
 
 /// What all stores with the same route have in common: its gate, and `workers` turns to deliver. Thread-safe once all
-/// stores are added; it must outlive the transports that it gives out.
+/// stores are added; it must outlive the transports that it gives out. Transports that deliver through a window share
+/// the slots of `workers` senders instead of taking turns.
 ///
 /// A turn comes with a transport of the pool, unless the transport tells the receiver its store's origin, as HTTP and
 /// the brokers do: with another store's, different events of the same number would be taken for one.
@@ -43,6 +45,7 @@ class SharedDestination {
 
  private:
   class Borrower;
+  class SlotSharer;
   using Lent = std::unique_ptr<ITransport>;  ///< The pointer is empty when the worker brings its own.
 
   /// Returns false when there was no turn in time. `ticket` is 0, or the place in the queue that this worker was left
@@ -63,6 +66,8 @@ class SharedDestination {
   std::vector<Lent> free_;            ///< There is one for each turn that nobody has.
   std::vector<std::uint64_t> queue_;  ///< The tickets of the workers that wait, in ascending order.
   std::uint64_t tickets_{0};
+  std::size_t slots_taken_{0};
+  std::map<std::uint64_t, SlotSharer*> slot_queue_;  ///< The senders that wait for a slot, by their tickets.
   bool ended_{false};
 };
 
