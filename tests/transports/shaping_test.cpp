@@ -4,8 +4,12 @@
 #include "support/property.hpp"
 #include "support/temp_dir.hpp"
 #include "transports/http_fixture.hpp"
+#include "transports/played_window.hpp"
 #include "waybill/quoting.hpp"
 #include "waybill/transports/confined.hpp"
+#ifdef WAYBILL_WITH_ZMQ
+#include "transports/zmq_ack_bed.hpp"
+#endif
 
 namespace waybill::test {
 namespace {
@@ -205,6 +209,39 @@ TEST_CASE("shaping: an event that can't be rendered holds back its own aggregate
   CHECK_THAT(outcomes[1].reason, Contains("template") && Contains("not valid JSON") && !Contains("sesame"));
   CHECK(server.requests().size() == 3);
 }
+
+TEST_CASE("shaping: a window's events begin only while those under way have not grown too much") {
+  ShapeBed bed;
+  bed.server.hold(true);
+  PlayedWindow window;
+  for (Event& event : sample_events(7, '"' + std::string(100'000, 'x') + '"')) window.add(std::move(event));
+  const auto transport = open_http(bed.server.url("/?" + template_option('"' + times(40, "{{payload}}") + '"')));
+  REQUIRE(transport->window_sender() != nullptr);
+  transport->window_sender()->advance(window, Duration{0});
+  CHECK(window.under_way() <= 5);
+  bed.server.hold(false);
+  REQUIRE(window.run_until_ended(*transport, "E6"));
+  CHECK(window.ended.at("E6").kind == kDelivered);
+  CHECK(bed.server.requests().front().body.size() > 4'000'000);
+}
+
+#ifdef WAYBILL_WITH_ZMQ
+TEST_CASE("shaping: a follower that can't be rendered is rejected in its turn") {
+  const TempDir dir;
+  const std::string url = "zmq+ack+ipc://" + (dir.path() / "ack").string();
+  const auto transport = open_http(url + "?required=a&" + template_option("{{#payload}}{{.}}{{/payload}}"));
+  Member member(url, "a");
+  REQUIRE(eventually(
+      [&] { return transport->deliver(std::vector{sample_event("E0", "A", "[0]")}, kBudget)[0].kind == kDelivered; }));
+  PlayedWindow window;
+  window.add(sample_event("E1", "A", "[1]"));
+  window.add(sample_event("E2", "A", R"(["sesame",2])"));
+  REQUIRE(window.run_until_ended(*transport, "E1"));
+  CHECK(window.ended.size() == 1);
+  REQUIRE(window.run_until_ended(*transport, "E2"));
+  CHECK(window.ended.at("E2").kind == Outcome::Kind::rejected);
+}
+#endif
 
 TEST_CASE("shaping: other modes and other transports get the shaped payload") {
   ShapeBed bed;
