@@ -9,13 +9,20 @@ import (
 	"time"
 )
 
-// handlerCall runs the handlers for the events of one call. Only cancel may be called from another goroutine.
+// handlerCall runs the handlers for the events of one call. Other goroutines may call only trim and cancel.
 type handlerCall struct {
 	*relayMessage
 	launch      *launch
 	interrupt   context.CancelFunc
 	handled     atomic.Int64
+	isTrimmed   atomic.Bool
 	isCancelled atomic.Bool
+}
+
+// trim sets its flag before it reads the count, so only the event after the handled ones may still run.
+func (c *handlerCall) trim() callAnswer {
+	c.isTrimmed.Store(true)
+	return c.answer("progress")
 }
 
 // cancel returns the progress from before the interruption, so that it names the event that was running.
@@ -57,7 +64,7 @@ func (c *handlerCall) run(ctx context.Context, finish func(callAnswer)) {
 func (c *handlerCall) handleAll(ctx context.Context) error {
 	begin, slice := time.Now(), time.Duration(c.SliceMs*float64(time.Millisecond))
 	for i := range c.Events {
-		if c.isCancelled.Load() || ctx.Err() != nil || i > 0 && time.Since(begin) >= slice {
+		if c.isCancelled.Load() || ctx.Err() != nil || i > 0 && (c.isTrimmed.Load() || time.Since(begin) >= slice) {
 			break
 		}
 		if err := c.handle(ctx, &c.Events[i]); err != nil {

@@ -18,6 +18,9 @@ const (
 
 var errProtocol = errors.New("the program's output does not follow the protocol for handlers")
 
+// strictKinds are the relay's messages whose members this package reads.
+var strictKinds = map[string]bool{"call": true, "trim": true, "cancel": true, "status": true}
+
 type startMessage struct {
 	Kind         string            `json:"kind"`
 	Protocol     int               `json:"protocol"`
@@ -74,7 +77,7 @@ func readMessage(output *bufio.Reader) (*relayMessage, error) {
 	if json.Unmarshal(line, &m) != nil {
 		// A kind of a later release may use the name of a member for another type.
 		var bare bareMessage
-		if json.Unmarshal(line, &bare) != nil || bare.Kind == "call" || bare.Kind == "cancel" || bare.Kind == "status" {
+		if json.Unmarshal(line, &bare) != nil || strictKinds[bare.Kind] {
 			return nil, errProtocol
 		}
 		m.Kind = bare.Kind

@@ -152,8 +152,10 @@ func (r *relayProcess) readMessages(pipe io.Reader, onReady func(*relayProcess))
 			onReady(r)
 		case "call":
 			r.beginCall(m)
+		case "trim":
+			r.answerFor(m.Call, (*handlerCall).trim)
 		case "cancel":
-			r.cancelCall(m.Call)
+			r.answerFor(m.Call, (*handlerCall).cancel)
 		case "status":
 			r.takeStatus(m)
 		}
@@ -174,11 +176,12 @@ func (r *relayProcess) beginCall(m *relayMessage) {
 	})
 }
 
-func (r *relayProcess) cancelCall(number uint64) {
+// answerFor does nothing for a call that is done.
+func (r *relayProcess) answerFor(number uint64, obey func(*handlerCall) callAnswer) {
 	r.inputMutex.Lock()
 	defer r.inputMutex.Unlock()
 	if call := r.calls[number]; call != nil {
-		r.write(lineOf(call.cancel()))
+		r.write(lineOf(obey(call)))
 	}
 }
 

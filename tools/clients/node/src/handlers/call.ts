@@ -57,10 +57,15 @@ interface Failure {
 
 export class Call {
   handled = 0;
+  #isTrimmed = false;
   #isCancelled = false;
   #current: CalledEvent | undefined;
 
   constructor(private readonly message: CallMessage, private readonly bytes: Buffer) {}
+
+  trim(): void {
+    this.#isTrimmed = true;
+  }
 
   cancel(): void {
     this.#isCancelled = true;
@@ -73,7 +78,7 @@ export class Call {
     let start = 0;
     try {
       for (const items of this.message.events) {
-        if (this.#isCancelled || (this.handled > 0 && performance.now() >= end)) break;
+        if (this.#isCancelled || (this.handled > 0 && (this.#isTrimmed || performance.now() >= end))) break;
         const { 8: traceparent, 9: attributesBytes, 10: bodyBytes } = items;
         const event = (this.#current = new CalledEvent(items, this.bytes, start));
         start += attributesBytes + bodyBytes;

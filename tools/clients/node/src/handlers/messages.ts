@@ -17,7 +17,8 @@ export interface CallMessage {
 export type Report = Pick<HandlersStatus, "state" | "summary"> &
   Partial<Record<"backlog" | "dead" | "oldest_seconds" | "delivered" | "retried" | "rejected", number>>;
 
-export type Message = CallMessage | { kind: "status" } & Report | { kind: "ready" } | { kind: "cancel"; call: number };
+export type Message =
+  CallMessage | { kind: "status" } & Report | { kind: "ready" } | { kind: "trim" | "cancel"; call: number };
 
 /** Returns a function that takes each chunk of the output. It throws at a line that is not JSON. */
 export function messageReader(take: (message: Message, bytes: Buffer) => void): (chunk: Buffer) => void {

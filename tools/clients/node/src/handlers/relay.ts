@@ -96,10 +96,11 @@ export class Relay {
     if (message.kind === "call") {
       const answered: Promise<void> = this.#answer(message, bytes).finally(() => this.unfinished.delete(answered));
       this.unfinished.add(answered);
-    } else if (message.kind === "cancel") {
+    } else if (message.kind === "trim" || message.kind === "cancel") {
       const call = this.#calls.get(message.call);
+      call?.trim();
       if (call) this.#send({ kind: "progress", call: message.call, handled: call.handled });
-      call?.cancel();
+      if (message.kind === "cancel") call?.cancel();
     } else if (message.kind === "status") {
       this.#isAsked = false;
       this.#lastReport = message;

@@ -19,7 +19,7 @@ _LONGEST_REASON = 1000
 
 
 class Call:
-    """One thread or task runs the call and finishes it. Any thread may cancel it."""
+    """One thread or task runs the call and finishes it. Any thread may trim or cancel it."""
 
     def __init__(self, message: Mapping[str, Any], data: bytes, send: Callable[..., None]) -> None:
         self.finished = threading.Event()
@@ -28,6 +28,7 @@ class Call:
         self._cancellation = threading.Event()
         self._answering = threading.Lock()
         self._handled = 0
+        self._is_trimmed = False
         self._failure: dict[str, str] = {}
 
     async def run(self, routes: Routes, logger: logging.Logger) -> None:
@@ -45,7 +46,7 @@ class Call:
         data, cancellation, traces = self._data, self._cancellation, uses_tracing()
         deadline, start = monotonic() + self._message["slice_ms"] / 1000, 0
         for row in self._message["events"]:
-            if cancellation.is_set() or (self._handled and monotonic() >= deadline):
+            if cancellation.is_set() or (self._handled and (self._is_trimmed or monotonic() >= deadline)):
                 return
             event: Any = EventDraft()
             (event.no, event.type, event.source, event.aggregate_type, event.aggregate_id, event.topic,
@@ -69,6 +70,14 @@ class Call:
                 if end_trace:
                     end_trace()
             self._handled += 1
+
+    def trim(self) -> None:
+        with self._answering:
+            if self.finished.is_set():
+                return
+            # The flag is set before the count is read, so only the event after the handled ones may still run.
+            self._is_trimmed = True
+            self._send("progress", call=self._message["call"], handled=self._handled)
 
     def cancel(self) -> None:
         with self._answering:

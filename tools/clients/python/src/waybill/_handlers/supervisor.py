@@ -145,6 +145,8 @@ class Supervisor:
                         begin(call)
                         calls = {number: one for number, one in calls.items() if not one.finished.is_set()}
                         calls[message["call"]] = call
+                    case "trim" if message["call"] in calls:
+                        calls[message["call"]].trim()
                     case "cancel" if message["call"] in calls:
                         calls[message["call"]].cancel()
                     case "status":

@@ -8,7 +8,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.function.Consumer;
 
-/** The events of one message {@code call}. One thread runs them, and any other may cancel them. */
+/** The events of one message {@code call}. One thread runs them, and any other may trim or cancel them. */
 final class HandlerCall {
     private static final int LONGEST_REASON = 1000;
 
@@ -22,6 +22,7 @@ final class HandlerCall {
     // The call's monitor guards these, so that no event begins after `progress`, and no interrupt hits a later call.
     private Thread runner;
     private int handled;
+    private boolean isTrimmed;
     private boolean isCancelled;
     private boolean isDone;
 
@@ -54,10 +55,16 @@ final class HandlerCall {
         }
     }
 
+    synchronized void trim() {
+        if (isDone) return;
+        isTrimmed = true;
+        relay.accept(Map.of("kind", "progress", "call", number, "handled", handled));
+    }
+
     synchronized void cancel() {
         if (isDone) return;
         isCancelled = true;
-        relay.accept(Map.of("kind", "progress", "call", number, "handled", handled));
+        trim();
         if (runner != null) runner.interrupt();
     }
 
@@ -66,7 +73,7 @@ final class HandlerCall {
         runner = Thread.currentThread();
         // A handler that has left its thread interrupted must not fail the next event.
         Thread.interrupted();
-        return next < events.size() && !isCancelled;
+        return next < events.size() && !isCancelled && (next == 0 || !isTrimmed);
     }
 
     private synchronized void finish(Map<String, Object> done) {

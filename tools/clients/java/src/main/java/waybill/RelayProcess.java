@@ -124,6 +124,8 @@ final class RelayProcess {
         if ("call".equals(kind)) {
             byte[] bytes = input.bytes(Math.toIntExact((Long) message.get("bytes")));
             begin(number, new HandlerCall(message, bytes, this::send));
+        } else if ("trim".equals(kind)) {
+            Optional.ofNullable(calls.get(number)).ifPresent(HandlerCall::trim);
         } else if ("cancel".equals(kind)) {
             Optional.ofNullable(calls.get(number)).ifPresent(HandlerCall::cancel);
         } else if ("status".equals(kind)) {
