@@ -10,7 +10,7 @@ waybill_sources_in(waybill_core src/driver_urls database_url driver_options)
 waybill_sources_in(waybill_core src/codec binary_body cloudevents codec envelope json json_grammar json_object json_path
   quick_json)
 waybill_sources_in(waybill_core src/relay batch_sender blame breaker death_runs deliver_batch dispatcher endpoint_breakers
-  gate judge lease outage_note outage_watch partition_lease rate_limit relay route_window window)
+  gate judge lease outage_note outage_watch partition_lease rate_limit relay route_window window type_filter)
 waybill_sources_in(waybill_core src/runner drain_rounds heartbeat idle_workers predecessors relay_runner runner_entry
   stop_on_signals subscription_runner)
 waybill_sources_in(waybill_core src/admin activity cause counts cures explain_event failure_groups health holdups losses

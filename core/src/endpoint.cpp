@@ -45,6 +45,7 @@ bool EndpointQuota::allows(std::string_view publish_channel, const std::optional
   const std::size_t route = first_match(*routes_, publish_channel, topic);
   const EndpointLimits* listed = route < routes_->size() ? (*routes_)[route].endpoints.get() : nullptr;
   if (listed == nullptr) return true;
+  if (listed->takes_type && !listed->takes_type(event_type)) return false;
   const auto found = listed->most.find(endpoint_of(listed->fields, text_or_nothing(topic), event_type, routing_key));
   if (found == listed->most.end()) return true;
   const std::size_t& most = found->second;

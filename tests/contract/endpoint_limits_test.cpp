@@ -59,6 +59,21 @@ TEST_CASE_METHOD(LimitedEndpoints, "a claim takes no more for an endpoint than i
   }
 }
 
+TEST_CASE_METHOD(LimitedEndpoints, "a claim takes only the event types that its route accepts", "[claim]") {
+  for (const bool is_ordered : {false, true}) {
+    CAPTURE(is_ordered);
+    limits = {{.event_type = true}, {}};
+    for (const char* type : {"other", "known", "Known"}) {
+      append_for(type, 1, now() - 1s);
+      append_for(type, 2);
+    }
+    limits = {};
+    limits.takes_type = [](std::string_view type) { return type == "known"; };
+    CHECK(claimed(is_ordered ? ordered_request() : claim_request()) == Counts{{"known", 3}});
+    (void)store->cancel({}, "done with", 100);
+  }
+}
+
 TEST_CASE_METHOD(LimitedEndpoints, "a long backlog is passed while its endpoint is paused, and found at once after",
                  "[claim]") {
   limits.fields.topic = true;

@@ -31,6 +31,7 @@ waybill_test(engine QUICK LIBS waybill::backends SOURCES
   subscription_window_test.cpp
   telemetry_test.cpp
   time_guard_test.cpp
+  type_filter_test.cpp
   wake_ups_test.cpp
   write_once_batch_test.cpp
   write_once_cost_test.cpp

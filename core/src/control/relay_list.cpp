@@ -185,6 +185,11 @@ bool routes_overlap(const ListedRelay& one, const ListedRelay& other) {
   return false;
 }
 
+bool have_same_patterns(const ListedRelay& one, const ListedRelay& other) {
+  const auto is_same = [](const ListedRoute& a, const ListedRoute& b) { return a.pattern == b.pattern; };
+  return std::equal(one.routes.begin(), one.routes.end(), other.routes.begin(), other.routes.end(), is_same);
+}
+
 bool differ_in_order(const ListedRelay& one, const ListedRelay& other) {
   return one.ordering && other.ordering && one.ordering != other.ordering && routes_overlap(one, other);
 }
@@ -192,11 +197,10 @@ bool differ_in_order(const ListedRelay& one, const ListedRelay& other) {
 }  // namespace
 
 bool are_rivals(const ListedRelay& one, const ListedRelay& other) {
-  const auto is_same = [](const ListedRoute& a, const ListedRoute& b) { return a.pattern == b.pattern; };
   const bool is_either_older = one.partition_owner.empty() || other.partition_owner.empty();
-  const bool share_partitions =
-      one.write_once && other.write_once && (is_either_older || one.partition_group == other.partition_group) &&
-      std::equal(one.routes.begin(), one.routes.end(), other.routes.begin(), other.routes.end(), is_same);
+  const bool share_partitions = one.write_once && other.write_once &&
+                                (is_either_older || one.partition_group == other.partition_group) &&
+                                have_same_patterns(one, other);
   return (one.write_once || other.write_once) && !share_partitions && routes_overlap(one, other);
 }
 
@@ -307,10 +311,14 @@ std::vector<ListedRelay> RelayRegistration::rivals(IEventRepository& store) cons
 bool RelayRegistration::yields_to_rival(IEventRepository& store, const LogSink& log) {
   const std::vector<ListedRelay> found = rivals(store);
   const std::string rival = found.empty() ? "" : found.front().owner;
-  if (std::exchange(rival_, rival) != rival && !rival.empty())
-    log(LogLevel::warning, "claims events as usual while " + rival +
-                               " runs, which takes them too and lacks --write-once or has other route patterns");
-  return !found.empty();
+  if (std::exchange(rival_, rival) == rival || rival.empty()) return !found.empty();
+  const std::string yields = "claims events as usual while " + rival + " runs, which takes them too";
+  // Other event types are usual in a rolling deployment, and nothing that an operator should mend.
+  if (found.front().write_once && have_same_patterns(self_, found.front()))
+    log(LogLevel::info, yields + " but not the same event types");
+  else
+    log(LogLevel::warning, yields + " and lacks --write-once or has other route patterns");
+  return true;
 }
 
 RelayRegistration::~RelayRegistration() {

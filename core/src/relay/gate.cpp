@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "relay/recent_attempts.hpp"
+#include "relay/type_filter.hpp"
 
 namespace waybill {
 namespace {
@@ -25,6 +26,7 @@ struct Gate::Shared {
   Breaker breaker;
   RateLimit rate;
   EndpointBreakers endpoints;
+  std::shared_ptr<TypeFilter> types;
   std::uint64_t outages{0};  ///< failed trials included; what was sent before the last one says nothing new
   Timestamp trial_until{};   ///< somebody tries whether it takes events again; others wait, but not for ever
   unsigned single_passes{0};
@@ -73,6 +75,7 @@ Gate::Pass Gate::admit(std::size_t most, Timestamp now) {
   pass.events_ = std::min({most, allowed, shared_->rate.available(now)});
   if (pass.events_ == 0) return {};
   pass.endpoints_ = shared_->endpoints.limits(pass.events_, now);
+  if (shared_->types) pass.endpoints_ = shared_->types->for_claim(pass.endpoints_.get(), now);
   pass.gate_ = this;
   pass.outage_ = shared_->outages;
   shared_->rate.take(pass.events_);
@@ -232,6 +235,7 @@ DestinationState Gate::state() const {
   const std::lock_guard lock(shared_->mutex);
   DestinationState state = shared_->state;
   shared_->endpoints.describe(state);
+  if (shared_->types) shared_->types->describe(state);
   state.next_try = std::max(state.next_try, held_until(shared_->latest));
   return state;
 }
@@ -253,7 +257,14 @@ bool Gate::remembers(const Event& event) const {
 
 std::optional<Timestamp> Gate::next_probe(Timestamp now) const {
   const std::lock_guard lock(shared_->mutex);
-  return shared_->endpoints.next_probe(now);
+  const std::optional<Timestamp> probe = shared_->endpoints.next_probe(now);
+  const std::optional<Timestamp> look = shared_->types ? shared_->types->next_look(now) : std::nullopt;
+  return probe && look ? std::min(probe, look) : std::max(probe, look);
+}
+
+void Gate::take_only(std::set<std::string> event_types, std::function<void(const PausedEndpoint&)> on_other) {
+  const std::lock_guard lock(shared_->mutex);
+  shared_->types = std::make_shared<TypeFilter>(std::move(event_types), std::move(on_other));
 }
 
 }  // namespace waybill

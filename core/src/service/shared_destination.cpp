@@ -199,7 +199,7 @@ bool SharedDestination::serves(const RouteOptions& route) const {
   const BreakerOptions ours = route_.policy.breaker_options();
   return route.pattern == route_.pattern && route.url == route_.url && route.policy.rate == route_.policy.rate &&
          route.workers == route_.workers && theirs.first_pause == ours.first_pause &&
-         theirs.max_pause == ours.max_pause;
+         theirs.max_pause == ours.max_pause && route.event_types == route_.event_types;
 }
 
 // zmq+pub is refused without replay= too: positions of several stores would keep falling back, and each time the

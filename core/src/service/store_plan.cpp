@@ -97,6 +97,17 @@ void choose_routes(StorePlan& plan) {
   for (const RouteOptions& route : routes) plan.workers.push_back(route.workers.value_or(plan.options.workers));
 }
 
+bool takes_every_type(const RouteOptions& route) {
+  return route.event_types.empty() || route.event_types.contains("*");
+}
+
+void limit_types(Gate& gate, const RouteOptions& route, const LogSink& log) {
+  if (takes_every_type(route)) return;
+  gate.take_only(route.event_types, [log, name = route.name()](const PausedEndpoint& one) {
+    log(LogLevel::warning, name + " is unavailable for " + one.name + ": " + one.error);
+  });
+}
+
 void find_destinations(StorePlan& plan, std::vector<std::shared_ptr<SharedDestination>>& known) {
   for (std::size_t at = 0; at < plan.served.routes.size(); ++at) {
     const RouteOptions& route = plan.served.routes[at];
@@ -107,6 +118,7 @@ void find_destinations(StorePlan& plan, std::vector<std::shared_ptr<SharedDestin
     known[same]->add_store();
     plan.destinations.push_back(known[same]);
     plan.gates.push_back(known[same]->gate()->with_own_pause());
+    limit_types(*plan.gates.back(), route, plan.log);
   }
 }
 
@@ -125,10 +137,15 @@ bool StorePlan::shares_a_route() const {
 }
 
 // Relays that claim have a group of their own, since write-once relays do not share partitions with them but yield.
+// So have those with other event types: a relay would hold partitions whose events only another can deliver.
 std::string StorePlan::partition_group(bool writes_once) const {
   if (!writes_once && !options.partitions) return {};
   std::string patterns;
-  for (const RouteOptions& route : served.routes) patterns += route.pattern.to_string() + '\n';
+  for (const RouteOptions& route : served.routes) {
+    patterns += route.pattern.to_string() + '\n';
+    if (takes_every_type(route)) continue;
+    for (const std::string& type : route.event_types) patterns += '\t' + type + '\n';
+  }
   return std::to_string(Partitions::hash_of(patterns)) + (writes_once ? "" : " claims");
 }
 

@@ -19,9 +19,6 @@
 namespace waybill::cli {
 namespace {
 
-/// A worker claims nothing while a handler of its batch runs, so one would not do. Each has a connection to the store.
-constexpr std::size_t kMostHandlerWorkers = 4;
-
 /// Moves a standard stream out of the reach of other code and of child processes.
 int take_stream(int standard) {
   const int taken = ::fcntl(standard, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
@@ -66,16 +63,14 @@ void add_service_route(const StartMessage& start, RelayArguments& arguments, Ses
   std::vector<RouteOptions> routes = chosen_routes(std::exchange(arguments.to, {}), session);
   const auto is_for_service = [](const RouteOptions& route) { return route.url == "service:"; };
   if (std::none_of(routes.begin(), routes.end(), is_for_service)) routes.push_back({start.match, "service:"});
-  const std::vector<std::string>& named = arguments.service.named;
   for (RouteOptions& route : routes) {
     if (route.url.starts_with("stdout:"))
       throw ConfigError("a relay for handlers can't deliver to stdout:, because it talks to its service there");
     if (!is_for_service(route)) continue;
-    // The relay reads from a route's URL how long its batches may take.
+    // The relay reads from a route's URL how long a delivery may take.
     route.url += "?timeout=" + format_duration(start.handlers.timeout);
     if (route.label.empty()) route.label = "handlers";
-    if (!route.workers && std::find(named.begin(), named.end(), "workers") == named.end())
-      route.workers = static_cast<unsigned>(std::min(start.handlers.concurrency, kMostHandlerWorkers));
+    route.event_types = start.handlers.types;
   }
   session.common.routes = std::move(routes);
 }

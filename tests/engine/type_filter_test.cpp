@@ -1,0 +1,65 @@
+// A gate that takes only some event types, and what it says of the others.
+
+#include "support/catch.hpp"
+#include "waybill/gate.hpp"
+#include "waybill/manual_clock.hpp"
+
+namespace waybill::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+class TypedGate {
+ protected:
+  TypedGate() {
+    gate.take_only({"PAID"}, [this](const PausedEndpoint& one) { told.push_back(one.name); });
+  }
+
+  /// Plays a claim that meets so many events of a type without a handler.
+  void claim_after(Duration pause, int others) {
+    now += pause;
+    const Gate::Pass pass = gate.admit(100, now);
+    REQUIRE(pass.endpoints()->takes_type("PAID"));
+    for (; others > 0; --others) REQUIRE_FALSE(pass.endpoints()->takes_type("NEW"));
+  }
+  [[nodiscard]] bool names_a_type() const { return gate.state().endpoints_paused > 0; }
+
+  Gate gate;
+  Timestamp now{testing::kStartTime};
+  std::vector<std::string> told;
+};
+
+TEST_CASE_METHOD(TypedGate, "a type is named while it waits, and claims come back to look for it") {
+  claim_after(0s, 1);
+  CHECK_FALSE(names_a_type());
+  CHECK(gate.next_probe(now).has_value());
+  claim_after(1s, 1);
+  claim_after(1s, 1);
+  CHECK(told == std::vector<std::string>{"event_type=NEW"});
+  CHECK(gate.state().endpoints.at(0).error == "the service has no handler for the type 'NEW', and none for '*'");
+  CHECK_FALSE(gate.is_down());
+  for (int claims = 0; claims < 3; ++claims) claim_after(1s, 0);
+  CHECK_FALSE(names_a_type());
+  CHECK_FALSE(gate.next_probe(now).has_value());
+}
+
+TEST_CASE_METHOD(TypedGate, "a type whose events another relay takes at once is never named") {
+  for (int round = 0; round < 10; ++round) {
+    claim_after(400ms, 1);
+    claim_after(400ms, 0);
+  }
+  CHECK(told.empty());
+}
+
+TEST_CASE_METHOD(TypedGate, "a long run of such events stays named while the store rests from walking it") {
+  claim_after(0s, 1000);
+  for (int sweep = 0; sweep < 2; ++sweep) {
+    for (int claims = 0; claims < 59; ++claims) claim_after(1s, 0);
+    claim_after(1s, 1000);
+  }
+  CHECK(names_a_type());
+  CHECK(told.size() == 1);
+}
+
+}  // namespace
+}  // namespace waybill::test
