@@ -3,6 +3,7 @@
 #include "waybill/transports/handler_relay.hpp"
 
 #include <future>
+#include <set>
 #include <stdexcept>
 
 #include "support/catch.hpp"
@@ -54,6 +55,25 @@ TEST_CASE("a handler relay leaves alone what its pattern does not match") {
   CHECK(summary.total.delivered == 1);
   CHECK(summary.total.dead == 1);
   CHECK(store.connect()->stats({}).of(Status::pending) == 1);
+}
+
+TEST_CASE("a handler's outcome is recorded while the next handler runs, and one thread calls them") {
+  const Store store = init_store("memory:");
+  for (const char* number : {"quick", "slow", "last"}) append_order_event(store, number, number);
+  std::promise<void> release;
+  std::set<std::thread::id> threads;
+  const auto delivered = [&] { return store.connect()->stats({}).of(Status::succeeded); };
+  HandlerRelay relay(store);
+  relay.on("PAID", [&, released = release.get_future().share()](const Event& event) {
+    threads.insert(std::this_thread::get_id());
+    if (event.event_no == "slow") released.wait();
+  });
+  std::jthread delivering = relay.start();
+  CHECK(eventually([&] { return delivered() == 1; }));
+  release.set_value();
+  CHECK(eventually([&] { return delivered() == 3; }));
+  delivering = {};
+  CHECK(threads.size() == 1);
 }
 
 TEST_CASE("the thread of a handler relay outlives it, and settles before it ends") {

@@ -1,22 +1,18 @@
 #include <algorithm>
-#include <chrono>
 #include <cstring>
 #include <system_error>
 #include <utility>
 
 #include "common/event_line.hpp"
-#include "common/shortest_try.hpp"
+#include "common/serial_transport.hpp"
 #include "waybill/binary_body.hpp"
 #include "waybill/detail/child_process.hpp"
-#include "waybill/in_order.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/quoting.hpp"
 #include "waybill/transports/exec.hpp"
 
 namespace waybill {
 namespace {
-
-using SteadyClock = std::chrono::steady_clock;
 
 constexpr int kTryAgain = 75;  // EX_TEMPFAIL
 
@@ -30,36 +26,22 @@ std::string said(const std::string& output) {
   return ": " + text.substr(first, text.find_last_not_of(' ') - first + 1);
 }
 
-class ExecTransport final : public ITransport {
+class ExecTransport final : public transports::SerialTransport {
  public:
-  explicit ExecTransport(ExecOptions options) : options_(std::move(options)) {
+  explicit ExecTransport(ExecOptions options) : SerialTransport(options.time_limit), options_(std::move(options)) {
     if (options_.command.empty()) throw ConfigError("exec: names no program; write exec:PROGRAM or exec:PROGRAM ARG");
   }
 
-  [[nodiscard]] std::vector<Outcome> deliver(std::span<const Event> events, Duration budget) override {
-    const auto deadline = SteadyClock::now() + budget;
-    bool first = true;
-    return deliver_in_order(events, [&](const Event& event) {
-      const auto left = std::chrono::duration_cast<Duration>(deadline - SteadyClock::now());
-      if (left < transports::shortest_try(options_.time_limit, budget))
-        return Outcome::not_attempted("the batch's time is up");
-      return run(event, left, std::exchange(first, false));
-    });
-  }
-
  private:
-  /// The first of a batch has all the time there is; a later one that runs out of it gets another chance as first.
-  [[nodiscard]] Outcome run(const Event& event, Duration left, bool first) const {
+  [[nodiscard]] Outcome deliver_one(const Event& event, Duration budget) override {
     try {
       const std::optional<BinaryBody> binary = binary_body(event.event_payload);
       const bool as_bytes = binary && options_.format == LineFormat::payload;
       const std::string input = as_bytes ? binary->bytes : transports::encode_line(event, options_.format) + '\n';
-      const Duration limit = std::min(options_.time_limit, left);
+      const Duration limit = std::min(options_.time_limit, budget);
       const detail::RunResult result = detail::run_program(
           options_.command, detail::environment_with(variables_of(event, binary), options_.inherited), input, limit);
       if (result.ended) return Outcome::not_attempted("the relay stopped before the program ended");
-      if (result.timed_out && limit < options_.time_limit && !first)
-        return Outcome::not_attempted("the batch's time was up before the program ended");
       return judge(result, limit);
     } catch (const InvalidEvent& error) {
       return Outcome::rejected(error.what());

@@ -1,7 +1,6 @@
-#include <chrono>
 #include <utility>
 
-#include "waybill/in_order.hpp"
+#include "common/serial_transport.hpp"
 #include "waybill/transports/handler.hpp"
 
 namespace waybill {
@@ -9,21 +8,13 @@ namespace {
 
 constexpr const char* kEveryOtherType = "*";
 
-class HandlerTransport final : public ITransport {
+class HandlerTransport final : public transports::SerialTransport {
  public:
   explicit HandlerTransport(std::shared_ptr<const HandlerMap> handlers) : handlers_(std::move(handlers)) {}
 
-  [[nodiscard]] std::vector<Outcome> deliver(std::span<const Event> events, Duration budget) override {
-    const auto deadline = std::chrono::steady_clock::now() + budget;
-    return deliver_in_order(events, [&](const Event& event) {
-      // A handler can't be interrupted; the next one is not started once the time is up.
-      if (std::chrono::steady_clock::now() >= deadline) return Outcome::not_attempted("the time for this batch was up");
-      return handle(event);
-    });
-  }
-
  private:
-  [[nodiscard]] Outcome handle(const Event& event) const {
+  /// A handler can't be interrupted, so it has no use for the budget.
+  [[nodiscard]] Outcome deliver_one(const Event& event, Duration /*budget*/) override {
     const HandlerMap::Handler* handler = handlers_->find(event.event_type);
     if (handler == nullptr) return Outcome::rejected("no handler for event type '" + event.event_type + "'");
     try {
