@@ -112,13 +112,26 @@ def other_events_wait(world):
     service = world.start(match="local.*").ready()
     service.expect(lambda: "no handler for the type 'SHIPPED'" in service.status()["summary"], "the cause")
     assert service.status()["state"] == "warning"
+    service.expect(lambda: any("type 'SHIPPED'" in line for line in service.heard["log"]), "the cause in its log")
     put(world.url, [event("usual", topic="local.a")])
     service.expect(lambda: world.is_delivered("usual"), "the event that has a handler")
-    service.stop()
-    assert [one["no"] for one in service.heard["event"]] == ["usual"]
+    assert world.column("unknown", "version") == "0", "it must never be claimed"
     newer = world.start(types=["PAID", "SHIPPED"], match="local.*")
     assert newer.expect(lambda: newer.attempts("unknown"), "the event that has waited") == [1]
+    service.expect(lambda: "SHIPPED" not in service.status()["summary"], "the end of the warning")
+    service.stop()
+    assert [one["no"] for one in service.heard["event"]] == ["usual"]
     assert world.column("foreign", "publish_status") == "0"
+
+
+def new_type_goes_to_the_new_instance(world):
+    world.init()
+    old, new = world.start().ready(), world.start(types=["PAID", "SHIPPED"]).ready()
+    put(world.url, [event(f"{kind}-{n}", event_type=kind) for n in range(100) for kind in ("PAID", "SHIPPED")])
+    new.expect(lambda: world.undelivered() == 0, "all events")
+    for service in (old, new):
+        service.expect(lambda service=service: any("not the same event types" in line for line in service.heard["log"]),
+                       "why it holds no partitions")
 
 
 def messages_in_new_tables(world):
@@ -159,6 +172,49 @@ def time_limit(world):
     service = world.start(timeout_ms=3000)
     service.expect(lambda: "took longer than 3s" in waybill("show", world.url, "hangs"), "the end of its time")
     service.expect(lambda: world.undelivered() == 1, "the other events")
+
+
+def long_job_holds_no_other(world):
+    world.init()
+    # The quick events make the calls long, so the job has others before and behind it in its call.
+    events = [event(f"quick-{n}") for n in range(900)]
+    events.insert(650, event("long", payload={"sleep_ms": HOUR_MS}))
+    put(world.url, events)
+    service = world.start(timeout_ms=HOUR_MS, arguments=[])
+    service.expect(lambda: world.undelivered() == 1, "the other events")
+    service.expect(lambda: len(service.heard["event"]) >= len(events), "their reports")
+    assert sorted(one["no"] for one in service.heard["event"]) == sorted(one["event_no"] for one in events)
+    assert world.column("long", "retry_count") == "0", "the job must not be interrupted"
+
+
+def late_success_of_a_silent_service(world):
+    world.init()
+    put(world.url, [event("blocks", payload={"sleep_ms": 2500})])
+    service = world.start(timeout_ms=100)
+    service.expect(lambda: world.is_delivered("blocks"), "its success")
+    assert service.attempts("blocks") == [1]
+    waybill("send", world.url, "--again", "blocks")
+    service.expect(lambda: len(service.attempts("blocks")) == 2, "the run that was asked for")
+
+
+def long_jobs_fill_all_instances(world):
+    world.init()
+    services = [world.start(timeout_ms=HOUR_MS, arguments=[]) for _ in range(3)]
+    for service in services:
+        service.ready()
+    put(world.url, [event(f"long-{n}", payload={"sleep_ms": HOUR_MS}) for n in range(12)])
+    eventually(lambda: [len(service.heard["event"]) for service in services] == [4, 4, 4], "twelve jobs at once")
+    assert len({one["no"] for service in services for one in service.heard["event"]}) == 12
+
+
+def kill_charges_only_what_has_begun(world):
+    world.init()
+    put(world.url, [event(f"job-{n}", payload={"sleep_ms": HOUR_MS}) for n in range(200)])
+    service = world.start(timeout_ms=HOUR_MS)
+    claimed = "SELECT count(*) FROM biz_outbox_event WHERE publish_status = 1"
+    service.expect(lambda: len(service.heard["event"]) == 4 and 4 <= int(world.sql(claimed)) <= 8, "four claimed jobs")
+    service.kill()
+    assert int(world.sql(claimed)) <= 8
 
 
 def relay_is_restarted(world):
@@ -227,8 +283,14 @@ def plan(language, variant, kinds):
     """Yields each case with its database."""
     blocks = (language, variant) == ("node", "plain")  # Such a handler can't be interrupted, nor ask a server.
     for case in (events_arrive_whole, other_events_wait, failed_starts, stop_finishes_what_has_begun,
-                 relay_is_restarted, fatal_event_ends_dead, *([] if blocks else [time_limit])):
+                 relay_is_restarted, fatal_event_ends_dead,
+                 *([late_success_of_a_silent_service] if blocks else [time_limit, long_job_holds_no_other])):
         yield case, "sqlite"
+    if (language, variant) == ("python", "plain"):  # These try the relay, and not the package.
+        yield kill_charges_only_what_has_begun, "sqlite"
+        for kind in kinds:
+            yield new_type_goes_to_the_new_instance, kind
+            yield long_jobs_fill_all_instances, kind
     for kind in ["sqlite"] if blocks else kinds:
         yield outcomes_and_inbox, kind
     kind = KILLED_ON[language, variant]

@@ -3,11 +3,13 @@
 #include "waybill/transports/detail/service_link.hpp"
 
 #include <fcntl.h>
+#include <poll.h>
 #include <unistd.h>
 
 #include <csignal>
 #include <cstdio>
 #include <future>
+#include <list>
 #include <map>
 #include <nlohmann/json.hpp>
 #include <random>
@@ -18,9 +20,12 @@
 #include "support/rounds.hpp"
 #include "support/seed.hpp"
 #include "waybill/manual_clock.hpp"
+#include "waybill/sender.hpp"
 
 namespace waybill::test {
 namespace {
+
+char sign_of(const Outcome& outcome) { return std::string_view("+-x!.").at(static_cast<std::size_t>(outcome.kind)); }
 
 class PlayedService {
  public:
@@ -30,6 +35,7 @@ class PlayedService {
     std::array<int, 2> answers{};
     REQUIRE(::pipe2(calls.data(), O_CLOEXEC) + ::pipe2(answers.data(), O_CLOEXEC) == 0);
     from_relay_ = ::fdopen(calls[0], "r");
+    std::setvbuf(from_relay_, nullptr, _IONBF, 0);  // has_message() sees only the pipe.
     to_relay_ = answers[1];
     link = std::make_unique<transports::ServiceLink>(transports::ServiceLink::Descriptors{answers[0], calls[1]});
     link->listen({{"PAID"}, concurrency, timeout},
@@ -48,6 +54,14 @@ class PlayedService {
   /// An event's aggregate is the first letter of its number. With a `?` it has no handler, and with a `{` no JSON.
   /// The result has a character for each outcome: + delivered, - retry, x rejected, ! unavailable, . not attempted.
   std::future<std::string> deliver(const std::vector<std::string>& numbers) {
+    return std::async(std::launch::async, [this, events = events_for(numbers)] {
+      outcomes = transport_->deliver(events, std::chrono::hours{2});
+      std::string signs;
+      for (const Outcome& one : outcomes) signs += sign_of(one);
+      return signs;
+    });
+  }
+  [[nodiscard]] std::vector<Event> events_for(const std::vector<std::string>& numbers) const {
     std::vector<Event> events(numbers.size());
     for (std::size_t at = 0; at < events.size(); ++at) {
       events[at].event_no = numbers[at];
@@ -56,24 +70,21 @@ class PlayedService {
       events[at].event_payload = numbers[at].ends_with('{') ? "{" : payload;
       events[at].create_time = testing::kStartTime;
     }
-    return std::async(std::launch::async, [this, events] {
-      outcomes = transport_->deliver(events, std::chrono::hours{2});
-      std::string signs;
-      for (const Outcome& one : outcomes) signs += std::string_view("+-x!.").at(static_cast<std::size_t>(one.kind));
-      return signs;
-    });
+    return events;
   }
+  [[nodiscard]] ISender& sender() const { return *transport_->window_sender(); }
   nlohmann::json hear() {
     std::string line;
     for (int c = std::fgetc(from_relay_); c != '\n' && c != EOF; c = std::fgetc(from_relay_))
       line += static_cast<char>(c);
     nlohmann::json message = nlohmann::json::parse(line);
-    for (int left = message.value("bytes", 0); left > 0; --left) std::fgetc(from_relay_);
+    std::string bytes(message.value("bytes", 0U), ' ');
+    (void)!std::fread(bytes.data(), 1, bytes.size(), from_relay_);
     return message;
   }
-  nlohmann::json hear_call() {
-    while (true)
-      if (nlohmann::json message = hear(); message["kind"] == "call") return message;
+  [[nodiscard]] bool has_message() const {
+    pollfd input{::fileno(from_relay_), POLLIN, 0};
+    return ::poll(&input, 1, 0) == 1;
   }
   void say(const std::string& line) const { ::dprintf(to_relay_, "%s\n", line.c_str()); }
   void answer(const char* kind, const nlohmann::json& call, std::size_t handled, const std::string& more = "") const {
@@ -97,11 +108,94 @@ class PlayedService {
   std::unique_ptr<ITransport> transport_;
 };
 
+/// A window of events of different aggregates, whose sender the test advances itself.
+class SteppedWindow final : private IWindow {
+ public:
+  explicit SteppedWindow(PlayedService& service, Duration budget = std::chrono::hours{2})
+      : service_(service), budget_(budget) {}
+
+  void offer_event(const Event& event) {
+    waiting_.push_back(&deliveries_.emplace_back(Delivery{&events_.emplace_back(event), budget_}));
+  }
+  void offer(const std::vector<std::string>& numbers) {
+    for (const Event& event : service_.events_for(numbers)) offer_event(event);
+  }
+  void advance_until(const std::function<bool()>& holds, Duration wait = std::chrono::milliseconds{5}) {
+    const auto end = std::chrono::steady_clock::now() + patience();
+    while (!holds() && std::chrono::steady_clock::now() < end) service_.sender().advance(*this, wait);
+    REQUIRE(holds());
+  }
+  /// Passes over messages of other kinds.
+  nlohmann::json hear(const std::string& kind) {
+    while (true) {
+      advance_until([&] { return service_.has_message(); }, Duration{0});
+      if (nlohmann::json message = service_.hear(); message["kind"] == kind) return message;
+    }
+  }
+  /// Waits for so many, and returns each event's number with the sign of its outcome.
+  std::string outcomes(std::size_t count) {
+    advance_until([&] { return ended_ >= count; });
+    ended_ = 0;
+    return std::exchange(outcomes_, {});
+  }
+  [[nodiscard]] std::size_t waiting() const { return waiting_.size(); }
+  /// Lets the event's handler ignore its cancel until it is abandoned, and returns the call.
+  nlohmann::json hang(const std::string& number) {
+    offer({number});
+    nlohmann::json call = hear("call");
+    (void)hear("cancel");
+    service_.answer("progress", call, 0);
+    service_.synchronise();
+    CHECK(outcomes(1) == number + "-");
+    return call;
+  }
+  /// Answers calls at once, until each has four events. A busy machine may need many rounds for that.
+  void lengthen_calls() {
+    for (bool is_long = false; !is_long;) {
+      offer(std::vector<std::string>(4 * service_.sender().slots(), "Q"));
+      std::size_t count = 0;
+      for (is_long = true; count < 4 * service_.sender().slots();) {
+        const nlohmann::json call = hear("call");
+        is_long = is_long && call["events"].size() == 4;
+        count += call["events"].size();
+        service_.answer("done", call, call["events"].size());
+      }
+      (void)outcomes(count);
+    }
+  }
+
+  std::string reason;  ///< It is that of the last outcome.
+
+ private:
+  Delivery* begin_next() override {
+    if (waiting_.empty()) return nullptr;
+    Delivery* next = waiting_.front();
+    waiting_.pop_front();
+    return next;
+  }
+  Delivery* begin_follower(Delivery& /*last*/) override { return nullptr; }
+  void end(Delivery& delivery, Outcome outcome) override {
+    outcomes_ += delivery.event->event_no + sign_of(outcome);
+    reason = outcome.reason;
+    ++ended_;
+  }
+  void put_back(Delivery& delivery) override { waiting_.push_front(&delivery); }
+
+  PlayedService& service_;
+  Duration budget_;
+  std::list<Event> events_;
+  std::list<Delivery> deliveries_;
+  std::list<Delivery*> waiting_;
+  std::string outcomes_;
+  std::size_t ended_{0};
+};
+
 /// Ends calls at random places, as a slice does, and fails numbers with a `-`. Returns what ran, by aggregate.
 std::map<char, std::string> handle_by_chance(PlayedService& service, std::uint64_t seed) {
   std::mt19937_64 chance{seed};
   std::map<char, std::string> ran;
   for (nlohmann::json call = service.hear(); !call.empty(); call = service.hear()) {
+    if (call["kind"] != "call") continue;
     const std::size_t most = std::min<std::size_t>(call["events"].size(), 1 + chance() % 8);
     std::size_t handled = 0;
     for (; handled < most; ++handled) {
@@ -155,29 +249,6 @@ TEST_CASE("no more handlers run at once than the service allows") {
   CHECK(signs.get() == "+++x");
 }
 
-TEST_CASE("a handler that outlasts its time keeps its place, and its event is not run beside it") {
-  PlayedService service{2, std::chrono::milliseconds{50}};
-  const auto hang = [&](const std::string& number) {
-    auto signs = service.deliver({number});
-    nlohmann::json call = service.hear();
-    service.answer("progress", call, 0);
-    CHECK(service.hear()["kind"] == "cancel");
-    CHECK(signs.get() == "-");
-    return call;
-  };
-  const nlohmann::json first = hang("A1");
-  CHECK(service.outcomes[0].reason == "the handler took longer than 50ms");
-  CHECK(service.deliver({"A1"}).get() == "-");
-  CHECK_THAT(service.outcomes[0].reason, Catch::Contains("still runs"));
-  hang("B1");
-  CHECK(service.deliver({"C1", "C2"}).get() == "!.");
-  service.answer("done", first, 1);
-  service.synchronise();
-  auto signs = service.deliver({"A1"});
-  service.answer("done", service.hear(), 1);
-  CHECK(signs.get() == "+");
-}
-
 TEST_CASE("a service that stands still is down, costs no attempt and blocks no worker") {
   PlayedService service{4, std::chrono::milliseconds{50}};
   service.payload = '"' + std::string(1'000'000, 'x') + '"';  // That is more than the pipe holds.
@@ -191,22 +262,106 @@ TEST_CASE("a service that stands still is down, costs no attempt and blocks no w
   CHECK(signs.get() == "+");
 }
 
-TEST_CASE("a service that answers late still says which event of a call hangs") {
-  PlayedService service{2, std::chrono::milliseconds{50}};
-  // Calls get several events once one was answered quickly. The first such call gets no answer in time.
-  nlohmann::json call;
-  REQUIRE(eventually([&] {
-    auto signs = service.deliver({"A1", "A2", "A3"});
-    for (int answered = 0; answered < 3; ++answered) {
-      call = service.hear_call();
-      if (call["events"].size() > 1) return true;
-      service.answer("done", call, 1);
-    }
-    return false;
-  }));
-  service.answer("progress", call, 1);
+TEST_CASE("a few events go to all free handlers, also after quick ones") {
+  PlayedService service{3};
+  SteppedWindow window{service};
+  window.lengthen_calls();
+  window.offer({"A1", "B1", "C1"});
+  for (const char* number : {"A1", "B1", "C1"}) {
+    const nlohmann::json call = window.hear("call");
+    REQUIRE(call["events"].size() == 1);
+    CHECK(call["events"][0][0] == number);
+  }
+}
+
+TEST_CASE("a long job gives up the events behind it in its call, and those before it are delivered") {
+  PlayedService service{1};
+  SteppedWindow window{service};
+  window.lengthen_calls();
+  window.offer({"A1", "B1", "C1", "D1"});
+  const nlohmann::json call = window.hear("call");
+  REQUIRE(call["events"].size() == 4);
+  CHECK(window.hear("trim")["call"] == call["call"]);
+  SECTION("with a package that answers") {
+    service.answer("progress", call, 1);
+    CHECK(window.outcomes(1) == "A1+");
+    CHECK(window.waiting() == 2);
+    service.answer("done", call, 2);
+    CHECK(window.outcomes(1) == "B1+");
+  }
+  SECTION("an older package ignores that") {
+    CHECK(window.waiting() == 0);
+    service.answer("done", call, 2);
+    CHECK(window.outcomes(2) == "A1+B1+");
+  }
+  CHECK(window.hear("call")["events"][0][0] == "C1");
+}
+
+TEST_CASE("a handler that ends after its time limit, but within the budget, decides the outcome") {
+  PlayedService service{1, std::chrono::milliseconds{50}};
+  SteppedWindow window{service};
+  window.offer({"A1"});
+  const nlohmann::json call = window.hear("call");
+  (void)window.hear("cancel");
+  service.answer("progress", call, 0);
   service.synchronise();
-  CHECK(service.deliver({call["events"][1][0].get<std::string>()}).get() == "-");
+  const auto past_silence = std::chrono::steady_clock::now() + std::chrono::milliseconds{1100};
+  window.advance_until([&] { return std::chrono::steady_clock::now() > past_silence; });
+  const bool succeeds = GENERATE(true, false);
+  succeeds ? service.answer("done", call, 1) : service.answer("done", call, 0, R"(,"failure":"reject")");
+  CHECK(window.outcomes(1) == (succeeds ? "A1+" : "A1-"));
+  CHECK(window.reason == (succeeds ? "" : "the handler took longer than 50ms"));
+}
+
+TEST_CASE("a handler that outlasts the budget keeps its place, and its event is not run beside it") {
+  PlayedService service{2, std::chrono::milliseconds{50}};
+  SteppedWindow window{service, std::chrono::milliseconds{100}};
+  const nlohmann::json first = window.hang("A1");
+  CHECK(window.reason == "the handler took longer than 50ms");
+  window.offer({"A1"});
+  CHECK(window.outcomes(1) == "A1-");
+  CHECK_THAT(window.reason, Catch::Contains("still runs"));
+  (void)window.hang("B1");
+  window.offer({"C1"});
+  CHECK(window.outcomes(1) == "C1!");
+  service.answer("done", first, 0, R"(,"failure":"retry")");
+  service.synchronise();
+  window.offer({"A1"});
+  service.answer("done", window.hear("call"), 1);
+  CHECK(window.outcomes(1) == "A1+");
+}
+
+TEST_CASE("the success of an abandoned handler stands for the next attempt, but for no run that was asked for") {
+  PlayedService service{2, std::chrono::milliseconds{50}};
+  SteppedWindow window{service, std::chrono::milliseconds{100}};
+  service.answer("done", window.hang("A1"), 1);
+  service.synchronise();
+  Event event = service.events_for({"A1"}).front();
+  event.version = event.retry_count = 1;
+  event.fail_reason = window.reason;
+  SECTION("it stands once") {
+    window.offer_event(event);
+    CHECK(window.outcomes(1) == "A1+");
+  }
+  SECTION("another relay has had the event") { event.version = 2; }
+  SECTION("an operator has sent it again") { event.retry_count = 0; }
+  window.offer_event(event);
+  CHECK(window.hear("call")["events"][0][0] == "A1");
+}
+
+TEST_CASE("a service that answers late still says which events of a call have succeeded") {
+  PlayedService service{1, std::chrono::milliseconds{200}};
+  SteppedWindow window{service};
+  window.lengthen_calls();
+  window.offer({"A1", "B1", "C1"});
+  const nlohmann::json call = window.hear("call");
+  CHECK(window.outcomes(3) == "A1!B1!C1!");
+  service.answer("progress", call, 1);
+  service.answer("done", call, 2);
+  service.synchronise();
+  window.offer({"A1", "B1", "C1"});
+  CHECK(window.outcomes(2) == "A1+B1+");
+  CHECK(window.hear("call")["events"][0][0] == "C1");
 }
 
 TEST_CASE("a line that breaks the protocol ends the link, and no call begins after it") {

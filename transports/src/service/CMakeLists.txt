@@ -4,7 +4,8 @@ add_library(waybill_service_link STATIC
   open_calls.cpp
   parent_pipes.cpp
   service_link.cpp
-  service_transport.cpp)
+  service_transport.cpp
+  sent_call.cpp)
 waybill_target(waybill_service_link)
 waybill_quick_to_build(waybill_service_link)
 target_include_directories(waybill_service_link PRIVATE ..)

@@ -72,6 +72,8 @@ std::string CallMessage::text(std::uint64_t call) const {
   return message;
 }
 
+std::string trim_message(std::uint64_t call) { return R"({"kind":"trim","call":)" + std::to_string(call) + "}\n"; }
+
 std::string cancel_message(std::uint64_t call) { return R"({"kind":"cancel","call":)" + std::to_string(call) + "}\n"; }
 
 }  // namespace waybill::transports

@@ -24,6 +24,7 @@ class CallMessage {
   std::string bytes_;
 };
 
+[[nodiscard]] std::string trim_message(std::uint64_t call);
 [[nodiscard]] std::string cancel_message(std::uint64_t call);
 
 }  // namespace waybill::transports

@@ -1,8 +1,32 @@
 #include "service/open_calls.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace waybill::transports {
+namespace {
+
+/// An outcome stays for ever if another relay gets its event. The number is that of the events of two full calls.
+constexpr std::size_t kMostLateOutcomes = 512;
+
+}  // namespace
+
+LeftEvent::LeftEvent(const Event& event)
+    : id_(event.id),
+      event_no_(event.event_no),
+      created_(event.create_time),
+      version_(event.version),
+      retry_count_(event.retry_count) {}
+
+// Each claim adds one to the version, so after a greater step another relay may have delivered the event, and
+// `send --again` may have followed. That command and `retry` set the count to 0, and keep the reason of a failure.
+void LeftEvent::follow(const Event& event) {
+  const bool is_next_claim = event.version == version_ || event.version == version_ + 1;
+  const bool was_reset = event.retry_count < retry_count_ || (event.retry_count == 0 && event.fail_reason);
+  if (!is_next_claim || was_reset || event.create_time != created_) is_same_job_ = false;
+  version_ = event.version;
+  retry_count_ = event.retry_count;
+}
 
 std::optional<OpenCalls::Id> OpenCalls::open() {
   const std::lock_guard lock(mutex_);
@@ -17,27 +41,64 @@ std::optional<CallAnswer> OpenCalls::answer_to(Id id) const {
   return calls_.at(id).answer;
 }
 
-void OpenCalls::close(Id id) {
+void OpenCalls::ask_again(Id id) {
   const std::lock_guard lock(mutex_);
-  if (calls_.at(id).runs()) announce_change();
-  calls_.erase(id);
+  Call& call = calls_.at(id);
+  if (call.runs()) call.answer.reset();
+  call.has_progress = false;
 }
 
-void OpenCalls::abandon(Id id, std::vector<std::string> event_numbers) {
+void OpenCalls::close(Id id) {
   const std::lock_guard lock(mutex_);
-  if (Call& call = calls_.at(id); call.runs())
-    call.events = std::move(event_numbers);
-  else
-    calls_.erase(id);
+  const auto closed = calls_.extract(id);
+  if (closed && closed.mapped().runs()) announce_change();
+}
+
+void OpenCalls::abandon(Id id, std::size_t handled, std::deque<LeftEvent> events) {
+  const std::lock_guard lock(mutex_);
+  const auto found = calls_.find(id);
+  if (found == calls_.end()) return;
+  found->second.is_abandoned = true;
+  found->second.handled = handled;
+  found->second.events = std::move(events);
+  learn_from_abandoned(found);
   announce_change();
 }
 
-bool OpenCalls::still_handles(const std::string& event_no) const {
+void OpenCalls::learn_from_abandoned(Calls::iterator found) {
+  Call& call = found->second;
+  if (!call.answer) return;
+  const CallAnswer& answer = *call.answer;
+  for (; call.handled < answer.handled && !call.events.empty(); ++call.handled, call.events.pop_front())
+    late_.push_back({std::move(call.events.front()), Outcome::delivered()});
+  // Without any progress the service was silent, so no attempt was counted, and it has not seen the cancel either.
+  if (answer.is_final && answer.failure && !call.has_progress && !call.events.empty())
+    late_.push_back({std::move(call.events.front()), *answer.failure});
+  while (late_.size() > kMostLateOutcomes) late_.pop_front();
+  if (answer.is_final) calls_.erase(found);
+}
+
+std::optional<Outcome> OpenCalls::recall(const Event& event) {
   const std::lock_guard lock(mutex_);
-  return std::any_of(calls_.begin(), calls_.end(), [&](const auto& one) {
-    const auto& [answer, events] = one.second;
-    return answer && answer->handled < events.size() && events[answer->handled] == event_no;
-  });
+  std::optional<Outcome> known;
+  for (Late& late : late_) {
+    if (!late.event.is(event)) continue;
+    late.event.follow(event);
+    late.is_recalled = true;
+    if (late.event.is_same_job()) known = late.outcome;
+  }
+  for (auto& [id, call] : calls_) {
+    for (LeftEvent& left : call.events)
+      if (left.is(event)) left.follow(event);
+    if (call.answer && !call.events.empty() && call.events.front().is(event))
+      known = Outcome::retry("the handler is past its time limit, and still runs from an earlier attempt");
+  }
+  return known;
+}
+
+void OpenCalls::forget(const Event& event) {
+  const std::lock_guard lock(mutex_);
+  std::erase_if(late_, [&](const Late& late) { return late.is_recalled && late.event.is(event); });
 }
 
 std::string OpenCalls::outage() const {
@@ -45,7 +106,7 @@ std::string OpenCalls::outage() const {
   if (!ended_.empty()) return ended_;
   std::size_t hanging = 0;
   for (const auto& [id, call] : calls_) {
-    if (!call.is_abandoned()) continue;
+    if (!call.is_abandoned) continue;
     if (!call.answer) return kServiceIsSilent;
     ++hanging;
   }
@@ -57,10 +118,9 @@ void OpenCalls::record(Id id, CallAnswer answer) {
   const std::lock_guard lock(mutex_);
   const auto found = calls_.find(id);
   if (found == calls_.end() || !found->second.runs()) return;
-  if (answer.is_final && found->second.is_abandoned())
-    calls_.erase(found);
-  else
-    found->second.answer = std::move(answer);
+  if (!answer.is_final) found->second.has_progress = true;
+  found->second.answer = std::move(answer);
+  if (found->second.is_abandoned) learn_from_abandoned(found);
   announce_change();
 }
 
@@ -68,7 +128,7 @@ bool OpenCalls::end(std::string why) {
   const std::lock_guard lock(mutex_);
   ended_ = std::move(why);
   return std::any_of(calls_.begin(), calls_.end(),
-                     [](const auto& one) { return one.second.runs() && !one.second.is_abandoned(); });
+                     [](const auto& one) { return one.second.runs() && !one.second.is_abandoned; });
 }
 
 std::uint64_t OpenCalls::version() const {
@@ -79,6 +139,11 @@ std::uint64_t OpenCalls::version() const {
 void OpenCalls::await_change(std::uint64_t seen, Duration longest) const {
   std::unique_lock lock(mutex_);
   changed_.wait_for(lock, longest, [&] { return version_ != seen; });
+}
+
+void OpenCalls::wake() {
+  const std::lock_guard lock(mutex_);
+  announce_change();
 }
 
 void OpenCalls::announce_change() {

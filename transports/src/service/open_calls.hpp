@@ -3,11 +3,11 @@
 #include <chrono>
 #include <condition_variable>
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <mutex>
 #include <optional>
 #include <string>
-#include <vector>
 
 #include "waybill/transport.hpp"
 
@@ -20,6 +20,26 @@ struct CallAnswer {
   std::optional<Outcome> failure{};  ///< It is that of the event after the handled ones.
 };
 
+/// An event of an abandoned call, as it was last offered to this relay.
+class LeftEvent {
+ public:
+  explicit LeftEvent(const Event& event);
+
+  [[nodiscard]] bool is(const Event& event) const { return event.id == id_ && event.event_no == event_no_; }
+  /// Takes note that the event is offered again.
+  void follow(const Event& event);
+  /// Returns false if somebody may have asked for another run since, which the abandoned one must not stand for.
+  [[nodiscard]] bool is_same_job() const noexcept { return is_same_job_; }
+
+ private:
+  std::int64_t id_;
+  std::string event_no_;
+  Timestamp created_;
+  std::int64_t version_;
+  std::int64_t retry_count_;
+  bool is_same_job_{true};
+};
+
 /// The calls of all workers to one service, of which only a limited number may run. Thread-safe.
 class OpenCalls {
  public:
@@ -30,12 +50,17 @@ class OpenCalls {
   /// Returns nullopt if no further call may run now.
   [[nodiscard]] std::optional<Id> open();
   [[nodiscard]] std::optional<CallAnswer> answer_to(Id id) const;
+  /// Forgets the call's progress, so that answer_to() shows whether the service still answers.
+  void ask_again(Id id);
   /// Forgets a call that has its final answer, or was never sent.
   void close(Id id);
-  /// Leaves a call behind whose handler does not return. It counts as running until its final answer comes.
-  void abandon(Id id, std::vector<std::string> event_numbers);
-  /// Returns whether the event's handler still runs in an abandoned call.
-  [[nodiscard]] bool still_handles(const std::string& event_no) const;
+  /// Leaves a call behind whose handler does not return. It counts as running until its final answer comes. `events`
+  /// are those that follow the first `handled`.
+  void abandon(Id id, std::size_t handled, std::deque<LeftEvent> events);
+  /// Returns the outcome of an event that needs no call, because its handler still runs in an abandoned one or has
+  /// ended there. Call forget() once the outcome is passed on.
+  [[nodiscard]] std::optional<Outcome> recall(const Event& event);
+  void forget(const Event& event);
   /// Returns why the service can take no event, or an empty text.
   [[nodiscard]] std::string outage() const;
 
@@ -47,17 +72,29 @@ class OpenCalls {
   /// Counts the changes, so that a caller can wait for the next one without missing it.
   [[nodiscard]] std::uint64_t version() const;
   void await_change(std::uint64_t seen, Duration longest) const;
+  /// Counts as a change.
+  void wake();
 
  private:
   struct Call {
     std::optional<CallAnswer> answer{};
-    /// An abandoned call keeps the numbers of all its events, since the service may say only later which one runs.
-    std::vector<std::string> events{};
+    bool is_abandoned{false};
+    // These are for an abandoned call, of which the service may say only later which event runs.
+    std::size_t handled{0};
+    std::deque<LeftEvent> events{};  ///< They follow the handled ones.
+    bool has_progress{false};
 
-    [[nodiscard]] bool is_abandoned() const { return !events.empty(); }
     [[nodiscard]] bool runs() const { return !answer || !answer->is_final; }
   };
+  using Calls = std::map<Id, Call>;
+  /// An outcome that came after its call was abandoned.
+  struct Late {
+    LeftEvent event;
+    Outcome outcome;
+    bool is_recalled{false};
+  };
 
+  void learn_from_abandoned(Calls::iterator found);
   void announce_change();
 
   const std::size_t concurrency_;
@@ -65,7 +102,8 @@ class OpenCalls {
   mutable std::condition_variable changed_;
   std::uint64_t version_{0};
   Id last_id_{0};
-  std::map<Id, Call> calls_;
+  Calls calls_;
+  std::deque<Late> late_;  ///< The oldest is the first.
   std::string ended_;
 };
 

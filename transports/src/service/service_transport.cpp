@@ -2,206 +2,178 @@
 
 #include <algorithm>
 #include <list>
+#include <utility>
 
-#include "common/aggregate_window.hpp"
-#include "common/shortest_try.hpp"
 #include "service/call_message.hpp"
+#include "service/sent_call.hpp"
 #include "waybill/quoting.hpp"
+#include "waybill/sender.hpp"
 
 namespace waybill::transports {
 namespace {
 
 constexpr std::size_t kMostEventsOfCall = 256;
 constexpr std::size_t kFullCallBytes = 128U << 10U;
-/// A cancelled handler gets so long to return. At a stop it is less, because the relay waits only a moment longer.
-constexpr Duration kTimeToReturn = std::chrono::seconds{1};
-constexpr Duration kTimeToReturnAtStop = std::chrono::milliseconds{100};
 
-/// One run of ITransport::deliver().
-class ServiceBatch {
+/// A slot is a call, which has many events while handlers are quick.
+class ServiceTransport final : public ITransport, private ISender {
  public:
-  /// `call_size` is the number of events that have lately fitted into a slice. The batch keeps it up to date.
-  ServiceBatch(LinkedService service, std::span<const Event> events, Duration budget, std::size_t& call_size)
-      : service_(service),
-        events_(events),
-        end_(Clock::now() + budget),
-        last_begin_(end_ - shortest_try(service.handlers.timeout, budget)),
-        call_size_(call_size),
-        window_(events, events.size()),
-        outcomes_(events.size()) {}
+  explicit ServiceTransport(LinkedService service) : service_(service) {}
 
-  std::vector<Outcome> run() && {
-    while (true) {
-      const std::uint64_t seen = service_.calls.version();
-      sent_.remove_if([&](SentCall& call) { return attend(call); });
-      const bool waits_for_room = begin_calls();
-      if (!waits_for_room && sent_.empty()) break;
-      service_.calls.await_change(seen, kInterruptLook);
-    }
-    for (Outcome& outcome : outcomes_)
-      if (outcome.kind == Outcome::Kind::not_attempted && outcome.reason.empty())
-        outcome.reason = "its turn did not come in this batch";
-    return std::move(outcomes_);
+  std::vector<Outcome> deliver(std::span<const Event> events, Duration budget) override {
+    return deliver_batch(*this, events, budget, service_.handlers.timeout);
   }
+  ISender* window_sender() override { return this; }
 
  private:
-  using Clock = std::chrono::steady_clock;
-  enum class Cancelled { no, for_time, for_stop };
+  using Clock = SentCall::Clock;
 
-  struct SentCall {
+  /// A call that has its place, and is being filled.
+  struct Draft {
     OpenCalls::Id id;
-    std::vector<std::size_t> events{};
-    Clock::time_point begun{};
-    Clock::time_point deadline{};  ///< At this time the call is cancelled or, if it was, abandoned.
-    Cancelled cancelled{Cancelled::no};
+    std::deque<Delivery*> deliveries{};
+    CallMessage message{};
   };
 
-  /// Returns whether an event is ready, and only waits until fewer calls run.
-  bool begin_calls() {
-    while (Clock::now() < last_begin_) {
-      const std::optional<std::size_t> first = window_.next();
-      if (!first) break;
-      if (std::string outage = service_.calls.outage(); !outage.empty()) {
-        conclude(*first, Outcome::unavailable(std::move(outage)));
-      } else if (const std::optional<OpenCalls::Id> id = service_.calls.open()) {
-        send({*id}, *first);
-      } else {
-        window_.repeat(*first);
+  [[nodiscard]] std::size_t slots() const override { return service_.handlers.concurrency; }
+  void wake() noexcept override { service_.calls.wake(); }
+
+  void advance(IWindow& window, Duration wait) override {
+    const std::uint64_t seen = service_.calls.version();
+    const bool has_ended_some = attend(window);
+    const bool waits_for_room = begin_calls(window);
+    if (!has_ended_some && (waits_for_room || !sent_.empty())) await(window, seen, wait);
+    while (!sent_.empty() && is_delivery_interrupted()) {
+      const std::uint64_t latest = service_.calls.version();
+      if (!attend(window)) await(window, latest, kInterruptLook);
+    }
+  }
+
+  void abandon() noexcept override {
+    for (const Draft& draft : drafts_) service_.calls.close(draft.id);
+    for (SentCall& call : sent_) call.abandon();
+    drafts_.clear();
+    sent_.clear();
+  }
+
+  void await(IWindow& window, std::uint64_t seen, Duration wait) {
+    const Clock::time_point now = Clock::now();
+    wait = std::min<Duration>(wait, kInterruptLook);
+    for (const SentCall& call : sent_) wait = std::min(wait, std::chrono::ceil<Duration>(call.due() - now));
+    service_.calls.await_change(seen, wait);
+    attend(window);
+  }
+
+  /// Returns whether an event has succeeded or a call is over.
+  bool attend(IWindow& window) {
+    const Clock::time_point now = Clock::now();
+    bool has_ended_some = false;
+    for (auto call = sent_.begin(); call != sent_.end();) {
+      const std::size_t before = call->handled();
+      const bool is_over = call->attend(window, now);
+      has_ended_some = has_ended_some || is_over || call->handled() > before;
+      if (is_over) fit_call_size(call->handled(), now - call->begun() < kCallSlice);
+      call = is_over ? sent_.erase(call) : std::next(call);
+    }
+    return has_ended_some;
+  }
+
+  void fit_call_size(std::size_t handled, bool was_quick) {
+    call_size_ = std::clamp<std::size_t>(was_quick ? std::max(call_size_, 2 * handled) : handled, 1, kMostEventsOfCall);
+  }
+
+  /// Returns whether an event is ready, and waits only because abandoned calls or other workers have the places.
+  bool begin_calls(IWindow& window) {
+    if (const std::string outage = service_.calls.outage(); !outage.empty()) {
+      refuse_all(window, outage);
+      return false;
+    }
+    const bool waits_for_room = open_drafts(window);
+    // Events are dealt out in turn, since they may be slower than the last ones were.
+    for (bool has_grown = true; has_grown;) {
+      has_grown = false;
+      for (Draft& draft : drafts_) has_grown = grow(draft, window) || has_grown;
+    }
+    for (; !drafts_.empty(); drafts_.pop_front()) {
+      Draft& draft = drafts_.front();
+      const std::string text = draft.message.text(draft.id);
+      sent_.emplace_back(service_, draft.id, std::move(draft.deliveries));
+      service_.pipes.write(text);
+    }
+    return waits_for_room;
+  }
+
+  /// Gives each free place its first event. Returns as begin_calls().
+  bool open_drafts(IWindow& window) {
+    while (sent_.size() + drafts_.size() < slots()) {
+      Draft draft{};
+      if (!add_next(draft, window)) return false;
+      const std::optional<OpenCalls::Id> id = service_.calls.open();
+      if (!id) {
+        window.put_back(*draft.deliveries.front());
         return true;
       }
+      draft.id = *id;
+      drafts_.push_back(std::move(draft));
     }
     return false;
   }
 
-  void send(SentCall call, std::size_t first) {
-    // A small batch is spread over all handlers, since its events may be slower than the last ones were.
-    const std::size_t most = std::min(call_size_, 1 + (events_.size() - 1) / service_.handlers.concurrency);
-    CallMessage message;
-    const auto has_room = [&] { return call.events.size() < most && message.size() < kFullCallBytes; };
-    for (std::optional<std::size_t> at = first; at; at = has_room() ? window_.next() : std::nullopt) {
-      if (std::optional<Outcome> refusal = add(events_[*at], message)) {
-        conclude(*at, std::move(*refusal));
-        continue;
-      }
-      call.events.push_back(*at);
-      // A follower that is refused gets its outcome only when its own turn has come.
-      while (has_room()) {
-        const std::optional<std::size_t> follower = window_.follower_of(call.events.back());
-        if (!follower || add(events_[*follower], message)) break;
-        window_.join(call.events.back());
-        call.events.push_back(*follower);
-      }
+  /// Returns whether the draft has got one more event.
+  bool grow(Draft& draft, IWindow& window) {
+    if (draft.deliveries.size() >= call_size_ || draft.message.size() >= kFullCallBytes) return false;
+    if (Delivery* follower = window.begin_follower(*draft.deliveries.back())) {
+      if (!add(*follower, draft)) return true;
+      window.put_back(*follower);  // It gets its outcome only when its own turn has come.
     }
-    if (call.events.empty()) return service_.calls.close(call.id);
-    call.begun = Clock::now();
-    call.deadline = std::min(end_, call.begun + kCallSlice + service_.handlers.timeout);
-    service_.pipes.write(message.text(call.id));
-    sent_.push_back(std::move(call));
+    return add_next(draft, window);
   }
 
-  /// Returns the outcome of an event that can't be given to a handler.
-  std::optional<Outcome> add(const Event& event, CallMessage& message) const {
+  bool add_next(Draft& draft, IWindow& window) {
+    while (Delivery* next = window.begin_next()) {
+      std::optional<Outcome> outcome = add(*next, draft);
+      if (!outcome) return true;
+      service_.calls.forget(*next->event);
+      window.end(*next, std::move(*outcome));
+    }
+    return false;
+  }
+
+  /// Returns the outcome of an event that is not to be given to a handler.
+  std::optional<Outcome> add(Delivery& delivery, Draft& draft) const {
+    const Event& event = *delivery.event;
     const std::set<std::string>& types = service_.handlers.types;
+    // Claims pass over such events, but a store need not heed that.
     if (!types.contains(event.event_type) && !types.contains("*")) {
       Outcome outcome = Outcome::unavailable("the service has no handler for the type '" +
                                              printable_line(event.event_type) + "', and none for '*'");
       outcome.endpoint.event_type = true;
       return outcome;
     }
-    if (service_.calls.still_handles(event.event_no))
-      return Outcome::retry("the handler is past its time limit, and still runs from an earlier attempt");
+    if (std::optional<Outcome> known = service_.calls.recall(event)) return known;
     try {
-      message.add(event);
+      draft.message.add(event);
     } catch (const InvalidEvent& error) {
       return Outcome::rejected(error.what());
     }
+    draft.deliveries.push_back(&delivery);
     return std::nullopt;
   }
 
-  /// Returns whether the call is over.
-  bool attend(SentCall& call) {
-    const Clock::time_point now = Clock::now();
-    const std::optional<CallAnswer> answer = service_.calls.answer_to(call.id);
-    if ((answer && answer->is_final) || (call.cancelled != Cancelled::no && now >= call.deadline)) {
-      finish(call, answer, now);
-      return true;
+  // All begin before the first ends, which would give the others back unseen: recall() must see each claim.
+  void refuse_all(IWindow& window, const std::string& outage) const {
+    std::vector<Delivery*> refused;
+    while (Delivery* next = window.begin_next()) refused.push_back(next);
+    for (Delivery* delivery : refused) {
+      (void)service_.calls.recall(*delivery->event);
+      window.end(*delivery, Outcome::unavailable(outage));
     }
-    if (call.cancelled == Cancelled::no && (now >= call.deadline || is_delivery_interrupted())) {
-      call.cancelled = now >= call.deadline ? Cancelled::for_time : Cancelled::for_stop;
-      call.deadline = now + (call.cancelled == Cancelled::for_time ? kTimeToReturn : kTimeToReturnAtStop);
-      service_.pipes.write(cancel_message(call.id));
-    }
-    return false;
   }
 
-  void finish(const SentCall& call, const std::optional<CallAnswer>& answer, Clock::time_point now) {
-    const std::size_t count = call.events.size();
-    const std::size_t handled = answer ? std::min(answer->handled, count) : 0;
-    if (answer && answer->is_final)
-      service_.calls.close(call.id);
-    else
-      service_.calls.abandon(call.id, numbers_of(call));
-    const std::optional<Outcome> failure = failure_of(call, answer);
-    for (std::size_t place = 0; place < count; ++place) {
-      if (place < handled)
-        conclude(call.events[place], Outcome::delivered());
-      else if (place == handled && failure)
-        conclude(call.events[place], *failure);
-      else
-        window_.repeat(call.events[place]);
-    }
-    const bool was_quick = now - call.begun < kCallSlice;
-    call_size_ = std::clamp<std::size_t>(was_quick ? std::max(call_size_, 2 * handled) : handled, 1, kMostEventsOfCall);
-  }
-
-  [[nodiscard]] std::vector<std::string> numbers_of(const SentCall& call) const {
-    std::vector<std::string> numbers;
-    numbers.reserve(call.events.size());
-    for (const std::size_t at : call.events) numbers.push_back(events_[at].event_no);
-    return numbers;
-  }
-
-  /// Returns the outcome of the first event that was not handled, or nullopt if the service has not begun it.
-  [[nodiscard]] std::optional<Outcome> failure_of(const SentCall& call, const std::optional<CallAnswer>& answer) const {
-    if (answer && answer->is_final && (call.cancelled == Cancelled::no || !answer->failure)) return answer->failure;
-    if (call.cancelled == Cancelled::for_stop)
-      return Outcome::not_attempted("the relay stopped before the handler ended");
-    if (answer) {
-      const auto left = std::chrono::duration_cast<std::chrono::milliseconds>(end_ - call.begun);
-      return Outcome::retry("the handler took longer than " +
-                            format_duration(std::min<Duration>(service_.handlers.timeout, left)));
-    }
-    Outcome outcome = Outcome::unavailable(kServiceIsSilent);
-    outcome.in_doubt = call.events.size() == 1;
-    return outcome;
-  }
-
-  void conclude(std::size_t at, Outcome outcome) {
-    window_.end(at, outcome.kind == Outcome::Kind::delivered);
-    outcomes_[at] = std::move(outcome);
-  }
-
-  const LinkedService service_;
-  const std::span<const Event> events_;
-  const Clock::time_point end_;
-  const Clock::time_point last_begin_;
-  std::size_t& call_size_;
-  AggregateWindow window_;
-  std::vector<Outcome> outcomes_;
-  std::list<SentCall> sent_;
-};
-
-class ServiceTransport final : public ITransport {
- public:
-  explicit ServiceTransport(LinkedService service) : service_(service) {}
-
-  std::vector<Outcome> deliver(std::span<const Event> events, Duration budget) override {
-    return ServiceBatch(service_, events, budget, call_size_).run();
-  }
-
- private:
   LinkedService service_;
-  std::size_t call_size_{1};
+  std::size_t call_size_{1};  ///< So many events have lately fitted into a slice.
+  std::deque<Draft> drafts_;
+  std::list<SentCall> sent_;
 };
 
 }  // namespace

@@ -14,7 +14,7 @@ struct LinkedService {
   OpenCalls& calls;
 };
 
-/// Divides each batch into calls of the service's handlers: aggregates side by side, and the events of one in turn.
+/// Passes events to the service's handlers in calls: aggregates side by side, and the events of one in turn.
 [[nodiscard]] std::unique_ptr<ITransport> make_service_transport(LinkedService service);
 
 }  // namespace waybill::transports

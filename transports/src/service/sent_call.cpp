@@ -1,0 +1,107 @@
+#include "service/sent_call.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "service/call_message.hpp"
+
+namespace waybill::transports {
+namespace {
+
+/// A call that has run for so long is held by one of its events, and the others had better go to other handlers.
+constexpr Duration kTrimAfter = 5 * kCallSlice;
+/// The service gets so long to answer a cancel. At a stop it is less, because the relay waits only a moment longer.
+constexpr Duration kTimeToAnswer = std::chrono::seconds{1};
+constexpr Duration kTimeToAnswerAtStop = std::chrono::milliseconds{100};
+
+}  // namespace
+
+SentCall::SentCall(LinkedService service, OpenCalls::Id id, std::deque<Delivery*> deliveries)
+    : service_(service),
+      id_(id),
+      deliveries_(std::move(deliveries)),
+      budget_(deliveries_.front()->budget),
+      begun_(Clock::now()),
+      deadline_(begun_ + std::min<Duration>(budget_, kCallSlice + service.handlers.timeout)) {}
+
+SentCall::Clock::time_point SentCall::due() const {
+  return may_be_trimmed() ? std::min<Clock::time_point>(deadline_, begun_ + kTrimAfter) : deadline_;
+}
+
+bool SentCall::attend(IWindow& window, Clock::time_point now) {
+  const std::optional<CallAnswer> answer = service_.calls.answer_to(id_);
+  if (answer) follow(*answer, window);
+  const bool is_interrupted = is_delivery_interrupted();
+  if (is_interrupted && cancelled_ != Cancelled::no)
+    deadline_ = std::min<Clock::time_point>(deadline_, now + kTimeToAnswerAtStop);
+  else if (answer && cancelled_ == Cancelled::for_time)  // The handler may yet succeed.
+    deadline_ = std::max<Clock::time_point>(deadline_, begun_ + budget_);
+
+  if ((answer && answer->is_final) || (cancelled_ != Cancelled::no && now >= deadline_)) {
+    finish(answer, window);
+    return true;
+  }
+  if (cancelled_ == Cancelled::no && (now >= deadline_ || is_interrupted)) {
+    cancel(now >= deadline_ ? Cancelled::for_time : Cancelled::for_stop, now);
+  } else if (may_be_trimmed() && now >= begun_ + kTrimAfter) {
+    is_trimmed_ = true;
+    service_.pipes.write(trim_message(id_));
+  }
+  return false;
+}
+
+// After any answer, only the event that follows the handled ones may still run.
+void SentCall::follow(const CallAnswer& answer, IWindow& window) {
+  const std::size_t succeeded = std::min(answer.handled - std::min(answer.handled, handled_), deliveries_.size());
+  put_back_all_but(succeeded + 1, window);
+  for (std::size_t count = 0; count < succeeded; ++count, ++handled_, deliveries_.pop_front())
+    window.end(*deliveries_.front(), Outcome::delivered());
+}
+
+void SentCall::cancel(Cancelled why, Clock::time_point now) {
+  cancelled_ = why;
+  is_trimmed_ = true;
+  deadline_ = now + (why == Cancelled::for_time ? kTimeToAnswer : kTimeToAnswerAtStop);
+  service_.calls.ask_again(id_);
+  service_.pipes.write(cancel_message(id_));
+}
+
+void SentCall::finish(const std::optional<CallAnswer>& answer, IWindow& window) {
+  if (answer && answer->is_final) {
+    service_.calls.close(id_);
+  } else {
+    std::deque<LeftEvent> events;
+    for (const Delivery* delivery : deliveries_) events.emplace_back(*delivery->event);
+    service_.calls.abandon(id_, handled_, std::move(events));
+  }
+  std::optional<Outcome> failure = failure_of(answer);
+  // The followers must wait again before the failure is told, so that the window holds them back.
+  put_back_all_but(failure ? 1 : 0, window);
+  if (failure && !deliveries_.empty()) window.end(*deliveries_.front(), std::move(*failure));
+  deliveries_.clear();
+}
+
+void SentCall::put_back_all_but(std::size_t kept, IWindow& window) {
+  for (; deliveries_.size() > kept; deliveries_.pop_back()) window.put_back(*deliveries_.back());
+}
+
+/// Returns the outcome of the first event that was not handled, or nullopt if the service has not begun it.
+std::optional<Outcome> SentCall::failure_of(const std::optional<CallAnswer>& answer) const {
+  if (answer && answer->is_final && (cancelled_ == Cancelled::no || !answer->failure)) return answer->failure;
+  if (cancelled_ == Cancelled::for_stop) return Outcome::not_attempted("the relay stopped before the handler ended");
+  if (answer) {
+    const Duration budget = std::chrono::duration_cast<std::chrono::milliseconds>(budget_);
+    return Outcome::retry("the handler took longer than " +
+                          format_duration(std::min(service_.handlers.timeout, budget)));
+  }
+  Outcome outcome = Outcome::unavailable(kServiceIsSilent);
+  outcome.in_doubt = deliveries_.size() == 1;
+  return outcome;
+}
+
+void SentCall::abandon() {
+  if (cancelled_ == Cancelled::no) service_.pipes.write(cancel_message(id_));
+  service_.calls.abandon(id_, handled_, {});
+}
+
+}  // namespace waybill::transports

@@ -1,0 +1,54 @@
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <deque>
+#include <optional>
+
+#include "service/service_transport.hpp"
+#include "waybill/sender.hpp"
+
+namespace waybill::transports {
+
+/// A call that the service has been sent, until all its deliveries have ended. Thread-compatible.
+class SentCall {
+ public:
+  using Clock = std::chrono::steady_clock;
+
+  /// `deliveries` must not be empty.
+  SentCall(LinkedService service, OpenCalls::Id id, std::deque<Delivery*> deliveries);
+
+  /// Ends the deliveries whose outcome is known, and trims or cancels the call when it is time. Returns whether the
+  /// call is over.
+  bool attend(IWindow& window, Clock::time_point now);
+  /// Leaves the call behind without touching its deliveries.
+  void abandon();
+
+  /// Returns when attend() has something to do, even if the service says nothing.
+  [[nodiscard]] Clock::time_point due() const;
+  /// Returns how many of its events are known to have succeeded.
+  [[nodiscard]] std::size_t handled() const noexcept { return handled_; }
+  [[nodiscard]] Clock::time_point begun() const noexcept { return begun_; }
+
+ private:
+  enum class Cancelled { no, for_time, for_stop };
+
+  void follow(const CallAnswer& answer, IWindow& window);
+  void cancel(Cancelled why, Clock::time_point now);
+  void finish(const std::optional<CallAnswer>& answer, IWindow& window);
+  void put_back_all_but(std::size_t kept, IWindow& window);
+  [[nodiscard]] std::optional<Outcome> failure_of(const std::optional<CallAnswer>& answer) const;
+  [[nodiscard]] bool may_be_trimmed() const noexcept { return !is_trimmed_ && deliveries_.size() > 1; }
+
+  LinkedService service_;
+  OpenCalls::Id id_;
+  std::deque<Delivery*> deliveries_;  ///< These are under way. They follow the handled ones.
+  std::size_t handled_{0};
+  Duration budget_;
+  Clock::time_point begun_;
+  Clock::time_point deadline_;  ///< At this time the call is cancelled or, if it was, abandoned.
+  bool is_trimmed_{false};
+  Cancelled cancelled_{Cancelled::no};
+};
+
+}  // namespace waybill::transports
