@@ -115,7 +115,7 @@ class SteppedWindow final : private IWindow {
       : service_(service), budget_(budget) {}
 
   void offer_event(const Event& event) {
-    waiting_.push_back(&deliveries_.emplace_back(Delivery{&events_.emplace_back(event), budget_}));
+    waiting_.push_back(&deliveries_.emplace_back(BegunEvent{&events_.emplace_back(event), budget_}));
   }
   void offer(const std::vector<std::string>& numbers) {
     for (const Event& event : service_.events_for(numbers)) offer_event(event);
@@ -167,25 +167,25 @@ class SteppedWindow final : private IWindow {
   std::string reason;  ///< It is that of the last outcome.
 
  private:
-  Delivery* begin_next() override {
+  BegunEvent* begin_next() override {
     if (waiting_.empty()) return nullptr;
-    Delivery* next = waiting_.front();
+    BegunEvent* next = waiting_.front();
     waiting_.pop_front();
     return next;
   }
-  Delivery* begin_follower(Delivery& /*last*/) override { return nullptr; }
-  void end(Delivery& delivery, Outcome outcome) override {
+  BegunEvent* begin_follower(BegunEvent& /*last*/) override { return nullptr; }
+  void end(BegunEvent& delivery, Outcome outcome) override {
     outcomes_ += delivery.event->event_no + sign_of(outcome);
     reason = outcome.reason;
     ++ended_;
   }
-  void put_back(Delivery& delivery) override { waiting_.push_front(&delivery); }
+  void put_back(BegunEvent& delivery) override { waiting_.push_front(&delivery); }
 
   PlayedService& service_;
   Duration budget_;
   std::list<Event> events_;
-  std::list<Delivery> deliveries_;
-  std::list<Delivery*> waiting_;
+  std::list<BegunEvent> deliveries_;
+  std::list<BegunEvent*> waiting_;
   std::string outcomes_;
   std::size_t ended_{0};
 };

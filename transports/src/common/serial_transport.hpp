@@ -25,7 +25,7 @@ class SerialTransport : public ITransport, private ISender {
 
   [[nodiscard]] std::size_t slots() const final { return 1; }
   void advance(IWindow& window, Duration /*wait*/) final {
-    if (Delivery* next = window.begin_next()) window.end(*next, deliver_one(*next->event, next->budget));
+    if (BegunEvent* next = window.begin_next()) window.end(*next, deliver_one(*next->event, next->budget));
   }
 
   Duration timeout_;

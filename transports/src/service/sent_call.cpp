@@ -16,7 +16,7 @@ constexpr Duration kTimeToAnswerAtStop = std::chrono::milliseconds{100};
 
 }  // namespace
 
-SentCall::SentCall(LinkedService service, OpenCalls::Id id, std::deque<Delivery*> deliveries)
+SentCall::SentCall(LinkedService service, OpenCalls::Id id, std::deque<BegunEvent*> deliveries)
     : service_(service),
       id_(id),
       deliveries_(std::move(deliveries)),
@@ -71,7 +71,7 @@ void SentCall::finish(const std::optional<CallAnswer>& answer, IWindow& window) 
     service_.calls.close(id_);
   } else {
     std::deque<LeftEvent> events;
-    for (const Delivery* delivery : deliveries_) events.emplace_back(*delivery->event);
+    for (const BegunEvent* delivery : deliveries_) events.emplace_back(*delivery->event);
     service_.calls.abandon(id_, handled_, std::move(events));
   }
   std::optional<Outcome> failure = failure_of(answer);

@@ -16,7 +16,7 @@ class SentCall {
   using Clock = std::chrono::steady_clock;
 
   /// `deliveries` must not be empty.
-  SentCall(LinkedService service, OpenCalls::Id id, std::deque<Delivery*> deliveries);
+  SentCall(LinkedService service, OpenCalls::Id id, std::deque<BegunEvent*> deliveries);
 
   /// Ends the deliveries whose outcome is known, and trims or cancels the call when it is time. Returns whether the
   /// call is over.
@@ -42,7 +42,7 @@ class SentCall {
 
   LinkedService service_;
   OpenCalls::Id id_;
-  std::deque<Delivery*> deliveries_;  ///< These are under way. They follow the handled ones.
+  std::deque<BegunEvent*> deliveries_;  ///< These are under way. They follow the handled ones.
   std::size_t handled_{0};
   Duration budget_;
   Clock::time_point begun_;

@@ -31,7 +31,7 @@ class ServiceTransport final : public ITransport, private ISender {
   /// A call that has its place, and is being filled.
   struct Draft {
     OpenCalls::Id id;
-    std::deque<Delivery*> deliveries{};
+    std::deque<BegunEvent*> deliveries{};
     CallMessage message{};
   };
 
@@ -122,7 +122,7 @@ class ServiceTransport final : public ITransport, private ISender {
   /// Returns whether the draft has got one more event.
   bool grow(Draft& draft, IWindow& window) {
     if (draft.deliveries.size() >= call_size_ || draft.message.size() >= kFullCallBytes) return false;
-    if (Delivery* follower = window.begin_follower(*draft.deliveries.back())) {
+    if (BegunEvent* follower = window.begin_follower(*draft.deliveries.back())) {
       if (!add(*follower, draft)) return true;
       window.put_back(*follower);  // It gets its outcome only when its own turn has come.
     }
@@ -130,7 +130,7 @@ class ServiceTransport final : public ITransport, private ISender {
   }
 
   bool add_next(Draft& draft, IWindow& window) {
-    while (Delivery* next = window.begin_next()) {
+    while (BegunEvent* next = window.begin_next()) {
       std::optional<Outcome> outcome = add(*next, draft);
       if (!outcome) return true;
       service_.calls.forget(*next->event);
@@ -140,7 +140,7 @@ class ServiceTransport final : public ITransport, private ISender {
   }
 
   /// Returns the outcome of an event that is not to be given to a handler.
-  std::optional<Outcome> add(Delivery& delivery, Draft& draft) const {
+  std::optional<Outcome> add(BegunEvent& delivery, Draft& draft) const {
     const Event& event = *delivery.event;
     const std::set<std::string>& types = service_.handlers.types;
     // Claims pass over such events, but a store need not heed that.
@@ -162,9 +162,9 @@ class ServiceTransport final : public ITransport, private ISender {
 
   // All begin before the first ends, which would give the others back unseen: recall() must see each claim.
   void refuse_all(IWindow& window, const std::string& outage) const {
-    std::vector<Delivery*> refused;
-    while (Delivery* next = window.begin_next()) refused.push_back(next);
-    for (Delivery* delivery : refused) {
+    std::vector<BegunEvent*> refused;
+    while (BegunEvent* next = window.begin_next()) refused.push_back(next);
+    for (BegunEvent* delivery : refused) {
       (void)service_.calls.recall(*delivery->event);
       window.end(*delivery, Outcome::unavailable(outage));
     }
