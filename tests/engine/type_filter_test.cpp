@@ -40,6 +40,8 @@ TEST_CASE_METHOD(TypedGate, "a type is named while it waits, and claims come bac
   CHECK_FALSE(gate.is_down());
   for (int claims = 0; claims < 3; ++claims) claim_after(1s, 0);
   CHECK_FALSE(names_a_type());
+  CHECK(gate.next_probe(now).has_value());
+  claim_after(1s, 0);
   CHECK_FALSE(gate.next_probe(now).has_value());
 }
 

@@ -32,7 +32,10 @@ std::shared_ptr<const EndpointLimits> TypeFilter::for_claim(const EndpointLimits
     Passed& passed = one->second;
     const Duration gone_after = passed.is_many ? kManyGoneAfter : passed.waits ? kTypeGoneAfter : Duration{0};
     const bool is_gone = passed.claims_since++ > 0 && std::chrono::abs(now - passed.last) >= gone_after;
-    one = is_gone ? passed_.erase(one) : std::next(one);
+    // A type that was named stays for one more look, so that a step follows which tells the status of its end.
+    const bool was_named = passed.waits;
+    if (is_gone) passed = {now, now, 0, 1};
+    one = is_gone && !was_named ? passed_.erase(one) : std::next(one);
   }
   return limits;
 }

@@ -106,6 +106,14 @@ std::optional<WriteOnce> StoreService::open_write_once() {
   return WriteOnce(std::move(options));
 }
 
+// A claim that only passes over events counts as no activity, so nothing else would wake the status writer.
+bool StoreService::has_news_of_types() {
+  std::size_t waiting = 0;
+  for (std::size_t at = 0; at < plan_.gates.size(); ++at)
+    if (!plan_.served.routes[at].event_types.empty()) waiting += plan_.gates[at]->state().endpoints_paused;
+  return waiting_types_.exchange(waiting) != waiting;
+}
+
 std::unique_ptr<RelayRunner> StoreService::open_runner() {
   if (routes_.empty()) return nullptr;
   RunnerOptions options = options_;
@@ -120,7 +128,8 @@ std::unique_ptr<RelayRunner> StoreService::open_runner() {
     subscriptions_->notice(own);
     const bool has_news = share_.has_news();
     const bool has_work = outages_.look(own, steady_time());
-    return commands_.follow(own) || has_news || has_work;
+    const bool has_types = has_news_of_types();
+    return commands_.follow(own) || has_news || has_work || has_types;
   };
   options.on_activity = [this] { writing_.wake(); };
   const auto connect = [this] {

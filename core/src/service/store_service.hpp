@@ -48,6 +48,8 @@ class StoreService {
   void warn_of_clock();
   [[nodiscard]] std::optional<Duration> watch_rules(bool woken) noexcept;
   void end_write_once();
+  /// Returns whether the number of event types that wait for another relay has changed. Thread-safe.
+  [[nodiscard]] bool has_news_of_types();
   /// Stops all but the runner.
   void stop_side_work(bool now);
 
@@ -70,6 +72,7 @@ class StoreService {
   StatusWriter writer_;
   ThrottledTask reading_rules_{std::chrono::seconds{5}};
   std::atomic<bool> has_old_rules_{false};
+  std::atomic<std::size_t> waiting_types_{0};
   PeriodicTask writing_;
   std::unique_ptr<SubscriptionService> subscriptions_;
   std::unique_ptr<RelayRunner> runner_;  ///< The runner is empty when the store has only sources.
