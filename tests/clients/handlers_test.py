@@ -189,7 +189,7 @@ def long_job_holds_no_other(world):
 
 def late_success_of_a_silent_service(world):
     world.init()
-    put(world.url, [event("blocks", payload={"sleep_ms": 2500})])
+    put(world.url, [event("blocks", payload={"sleep_ms": 2500, "blocks": True})])
     service = world.start(timeout_ms=100)
     service.expect(lambda: world.is_delivered("blocks"), "its success")
     assert service.attempts("blocks") == [1]
@@ -202,9 +202,17 @@ def long_jobs_fill_all_instances(world):
     services = [world.start(timeout_ms=HOUR_MS, arguments=[]) for _ in range(3)]
     for service in services:
         service.ready()
+    # Quick events come first, so that the instances have divided the partitions, and take events far ahead.
+    for n in range(40):
+        put(world.url, [event(f"quick-{n}")])
+        eventually(lambda: world.undelivered() == 0, "a quick event")
     put(world.url, [event(f"long-{n}", payload={"sleep_ms": HOUR_MS}) for n in range(12)])
-    eventually(lambda: [len(service.heard["event"]) for service in services] == [4, 4, 4], "twelve jobs at once")
-    assert len({one["no"] for service in services for one in service.heard["event"]}) == 12
+
+    def jobs():
+        return [[one["no"] for one in service.heard["event"] if "long" in one["no"]] for service in services]
+
+    eventually(lambda: list(map(len, jobs())) == [4, 4, 4], "twelve jobs at once")
+    assert len(set().union(*jobs())) == 12
 
 
 def kill_charges_only_what_has_begun(world):

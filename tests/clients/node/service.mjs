@@ -38,7 +38,8 @@ function obey(event) {
     if (orders.reject !== undefined) throw new RejectedEventError(orders.reject);
   }
   if (!orders.sleep_ms) return finish();
-  if (isAsync || !inbox) return sleep(orders.sleep_ms, undefined, { signal: event.signal }).then(finish);
+  const blocks = orders.blocks || (inbox && !isAsync);
+  if (!blocks) return sleep(orders.sleep_ms, undefined, { signal: event.signal }).then(finish);
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, orders.sleep_ms);
   return finish();
 }
