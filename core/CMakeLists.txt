@@ -16,14 +16,14 @@ waybill_sources_in(waybill_core src/runner drain_rounds heartbeat idle_workers p
 waybill_sources_in(waybill_core src/admin activity cause counts cures explain_event failure_groups health holdups losses
   manual_change search)
 waybill_sources_in(waybill_core src/control json_note known_sources relay_list route_commands route_history route_state
-  source_notes)
+  source_notes cancel_watch)
 waybill_sources_in(waybill_core src/rules rule_specs ruled_options store_rules)
 waybill_sources_in(waybill_core src/service address_check background_maintenance periodic_task
   relay_service route_share shared_destination source_threads status_writer store_plan store_service store_supervisor)
 waybill_sources_in(waybill_core src/subscriptions deliveries expiry fan_out fan_out_record history inspection queue records
   scans subscription subscription_relay subscriptions transaction worker leases under_way)
 waybill_sources_in(waybill_core src/write_once claims delivery_record new_event_queue settlements shared unwritten_rows
-  write_once)
+  write_once late_cancels long_flights)
 if(WAYBILL_WITH_SUBSCRIPTIONS)
   target_sources(waybill_core PRIVATE src/service/subscription_service.cpp)
   target_compile_definitions(waybill_core PRIVATE WAYBILL_WITH_SUBSCRIPTIONS=1)

@@ -296,6 +296,33 @@ TEST_CASE_METHOD(SubscribedOnce, "subscriptions get the events that a write-once
   CHECK(subscribers["s"].taken == Numbers{"e1", "e2", "e3"});
 }
 
+TEST_CASE_METHOD(WritingOnce, "events of several claims that are recorded together keep their positions") {
+  start_busy(100);
+  append_many("e", 1, 3);
+  std::vector<Event> taken = take(claim_request(1));
+  clock().advance(2ms);
+  taken.push_back(take(claim_request(1)).at(0));
+  REQUIRE(are_all(worker->settle(outcomes_of(taken)), SettleStatus::applied));
+  CHECK(count_unwritten(*store).events == 2);
+  CHECK(write_recorded(*store) == 0);
+  for (const Event& event : taken) CHECK(position_of(get(event.event_no)) == position_of(event));
+}
+
+TEST_CASE_METHOD(WritingOnce, "a relay claims the events that it holds for long, and notes those that are cancelled") {
+  start_busy();
+  append_many("e", 1, 2);
+  const std::vector<Event> taken = take();
+  EventFilter second;
+  second.event_no = "e2";
+  REQUIRE(store->cancel(second, "not wanted", 1) == 1);
+  clock().advance(2s);
+  (void)worker->write_deferred();
+  CHECK(get("e1").publish_status == Status::in_progress);
+  CHECK(is_cancelled_too_late(*store, get("e2")));
+  CHECK(are_all(worker->settle(outcomes_of(taken)), SettleStatus::applied));
+  CHECK(get("e1").publish_status == Status::succeeded);
+}
+
 TEST_CASE_METHOD(WritingOnce, "whatever two workers do, each event is delivered once and in order") {
   int round = 0;
   const auto property = [&] {

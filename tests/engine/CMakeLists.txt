@@ -36,4 +36,6 @@ waybill_test(engine QUICK LIBS waybill::backends SOURCES
   write_once_batch_test.cpp
   write_once_cost_test.cpp
   write_once_fault_test.cpp
-  write_once_test.cpp)
+  write_once_test.cpp
+  write_once_window_test.cpp
+  write_once_cancel_test.cpp)

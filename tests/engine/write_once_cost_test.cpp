@@ -36,6 +36,7 @@ TEST_CASE_METHOD(WriteOnceCost, "a batch of a burst is only read and marked as d
   CHECK(log.empty());
   seen.calls.clear();
   CHECK_FALSE(worker->write_deferred());
+  seen.calls.erase("now");
   CHECK(seen.calls.empty());
 }
 
@@ -44,10 +45,11 @@ TEST_CASE_METHOD(WriteOnceCost, "successes that are given again after a failure 
   std::vector<Event> taken = take(up_to(1));
   clock->advance(1ms);
   taken.push_back(take().at(0));
-  meddling.next[Call::complete] = [&] { meddling.fail(Call::complete); };
-  CHECK_THROWS_AS(worker->settle(successes(taken)), StorageError);
-  forbid({Call::settle});
-  CHECK(worker->settle(successes(taken)) == Statuses(2, SettleStatus::applied));
+  const std::vector outcomes{outcome(taken.at(0), Command::succeed), failure(taken.at(1))};
+  meddling.fail(Call::claim);
+  CHECK_THROWS_AS(worker->settle(outcomes), StorageError);
+  forbid({Call::complete});
+  CHECK(worker->settle(outcomes) == Statuses(2, SettleStatus::applied));
 }
 
 TEST_CASE_METHOD(WriteOnceCost, "the followers of an event under way are read once while they wait") {

@@ -129,14 +129,15 @@ struct ChangeRequest {
 
 struct ChangeResult {
   std::size_t changed{0};
-  /// The list has each number that was not changed, and why.
+  /// The list has each number that was not changed, and why. A search adds only those that it came too late to cancel.
   std::vector<std::pair<std::string, std::string>> refused{};
   std::size_t deliveries{0};  ///< So many of the changed are deliveries that Search::with_deliveries has added.
   std::size_t left_out{0};    ///< So many deliveries match too, but Search::with_deliveries is off.
 };
 /// Makes failed events or deliveries, dead or not, due now with all their attempts.
 ChangeResult retry_events(IEventRepository& store, const ChangeRequest& request);
-/// Cancels pending and failed events or deliveries for good.
+/// Cancels pending and failed events or deliveries for good. If a write-once relay may have read one of the events, it
+/// waits about 3 s to learn whether its delivery had begun. Such an event stays cancelled, but counts as refused.
 ChangeResult cancel_events(IEventRepository& store, const ChangeRequest& request);
 /// Makes scheduled and failed events due now with all their attempts. With ChangeRequest::again, delivered and
 /// cancelled ones go to their route once more, under their own number. A search without statuses takes only the

@@ -63,10 +63,13 @@ struct Unwritten {
   std::optional<Timestamp> oldest{};  ///< When the first of them was sent.
 };
 
-// These three work on any connection, and throw StorageError.
+// These four work on any connection, and throw StorageError.
 [[nodiscard]] Unwritten count_unwritten(IEventRepository& store);
 /// Returns when the event was delivered, if only a delivery record says so.
 [[nodiscard]] std::optional<Timestamp> recorded_delivery(IEventRepository& store, const Event& event);
+/// Returns whether the event was cancelled when its delivery had begun, so that it may have arrived. The store knows
+/// that of the last 10,000 such events.
+[[nodiscard]] bool is_cancelled_too_late(IEventRepository& store, const Event& event);
 /// Writes the rows of all delivery records, except those that others have locked. It ends early when `go_on` is given
 /// and returns false. Returns how many records it has left.
 std::size_t write_recorded(IEventRepository& store, const std::function<bool()>& go_on = {});

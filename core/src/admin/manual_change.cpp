@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "admin/search.hpp"
+#include "control/cancel_watch.hpp"
 #include "waybill/wait.hpp"
 
 namespace waybill::admin {
@@ -15,7 +16,9 @@ enum class Change { retry, cancel, send };
 class ManualChange {
  public:
   ManualChange(IEventRepository& store, Change change, const ChangeRequest& request)
-      : store_(store), change_(change), request_(request), subscription_(request.search.subscription) {}
+      : store_(store), change_(change), request_(request), subscription_(request.search.subscription) {
+    if (change == Change::cancel && !request.dry_run) watch_.emplace(store, subscription_);
+  }
 
   ChangeResult run() {
     if (request_.batch == 0) throw ConfigError("a batch must have at least one event");
@@ -39,6 +42,7 @@ class ManualChange {
         // The events are cancelled, and the next relay does the rest.
       }
     }
+    if (watch_) refuse_late();
     return std::move(result_);
   }
 
@@ -66,6 +70,29 @@ class ManualChange {
     result_.changed += count;
     if (count > 0 && request_.progress && !request_.dry_run) request_.progress(result_.changed);
     return count > 0;
+  }
+
+  /// Works like apply() for a filter that allows only these ids. Returns false if it has changed nothing that it tried.
+  bool apply_to(EventFilter filter, std::vector<std::int64_t> ids) {
+    if (watch_) watch_->before(ids);
+    if (ids.empty()) return true;
+    if (filter.ids) filter.ids = ids;
+    if (!apply(filter, ids.size())) return false;
+    if (watch_) watch_->after(ids);
+    return true;
+  }
+
+  void refuse_late() {
+    for (CancelWatch::Late& late : watch_->finish()) {
+      if (late.is_changed && result_.changed > 0) --result_.changed;
+      result_.refused.emplace_back(std::move(late.event_no), "too late: " + late.why);
+    }
+  }
+
+  /// Returns whether the search may cancel events that a relay has taken without a claim.
+  [[nodiscard]] bool needs_watch(const EventFilter& filter) const {
+    return watch_ && store_.write_once_table() != nullptr && filter.dead != true &&
+           std::find(filter.statuses.begin(), filter.statuses.end(), Status::pending) != filter.statuses.end();
   }
 
   /// Avoids reading the payload, except in the archive, where only find() looks.
@@ -108,7 +135,7 @@ class ManualChange {
     }
     // An event that is delivered meanwhile must not go out again.
     if (change_ == Change::send) search.filter.statuses = {event->publish_status};
-    if (apply(search.filter, 1)) return {};
+    if (apply_to(search.filter, {event->id})) return {};
     // A row of an existing table that is still invalid stays dead.
     if (const auto still = state_of(search); still && is_dead(*still) && still->fail_reason)
       return "it stays dead: " + *still->fail_reason;
@@ -136,13 +163,13 @@ class ManualChange {
   void by_search(Search search) {
     search.keep_only(from());
     // An event that was sent still matches, so each is visited once by its id.
-    if (!request_.dry_run && search.tests.empty() && subscription_.empty() && change_ != Change::send) {
-      const std::size_t limit = request_.limit ? *request_.limit : upper_bound();
+    const bool is_plain = !request_.dry_run && search.tests.empty() && subscription_.empty() && change_ != Change::send;
+    const std::size_t limit = is_plain && !request_.limit ? upper_bound() : request_.limit.value_or(SIZE_MAX);
+    if (is_plain && !needs_watch(search.filter)) {
       while (result_.changed < limit && apply(search.filter, std::min(request_.batch, limit - result_.changed))) {
       }
       return;
     }
-    const std::size_t limit = request_.limit.value_or(SIZE_MAX);
     for (Page page; result_.changed < limit;) {
       page.limit = std::min(kIdsSearchedAtOnce, limit - result_.changed);
       std::vector<std::int64_t> ids;
@@ -153,7 +180,7 @@ class ManualChange {
         rest = rest.subspan(part.size());
         filter.ids.emplace(part.begin(), part.end());
         if (change_ == Change::send) leave_out_due(filter);
-        if (!filter.ids->empty()) apply(filter, filter.ids->size());
+        apply_to(filter, *filter.ids);
       }
       if (!page.after_id && ids.empty()) break;
       if (!page.after_id) page.after_id = ids.back();
@@ -165,6 +192,7 @@ class ManualChange {
   const ChangeRequest& request_;
   const std::string& subscription_;
   ChangeResult result_;
+  std::optional<CancelWatch> watch_;
 };
 
 /// Changes the events, and then the deliveries that the request covers: any failed one for a retry, and otherwise the

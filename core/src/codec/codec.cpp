@@ -98,7 +98,8 @@ constexpr std::array<Column, 27> kColumns{{
 }
 
 /// `show` and `list` add these to an event, whose line must still be good for `put`.
-constexpr std::array<std::string_view, 4> kRemarksOfViews{"reasons", "deliveries", "dead_for", "recorded_delivery"};
+constexpr std::array<std::string_view, 5> kRemarksOfViews{"reasons", "deliveries", "dead_for", "recorded_delivery",
+                                                          "cancelled_too_late"};
 
 std::size_t column_of(const std::string& key) {
   for (std::size_t column = 0; column < kColumns.size(); ++column)

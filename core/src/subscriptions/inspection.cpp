@@ -95,6 +95,18 @@ std::vector<Condition> read_conditions(IEventRepository& store, const Event* eve
   return all;
 }
 
+std::map<Id, std::string> taken_deliveries(IEventRepository& store, std::string_view name) {
+  using Taken = std::pair<Id, std::string>;
+  const std::vector<Taken> taken = collect<Taken>(store, [&](Transaction& txn, std::vector<Taken>& found) {
+    for (const Definition& one : txn.catalog.all()) {
+      const Progress* progress = name.empty() || name == one.subscription.name ? txn.progress(one.id) : nullptr;
+      if (progress == nullptr || !progress->is_leased(txn.now)) continue;
+      for (const Id event : progress->batch) found.emplace_back(event, one.subscription.name);
+    }
+  });
+  return {taken.begin(), taken.end()};
+}
+
 std::vector<std::string> names_with_held_deliveries(IEventRepository& store) {
   return collect<std::string>(store, [](Transaction& txn, std::vector<std::string>& names) {
     for (const Definition& one : txn.catalog.all())

@@ -17,6 +17,9 @@ struct Condition {
 
 /// Returns the conditions sorted by name. With an `event`, `blocker` is the one that this event's delivery waits for.
 [[nodiscard]] std::vector<Condition> read_conditions(IEventRepository& store, const Event* event = nullptr);
+/// Returns the ids of the events that relays have taken for this subscription, or for any if `name` is empty. Each has
+/// the name of one of them.
+[[nodiscard]] std::map<Id, std::string> taken_deliveries(IEventRepository& store, std::string_view name);
 /// Returns the subscriptions that have deliveries which have failed or have to wait.
 [[nodiscard]] std::vector<std::string> names_with_held_deliveries(IEventRepository& store);
 

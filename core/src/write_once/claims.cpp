@@ -11,6 +11,7 @@ namespace {
 using Scope = ClaimRestriction::Scope;
 
 constexpr Duration kShortWait = std::chrono::milliseconds{50};
+constexpr std::size_t kMostRemembered = 2000;
 
 void rescan_within(ClaimResult& result, Duration wait) {
   result.rescan_in = std::min(result.rescan_in.value_or(wait), wait);
@@ -66,12 +67,12 @@ bool Connection::may_claim_as_usual(const ClaimRequest& request) const {
   return !underway_.unwritten.oldest() &&
          std::none_of(underway_.flights.begin(), underway_.flights.end(), [&](const auto& one) {
            const EventKeys& keys = one.second.keys;
-           return !one.second.claimed && accepts(request.routes, keys.publish_channel, keys.topic);
+           return one.second.is_open() && accepts(request.routes, keys.publish_channel, keys.topic);
          });
 }
 
 bool Connection::must_claim(Timestamp time) const {
-  return shared_->has_rival() || is_recent(crowded_at_, time, kCrowdedFor);
+  return shared_->must_claim() || is_recent(crowded_at_, time, kCrowdedFor);
 }
 
 /// Returns nullopt, and has done nothing but keep the lease, if new events are to be taken without a claim.
@@ -81,7 +82,13 @@ std::optional<ExchangeResult> Connection::exchange_as_usual(std::span<const Sett
   const Timestamp time = now();
   ClaimRestriction restriction{.note = shared_->lease.note_name()};
   const std::size_t route = shared_->route_of(request);
-  const std::optional<std::string> unheld = shared_->keep_lease(*inner_, request, time);
+  std::optional<std::string> unheld = shared_->keep_lease(*inner_, request, time);
+  if (!unheld && must_claim(time) && !may_claim_as_usual(request)) {
+    locked.unlock();
+    claim_flights(Duration{0});
+    locked.lock();
+    unheld = shared_->keep_lease(*inner_, request, now());
+  }
   if (unheld) {
     restriction.allows = [&unheld](std::string_view note) { return note == *unheld; };
   } else {
@@ -108,9 +115,22 @@ std::optional<ExchangeResult> Connection::exchange_as_usual(std::span<const Sett
   }
   end_claim();
   shared_->note_taken(request, result.claimed, time);
+  if (std::any_of(settlements.begin(), settlements.end(),
+                  [](const Settlement& one) { return is_failure(one.command); }))
+    underway_.claimed_at.clear();
+  remember_claimed(request, result.claimed, time);
   if (!unheld && !shared_->lease.held(route).all()) rescan_within(result.claimed, WriteOnce::Shared::kLeaseLook);
   result.claimed.limited = !unheld && !shared_->lease.share(route).is_whole;
   return result;
+}
+
+// Without this, the followers of a usual claim would look stuck, and crowd the worker into one usual claim after
+// another.
+void Connection::remember_claimed(const ClaimRequest& request, const ClaimResult& result, Timestamp time) {
+  if (request.ordering != Ordering::aggregate || shared_->must_claim()) return;
+  if (underway_.claimed_at.size() > kMostRemembered) underway_.claimed_at.clear();
+  for (const Event& event : result.events)
+    underway_.claimed_at[aggregate_hash(event.aggregate_type, event.aggregate_id)] = time;
 }
 
 // Timed and new events take turns, and never share a batch: its events must have one replay position.
@@ -176,7 +196,7 @@ ClaimResult Connection::choose(const ClaimRequest& request, Partitions listed, b
   const Timestamp sent = shared_->position_time(table_, time);
   if (std::exchange(full_scan_, request.full_scan) != request.full_scan) shared_->queue.forget();
   Choice choice =
-      must_claim(time) ? Choice{.waits = true} : shared_->queue.choose(table_, request, listed, underway_, time);
+      must_claim(time) ? Choice{.waits = true} : shared_->queue.choose(*inner_, request, listed, underway_, time);
   has_looked = has_looked || choice.listed;
   if (choice.crowded) shared_->crowded_at = crowded_at_ = time;
   const CommandInput input{Command::claim, sent, request.owner, 0, request.lease, {}, {}};
@@ -184,12 +204,12 @@ ClaimResult Connection::choose(const ClaimRequest& request, Partitions listed, b
     const Completion completion{event.id, fingerprint_of_number(event.event_no, event.version), sent};
     if (!apply(event, input)) choice.needs_claim = true;
     event.update_time = sent;
-    underway_.flights.emplace(event.id, Flight{EventKeys(event), route, token_of(event), completion});
+    underway_.flights.emplace(event.id, Flight{EventKeys(event), route, token_of(event), completion, this});
   }
   result.events = std::move(choice.events);
   result.more = choice.more;
   result.limited = choice.waits;
-  if (choice.waits) result.rescan_in = kShortWait;
+  if (choice.waits) result.rescan_in = choice.waits_for_own ? kSearchInterval : kShortWait;
   shared_->is_behind = result.events.size() == request.limit || choice.more || (choice.waits && !choice.crowded);
   shared_->note_taken(request, result, time);
   if (result.events.empty()) return result;
@@ -252,6 +272,9 @@ ClaimResult Connection::claim_listed(std::vector<std::int64_t> ids, const std::s
   auto locked = lock();
   std::vector needed(shared_->lease.routes(), Partitions{0});
   std::map<std::int64_t, EventKeys> chosen;
+  // At a stop, another connection may give back the events of a worker that is stuck.
+  std::erase_if(ids, [&](std::int64_t id) { return !underway_.flights.contains(id); });
+  if (ids.empty()) return {};
   for (const std::int64_t id : ids) {
     const Flight& flight = underway_.flights.at(id);
     chosen.emplace(id, flight.keys);
@@ -270,7 +293,9 @@ ClaimResult Connection::claim_listed(std::vector<std::int64_t> ids, const std::s
   ClaimResult result = inner_->claim(request);
   locked.lock();
   for (const Event& event : result.events) {
-    Flight& flight = underway_.flights.at(event.id);
+    const auto found = underway_.flights.find(event.id);
+    if (found == underway_.flights.end()) continue;
+    Flight& flight = found->second;
     flight.claimed = token_of(event);
     flight.replaced = flight.completion.fingerprint != fingerprint_of_number(event.event_no, event.version - 1LL);
   }

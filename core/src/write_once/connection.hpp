@@ -1,8 +1,9 @@
 #pragma once
 // A connection that hands out new events without claiming them. All else is left to the store's own claim: retries,
 // delayed events, rows that need repair, and whatever stands behind very many events that can't be taken. An event
-// that fails is claimed then, and settled as any other.
+// that fails or takes long is claimed then, and settled as any other.
 
+#include "relay/running.hpp"
 #include "waybill/forwarding_repository.hpp"
 #include "write_once/shared.hpp"
 
@@ -27,6 +28,7 @@ class Connection final : public ForwardingRepository {
     std::vector<std::pair<Completion, std::size_t>> delivered{};  ///< They are in the order of their positions.
     std::vector<std::size_t> unclaimed{};  ///< Their rows must be claimed, so that they can be settled as usual.
     std::vector<std::size_t> usual{};
+    std::vector<std::int64_t> never_begun{};  ///< The ids of noted flights that turn out to have been waiting.
   };
 
   [[nodiscard]] std::unique_lock<std::mutex> lock() const { return std::unique_lock(shared_->mutex); }
@@ -41,9 +43,16 @@ class Connection final : public ForwardingRepository {
   ClaimResult choose(const ClaimRequest& request, Partitions listed, bool& has_looked);
   void claim_chosen(const ClaimRequest& request, ClaimResult& result);
   ClaimResult claim_listed(std::vector<std::int64_t> ids, const std::string& owner);
+  void remember_claimed(const ClaimRequest& request, const ClaimResult& result, Timestamp time);
+
+  void claim_flights(Duration least_age);
+  void mark_unclaimed(std::span<const std::int64_t> ids);
+  void note_cancelled_under_way();
+  void give_way();
 
   Sorted sort(std::span<const Settlement> settlements);
   void write_delivered(std::span<const Settlement> settlements, const Sorted& sorted);
+  bool write_some_records();
   [[nodiscard]] bool may_run_ahead(std::size_t events, Timestamp time) const;
   std::vector<SettleStatus> settle_as_usual(std::span<const Settlement> settlements, const Sorted& sorted);
   void claim_failed(std::span<const Settlement> settlements, Sorted& sorted);
@@ -51,6 +60,8 @@ class Connection final : public ForwardingRepository {
   /// Ends the settlement's flight, unless its row is locked. Call it with the lock.
   void answer(const Settlement& settlement, SettleStatus status);
 
+  /// The relay measures kLongestWait with its stopwatch, and the store's clock may be a little behind that.
+  static constexpr Duration kLongFlight = kLongestWait - std::chrono::milliseconds{200};
   /// At 32 bytes each, they keep a relay's memory within tens of megabytes.
   static constexpr std::size_t kMostUnwritten = 500'000;
 

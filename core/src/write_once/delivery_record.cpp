@@ -9,6 +9,7 @@
 #include "waybill/detail/notes.hpp"
 #include "waybill/detail/text.hpp"
 #include "waybill/write_once.hpp"
+#include "write_once/late_cancels.hpp"
 
 namespace waybill::write_once {
 namespace {
@@ -22,6 +23,22 @@ constexpr int kRecordBase = 36;
 void append_short(std::string& text, std::int64_t number) {
   std::array<char, 16> digits{};
   text.append(digits.data(), std::to_chars(digits.data(), digits.data() + digits.size(), number, kRecordBase).ptr);
+}
+
+std::string record_text(const Record& record) {
+  std::string text =
+      std::string(kRecordFormat) + ' ' + std::to_string(record.front().delivered.time_since_epoch().count());
+  std::int64_t last = 0;
+  for (const Completion& event : record) {
+    text += ' ';
+    if (event.id - last != 1) {
+      append_short(text, event.id - last);
+      text += ':';
+    }
+    append_short(text, event.fingerprint);
+    last = event.id;
+  }
+  return text;
 }
 
 Record parse_record(const RecordName& name, std::string_view text) {
@@ -48,20 +65,12 @@ std::string name_of(const Record& record) {
          std::to_string(record.front().id) + ' ' + std::to_string(record.size());
 }
 
-void save_record(IEventRepository& store, const Record& record) {
-  std::string text =
-      std::string(kRecordFormat) + ' ' + std::to_string(record.front().delivered.time_since_epoch().count());
-  std::int64_t last = 0;
-  for (const Completion& event : record) {
-    text += ' ';
-    if (event.id - last != 1) {
-      append_short(text, event.id - last);
-      text += ':';
-    }
-    append_short(text, event.fingerprint);
-    last = event.id;
-  }
-  store.set_note(name_of(record), text);
+void save_records(IEventRepository& store, std::span<const Record> records) {
+  std::vector<IWriteOnceTable::Note> notes;
+  notes.reserve(records.size());
+  for (const Record& record : records) notes.push_back({name_of(record), record_text(record)});
+  if (notes.size() > 1 && store.write_once_table()->set_notes(notes)) return;
+  for (const auto& [name, text] : notes) store.set_note(name, text);
 }
 
 std::vector<RecordName> record_names(IEventRepository& store) {
@@ -115,12 +124,20 @@ Record load_record(IEventRepository& store, const RecordName& name) {
   return record;
 }
 
+Completed complete(IEventRepository& store, std::span<const Completion> events, bool purge) {
+  std::vector<SettleStatus> statuses = store.write_once_table()->complete(events, purge);
+  std::vector<Completion> fenced;
+  for (std::size_t at = 0; at < events.size(); ++at)
+    if (statuses[at] == SettleStatus::fenced) fenced.push_back(events[at]);
+  note_late_cancels(store, fenced);
+  return {std::move(statuses), fenced.size()};
+}
+
 Written write_records(IEventRepository& store, std::span<const Record* const> records, bool purge) {
   Record all;
   for (const Record* record : records) all.insert(all.end(), record->begin(), record->end());
-  const std::vector<SettleStatus> statuses = store.write_once_table()->complete(all, purge);
-  Written written{.changed =
-                      static_cast<std::size_t>(std::count(statuses.begin(), statuses.end(), SettleStatus::fenced))};
+  const auto [statuses, changed] = complete(store, all, purge);
+  Written written{.changed = changed};
   std::vector<std::string> ended;
   auto status = statuses.begin();
   for (const Record* record : records) {
@@ -129,7 +146,7 @@ Written write_records(IEventRepository& store, std::span<const Record* const> re
       if (*status++ == SettleStatus::locked) left.push_back(event);
     if (left.size() != record->size()) ended.push_back(name_of(*record));
     if (left.empty()) continue;
-    if (left.size() != record->size()) save_record(store, left);
+    if (left.size() != record->size()) save_records(store, {&left, 1});
     written.locked.push_back(std::move(left));
   }
   if (!ended.empty()) store.write_once_table()->erase_notes(ended);
@@ -158,6 +175,17 @@ std::optional<Timestamp> recorded_delivery(IEventRepository& store, const Event&
         return one.delivered;
   }
   return std::nullopt;
+}
+
+// An event moves from its record to the note, so looking in that order misses none.
+bool is_cancelled_too_late(IEventRepository& store, const Event& event) try {
+  if (event.publish_status != Status::cancelled) return false;
+  Event as_read = event;
+  as_read.publish_status = Status::pending;
+  return recorded_delivery(store, as_read) || write_once::LateCancels(store).has(event);
+} catch (const StorageError& error) {
+  if (error.code() != ErrorCode::denied) throw;
+  return false;
 }
 
 std::size_t write_recorded(IEventRepository& store, const std::function<bool()>& go_on) {

@@ -25,7 +25,8 @@ struct RecordName {
 inline constexpr std::size_t kRowsPerWrite = 1000;
 
 [[nodiscard]] std::string name_of(const Record& record);
-void save_record(IEventRepository& store, const Record& record);
+/// Saves them in one commit if the store can, and else in their order.
+void save_records(IEventRepository& store, std::span<const Record> records);
 /// Returns the names of the store's records, the earliest first.
 [[nodiscard]] std::vector<RecordName> record_names(IEventRepository& store);
 /// Leaves out the records whose rows somebody else has finished.
@@ -34,6 +35,13 @@ void save_record(IEventRepository& store, const Record& record);
 [[nodiscard]] Record read_record(IEventRepository& store, const RecordName& name);
 /// Returns no events if the record is gone. One that can't be read is erased, so that its events are delivered again.
 [[nodiscard]] Record load_record(IEventRepository& store, const RecordName& name);
+
+struct Completed {
+  std::vector<SettleStatus> statuses{};
+  std::size_t changed{0};  ///< So many are fenced.
+};
+/// Calls IWriteOnceTable::complete(), and notes the events that were cancelled too late.
+[[nodiscard]] Completed complete(IEventRepository& store, std::span<const Completion> events, bool purge);
 
 struct Written {
   std::vector<Record> locked{};  ///< What is left of the records, because others have locked these rows.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "relay/running.hpp"
 #include "waybill/byte_budget.hpp"
 #include "waybill/endpoint.hpp"
 
@@ -24,11 +25,20 @@ constexpr std::size_t kRelistedPerEvent = 8;
 constexpr Duration kListLife = std::chrono::seconds{1};
 /// Even without progress a list is renewed after so long. Keys are read again then, as plain SQL may change them.
 constexpr Duration kLongestListLife = std::chrono::seconds{5};
-/// A delivery that takes longer than this is taken to be stuck, and other events should get past its followers.
-constexpr Duration kBriefFlight = std::chrono::seconds{1};
+/// Events that will probably be passed over are read so many at a time, which bounds the memory for that.
+constexpr std::size_t kPassedPerRead = 250;
+constexpr std::size_t kReadsPerSearch = 20;
 
-std::uint64_t aggregate_hash(std::string_view type, std::string_view id) {
-  return detail::fnv1a(id, detail::fnv1a({"\0", 1}, detail::fnv1a(type)));
+/// A delivery that takes longer is taken to be stuck, and other events should get past its followers.
+bool is_brief(Timestamp sent, Timestamp now) { return std::chrono::abs(now - sent) < kLongestWait; }
+
+bool waits_for_nobody_else(const ClaimRequest& request, const Underway& underway) {
+  return underway.usual_claims.empty() &&
+         std::none_of(underway.flights.begin(), underway.flights.end(), [&](const auto& one) {
+           const Flight& flight = one.second;
+           return flight.token.owner != request.owner &&
+                  accepts(request.routes, flight.keys.publish_channel, flight.keys.topic);
+         });
 }
 
 /// Removes the longest run of consecutive ids, and has the request skip it: no late commit can fall between them.
@@ -47,6 +57,10 @@ void skip_longest_run(std::vector<std::int64_t>& ids, NewEventsRequest& request)
 
 }  // namespace
 
+std::uint64_t aggregate_hash(std::string_view type, std::string_view id) {
+  return detail::fnv1a(id, detail::fnv1a({"\0", 1}, detail::fnv1a(type)));
+}
+
 EventKeys::EventKeys(const Event& event)
     : aggregate(aggregate_hash(event.aggregate_type, event.aggregate_id)),
       partition_hash(Partitions::hash_of(event.aggregate_id)),
@@ -57,10 +71,15 @@ EventKeys::EventKeys(const Event& event)
 class NewEventQueue::Walk {
  public:
   Walk(NewEventQueue& queue, const ClaimRequest& request, const Underway& underway, Timestamp now)
-      : queue_(queue), request_(request), underway_(underway), quota_(request.routes), budget_(request.max_bytes) {
+      : queue_(queue),
+        request_(request),
+        underway_(underway),
+        now_(now),
+        quota_(request.routes),
+        budget_(request.max_bytes) {
     if (request.ordering == Ordering::aggregate)
       for (const auto& [id, flight] : underway.flights)
-        holds_.try_emplace(flight.keys.aggregate, id, std::chrono::abs(now - flight.completion.sent) < kBriefFlight);
+        holds_.try_emplace(flight.keys.aggregate, id, is_brief(flight.completion.sent, now));
   }
 
   void run(IWriteOnceTable& table, Choice& choice) {
@@ -68,12 +87,12 @@ class NewEventQueue::Walk {
     std::size_t next = 0;
     while (next < entries.size() && !is_full(choice) && !is_exhausted()) {
       const std::size_t room =
-          std::min(std::max(request_.limit - choice.events.size(), std::min(passed_, kShortestList)),
+          std::min(std::max(request_.limit - choice.events.size(), std::min(passed_, kPassedPerRead)),
                    budget_.room_for(queue_.event_bytes_));
       std::vector<std::size_t> places;
       std::vector<std::int64_t> ids;
       for (; next < entries.size() && ids.size() < room && !is_exhausted(); ++next)
-        if (const Entry& entry = entries[next]; !entry.passed || !passes(entry.id, *entry.passed)) {
+        if (Entry& entry = entries[next]; !entry.passed || !passes(entry, *entry.passed)) {
           places.push_back(next);
           ids.push_back(entry.id);
         }
@@ -95,6 +114,12 @@ class NewEventQueue::Walk {
   [[nodiscard]] bool has_passed_many_for_long() const { return passed_ - passed_briefly_ >= kMostPassedInVain; }
   /// Returns whether most of what it has passed over will soon be free without anybody's help.
   [[nodiscard]] bool has_passed_briefly() const { return passed_briefly_ > passed_ / 2; }
+  [[nodiscard]] std::int64_t last_passed() const { return last_passed_; }
+  /// Returns whether it could take the event, which is behind all that it has passed over.
+  [[nodiscard]] bool could_take(const Event& row) {
+    Entry entry{row.id};
+    return is_new_event(row) && !underway_.flights.contains(row.id) && !passes(entry, keys_of(row));
+  }
 
  private:
   struct Hold {
@@ -102,6 +127,11 @@ class NewEventQueue::Walk {
     std::int64_t id;
     bool brief;
   };
+
+  static Passed keys_of(const Event& row) {
+    return {EventKeys(row), row.event_type, row.routing_key.value_or(""), 1 + content_bytes(row) / kBytesPerWeight,
+            row.deleted};
+  }
 
   void decide(std::span<const std::size_t> places, std::vector<Event>& events, Choice& choice) {
     std::size_t bytes = 0;
@@ -116,12 +146,14 @@ class NewEventQueue::Walk {
       Event& row = *event++;
       // Since the list was made, the id may have gone to an event of another relay's partition.
       if (is_final(row.publish_status) || !queue_.partitions_.has(row.aggregate_id)) continue;
-      Passed keys{EventKeys(row), row.event_type, row.routing_key.value_or(""),
-                  1 + content_bytes(row) / kBytesPerWeight, row.deleted};
+      Passed keys = keys_of(row);
       if (!row.deleted && !is_new_event(row)) {
         queue_.give_back(row.id, keys.keys);
-      } else if (passes(row.id, keys)) {
-        entry = {row.id, std::make_unique<Passed>(std::move(keys))};
+      } else if (passes(entry, keys)) {
+        std::shared_ptr<const Passed>& last = last_keys_[keys.keys.aggregate];
+        if (last == nullptr || *last != keys) last = std::make_shared<const Passed>(std::move(keys));
+        entry.passed = last;
+        entry.gone = false;
       } else {
         quota_.take();
         budget_.take(row);
@@ -131,7 +163,8 @@ class NewEventQueue::Walk {
   }
 
   /// Returns true, and takes note, if the event must be passed over.
-  bool passes(std::int64_t id, const Passed& event) {
+  bool passes(Entry& entry, const Passed& event) {
+    const std::int64_t id = entry.id;
     const EventKeys& keys = event.keys;
     const auto covers = [&](const RouteFilter* routes) { return accepts(*routes, keys.publish_channel, keys.topic); };
     const bool is_ours = !event.deleted && covers(&request_.routes) &&
@@ -146,11 +179,15 @@ class NewEventQueue::Walk {
         brief = is_ours && hold->second.brief;
         is_open = false;
       } else if (!is_open || (blocker != queue_.blockers_.end() && blocker->second < id)) {
+        const auto claim = underway_.claimed_at.find(keys.aggregate);
+        brief = brief || (is_ours && claim != underway_.claimed_at.end() && is_brief(claim->second, now_));
         holds_.insert_or_assign(keys.aggregate, Hold(id, brief));
         is_open = false;
       }
     }
     if (is_open) return false;
+    entry.follows_briefly = brief;
+    last_passed_ = std::max(last_passed_, id);
     passed_ += event.weight;
     if (brief) passed_briefly_ += event.weight;
     return true;
@@ -159,15 +196,19 @@ class NewEventQueue::Walk {
   NewEventQueue& queue_;
   const ClaimRequest& request_;
   const Underway& underway_;
+  Timestamp now_;
   EndpointQuota quota_;
   ByteBudget budget_;
   std::unordered_map<std::uint64_t, Hold> holds_;  ///< The first event of each aggregate that is in flight or passed.
+  std::unordered_map<std::uint64_t, std::shared_ptr<const Passed>> last_keys_;  ///< By aggregate.
+  std::int64_t last_passed_{0};
   std::size_t passed_{0};
   std::size_t passed_briefly_{0};
 };
 
-Choice NewEventQueue::choose(IWriteOnceTable& table, const ClaimRequest& request, Partitions listed,
+Choice NewEventQueue::choose(IEventRepository& store, const ClaimRequest& request, Partitions listed,
                              const Underway& underway, Timestamp now) {
+  IWriteOnceTable& table = *store.write_once_table();
   if (std::exchange(partitions_, listed) != listed) forget();
   Choice choice;
   choice.listed = !listed_at_ || (may_list(underway, now) && (outdated_ || entries_.size() < request.limit ||
@@ -181,6 +222,8 @@ Choice NewEventQueue::choose(IWriteOnceTable& table, const ClaimRequest& request
       choice.more = choice.events.size() < request.limit;
     } else if (walk.is_exhausted() && walk.has_passed_briefly()) {
       choice.waits = true;
+      choice.waits_for_own = waits_for_nobody_else(request, underway);
+      choice.crowded = choice.more = choice.events.empty() && finds_event_behind(store, walk, now);
     } else {
       outdated_ = true;
       choice.crowded = choice.listed && (incomplete_ || walk.is_exhausted() || walk.has_passed_many_for_long());
@@ -192,6 +235,26 @@ Choice NewEventQueue::choose(IWriteOnceTable& table, const ClaimRequest& request
     throw;
   }
   return choice;
+}
+
+// One aggregate's backlog may be long and move steadily. Usual claims get past it, but they are worth their second
+// write only if something waits there. Each row is read once for this, without its payload, and nothing is kept of it.
+bool NewEventQueue::finds_event_behind(IEventQueries& store, Walk& walk, Timestamp now) {
+  if (std::chrono::abs(now - searched_at_) < kSearchInterval) return false;
+  searched_at_ = now;
+  searched_to_ = std::max(searched_to_, walk.last_passed());
+  EventFilter filter;
+  filter.statuses = {Status::pending};
+  for (std::size_t read = 0; read < kReadsPerSearch; ++read) {
+    const std::vector<Event> rows =
+        store.query(filter, {.limit = kPassedPerRead, .after_id = searched_to_, .payloads = false});
+    for (const Event& row : rows) {
+      if (walk.could_take(row)) return true;
+      searched_to_ = row.id;
+    }
+    if (rows.size() < kPassedPerRead) break;
+  }
+  return false;
 }
 
 bool NewEventQueue::may_list(const Underway& underway, Timestamp now) const {
@@ -214,8 +277,9 @@ void NewEventQueue::list(IWriteOnceTable& table, const ClaimRequest& request, co
   const NewEvents found = table.list_new(asked);
 
   std::deque<Entry> before = std::exchange(entries_, {});
-  if (now - keys_since_ >= kLongestListLife || keys_since_ - now > kCrowdedFor) before.clear();
-  if (before.empty()) keys_since_ = now;
+  const bool are_keys_old = now - keys_since_ >= kLongestListLife || keys_since_ - now > kCrowdedFor;
+  if (are_keys_old) std::erase_if(before, [](const Entry& entry) { return !entry.follows_briefly; });
+  if (are_keys_old || before.empty()) keys_since_ = now;
   auto old = before.begin();
   auto done = unwritten.begin();
   for (const std::int64_t id : found.ids) {
@@ -247,6 +311,7 @@ void NewEventQueue::give_back(std::int64_t id, const EventKeys& keys) {
 void NewEventQueue::forget() noexcept {
   entries_.clear();
   listed_at_.reset();
+  searched_to_ = 0;
 }
 
 }  // namespace waybill::write_once

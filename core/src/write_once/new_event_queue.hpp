@@ -35,9 +35,15 @@ struct Flight {
   std::size_t route;  ///< The route of the lease.
   Token token;
   Completion completion;
+  const IEventRepository* worker;  ///< Only this connection may claim the row, or it would race with the settlement.
   std::optional<Token> claimed{};  ///< The token is set once the row is in progress, as after any claim.
   bool replaced{false};            ///< That claim has found the row changed, or another event under its id.
   bool lost{false};                ///< Another relay has had its partition since.
+  bool gone{false};                ///< A claim has found that the row is no longer this new event, as after a cancel.
+  bool noted{false};               ///< It is gone, and was taken to be under way for note_late_cancels().
+
+  /// Returns whether its row would let a claim take the event, so that only the lease keeps others from it.
+  [[nodiscard]] bool is_open() const noexcept { return !claimed && !gone; }
 };
 using Flights = std::map<std::int64_t, Flight>;
 
@@ -46,10 +52,17 @@ struct Underway {
   Flights flights{};
   UnwrittenRows unwritten{};
   std::vector<const RouteFilter*> usual_claims{};  ///< The routes of running claims that may take any new event.
+  /// When usual claims have last taken events of these aggregates. It only tells a short wait from a long one.
+  std::unordered_map<std::uint64_t, Timestamp> claimed_at{};
 };
+
+[[nodiscard]] std::uint64_t aggregate_hash(std::string_view type, std::string_view id);
 
 /// A worker that was crowded claims as usual for so long, before it tries again without.
 inline constexpr Duration kCrowdedFor = std::chrono::seconds{5};
+
+/// The events behind very many followers of brief deliveries are searched so often.
+inline constexpr Duration kSearchInterval = std::chrono::milliseconds{500};
 
 struct Choice {
   std::vector<Event> events{};  ///< They are as their rows are, and ascend.
@@ -58,6 +71,9 @@ struct Choice {
   bool listed{false};   ///< The list was made for this choice.
   bool more{false};     ///< Choose again at once.
   bool waits{false};    ///< More may be chosen in a moment, when other workers have gone on.
+  /// The followers of brief deliveries hide what is behind them. If these are the worker's own, it chooses again when
+  /// it settles them, and need not poll.
+  bool waits_for_own{false};
 };
 
 /// Thread-compatible.
@@ -65,7 +81,7 @@ class NewEventQueue {
  public:
   /// Takes events out of the queue, for the request's partitions and routes, and in order if it says so. The
   /// list is of the partitions `listed`, which must include the request's.
-  [[nodiscard]] Choice choose(IWriteOnceTable& table, const ClaimRequest& request, Partitions listed,
+  [[nodiscard]] Choice choose(IEventRepository& store, const ClaimRequest& request, Partitions listed,
                               const Underway& underway, Timestamp now);
   /// An event that was chosen is not delivered, so its followers must wait and the next list must have it again.
   void give_back(std::int64_t id, const EventKeys& keys);
@@ -86,16 +102,19 @@ class NewEventQueue {
     std::string routing_key;
     std::size_t weight;
     bool deleted;
+    bool operator==(const Passed&) const = default;
   };
   struct Entry {
     std::int64_t id;
-    std::unique_ptr<Passed> passed{};
+    std::shared_ptr<const Passed> passed{};  ///< The followers of one event mostly share it.
     bool gone{false};
+    bool follows_briefly{false};  ///< It was last passed over for a brief delivery, and is read when its turn comes.
   };
   class Walk;
 
   [[nodiscard]] bool may_list(const Underway& underway, Timestamp now) const;
   void list(IWriteOnceTable& table, const ClaimRequest& request, const Underway& underway, Timestamp now);
+  [[nodiscard]] bool finds_event_behind(IEventQueries& store, Walk& walk, Timestamp now);
   void block(std::uint64_t aggregate, std::int64_t id);
 
   std::deque<Entry> entries_;
@@ -103,6 +122,8 @@ class NewEventQueue {
   std::optional<Timestamp> first_due_;
   std::optional<Timestamp> listed_at_;  ///< The time is empty when there is no list.
   Timestamp keys_since_{};              ///< Passed events were last read then, or are left to usual claims until then.
+  std::int64_t searched_to_{0};         ///< Up to this id, finds_event_behind() has found nothing.
+  Timestamp searched_at_{};
   Partitions partitions_;
   bool outdated_{false};
   bool truncated_{false};

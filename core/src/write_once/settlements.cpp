@@ -4,18 +4,25 @@
 
 #include "waybill/detail/wording.hpp"
 #include "write_once/connection.hpp"
+#include "write_once/late_cancels.hpp"
 
 namespace waybill::write_once {
 
 // Successes come first: a crash in between then repeats no event that has overtaken a failed one.
 std::vector<SettleStatus> Connection::settle(std::span<const Settlement> settlements) {
   Sorted sorted = sort(settlements);
+  if (!sorted.never_begun.empty()) forget_late_cancels(*inner_, sorted.never_begun);
   if (!sorted.delivered.empty()) write_delivered(settlements, sorted);
   if (!sorted.unclaimed.empty()) claim_failed(settlements, sorted);
   std::vector<SettleStatus> statuses = settle_as_usual(settlements, sorted);
   for (std::size_t at = 0; at < settlements.size(); ++at)
     if (const auto answered = answers_.extract(settlements[at].token.id)) statuses[at] = answered.mapped();
   leave_routes_that_are_down();
+  try {
+    give_way();
+  } catch (const StorageError&) {
+    // The caller must learn what was settled. Its next call tries again.
+  }
   return statuses;
 }
 
@@ -27,6 +34,9 @@ Connection::Sorted Connection::sort(std::span<const Settlement> settlements) {
     const Settlement& one = settlements[at];
     if (answers_.contains(one.token.id)) continue;
     const Flight* flight = flight_of(one.token);
+    if (flight != nullptr && flight->noted && one.command == Command::release && !one.next_retry_time &&
+        is_recent(flight->completion.sent, now(), kCancelNoticedWithin))
+      sorted.never_begun.push_back(one.token.id);
     if (flight == nullptr || flight->claimed || !transition(one.command).fenced)
       sorted.usual.push_back(at);
     else if (one.command == Command::expire)
@@ -50,7 +60,7 @@ void Connection::answer(const Settlement& settlement, SettleStatus status) {
   answers_[settlement.token.id] = status;
   const Flight* flight = flight_of(settlement.token);
   if (flight == nullptr || status == SettleStatus::locked) return;
-  if (settlement.command != Command::succeed || status == SettleStatus::fenced)
+  if (settlement.command != Command::succeed || status == SettleStatus::fenced || flight->replaced)
     shared_->queue.give_back(settlement.token.id, flight->keys);
   underway_.flights.erase(settlement.token.id);
 }
@@ -58,7 +68,7 @@ void Connection::answer(const Settlement& settlement, SettleStatus status) {
 // Records that are older than a lease are written whatever waits, or a slow destination would keep rows stale for long.
 bool Connection::may_run_ahead(std::size_t events, Timestamp time) const {
   const std::optional<Timestamp> oldest = underway_.unwritten.oldest();
-  return shared_->is_behind && !shared_->has_rival() && underway_.unwritten.size() + events <= most_unwritten_ &&
+  return shared_->is_behind && !shared_->must_claim() && underway_.unwritten.size() + events <= most_unwritten_ &&
          (!oldest || is_recent(oldest, time, shared_->options.lease)) &&
          !is_recent(shared_->crowded_at, time, kCrowdedFor);
 }
@@ -68,25 +78,27 @@ void Connection::write_delivered(std::span<const Settlement> settlements, const 
   auto locked = lock();
   const bool runs_ahead = may_run_ahead(sorted.delivered.size(), time);
   locked.unlock();
-  if (!runs_ahead) write_deferred();
-  for (auto next = sorted.delivered.begin(); next != sorted.delivered.end();) {
-    const auto first = next;
-    Record record;
-    record.reserve(static_cast<std::size_t>(sorted.delivered.end() - first));
-    for (; next != sorted.delivered.end() && next->first.sent == first->first.sent; ++next)
-      record.emplace_back(next->first).delivered = time;
-    const std::vector<SettleStatus> statuses =
-        runs_ahead ? std::vector(record.size(), SettleStatus::locked) : table_.complete(record, shared_->options.purge);
-    // A row that another transaction has locked waits in a record, and so holds up not even its own aggregate.
-    auto status = statuses.begin();
-    std::erase_if(record, [&](const Completion&) { return *status++ != SettleStatus::locked; });
-    if (!record.empty()) save_record(*inner_, record);
-    log_changed(static_cast<std::size_t>(std::count(statuses.begin(), statuses.end(), SettleStatus::fenced)));
-    locked.lock();
-    if (!record.empty()) underway_.unwritten.add(std::move(record), runs_ahead ? std::nullopt : std::optional(time));
-    for (auto one = first; one != next; ++one) answer(settlements[one->second], SettleStatus::applied);
-    locked.unlock();
+  if (!runs_ahead) write_some_records();
+  std::vector<Completion> events;
+  events.reserve(sorted.delivered.size());
+  for (const auto& [event, at] : sorted.delivered) events.emplace_back(event).delivered = time;
+  const Completed completed = runs_ahead ? Completed{std::vector(events.size(), SettleStatus::locked)}
+                                         : complete(*inner_, events, shared_->options.purge);
+  // A row that another transaction has locked waits in a record, and so holds up not even its own aggregate.
+  std::vector<Record> records;
+  for (std::size_t at = 0; at < events.size(); ++at) {
+    if (completed.statuses[at] != SettleStatus::locked) continue;
+    if (records.empty() || records.back().front().sent != events[at].sent) records.emplace_back();
+    records.back().push_back(events[at]);
   }
+  save_records(*inner_, records);
+  log_changed(completed.changed);
+  locked.lock();
+  for (Record& record : records) {
+    record.shrink_to_fit();
+    underway_.unwritten.add(std::move(record), runs_ahead ? std::nullopt : std::optional(time));
+  }
+  for (const auto& [event, at] : sorted.delivered) answer(settlements[at], SettleStatus::applied);
 }
 
 void Connection::claim_failed(std::span<const Settlement> settlements, Sorted& sorted) {
@@ -97,7 +109,15 @@ void Connection::claim_failed(std::span<const Settlement> settlements, Sorted& s
     std::sort(ids.begin(), ids.end());
     (void)claim_listed(std::move(ids), std::string(owner));
   }
-  const auto locked = lock();
+  auto locked = lock();
+  std::vector<Completion> tried;
+  for (const std::size_t at : sorted.unclaimed)
+    if (const Flight* flight = flight_of(settlements[at].token);
+        flight != nullptr && !flight->claimed && is_failure(settlements[at].command))
+      tried.push_back(flight->completion);
+  locked.unlock();
+  note_late_cancels(*inner_, tried);  // A delivery that has failed may have arrived all the same.
+  locked.lock();
   std::optional<std::string> leases;
   for (const std::size_t at : sorted.unclaimed) {
     const Settlement& one = settlements[at];
@@ -135,6 +155,7 @@ std::vector<SettleStatus> Connection::settle_as_usual(std::span<const Settlement
   for (std::size_t place = 0; place < usual.size(); ++place) {
     const Settlement& one = settlements[sorted.usual[place]];
     statuses[sorted.usual[place]] = answered[place];
+    if (is_failure(one.command)) underway_.claimed_at.clear();
     if (one.next_retry_time) shared_->queue.note_due(*one.next_retry_time);
     if (flight_of(one.token) != nullptr) answer(one, answered[place]);
   }
@@ -142,6 +163,14 @@ std::vector<SettleStatus> Connection::settle_as_usual(std::span<const Settlement
 }
 
 bool Connection::write_deferred() {
+  claim_flights(kLongFlight);
+  note_cancelled_under_way();
+  const bool has_written = write_some_records();
+  give_way();
+  return has_written;
+}
+
+bool Connection::write_some_records() {
   auto locked = lock();
   if (underway_.unwritten.size() == 0) return false;
   const std::vector<const Record*> records = underway_.unwritten.begin_write(now());
@@ -184,6 +213,7 @@ std::vector<SettleStatus> Connection::extend(std::span<const Token> tokens, Dura
       places.push_back(at);
       continue;
     }
+    if (flight->gone) continue;
     if (!std::exchange(is_renewed, true)) shared_->renew(*inner_, now());
     if (flight->lost) statuses[at] = SettleStatus::fenced;
   }

@@ -23,6 +23,20 @@ bool WriteOnce::Shared::is_valid(Timestamp now) const { return is_recent(renewed
 
 bool WriteOnce::Shared::is_busy(Timestamp now) const { return is_recent(taken_before_, now, options.lease / 4); }
 
+bool WriteOnce::Shared::is_idle() const {
+  return underway.unwritten.size() == 0 && std::none_of(underway.flights.begin(), underway.flights.end(),
+                                                        [](const auto& one) { return one.second.is_open(); });
+}
+
+bool WriteOnce::Shared::is_slow() const {
+  const auto is_slow = [](const std::shared_ptr<Gate>& gate) { return gate->is_slow(); };
+  const auto is_quick = [](const std::shared_ptr<Gate>& gate) {
+    return !gate->is_slow() && !gate->is_paused() && !gate->is_down();
+  };
+  return std::any_of(options.gates.begin(), options.gates.end(), is_slow) &&
+         std::none_of(options.gates.begin(), options.gates.end(), is_quick);
+}
+
 // A gate is shut for others from the moment at which it admits a probe, which needs a partition to find its event in.
 bool WriteOnce::Shared::wants(std::size_t route, Timestamp now) const {
   return options.gates.empty() || probes_[route] || options.gates[route]->may_deliver(now);
@@ -38,13 +52,18 @@ bool WriteOnce::Shared::is_renewal_due(Timestamp now) const {
   return must_load_ || (!is_steady && !is_recent(renewed_at_, now, std::min(kLeaseLook, options.lease / 8)));
 }
 
+bool WriteOnce::Shared::give_way(IEventRepository& store, Timestamp now) {
+  const bool is_awaited = is_recent(leased_at_, now, options.lease);
+  if ((has_rival_ || is_awaited) && !is_recent(rival_sought_at_, now, kLeaseLook)) look_for_rival(store, now);
+  const bool yields = must_claim() && is_idle();
+  if (yields && leased_at_) resign(store);
+  return yields;
+}
+
 std::optional<std::string> WriteOnce::Shared::keep_lease(IEventRepository& store, const ClaimRequest& request,
                                                          Timestamp now) {
   probes_[route_of(request)] = request.probe;
-  const bool is_awaited = is_recent(leased_at_, now, options.lease);
-  if ((has_rival_ || is_awaited) && !is_recent(rival_sought_at_, now, kLeaseLook)) look_for_rival(store, now);
-  const bool yields = has_rival_ && is_idle();
-  if (yields && leased_at_) resign(store);
+  const bool yields = give_way(store, now);
   if (is_valid(now) && !is_renewal_due(now)) return std::nullopt;
   // The records are read after the note, because only a relay that changes the note can add one.
   std::optional<PartitionLease::Holders> holders;
@@ -53,8 +72,8 @@ std::optional<std::string> WriteOnce::Shared::keep_lease(IEventRepository& store
     return !holders->others && is_idle() && write_once::record_names(store).empty();
   };
   try {
-    if (is_valid(now) || !is_alone() || (is_busy(now) && !has_rival_)) {
-      if (yields && holders && holders->others) return std::nullopt;  // They are about to yield too.
+    if (is_valid(now) || !is_alone() || (is_busy(now) && !yields)) {
+      if (yields && holders && holders->others) return std::nullopt;  // They yield too, or have room for the work.
       follows_own_claims_ = follows_own_claims_ && holders && !holders->others;
       renew(store, store.now());
       return std::nullopt;
@@ -73,7 +92,7 @@ void WriteOnce::Shared::renew(IEventRepository& store, Timestamp now) {
   std::vector<PartitionLease::Demand> demands(lease.routes());
   for (std::size_t route = 0; route < demands.size(); ++route) demands[route].wanted = wants(route, now);
   for (const auto& [id, flight] : underway.flights)
-    if (!flight.lost) demands[flight.route].busy.bits |= flight.keys.partition().bits;
+    if (flight.is_open() && !flight.lost) demands[flight.route].busy.bits |= flight.keys.partition().bits;
   renewed_at_.reset();
   leased_at_ = now;
   lease.renew_routes(store, demands);
@@ -137,7 +156,7 @@ void WriteOnce::Shared::lose_all_but(const std::function<Partitions(std::size_t 
   std::vector<Partitions> own;
   for (std::size_t route = 0; route < lease.routes(); ++route) own.push_back(partitions_of(route));
   for (auto& [id, flight] : underway.flights)
-    if (!own[flight.route].has_hash(flight.keys.partition_hash)) flight.lost = true;
+    if (flight.is_open() && !own[flight.route].has_hash(flight.keys.partition_hash)) flight.lost = true;
 }
 
 Partitions WriteOnce::Shared::held_of_any_route() const {

@@ -30,11 +30,14 @@ class WriteOnce::Shared {
   [[nodiscard]] std::size_t route_of(const ClaimRequest& request) const;
   /// Takes, renews or leaves the lease before a claim. Returns the note's text if the relay goes without a lease.
   ///
-  /// It does so while events are rare or a rival runs, unless another relay holds partitions. Claims are then made as
-  /// usual, which costs no more than taking a lease would, and an idle relay writes nothing.
+  /// It does so while events are rare or must_claim() holds, unless another relay holds partitions. Claims are then
+  /// made as usual, which costs no more than taking a lease would, and an idle relay writes nothing.
   [[nodiscard]] std::optional<std::string> keep_lease(IEventRepository& store, const ClaimRequest& request,
                                                       Timestamp now);
   void renew(IEventRepository& store, Timestamp now);
+  /// Gives up the partitions if must_claim() holds and the rows say all that the relay has done. Returns whether so.
+  bool give_way(IEventRepository& store, Timestamp now);
+  [[nodiscard]] bool has_lease() const noexcept { return leased_at_.has_value(); }
   /// Gives up at once the partitions of routes that have gone down, or whose probe has found its event.
   void leave_routes_that_are_down(IEventRepository& store);
   void resign(IEventRepository& store);
@@ -48,8 +51,9 @@ class WriteOnce::Shared {
   [[nodiscard]] Timestamp position_time(IWriteOnceTable& table, Timestamp now);
   /// Returns the partitions that the relay holds of any route.
   [[nodiscard]] Partitions held_of_any_route() const;
-  /// Returns whether no new event may be taken without a claim, and all rows must be written at once.
-  [[nodiscard]] bool has_rival() const noexcept { return has_rival_; }
+  /// Returns whether no new event may be taken without a claim, and all rows must be written at once: a rival goes by
+  /// the rows, or the work is so slow that partitions would keep it from relays with free slots.
+  [[nodiscard]] bool must_claim() const { return has_rival_ || is_slow(); }
   /// Sets how rivals are found, unless the options say so. Unlike the other methods, it takes the mutex itself.
   void set_default_rival_search(std::function<bool(IEventRepository&)> search);
 
@@ -65,7 +69,8 @@ class WriteOnce::Shared {
  private:
   [[nodiscard]] bool is_valid(Timestamp now) const;
   [[nodiscard]] bool is_busy(Timestamp now) const;
-  [[nodiscard]] bool is_idle() const { return underway.flights.empty() && underway.unwritten.size() == 0; }
+  [[nodiscard]] bool is_idle() const;
+  [[nodiscard]] bool is_slow() const;
   [[nodiscard]] bool wants(std::size_t route, Timestamp now) const;
   [[nodiscard]] bool is_renewal_due(Timestamp now) const;
   void look_for_rival(IEventRepository& store, Timestamp now);

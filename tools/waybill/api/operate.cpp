@@ -54,8 +54,9 @@ HttpResponse change_by_hand(const Context& context, const Call& call, std::strin
   Json answer = carry_out(context, operation, request.dry_run, [&](IEventRepository& store) {
     if (request.again && !request.dry_run) require_one_call(store, request);
     result = change(store, request);
-    operation.count = result.changed;
+    operation.count = std::max(operation.count, result.changed);
   });
+  answer["changed"] = result.changed;  // It leaves out the rows that were cancelled too late.
   for (const auto& [number, why] : result.refused) answer["refused"].push_back({{"event_no", number}, {"reason", why}});
   if (result.deliveries > 0) answer["deliveries"] = result.deliveries;
   if (result.left_out > 0) answer["left_out"] = result.left_out;

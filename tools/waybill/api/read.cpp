@@ -48,6 +48,7 @@ HttpResponse show_event(const Context& context, const std::string& event_no) {
   std::vector<Attempt> attempts;
   EventDeliveries deliveries;
   std::optional<Timestamp> recorded;
+  bool is_late = false;
   std::vector<Explanation> reasons;
   const auto figures = context.figures.latest();
   const auto event = context.stores.use([&](IEventRepository& store) {
@@ -55,6 +56,7 @@ HttpResponse show_event(const Context& context, const std::string& event_no) {
     if (!found) return found;
     attempts = store.attempts(found->id);
     recorded = recorded_delivery(store, *found);
+    is_late = is_cancelled_too_late(store, *found);
     reasons = explain_event(store, *found, figures != nullptr ? &figures->findings : nullptr);
     if constexpr (kWithSubscriptions) deliveries = deliveries_of_event(store, *found);
     return found;
@@ -65,6 +67,7 @@ HttpResponse show_event(const Context& context, const std::string& event_no) {
   add_reasons(reasons, body);
   body.back() = ',';  // was the closing brace; the payload stays as it was written
   if (recorded) body += R"("recorded_delivery":")" + format_time(*recorded) + "\",";
+  if (is_late) body += R"("cancelled_too_late":true,)";
   body += context.stores.use(is_relay_listed) ? R"("relay_listed":true,)" : R"("relay_listed":false,)";
   return json_response(body + R"("attempts":)" + attempts_json(attempts) + '}');
 }

@@ -33,6 +33,7 @@ Examples:
 constexpr const char* kCancelExamples =
     R"(Pending and failed events are given up: only `waybill send --again` brings them back. Events in progress are
 not touched. Dead deliveries of subscriptions are cancelled with --subscription, or with --deliveries include.
+Beside a write-once relay, the command may wait 3 seconds, and then tells of events whose delivery had begun.
 
 Exit status: 1 when a given event does not exist or can't be cancelled.
 
@@ -68,6 +69,15 @@ std::string deliveries_text(std::size_t count) {
   return std::to_string(count) + (count == 1 ? " delivery" : " deliveries");
 }
 
+std::string too_late_text(const decltype(ChangeResult::refused)& late) {
+  constexpr std::size_t kMostNamed = 5;
+  std::string text =
+      "warning: too late for " + counted(late.size(), "event") + " that a relay had taken, and that may arrive:";
+  for (const auto& [number, why] : std::span(late).first(std::min(late.size(), kMostNamed)))
+    text += ' ' + shown_number(number);
+  return text + (late.size() > kMostNamed ? " ..." : "");
+}
+
 struct ManualOptions {
   FilterOptions filter;
   ChangeRequest request;
@@ -89,14 +99,16 @@ int run_change(const ManualOptions& options, const ManualVerb& manual, const Ses
   if (::isatty(STDERR_FILENO) == 1 && !session.common.quiet && request.numbers.empty())
     request.progress = [&](std::size_t changed) { std::fprintf(stderr, "\r%s: %zu %s\x1b[K\r", verb, changed, done); };
   const auto [changed, refused, deliveries, left_out] = manual.run(*store, request);
-  for (const auto& [number, why] : refused) {
+  const bool is_search = request.numbers.empty();
+  if (is_search && !refused.empty()) session.complain(verb, too_late_text(refused));
+  for (const auto& [number, why] : std::span(refused).first(is_search ? 0 : refused.size())) {
     const std::string meant = guess_for_event(number, *store, verb);
     session.complain(verb, shown_number(number) + ": " + why + (meant.empty() ? "" : "; " + meant));
   }
   if (left_out > 0)
     session.tell(verb + (": left out " + deliveries_text(left_out)) +
                  " of subscriptions, also dead; --deliveries include takes them too");
-  else if (changed == 0)
+  else if (changed == 0 && (!is_search || refused.empty()))
     options.filter.advise(session, verb);
   const std::string answer = object_text({{done, changed},
                                           {"failed", refused.size()},
@@ -109,7 +121,7 @@ int run_change(const ManualOptions& options, const ManualVerb& manual, const Ses
                  ? answer
                  : what + (request.dry_run ? " would be " : " ") + done +
                        (request.search.subscription.empty() ? "" : " for " + request.search.subscription));
-  return refused.empty() ? kDone : kFailed;
+  return refused.empty() || is_search ? kDone : kFailed;
 }
 
 Action define_change(CLI::App& app, Session& session, const ManualVerb& manual) {

@@ -49,6 +49,8 @@ std::string route_remark(const Event& event, IEventQueries& store, const Transpo
 /// Says what has become of an event that its route is done with.
 std::string outcome_of(const Event& event, IEventRepository& store, const Session& session) {
   const std::string archived = event.archived ? "; moved to the archive" : "";
+  if (is_cancelled_too_late(store, event))
+    return "cancelled too late: a relay had taken it already, so it may have arrived" + archived;
   if (event.publish_status == Status::cancelled) return "cancelled: never delivered from here on" + archived;
   if (const std::optional<Timestamp> recorded = recorded_delivery(store, event))
     return "delivered at " + format_time(*recorded) +
@@ -136,6 +138,7 @@ int run(const ShowOptions& options, const Session& session) {
     std::string line = to_json(*event);
     if (const std::optional<Timestamp> recorded = recorded_delivery(*repository, *event))
       line.insert(line.size() - 1, R"(,"recorded_delivery":")" + format_time(*recorded) + '"');
+    if (is_cancelled_too_late(*repository, *event)) line.insert(line.size() - 1, R"(,"cancelled_too_late":true)");
     if constexpr (kWithSubscriptions) add_deliveries(known, reasons, line);
     add_reasons(reasons, line);
     print_json_line(line);

@@ -90,6 +90,9 @@ inline constexpr std::string_view kSourceLosses = "waybill.source_losses";
 inline constexpr std::string_view kUpkeep = "upkeep ";
 /// + a hash of a claim's terms. The id at which ordered claims go on after a restart, by relays.
 inline constexpr std::string_view kCursor = "cursor ";
+/// The last events that were cancelled when their delivery had begun (write_once/late_cancels.hpp), by whoever notices.
+/// Lost: `cancel` and `show` do not say that they may have arrived.
+inline constexpr std::string_view kLateCancels = "late cancels";
 /// The id and state of a row that the database refuses to change, and its reason, by relays.
 inline constexpr std::string_view kRefusedRow = "refused row";
 /// `TIME: TEXT`, by `restore`.

@@ -110,6 +110,12 @@ class IWriteOnceTable {
   /// Returns the names of the notes that begin with `prefix`, in ascending order.
   [[nodiscard]] virtual std::vector<std::string> note_names(std::string_view prefix) = 0;
   virtual void erase_notes(std::span<const std::string> names) = 0;
+  struct Note {
+    std::string name;
+    std::string text;
+  };
+  /// Sets all the notes in one commit. A store that has no commits to save sets none, and returns false.
+  [[nodiscard]] virtual bool set_notes(std::span<const Note> /*notes*/) { return false; }
 };
 
 }  // namespace waybill

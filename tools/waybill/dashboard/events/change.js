@@ -11,6 +11,7 @@ const add = (sum, answer) => ({
   ...answer,
   changed: sum.changed + answer.changed,
   deliveries: (sum.deliveries ?? 0) + (answer.deliveries ?? 0),
+  refused: [...(sum.refused ?? []), ...answer.refused],
 });
 
 /** Returns the values for a text. `changed` includes the deliveries. */
@@ -93,7 +94,9 @@ export function confirmChange(verb, target, done, group) {
   async function submit() {
     const whole = reason.value.trim() ? { ...target, reason: reason.value.trim() } : target;
     const told = (n) => setText(question, t("changed_so_far", { n }));
-    done(t(`${verb}_done`, counted(await change(verb, whole, most, told))));
+    const answer = await change(verb, whole, most, told);
+    const late = names(answer.refused.filter((one) => one.reason.startsWith("too late")).map((one) => one.event_no));
+    done(t(`${verb}_done`, counted(answer)) + (late && ` ${t("cancel_too_late", { names: late })}`));
   }
 
   async function prepare() {

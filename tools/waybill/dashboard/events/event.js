@@ -30,6 +30,7 @@ function outcome(event) {
   if (state === "succeeded" && missing.length > 0)
     return t("next_undelivered", { names: missing.map((one) => `${one.subscription} (${t(one.state)})`).join(", ") });
   if (event.recorded_delivery) return t("next_unwritten", { time: zoned(event.recorded_delivery) });
+  if (event.cancelled_too_late) return t("next_too_late");
   if (!isFinished(event)) return "";
   return t(state === "succeeded" && event.deliveries ? "next_subscribed" : `next_${state}`);
 }

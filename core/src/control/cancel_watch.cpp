@@ -1,0 +1,111 @@
+#include "control/cancel_watch.hpp"
+
+#include <algorithm>
+#include <thread>
+
+#include "subscriptions/inspection.hpp"
+#include "waybill/detail/notes.hpp"
+#include "waybill/detail/relay_list.hpp"
+#include "waybill/detail/with_subscriptions.hpp"
+#include "waybill/health.hpp"
+#include "waybill/partition_lease.hpp"
+#include "waybill/write_once.hpp"
+#include "write_once/late_cancels.hpp"
+
+namespace waybill {
+namespace {
+
+// The relays of a group hold all partitions between them, so it does not matter who has which.
+bool does_write_once_relay_hold_lease(IEventRepository& store) try {
+  IWriteOnceTable* table = store.write_once_table();
+  if (table == nullptr) return false;
+  for (const std::string& note : table->note_names(notes::kPartitions))
+    for (const PartitionLease::Holder& one :
+         PartitionLease::holders(store, note.substr(notes::kPartitions.size()), 0)) {
+      if (!one.lease.holds_at(store.now())) continue;
+      const auto is_harmless = [&](const ListedRelay& relay) {
+        return relay.partition_owner == one.owner && (!relay.write_once || relay.is_dead);
+      };
+      if (const auto relays = listed_relays(store); std::none_of(relays.begin(), relays.end(), is_harmless))
+        return true;
+    }
+  return false;
+} catch (const StorageError& error) {
+  // A database user with privileges on the events alone goes by the rows.
+  if (error.code() != ErrorCode::denied) throw;
+  return false;
+}
+
+}  // namespace
+
+CancelWatch::Taken CancelWatch::taken_deliveries() const {
+  if constexpr (kWithSubscriptions)
+    if (has_readable_subscriptions(store_)) return subscribed::taken_deliveries(store_, subscription_);
+  return {};
+}
+
+void CancelWatch::add_taken(std::int64_t id, bool is_changed) {
+  EventFilter filter;
+  filter.ids = {id};
+  for (const Event& event : store_.query(filter, {.limit = 1, .after_id = {}, .payloads = false}))
+    late_[id] = {event.event_no, "a relay has taken it for " + taken_.at(id) + ", so it may arrive there", is_changed};
+}
+
+void CancelWatch::before(std::vector<std::int64_t>& ids) {
+  taken_ = taken_deliveries();
+  was_leased_ = subscription_.empty() && does_write_once_relay_hold_lease(store_);
+  if (subscription_.empty()) return;
+  for (const std::int64_t id : ids)
+    if (taken_.contains(id)) add_taken(id, false);
+  std::erase_if(ids, [&](std::int64_t id) { return taken_.contains(id); });
+}
+
+// A relay may have taken an event just before the change, or let go of it just after, so both looks count.
+void CancelWatch::after(std::span<const std::int64_t> ids) {
+  taken_.merge(taken_deliveries());
+  if (!subscription_.empty()) {
+    for (const std::int64_t id : ids)
+      if (taken_.contains(id)) add_taken(id, true);
+    return;
+  }
+  const bool is_leased = was_leased_ || does_write_once_relay_hold_lease(store_);
+  if (!is_leased && taken_.empty()) return;
+  std::vector<Event> taken;
+  for (Event& event : write_once::cancelled_among(store_, ids)) {
+    if (event.retry_count != 0) continue;  // Its route has claimed it, and subscriptions go on whatever that does.
+    if (is_leased && !event.next_retry_time) {
+      maybe_read_.push_back(event.id);
+      cancelled_at_ = steady_time();
+    }
+    if (!taken_.contains(event.id)) continue;
+    add_taken(event.id, true);
+    taken.push_back(std::move(event));
+  }
+  write_once::add_late_cancels(store_, taken);
+}
+
+// A relay in a burst finds a cancel only when it writes the rows of its records, so that is done here. Rows that it is
+// writing itself are locked for a moment.
+void CancelWatch::wait_for_relays() const {
+  constexpr int kMostTries = 5;
+  std::this_thread::sleep_for(cancelled_at_ + write_once::kCancelNoticedWithin - steady_time());
+  for (int tries = 1; write_recorded(store_) != 0 && tries < kMostTries; ++tries)
+    std::this_thread::sleep_for(std::chrono::milliseconds{100});
+}
+
+std::vector<CancelWatch::Late> CancelWatch::finish() {
+  if (!maybe_read_.empty()) {
+    wait_for_relays();
+    const write_once::LateCancels noted(store_);
+    std::erase_if(maybe_read_, [&](std::int64_t id) { return !noted.has_id(id); });
+    for (const Event& event : write_once::cancelled_among(store_, maybe_read_))
+      if (noted.has(event))
+        late_.try_emplace(event.id, Late{event.event_no, "its delivery had begun, so it may have arrived", true});
+  }
+  std::vector<Late> all;
+  all.reserve(late_.size());
+  for (auto& [id, one] : late_) all.push_back(std::move(one));
+  return all;
+}
+
+}  // namespace waybill

@@ -1,0 +1,98 @@
+#include "write_once/late_cancels.hpp"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "waybill/detail/notes.hpp"
+#include "waybill/detail/text.hpp"
+
+namespace waybill::write_once {
+namespace {
+
+/// One cancel may overtake the windows of all workers. So many take about 200 kB.
+constexpr std::size_t kMostLateCancels = 10'000;
+constexpr std::size_t kIdsPerQuery = 500;
+
+using LateCancel = std::pair<std::int64_t, std::uint32_t>;
+
+std::vector<LateCancel> parse_late_cancels(std::string_view text) {
+  std::vector<LateCancel> events;
+  while (!text.empty()) {
+    std::string_view word = detail::cut_word(text);
+    const auto id = detail::parse_number<std::int64_t>(detail::cut_word(word, ':'));
+    if (const auto fingerprint = detail::parse_number<std::uint32_t>(word); id && fingerprint)
+      events.emplace_back(*id, *fingerprint);
+  }
+  return events;
+}
+
+/// Removes the events with these ids, and then adds `added`.
+void replace_late_cancels(IEventQueries& store, const std::set<std::int64_t>& ids, std::span<const Event> added) try {
+  edit_note(store, notes::kLateCancels, [&](std::string& text) {
+    std::vector<LateCancel> events = parse_late_cancels(text);
+    std::erase_if(events, [&](const LateCancel& one) { return ids.contains(one.first); });
+    for (const Event& event : added) events.emplace_back(event.id, fingerprint_of_number(event.event_no));
+    text.clear();
+    for (const auto& [id, fingerprint] : std::span(events).last(std::min(events.size(), kMostLateCancels)))
+      text += (text.empty() ? "" : " ") + std::to_string(id) + ':' + std::to_string(fingerprint);
+  });
+} catch (const StorageError& error) {
+  // The note only informs, so it must not hold up deliveries for good.
+  if (error.code() != ErrorCode::full && error.code() != ErrorCode::denied) throw;
+}
+
+}  // namespace
+
+std::vector<Event> cancelled_among(IEventQueries& store, std::span<const std::int64_t> ids) {
+  std::vector<Event> cancelled;
+  EventFilter filter;
+  filter.statuses = {Status::cancelled};
+  while (!ids.empty()) {
+    const auto part = ids.first(std::min(ids.size(), kIdsPerQuery));
+    ids = ids.subspan(part.size());
+    filter.ids.emplace(part.begin(), part.end());
+    for (Event& row : store.query(filter, {.limit = part.size(), .after_id = {}, .payloads = false}))
+      cancelled.push_back(std::move(row));
+  }
+  return cancelled;
+}
+
+void note_late_cancels(IEventQueries& store, std::span<const Completion> events) {
+  std::map<std::int64_t, std::uint32_t> fingerprints;
+  std::vector<std::int64_t> ids;
+  for (const Completion& event : events)
+    if (fingerprints.emplace(event.id, event.fingerprint).second) ids.push_back(event.id);
+  std::vector<Event> cancelled = cancelled_among(store, ids);
+  // If the id has not gone to another event, the two fingerprints differ by the version that was read.
+  std::erase_if(cancelled, [&](const Event& row) {
+    return std::cmp_greater(fingerprints[row.id] ^ fingerprint_of_number(row.event_no), row.version);
+  });
+  add_late_cancels(store, cancelled);
+}
+
+void add_late_cancels(IEventQueries& store, std::span<const Event> cancelled) {
+  std::set<std::int64_t> ids;
+  for (const Event& event : cancelled) ids.insert(event.id);
+  if (!ids.empty()) replace_late_cancels(store, ids, cancelled);
+}
+
+void forget_late_cancels(IEventQueries& store, std::span<const std::int64_t> ids) {
+  replace_late_cancels(store, {ids.begin(), ids.end()}, {});
+}
+
+LateCancels::LateCancels(IEventQueries& store) {
+  const std::vector<LateCancel> events = parse_late_cancels(store.note(notes::kLateCancels).value_or(""));
+  events_.insert(events.begin(), events.end());
+}
+
+bool LateCancels::has(const Event& event) const {
+  return events_.contains({event.id, fingerprint_of_number(event.event_no)});
+}
+
+bool LateCancels::has_id(std::int64_t id) const {
+  const auto found = events_.lower_bound({id, 0});
+  return found != events_.end() && found->first == id;
+}
+
+}  // namespace waybill::write_once

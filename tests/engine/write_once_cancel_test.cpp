@@ -1,0 +1,105 @@
+// A cancel of events that a relay has taken without a claim is honoured, or says that it came too late.
+
+#include "engine/subscription_fixture.hpp"
+#include "engine/write_once_fixture.hpp"
+#include "waybill/admin.hpp"
+
+namespace waybill::test {
+namespace {
+
+class WriteOnceCancel : public WithoutClaims {
+ protected:
+  bool is_late(const std::string& number) { return is_cancelled_too_late(*store, get(number)); }
+};
+
+std::vector<std::string> refused_numbers(const ChangeResult& result) {
+  std::vector<std::string> numbers;
+  for (const auto& [number, why] : result.refused) numbers.push_back(why.starts_with("too late") ? number : why);
+  return numbers;
+}
+
+TEST_CASE_METHOD(WriteOnceCancel, "the store knows which cancelled events a relay had begun") {
+  start_busy(GENERATE(0U, 100U));
+  append({"delivered", "failed", "hanging", "waiting"});
+  const std::vector<Event> taken = take(up_to(4));
+  for (const Event& event : taken) cancel(event.event_no);
+  (void)worker->settle(std::vector{outcome(taken.at(0), Command::succeed), failure(taken.at(1))});
+  CHECK(is_late("delivered"));
+  CHECK(is_late("failed"));
+  clock->advance(2s);
+  const bool is_released_first = GENERATE(true, false);
+  if (!is_released_first) (void)worker->write_deferred();
+  CHECK(settle(outcome(taken.at(3), Command::release)) == SettleStatus::applied);
+  (void)worker->write_deferred();
+  CHECK(unwritten() == 0);
+  CHECK(is_late("delivered"));
+  CHECK(is_late("hanging"));
+  CHECK_FALSE(is_late("waiting"));
+  clock->advance(10s);
+  (void)settle(outcome(taken.at(2), Command::release));
+  CHECK(is_late("hanging"));
+}
+
+TEST_CASE_METHOD(WriteOnceCancel, "the delivery of an event says nothing of a cancelled one that has got its id") {
+  start_busy();
+  append({"new"});
+  meddling.edit_rows = [](UnclaimedEvents& read) { read.events.at(0).event_no = "old"; };
+  const Event old = take().at(0);
+  cancel("new");
+  (void)settle(outcome(old, Command::succeed));
+  CHECK_FALSE(is_late("new"));
+}
+
+TEST_CASE_METHOD(WriteOnceCancel, "a cancel reports the events that a write-once relay had begun") {
+  start_busy(100);
+  append({"delivered", "hanging", "waiting", "unread"});
+  const std::vector<Event> taken = take(up_to(3));
+  ChangeRequest request;
+  if (GENERATE(false, true)) request.numbers = {"delivered", "hanging", "waiting", "unread"};
+  request.progress = [&](std::size_t changed) {
+    if (changed < 4) return;
+    clock->advance(2s);
+    (void)settle(outcome(taken.at(2), Command::release));
+    (void)worker->write_deferred();
+    (void)settle(outcome(taken.at(0), Command::succeed));
+  };
+  const ChangeResult result = cancel_events(*store, request);
+  CHECK(result.changed == 2);
+  CHECK(refused_numbers(result) == Names{"delivered", "hanging"});
+}
+
+TEST_CASE_METHOD(WriteOnceCancel, "a cancel waits for no relay that can't have read its events") {
+  if (GENERATE(false, true)) {
+    start_busy();
+    append_delayed("e", 1h);
+  } else {
+    append({"e"});
+  }
+  // After a wait, the records would be written once more.
+  const ChangeRequest request{.progress = [&](std::size_t) { store->set_note("delivered 1.1 1", "damaged"); }};
+  CHECK(cancel_events(*store, request).changed == 1);
+  CHECK(unwritten() == 1);
+}
+
+TEST_CASE_METHOD(Subscribing, "a cancel reports the deliveries that a relay has taken for a subscription") {
+  subscribe({.name = "a"});
+  append({"taken"});
+  ChangeRequest request;
+  const bool is_delivery = GENERATE(true, false);
+  if (is_delivery) request.search.subscription = "a";
+  if (GENERATE(false, true)) request.numbers = {"taken", "later"};
+  ChangeResult result;
+  destination->answer = [&](std::span<const Event> events) {
+    append({"later"});
+    result = cancel_events(*store, request);
+    return std::vector(events.size(), Outcome::delivered());
+  };
+  drain();
+  CHECK(destination->delivered == Names{"taken"});
+  CHECK(result.changed == 1);
+  CHECK(refused_numbers(result) == Names{"taken"});
+  CHECK(is_cancelled_too_late(*store, get("taken")) == !is_delivery);
+}
+
+}  // namespace
+}  // namespace waybill::test
