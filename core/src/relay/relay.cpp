@@ -172,9 +172,13 @@ void Relay::Impl::exchange(StepResult& result) {
   if (claimed.empty()) {
     passes.clear();
     // Rows that were put off wait while the window is full, as they do while claims are.
-    if ((result.looked || dispatcher.held() == 0 || has_slow_events_) && repository_.write_deferred())
-      result.more = true;
-    has_slow_events_ = false;
+    const bool has_written =
+        (result.looked || dispatcher.held() == 0 || has_slow_events_) && repository_.write_deferred();
+    result.more = result.more || has_written;
+    // A relay with slow work gives up its partitions only when all those rows are written.
+    const auto is_slow = [](const Route& route) { return route.transport != nullptr && route.gate->is_slow(); };
+    has_slow_events_ =
+        has_slow_events_ && has_written && std::any_of(dispatcher.routes().begin(), dispatcher.routes().end(), is_slow);
     return;
   }
   Outcomes done;
