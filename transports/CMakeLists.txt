@@ -12,7 +12,6 @@ waybill_library(transports SOURCES
   src/broker/name_template.cpp
   src/broker/settings.cpp
   src/builtin.cpp
-  src/common/aggregate_window.cpp
   src/common/event_line.cpp
   src/common/store_origin.cpp
   src/confined/allowed_destinations.cpp

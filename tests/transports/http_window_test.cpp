@@ -28,7 +28,7 @@ TEST_CASE("a request that hangs holds up no other event of a route or a subscrip
     served.subscriptions.emplace_back(Subscription{.name = "hook", .to = url}, SubscriptionStart{});
   else
     served.routes.push_back({RoutePattern{}, url});
-  RelayService service(options, builtin_connectors(AllowedDestinations({})));
+  RelayService service(options, builtin_connectors());
   service.open();
   std::thread running([&] { (void)service.run(); });
   const auto append = [&](const std::string& number) {

@@ -3,16 +3,10 @@
 #include <utility>
 
 #include "relay/window.hpp"
+#include "waybill/detail/shortest_try.hpp"
 
 namespace waybill {
 namespace {
-
-/// The least time that a try of at most `timeout` is begun with: all of it where the batch has room for two, or a
-/// moment to spare for beginning some. One that is cut short by the batch's end was made in vain.
-Duration shortest_try(Duration timeout, Duration budget) {
-  constexpr std::chrono::milliseconds kMoment{100};
-  return budget - timeout >= kMoment ? timeout : std::min(timeout, budget / 2);
-}
 
 /// Gives each delivery what is left of the batch's time.
 class BatchDeadline final : public ForwardingSender {

@@ -4,9 +4,9 @@
 #include <chrono>
 #include <map>
 
-#include "common/shortest_try.hpp"
 #include "http/http_sender.hpp"
 #include "waybill/codec.hpp"
+#include "waybill/detail/shortest_try.hpp"
 #include "waybill/in_order.hpp"
 
 namespace waybill {

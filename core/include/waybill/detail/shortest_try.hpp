@@ -5,7 +5,7 @@
 
 #include "waybill/time.hpp"
 
-namespace waybill::transports {
+namespace waybill {
 
 /// The least time a try of at most `limit` is begun with in a batch of `budget`: the whole limit where the batch has
 /// room for two, or a moment to spare for beginning some. One that is cut short by the batch's time was made in vain.
@@ -14,4 +14,4 @@ namespace waybill::transports {
   return budget - limit >= kMoment ? limit : std::min(limit, budget / 2);
 }
 
-}  // namespace waybill::transports
+}  // namespace waybill
