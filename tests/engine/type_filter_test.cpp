@@ -20,7 +20,8 @@ class TypedGate {
     now += pause;
     const Gate::Pass pass = gate.admit(100, now);
     REQUIRE(pass.endpoints()->takes_type("PAID"));
-    for (; others > 0; --others) REQUIRE_FALSE(pass.endpoints()->takes_type("NEW"));
+    while (others > 0 && !pass.endpoints()->takes_type("NEW")) --others;
+    REQUIRE(others == 0);
   }
   [[nodiscard]] bool names_a_type() const { return gate.state().endpoints_paused > 0; }
 
@@ -38,7 +39,7 @@ TEST_CASE_METHOD(TypedGate, "a type is named while it waits, and claims come bac
   CHECK(told == std::vector<std::string>{"event_type=NEW"});
   CHECK(gate.state().endpoints.at(0).error == "the service has no handler for the type 'NEW', and none for '*'");
   CHECK_FALSE(gate.is_down());
-  for (int claims = 0; claims < 3; ++claims) claim_after(1s, 0);
+  for (int claims = 0; claims < 4; ++claims) claim_after(1s, 0);
   CHECK_FALSE(names_a_type());
   CHECK(gate.next_probe(now).has_value());
   claim_after(1s, 0);
@@ -54,10 +55,10 @@ TEST_CASE_METHOD(TypedGate, "a type whose events another relay takes at once is 
 }
 
 TEST_CASE_METHOD(TypedGate, "a long run of such events stays named while the store rests from walking it") {
-  claim_after(0s, 1000);
+  claim_after(0s, 100'000);
   for (int sweep = 0; sweep < 2; ++sweep) {
-    for (int claims = 0; claims < 59; ++claims) claim_after(1s, 0);
-    claim_after(1s, 1000);
+    for (int claims = 0; claims < 10; ++claims) claim_after(1s, 0);
+    claim_after(1s, 100'000);
   }
   CHECK(names_a_type());
   CHECK(told.size() == 1);

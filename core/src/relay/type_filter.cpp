@@ -14,9 +14,12 @@ constexpr Duration kTypeWaitsAfter = std::chrono::seconds{1};
 constexpr Duration kNewTypeLook = std::chrono::milliseconds{350};
 constexpr Duration kWaitingTypeLook = std::chrono::seconds{1};
 constexpr Duration kTypeGoneAfter = std::chrono::seconds{3};
-/// A store that has to pass over a long run of events walks it again only after a rest, of a minute at most.
-constexpr std::size_t kManyPassedEvents = 200;
-constexpr Duration kManyGoneAfter = std::chrono::seconds{70};
+// A store that has to pass over a long run of events walks it in several claims, and then rests from that, in
+// proportion to the run and for a minute at most. These figures leave room for such a rest.
+constexpr std::int64_t kLongRunOfType = 200;
+constexpr Duration kWalkEndsAfter = std::chrono::milliseconds{250};
+constexpr Duration kRestPerPassedEvent = std::chrono::microseconds{200};
+constexpr Duration kLongestWalkRest = std::chrono::seconds{70};
 
 }  // namespace
 
@@ -30,7 +33,9 @@ std::shared_ptr<const EndpointLimits> TypeFilter::for_claim(const EndpointLimits
   const std::lock_guard lock(mutex_);
   for (auto one = passed_.begin(); one != passed_.end();) {
     Passed& passed = one->second;
-    const Duration gone_after = passed.is_many ? kManyGoneAfter : passed.waits ? kTypeGoneAfter : Duration{0};
+    const Duration rest = std::min(kLongestWalkRest, kRestPerPassedEvent * passed.in_last_walk);
+    const bool is_patient = passed.waits || passed.in_last_walk >= kLongRunOfType;
+    const Duration gone_after = is_patient ? kTypeGoneAfter + rest : Duration{0};
     const bool is_gone = passed.claims_since++ > 0 && std::chrono::abs(now - passed.last) >= gone_after;
     // A type that was named stays for one more look, so that a step follows which tells the status of its end.
     const bool was_named = passed.waits;
@@ -48,8 +53,8 @@ void TypeFilter::pass_over(std::string_view type, Timestamp now) {
     found = passed_.emplace(type, Passed{now, now}).first;
   }
   Passed& passed = found->second;
-  if (std::exchange(passed.claims_since, 0) > 0) passed.in_last_claim = 0;
-  if (++passed.in_last_claim >= kManyPassedEvents) passed.is_many = true;
+  passed.in_last_walk = now - passed.last > kWalkEndsAfter ? 1 : passed.in_last_walk + 1;
+  passed.claims_since = 0;
   passed.first = std::min(passed.first, now);  // The clock may have been set back.
   passed.last = now;
   if (now - passed.first < kTypeWaitsAfter || std::exchange(passed.waits, true) || !on_waiting_) return;

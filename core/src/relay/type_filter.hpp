@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
@@ -38,9 +39,9 @@ class TypeFilter : public std::enable_shared_from_this<TypeFilter> {
   struct Passed {
     Timestamp first;
     Timestamp last;
-    std::size_t in_last_claim{0};  ///< The last claim that met the type passed over so many of its events.
+    std::int64_t in_last_walk{
+        0};  ///< So many of its events were passed over by claims that followed each other closely.
     std::size_t claims_since{0};
-    bool is_many{false};
     bool waits{false};
   };
   using PassedTypes = std::map<std::string, Passed, std::less<>>;
