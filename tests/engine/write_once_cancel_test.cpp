@@ -98,6 +98,8 @@ TEST_CASE_METHOD(Subscribing, "a cancel reports the deliveries that a relay has 
   CHECK(destination->delivered == Names{"taken"});
   CHECK(result.changed == 1);
   CHECK(refused_numbers(result) == Names{"taken"});
+  CHECK(delivery_of("taken").state == State::cancelled);
+  CHECK((delivery_of("taken").reason.find("too late") != std::string::npos) == is_delivery);
   CHECK(is_cancelled_too_late(*store, get("taken")) == !is_delivery);
 }
 

@@ -74,7 +74,7 @@ class ManualChange {
 
   /// Works like apply() for a filter that allows only these ids. Returns false if it has changed nothing that it tried.
   bool apply_to(EventFilter filter, std::vector<std::int64_t> ids) {
-    if (watch_) watch_->before(ids);
+    if (watch_) cancel_taken(filter, watch_->before(ids));
     if (ids.empty()) return true;
     if (filter.ids) filter.ids = ids;
     if (!apply(filter, ids.size())) return false;
@@ -82,9 +82,18 @@ class ManualChange {
     return true;
   }
 
+  /// Deliveries that a relay has taken are cancelled too, so that those which it gives back or fails to deliver end.
+  void cancel_taken([[maybe_unused]] EventFilter filter, const std::vector<std::int64_t>& ids) {
+    if (ids.empty()) return;
+    if constexpr (kWithSubscriptions) {
+      filter.ids = ids;
+      Subscriptions{store_}.cancel(subscription_, filter, request_.reason + " (too late: it may have arrived)");
+    }
+  }
+
   void refuse_late() {
     for (CancelWatch::Late& late : watch_->finish()) {
-      if (late.is_changed && result_.changed > 0) --result_.changed;
+      if (late.is_counted && result_.changed > 0) --result_.changed;
       result_.refused.emplace_back(std::move(late.event_no), "too late: " + late.why);
     }
   }

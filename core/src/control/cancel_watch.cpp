@@ -44,20 +44,23 @@ CancelWatch::Taken CancelWatch::taken_deliveries() const {
   return {};
 }
 
-void CancelWatch::add_taken(std::int64_t id, bool is_changed) {
+void CancelWatch::add_taken(std::int64_t id, bool is_counted) {
   EventFilter filter;
   filter.ids = {id};
   for (const Event& event : store_.query(filter, {.limit = 1, .after_id = {}, .payloads = false}))
-    late_[id] = {event.event_no, "a relay has taken it for " + taken_.at(id) + ", so it may arrive there", is_changed};
+    late_[id] = {event.event_no, "a relay has taken it for " + taken_.at(id) + ", so it may arrive there", is_counted};
 }
 
-void CancelWatch::before(std::vector<std::int64_t>& ids) {
+std::vector<std::int64_t> CancelWatch::before(std::vector<std::int64_t>& ids) {
   taken_ = taken_deliveries();
   was_leased_ = subscription_.empty() && does_write_once_relay_hold_lease(store_);
-  if (subscription_.empty()) return;
-  for (const std::int64_t id : ids)
-    if (taken_.contains(id)) add_taken(id, false);
-  std::erase_if(ids, [&](std::int64_t id) { return taken_.contains(id); });
+  if (subscription_.empty()) return {};
+  const auto rest =
+      std::stable_partition(ids.begin(), ids.end(), [&](std::int64_t id) { return !taken_.contains(id); });
+  std::vector<std::int64_t> taken(rest, ids.end());
+  ids.erase(rest, ids.end());
+  for (const std::int64_t id : taken) add_taken(id, false);
+  return taken;
 }
 
 // A relay may have taken an event just before the change, or let go of it just after, so both looks count.

@@ -15,14 +15,15 @@ class CancelWatch {
   struct Late {
     std::string event_no;
     std::string why;
-    bool is_changed;  ///< The store says cancelled all the same.
+    bool is_counted;  ///< It was among the ids of after().
   };
 
   CancelWatch(IEventRepository& store, std::string subscription)
       : store_(store), subscription_(std::move(subscription)) {}
 
-  /// Call it before the events with these ids are cancelled. It removes deliveries that a relay has taken.
-  void before(std::vector<std::int64_t>& ids);
+  /// Call it before the events with these ids are cancelled. It moves the deliveries that a relay has taken from `ids`
+  /// to the result.
+  [[nodiscard]] std::vector<std::int64_t> before(std::vector<std::int64_t>& ids);
   /// Call it when some of them have been cancelled.
   void after(std::span<const std::int64_t> ids);
   /// If a write-once relay may have read one of the events, it first waits until that relay must have noticed.
@@ -33,7 +34,7 @@ class CancelWatch {
   using Taken = std::map<std::int64_t, std::string>;
 
   [[nodiscard]] Taken taken_deliveries() const;
-  void add_taken(std::int64_t id, bool is_changed);
+  void add_taken(std::int64_t id, bool is_counted);
   void wait_for_relays() const;
 
   IEventRepository& store_;
