@@ -127,9 +127,6 @@ constexpr Duration kAmple = std::chrono::hours{1};
 void check_fates(std::span<const Event> events, std::span<const Outcome> outcomes, bool connection_held) {
   std::map<std::string, std::vector<std::size_t>> confirmed;
   std::set<std::string> stopped;
-  const bool was_lost = std::any_of(outcomes.begin(), outcomes.end(), [](const Outcome& one) {
-    return one.kind == Outcome::Kind::unavailable && !one.endpoint.any();
-  });
   for (std::size_t at = 0; at < events.size(); ++at) {
     const std::string key = events[at].aggregate_type + "/" + events[at].aggregate_id;
     const std::string& fate = events[at].event_type;
@@ -139,7 +136,7 @@ void check_fates(std::span<const Event> events, std::span<const Outcome> outcome
     else if (outcome.kind == Outcome::Kind::unavailable)
       REQUIRE((outcome.endpoint.any() ? fate == "homeless" : !connection_held));
     else if (outcome.kind == Outcome::Kind::not_attempted)
-      REQUIRE((fate == "homeless" || was_lost));
+      REQUIRE((fate == "homeless" || !connection_held));
     else
       REQUIRE(outcome.kind == (fate == "bad" || fate == "poison" ? Outcome::Kind::rejected : Outcome::Kind::delivered));
     if (outcome.kind == Outcome::Kind::delivered)

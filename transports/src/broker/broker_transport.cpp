@@ -165,7 +165,7 @@ class BrokerTransport final : public ITransport, private ISender {
     ++lane->second.flying;
     bytes_ += message.body.size();
     auto& [tag, flight] = *flights_.emplace_hint(
-        flights_.end(), ++tags_, Flight{&delivery, std::move(message), lane, now, now + delivery.budget});
+        flights_.end(), tags_++, Flight{&delivery, std::move(message), lane, now, now + delivery.budget});
     if (flights_.size() == 1) {
       stale_until_ = connector_.client() != nullptr ? now + timeout_ / 4 : Time{};
       connector_.connect(delivery.budget);
