@@ -26,6 +26,7 @@ constexpr std::chrono::milliseconds kBetweenLookUps{50};
 constexpr std::chrono::seconds kLongestCreation{5};
 /// A partition forgets a producer when that is idle for long, or with its records. This time is too short for either.
 constexpr std::chrono::seconds kSurelyRemembered{1};
+constexpr std::chrono::seconds kLastReports{1};  ///< It is waited out even if the caller has asked for a short wait.
 constexpr std::size_t kMostKnownKeys = 10'000;
 
 /// No topic's name has a space in it.
@@ -116,7 +117,7 @@ class KafkaProducer final : public IProducer, private KafkaClient {
     api_.rd_kafka_flush(handle_, moment);
     if (reports_.empty() && !held_.empty()) api_.rd_kafka_poll(handle_, moment);
     const bool stopped = fatal_error() != RD_KAFKA_RESP_ERR_NO_ERROR;
-    if (stopped_at_gap()) collect_last_reports(wait);
+    if (stopped_at_gap()) collect_last_reports();
     receipts.insert(receipts.end(), std::move_iterator{reports_.begin()}, std::move_iterator{reports_.end()});
     reports_.clear();
     if (stopped) require_alive();
@@ -132,9 +133,9 @@ class KafkaProducer final : public IProducer, private KafkaClient {
 
   /// Waits for the requests that are under way, so that a refusal in one partition repeats nothing in the others.
   /// Records that come back to the library's queue would stay there without a report.
-  void collect_last_reports(Duration wait) {
+  void collect_last_reports() {
     for (const Unconfirmed& one : std::exchange(held_, {})) reports_.push_back({one.tag, Receipt::Kind::again});
-    for (const Countdown time{wait}; !time.over();) {
+    for (const Countdown time{std::min<Duration>(settings_.timeout, kLastReports)}; !time.over();) {
       api_.rd_kafka_purge(handle_, RD_KAFKA_PURGE_F_QUEUE | RD_KAFKA_PURGE_F_NON_BLOCKING);
       if (api_.rd_kafka_flush(handle_, 10) == RD_KAFKA_RESP_ERR_NO_ERROR) return;
     }
