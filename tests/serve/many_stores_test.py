@@ -211,7 +211,8 @@ class Sharing(StoresTest):
         if not has("http:"):
             self.skipTest("this build has no HTTP")
         receiver = self.keep(SlowReceiver())
-        self.prepare(f'[[route]]\nto = "{receiver.url}"\nworkers = 2\n' + stores(*"abcde"), **dict.fromkeys("abcde", 1))
+        route = f'[[route]]\nto = "{receiver.url}?concurrency=1"\nworkers = 2\n'
+        self.prepare(route + stores(*"abcde"), **dict.fromkeys("abcde", 1))
         for name in "abcde":
             self.succeed("init", "--store", name, "--origin", f"of-{name}")
         self.drain()
