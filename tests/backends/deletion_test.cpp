@@ -112,6 +112,20 @@ TEST_CASE_METHOD(LimitedFile, "a writer drops nothing by a rule that was withdra
   CHECK(store->stats({}).dropped == 1);
 }
 
+TEST_CASE_METHOD(LimitedFile, "a writer keeps its limits when the note with the rules is lost") {
+  fill("max_events=10", 10);
+  const auto store = open_with();
+  SQLite::Database database = other_program();
+  SqliteOutbox outbox(database.getHandle());
+  REQUIRE(database.exec("DELETE FROM waybill_note WHERE name = 'rules'") == 1);
+  (void)append(*store, make_event("N1"));
+  CHECK(stored() == 10);
+  database.exec("BEGIN IMMEDIATE");
+  (void)outbox.append(make_event("N2"));
+  database.exec("COMMIT");
+  CHECK(stored() == 10);
+}
+
 TEST_CASE_METHOD(LimitedFile, "the application's tables never count as events, whatever their names") {
   const std::string table = GENERATE("photos", "waybill_photos", "biz_event_log", "waybill_subscription_mark");
   std::optional<WithoutDbstat> without_dbstat;

@@ -36,10 +36,11 @@ auto reporting_damage(sqlite3* db, Work work) {
   }
 }
 
-void apply_limit_rules(const StoreRules& rules, const std::string& path, SqliteOutbox::Options& outbox) {
+void apply_limit_rules(const std::optional<std::string>& note, const std::string& path, SqliteOutbox::Options& outbox) {
   SqliteOptions options;
   options.path = path;
   options.log = outbox.log;
+  const StoreRules rules = sqlite::rules_in(note, options);
   const auto copy_limits = [](const auto& from, auto& to) {
     to.max_events = from.max_events;
     to.max_bytes = from.max_bytes;
@@ -129,14 +130,14 @@ struct SqliteOutbox::Impl {
   [[nodiscard]] bool is_bounded() const { return options.max_events != 0 || options.max_bytes != 0; }
 
   void follow_rules() {
-    const std::string note = statements.note(notes::kRules).value_or("");
-    if (note == rules_note) return;
+    const std::optional<std::string> note = statements.note(notes::kRules);
+    if (note.value_or("") == rules_note) return;
     Options ruled = asked;
-    apply_limit_rules(StoreRules::from_note(note), sqlite3_db_filename(connection, "main"), ruled);
+    apply_limit_rules(note, sqlite3_db_filename(connection, "main"), ruled);
     drop_order = sqlite::DropOrder::of(ruled);
     options = std::move(ruled);
     if (rules_note) statements = sqlite::Statements(sqlite::driver_of(connection));  // They hold the former order.
-    rules_note = note;
+    rules_note = note.value_or("");
   }
 
   std::vector<AppendResult> insert(backends::Batch& batch) {

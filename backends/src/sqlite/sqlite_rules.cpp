@@ -61,6 +61,10 @@ StoreRules read_copy_of_rules(const SqliteOptions& options) {
   return is_on_disk(path) ? StoreRules::from_note(text_of_file(path + suffix_of_copy(options))) : StoreRules{};
 }
 
+StoreRules rules_in(const std::optional<std::string>& note, const SqliteOptions& options) {
+  return note ? StoreRules::from_note(*note) : read_copy_of_rules(options);
+}
+
 void keep_copy_of_rules(const SqliteOptions& options, const StoreRules& rules) {
   replace_beside(real_path_of(options.path), suffix_of_copy(options),
                  rules.find("recover") != nullptr ? rules.to_note() : "");

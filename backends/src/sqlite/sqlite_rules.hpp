@@ -18,4 +18,7 @@ namespace waybill::sqlite {
 /// Writes or removes the copy. A failure is no reason to fail an opening, and the next one tries again.
 void keep_copy_of_rules(const SqliteOptions& options, const StoreRules& rules);
 
+/// Returns the rules of the store's note. Without one it returns their copy, because a salvage may have lost the note.
+[[nodiscard]] StoreRules rules_in(const std::optional<std::string>& note, const SqliteOptions& options);
+
 }  // namespace waybill::sqlite

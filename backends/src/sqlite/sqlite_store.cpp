@@ -155,7 +155,7 @@ void Store::follow_rules() {
   std::optional<std::string> note = guarded("note", [&] { return rows().note(note_name(table(), notes::kRules)); });
   if (note == rules_note_) return;
   rules_note_ = std::move(note);
-  const RuleValues ruled = option_rules(asked_).values_by(StoreRules::from_note(rules_note_.value_or("")));
+  const RuleValues ruled = option_rules(asked_).values_by(rules_in(rules_note_, asked_));
   if (std::exchange(values_, ruled) == ruled) return;
   apply_values();
   guarded("open", [] {});
