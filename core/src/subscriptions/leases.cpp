@@ -112,8 +112,12 @@ void Leases::claim(Id id, Worker& worker, const std::shared_ptr<OpenLease>& open
   ClaimRequest request = dispatcher->options().claim;
   Dispatcher::Passes passes = dispatcher->admit(request, txn_.now);
   if (request.limit == 0) return;
+  // A window that takes few events would otherwise need a transaction for each few that must wait.
+  const std::size_t most = request.limit;
+  if (worker.looks_far) request.limit = dispatcher->options().claim.limit;
   Claim claim = Queue(txn_, id).claim(request, worker.subscription(), cache_, worker.turn++,
-                                      {under_way.rows, request.ordering, worker.aggregates});
+                                      {under_way.rows, request.ordering, worker.aggregates}, most);
+  worker.looks_far = claim.has_put_aside;
   done_.work_at.emplace_back(id, claim.more ? Timestamp{} : claim.next_due.value_or(Worker::kNoWork));
   if (claim.events.empty()) return;
   ++done_.claims;

@@ -180,7 +180,7 @@ std::vector<const Event*> Queue::read(std::vector<Candidate>& candidates, const 
 }
 
 Claim Queue::claim(const ClaimRequest& request, const Subscription& subscription, EventCache& cache, std::uint64_t turn,
-                   UnderWay under_way) {
+                   UnderWay under_way, std::size_t most) {
   adopt_terms(request);
   const std::optional<std::int32_t> attempts = attempts_of(subscription);
   const bool ordered = request.ordering == Ordering::aggregate;
@@ -198,7 +198,7 @@ Claim Queue::claim(const ClaimRequest& request, const Subscription& subscription
   Ids leaving;
   std::unordered_set<Id> stopped;  // These aggregates have a delivery that has to wait.
   claim.events.reserve(events.size());
-  for (std::size_t at = 0; at < events.size(); ++at) {
+  for (std::size_t at = 0; at < events.size() && claim.events.size() < most; ++at) {
     Candidate& one = candidates[at];
     if (under_way.holds_back(one.row)) continue;
     const auto blocker = one.held ? first_held.end() : first_held.find(one.row.aggregate);
@@ -216,6 +216,7 @@ Claim Queue::claim(const ClaimRequest& request, const Subscription& subscription
     take(claim, id_, *events[at], std::move(one.row), one.held, attempts);
   }
   hold(waiting, leaving);
+  claim.has_put_aside = !waiting.empty();
   claim.more = claim.more || claim.events.size() < candidates.size();
   return claim;
 }

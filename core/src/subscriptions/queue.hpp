@@ -45,6 +45,7 @@ struct Claim {
   Timestamp time{};
   std::uint64_t given_up{0};  ///< Progress::given_up() had this value at the time of the claim.
   bool more{false};
+  bool has_put_aside{false};  ///< It has found deliveries that must wait, and made them held.
   std::optional<Timestamp> next_due{};
 };
 
@@ -53,9 +54,10 @@ class Queue {
  public:
   Queue(Transaction& txn, Id subscription) : txn_(txn), tables_(txn.tables), id_(subscription) {}
 
-  /// Obeys `limit`, `max_bytes`, `ordering`, `dead_head` and `retry_percent`. The caller takes the lease.
+  /// Obeys `limit`, `max_bytes`, `ordering`, `dead_head` and `retry_percent`. The caller takes the lease. It looks
+  /// at `limit` deliveries, and takes `most` of them at most.
   [[nodiscard]] Claim claim(const ClaimRequest& request, const Subscription& subscription, EventCache& cache,
-                            std::uint64_t turn, UnderWay under_way);
+                            std::uint64_t turn, UnderWay under_way, std::size_t most);
   /// Rebuilds another relay's claim from its unfinished deliveries. Its events have no payloads.
   [[nodiscard]] Claim claim_of(const Ids& batch, std::optional<std::int32_t> attempts);
   /// Records the outcomes of a claim. Returns the indexes of the settlements that made a delivery dead.

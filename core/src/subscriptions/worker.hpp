@@ -47,6 +47,7 @@ class Worker {
   Timestamp work_at{};  ///< A claim before this time would find nothing.
   std::uint64_t turn{0};
   KnownAggregates aggregates{};
+  bool looks_far{false};  ///< The last claim had Claim::has_put_aside.
 
  private:
   void make_dispatcher(std::unique_ptr<ITransport> transport, Timestamp now);
