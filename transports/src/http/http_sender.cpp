@@ -23,23 +23,32 @@ HttpSender::HttpSender(HttpOptions options)
 }
 
 void HttpSender::advance(IWindow& window, Duration wait) {
+  fill_slots(window);
+  if (!client_.idle()) {
+    await_answer(window, wait);
+    fill_slots(window);
+  }
+  if (!client_.idle()) return;
+  // No further answer will come, and the next events must not be judged by these.
+  settle_doubts(window, true);
+  abandon();
+}
+
+void HttpSender::fill_slots(IWindow& window) {
   while (!free_.empty() && !is_retired_) {
     BegunEvent* const delivery = window.begin_next();
-    if (delivery == nullptr) break;
+    if (delivery == nullptr) return;
     start(window, *delivery);
   }
-  if (client_.idle()) {
-    settle_doubts(window, true);
-    return abandon();
-  }
+}
+
+void HttpSender::await_answer(IWindow& window, Duration wait) {
   if (const std::optional<Ended> ended = client_.next(wait)) {
     take(window, *ended);
   } else if (client_.idle()) {
     for (Request& request : requests_)
       if (request.delivery != nullptr)
         window.end(*std::exchange(request.delivery, nullptr), Outcome::not_attempted("the relay stopped"));
-    settle_doubts(window, true);
-    return abandon();
   }
   const bool is_enough = failures_ >= kEnoughFailures;
   settle_doubts(window, is_enough);
@@ -52,7 +61,7 @@ void HttpSender::advance(IWindow& window, Duration wait) {
 
 void HttpSender::abandon() noexcept {
   client_.abandon();
-  for (std::size_t tag = 0; free_.size() < requests_.size() && tag < requests_.size(); ++tag) requests_[tag] = {};
+  std::fill(requests_.begin(), requests_.end(), Request{});
   free_.resize(requests_.size());
   std::iota(free_.begin(), free_.end(), std::size_t{0});
   doubts_.clear();

@@ -49,6 +49,8 @@ class HttpSender final : public ITransport, public ISender {
     Verdict verdict;
   };
 
+  void fill_slots(IWindow& window);
+  void await_answer(IWindow& window, Duration wait);
   void start(IWindow& window, BegunEvent& delivery);
   void take(IWindow& window, const Ended& ended);
   /// Ends those whose fault is known by now, or all.
