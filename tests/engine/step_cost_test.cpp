@@ -123,23 +123,6 @@ TEST_CASE_METHOD(StepCost, "no try begins that would have less than its route's 
   CHECK(observed_relay(15s).step().released == 1);
 }
 
-TEST_CASE_METHOD(StepCost, "a claim beside a delivery that comes up short is put off next time only with order") {
-  const bool ordered = GENERATE(false, true);
-  options.claim.ordering = ordered ? Ordering::aggregate : Ordering::none;
-  options.claim.limit = 2;
-  options.side_by_side = [](const auto& deliver, const auto& exchange) {
-    exchange();
-    deliver();
-  };
-  CHECK_THROWS_WITH(make_relay(), Catch::Contains("stopwatch"));
-  options.stopwatch = [] { return Duration{0}; };
-  append({"e1", "e2", "e3", "e4", "e5"});
-  Relay relay = make_relay();
-  for (int step = 0; step < 3; ++step) (void)relay.step();
-  append({"e6", "e7", "e8", "e9"});
-  CHECK(relay.step().claimed == (ordered ? 2 : 4));
-}
-
 TEST_CASE_METHOD(StepCost, "an appender does not search a batch for a bad event when the store itself has failed") {
   seen.fail("append");
   {

@@ -259,10 +259,9 @@ TEST_CASE_METHOD(Windowed, "a transport without a sender delivers within the ste
   CHECK(is_delivering == options.overlap);
   CHECK(destination->calls == (options.overlap ? 0 : 1));
   deliver();
-  while (relay->step().more) continue;
+  while (options.overlap && relay->step().more) continue;
   CHECK(count(Status::in_progress) == (options.overlap ? 4 : 2));
-  run();
-  deliver();
+  while (!relay->settled()) run();
   (void)relay->finish();
   CHECK(count(Status::succeeded) == 10);
   CHECK(destination->calls == 5);

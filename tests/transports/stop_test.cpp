@@ -75,13 +75,13 @@ TEST_CASE_METHOD(StoppingService, "a stop lets the running handler end, records 
 }
 
 TEST_CASE_METHOD(StoppingService,
-                 "a handler that outlasts the stop keeps its batch leased, and is recorded in the end") {
+                 "a handler that outlasts the stop keeps its event leased, and is recorded in the end") {
   serve("handler:");
-  CHECK(eventually([&] { return handled == 3; }));
+  CHECK(eventually([&] { return handled == 3 && delivered_and_free().first == 2; }));
   service->stop();
   running.join();
   CHECK(summary.stuck);
-  CHECK(delivered_and_free() == Counts{0, 0});
+  CHECK(eventually([&] { return delivered_and_free() == Counts{2, is_subscription ? 0 : 2}; }));
   may_end = true;
   service.reset();
   CHECK(delivered_and_free() == Counts{3, 2});

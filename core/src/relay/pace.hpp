@@ -17,7 +17,7 @@ class Pace {
   /// Call it before the number of slots in use changes, with that number.
   void pass(std::size_t in_use, Duration now) noexcept {
     const double seconds = std::chrono::duration<double>(now - at_).count();
-    at_ = now;
+    at_ = std::max(at_, now);  // Two threads read the time, and the later reading may get here first.
     if (in_use == 0 || seconds <= 0) return;
     const double kept = std::exp(-seconds);
     busy_ = busy_ * kept + static_cast<double>(in_use) * seconds;

@@ -77,21 +77,19 @@ void Window::set_slots(std::size_t slots) {
 }
 
 WindowLoad Window::load() {
-  const Duration now = time();
   const std::lock_guard lock(mutex_);
-  WindowLoad load = load_at(now);
+  WindowLoad load = current_load();
   for (const Claim& claim : claims_) load.bytes_of_late += claim.is_late ? claim.bytes : 0;
   return load;
 }
 
 std::optional<Duration> Window::plan_record() {
-  const Duration now = time();
   const std::lock_guard lock(mutex_);
-  return told_ = time_to_record(load_at(now), limits_);
+  return told_ = time_to_record(current_load(), limits_);
 }
 
-WindowLoad Window::load_at(Duration now) {
-  pace_.pass(slots_in_use(), now);
+WindowLoad Window::current_load() {
+  if (slots_in_use() > 0) pace_.pass(slots_in_use(), time());
   WindowLoad load = load_;
   load.ready = ready_.size();
   load.claims = claims_.size();
@@ -260,9 +258,8 @@ void Window::end_all(const Outcome& outcome) {
 }
 
 Window::Turn Window::end_turn() {
-  const Duration now = time();
   const std::lock_guard lock(mutex_);
-  const std::optional<Duration> due = time_to_record(load_at(now), limits_);
+  const std::optional<Duration> due = time_to_record(current_load(), limits_);
   is_delivering_ = load_.open() > 0;
   const bool has_news = due && (!told_ || *due < *told_);
   if (has_news) told_ = due;

@@ -143,7 +143,7 @@ class Window final : public IWindow {
 
   void insert(Claim& claim, std::span<const Event> events);
   [[nodiscard]] std::size_t slots_in_use() const noexcept { return std::min(load_.under_way, limits_.slots); }
-  [[nodiscard]] WindowLoad load_at(Duration now);
+  [[nodiscard]] WindowLoad current_load();
   [[nodiscard]] bool is_blocked(const Event& event) const;
   [[nodiscard]] bool may_begin(Entry& entry, Duration now);
   void begin(Entry& entry, Duration now);
