@@ -307,13 +307,15 @@ TEST_CASE_METHOD(WithoutClaims, "a relay that falls back to usual claims repeats
   start_busy(100);
   append({"e1", "e2", "e3"});
   const std::vector<Event> under_way = take(up_to(2));
-  if (GENERATE(false, true)) (void)worker->settle(successes(under_way));
+  const bool is_recorded = GENERATE(false, true);
+  if (is_recorded) (void)worker->settle(successes(under_way));
   meddling.is_list_incomplete = true;
-  for (int look = 0; look < 3; ++look) CHECK(take().empty());
-  (void)worker->settle(successes(under_way));
+  CHECK(take().empty());
+  if (is_recorded) CHECK(take().empty());
   (void)worker->write_deferred();
   CHECK(names(take()) == Names{"e3"});
   CHECK(status_of("e3") == Status::in_progress);
+  CHECK(take().empty());
 }
 
 TEST_CASE_METHOD(WithoutClaims, "a replay waits for no event that another owner or another route has under way") {

@@ -24,7 +24,7 @@ class WriteOnceWindow : public WithoutClaims {
   /// Claims until the worker would sleep.
   ClaimResult claim_until_quiet() {
     ClaimResult result = worker->claim(in_order());
-    for (int round = 0; result.events.empty() && result.more; ++round) {
+    for (int round = 0; result.events.empty() && (worker->write_deferred() || result.more); ++round) {
       REQUIRE(round < 100);
       result = worker->claim(in_order());
     }
