@@ -29,6 +29,7 @@ FACTORS = {
     "relays": "one-relay two-relays unlike-relays",
     "program": "command embedded",
     "transport": "http http-batch http-gzip exec stdout zmq-ack zmq-pub handlers sqs redis",
+    "answers": "prompt long-tail",
     "incident": "calm kill freeze restart reroute reload failing outage pause cancel replay backup "
                 f"clock-back clock-forward locked-row disconnect damage {HEALTH}",
 }
@@ -68,6 +69,8 @@ INFEASIBLE = [
     ("handlers", "outage", "a service that is away takes its relay along"),
     ("stopped-source", "no-source", "there is no source to stop"),
     ("refusal poison buried-fault", "exec stdout zmq-ack zmq-pub handlers sqs redis", "only a webhook has statuses"),
+    ("long-tail", "exec stdout zmq-ack zmq-pub handlers sqs redis", "only the trial's webhooks take their time"),
+    ("long-tail", HEALTH, "a request that hangs is a fault of its own"),
     ("buried-fault", "unordered", "only order blocks events"),
     (HEALTH, "east-untold", "a zone that the store was not told is a fault of its own, of which `check` can warn"),
     (HEALTH, "reject drop max-bytes", "a full buffer is a fault of its own"),

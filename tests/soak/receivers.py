@@ -5,18 +5,21 @@ import contextlib
 import gzip
 import io
 import json
+import random
 import select
 import socket
 import threading
 import time
 
 from ledger import Cause
-from processes import Process, Receiver, Reply
+from processes import SLOWNESS, Process, Receiver, Reply
 
 # Whether a receiver that fails in this way keeps the events, and its answer. None closes the connection.
 FAILURES = {"error": (False, 500), "unavailable": (False, 503), "throttled": (False, 429),
             "error after taking": (True, 500), "silence after taking": (True, None)}
 AWAY = ["unavailable", "throttled", "silence after taking"]  # These cost an event no attempt.
+# With a long tail, these shares of the requests hang until the timeout, or are answered late, but within half of it.
+HANGING, LATE, TIMEOUT = 0.02, 0.08, max(1, SLOWNESS)
 
 
 def events_of(request):
@@ -33,11 +36,11 @@ def with_body(attributes, media_type, body):
     return attributes | {"datacontenttype": media_type, "data_base64": base64.b64encode(body).decode()}
 
 
-def has_hung_up(connection):
-    """Sees the end of a connection also behind commands that are not read yet."""
+def has_hung_up(connection, within=0):
+    """Sees the end of a connection also behind commands that are not read yet, and waits so many seconds for it."""
     poll = select.poll()
     poll.register(connection, select.POLLRDHUP)
-    return bool(poll.poll(0))
+    return bool(poll.poll(1000 * within))
 
 
 def forget_answer(arrivals):
@@ -59,6 +62,9 @@ class HttpReceiver:
         self.url = f"{self.allowed}/{name}{query}"
         if "poison" in trial.case:
             self.url += f"{'&' if query else '?'}gone_pause=1s"
+        if "long-tail" in trial.case:
+            self.url += f"{'&' if query else '?'}timeout={TIMEOUT * 1000:.0f}ms"
+        self.seen = set()  # The numbers of the events that have had their chance of a long tail.
         self.refused = {}  # A request that has an event with one of these numbers is answered with that status.
 
     def take(self, request):
@@ -66,8 +72,23 @@ class HttpReceiver:
         events = events_of(request) if keeps else []
         if refusal := next(filter(None, (self.refused.get(event["id"]) for event in events)), None):
             return Reply(refusal, headers={"Retry-After": "3600"} if refusal == 500 else {"Location": "/"})
+        luck = self.luck_of(events)
+        if luck < HANGING:
+            self.trial.note(f"{self.name} lets the request with {events[0]['id']} hang")
+            has_hung_up(request.connection, within=2 * TIMEOUT)
+            return None
         arrivals = self.trial.arrive(self.name, events, acknowledged=status == 200) if events else []
+        if luck < HANGING + LATE:
+            time.sleep(luck / (HANGING + LATE) * TIMEOUT / 2)
         return reply_to(request, arrivals, status) if status else None
+
+    def luck_of(self, events):
+        """A number up to 1. Only an event's first request can be unlucky, so that none uses up its attempts."""
+        numbers = {event["id"] for event in events}
+        if "long-tail" not in self.trial.case or not numbers or not numbers.isdisjoint(self.seen):
+            return 1
+        self.seen |= numbers
+        return random.Random(f"{self.trial.seed}/{self.name}/{min(numbers)}").random()
 
     def collect(self):
         pass
