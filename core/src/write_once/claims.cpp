@@ -148,7 +148,7 @@ ClaimResult Connection::claim_in_share(ClaimRequest request) {
   ClaimResult timed = is_timed_turn ? claim_timed(request) : ClaimResult{};
   if (took_timed_) return timed;
 
-  bool has_looked = is_timed_turn;
+  bool has_looked = is_timed_turn && request.partitions.bits != 0;
   ClaimResult result = choose(request, listed, has_looked);
   locked.lock();
   const bool has_timed = shared_->queue.first_due().has_value();
