@@ -118,10 +118,17 @@ bool RouteWindow::tend() {
   if (const std::optional<Duration> due = time_to_free_followers(load); due && now >= *due) window_.give_back();
   if (sender_ == nullptr) return has_slow_events;
   if (load.held() > 0) active_at_ = now;
-  const bool is_slow =
-      now - active_at_ < kSlowIsRemembered && window_.is_slower_than(kSlowDelivery / (is_slow_ ? 2 : 1));
-  if (std::exchange(is_slow_, is_slow) || is_slow) gate.set_slow(is_slow);  // Other workers may share the gate.
-  return has_slow_events;
+  const bool was_slow = is_slow_;
+  is_slow_ = now >= time_of_standstill(load).value_or(Duration::max()) ||
+             (now - active_at_ < kSlowIsRemembered && window_.is_slower_than(kSlowDelivery / (was_slow ? 2 : 1)));
+  if (was_slow || is_slow_) gate.set_slow(is_slow_);  // Other workers may share the gate.
+  return has_slow_events || (is_slow_ && !was_slow);
+}
+
+// The pace takes seconds to forget quick work, and other relays would wait for the partitions meanwhile.
+std::optional<Duration> RouteWindow::time_of_standstill(const WindowLoad& load) const {
+  if (sender_ == nullptr || load.under_way < slots_) return std::nullopt;
+  return load.last_begin + kLongestWait;
 }
 
 // Without order, the store would hand the same followers out again.
@@ -139,6 +146,7 @@ std::optional<Duration> RouteWindow::next_step() {
   const WindowLoad load = window_.load();
   std::optional<Duration> first;
   for (const auto& due : {window_.plan_record(), window_.next_late(), time_to_free_followers(load),
+                          is_slow_ ? std::nullopt : time_of_standstill(load),
                           load.held() > 0 && quiet_until_ > window_.time() ? quiet_until_ : std::nullopt})
     if (due) first = std::min(*due, first.value_or(*due));
   return first;

@@ -43,7 +43,8 @@ class RouteWindow {
   /// proved to be slow.
   [[nodiscard]] bool clear_for_suspect();
 
-  /// Gives back what must not wait any longer. Returns true if events have now been under way for kLongestWait.
+  /// Gives back what must not wait any longer. Returns true if events have now been under way for kLongestWait, or
+  /// the work has become slow.
   [[nodiscard]] bool tend();
   [[nodiscard]] bool has_due_outcomes();
   /// Returns when the window needs the next step, on its stopwatch.
@@ -57,6 +58,8 @@ class RouteWindow {
  private:
   [[nodiscard]] WindowLimits limits() const;
   [[nodiscard]] std::optional<Duration> time_to_free_followers(const WindowLoad& load) const;
+  /// Returns from when the work is slow because no slot has become free.
+  [[nodiscard]] std::optional<Duration> time_of_standstill(const WindowLoad& load) const;
 
   Route& route_;
   Setting setting_;
