@@ -156,7 +156,10 @@ ClaimResult Connection::claim_in_share(ClaimRequest request) {
   if (underway_.unwritten.has_locked()) rescan_within(result, kLongestLockedPause);
   result.limited = result.limited || !shared_->lease.share(route).is_whole;
   locked.unlock();
-  if (!result.events.empty() || !result.dead.empty()) return result;
+  if (!result.events.empty() || !result.dead.empty()) {
+    result.more = result.more || has_timed;  // Only a claim of timed events tells when the next of them is due.
+    return result;
+  }
   if (has_timed && !is_timed_turn) timed = claim_timed(request);
   if (took_timed_) return timed;
   // Without a look at the store, wait_for_work() would report the same commits again and again.
