@@ -50,7 +50,9 @@ struct WindowLoad {
 
 /// Returns whether followers keep other aggregates from the free slots, by filling the window.
 [[nodiscard]] inline bool is_filled_by_followers(const WindowLoad& load, const WindowLimits& limits) noexcept {
-  return load.under_way + load.ready < limits.slots && 4 * (load.waiting - load.ready) > 3 * limits.most;
+  const std::size_t followers = load.waiting - load.ready;
+  return load.under_way + load.ready < limits.slots &&
+         (4 * followers > 3 * limits.most || (followers > 0 && load.open() >= limits.most));
 }
 
 /// Returns when the outcomes must be recorded, or nullopt if there are none.
