@@ -16,7 +16,12 @@ add_library(waybill_simulation STATIC
   stores.cpp
   upkeep_audit.cpp
   workload.cpp
-  write_once_audit.cpp)
+  write_once_audit.cpp
+  flow/flow.cpp
+  flow/instance.cpp
+  flow/receiver.cpp
+  flow/referee.cpp
+  flow/setting.cpp)
 waybill_target(waybill_simulation)
 waybill_test_code(waybill_simulation -Og)
 target_include_directories(waybill_simulation PUBLIC ..)
@@ -32,11 +37,12 @@ waybill_test_code(waybill_simulate)
 set_target_properties(waybill_simulate PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/tests")
 target_link_libraries(waybill_simulate PRIVATE waybill_simulation CLI11::CLI11)
 
-waybill_test(simulation QUICK_UNLESS "[slow]" LIBS waybill_simulation SOURCES simulation_test.cpp)
+waybill_test(simulation QUICK_UNLESS "[slow]" LIBS waybill_simulation SOURCES simulation_test.cpp flow/flow_test.cpp)
 
 # The same simulation on an engine with deliberate faults, which are put into copies of these sources.
 set(core_sources relay/breaker.cpp relay/dispatcher.cpp event_repository.cpp lifecycle.cpp relay/relay.cpp
-  retry_policy.cpp write_once/new_event_queue.cpp write_once/settlements.cpp write_once/shared.cpp)
+  retry_policy.cpp write_once/new_event_queue.cpp write_once/settlements.cpp write_once/shared.cpp
+  relay/batch_sender.cpp relay/judge.cpp relay/route_window.cpp relay/window.cpp)
 set(backend_sources memory/memory_repository.cpp memory/memory_selection.hpp memory/memory_waits.hpp
   sqlite/space/sqlite_buffer.cpp sqlite/sqlite_claim.cpp sqlite/sqlite_delivery.cpp common/statements.cpp
   sqlite/sqlite_writer.cpp memory/memory_filter.hpp common/claim/claim_passes.cpp

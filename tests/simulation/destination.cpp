@@ -19,7 +19,7 @@ void SimulatedTransport::note(const Event& event, const Outcome& outcome) {
 }
 
 // Others go on meanwhile, and so does this relay's heartbeat, unless the whole process stands still.
-void SimulatedTransport::take_time() {
+Duration SimulatedTransport::draw_length() {
   Chance& chance = world_.chance;
   Duration length = chance.between(milliseconds{1}, milliseconds{50});
   const bool slow = chance.permille(world_.faults.slow);
@@ -29,7 +29,11 @@ void SimulatedTransport::take_time() {
     world_.history.count(stopped ? "stopped in a delivery" : "slow delivery");
     if (stopped) process_.asleep_until = world_.timeline.now() + length;
   }
-  world_.timeline.run_for(length);
+  return length;
+}
+
+void SimulatedTransport::take_time() {
+  world_.timeline.run_for(draw_length());
   if (process_.killed) throw Crash{};
 }
 
@@ -109,6 +113,52 @@ std::vector<Outcome> SimulatedTransport::deliver(std::span<const Event> events, 
   }
   for (std::size_t at = 0; at < outcomes.size(); ++at) note(events[at], outcomes[at]);
   return outcomes;
+}
+
+void SimulatedTransport::break_down() {
+  const int how = world_.chance.between(0, 5);
+  if (how == 0) {
+    world_.history.count("killed in a delivery");
+    throw Crash{};
+  }
+  world_.history.count("sender broke");
+  // Any other exception costs the event that began last an attempt, and the others nothing.
+  std::vector<const Event*> last;
+  Timestamp latest{};
+  for (const auto& [end, request] : under_way_) latest = std::max(latest, request.begun);
+  for (const auto& [end, request] : under_way_)
+    if (request.begun == latest) last.push_back(request.delivery->event);
+  if (how >= 3 && last.size() == 1) {
+    note(*last.front(), Outcome::retry("broken"));
+    throw std::runtime_error("broken");
+  }
+  for (const auto& [end, request] : under_way_)
+    note(*request.delivery->event, Outcome::unavailable("connection reset"));
+  throw TransportError("connection reset");
+}
+
+void SimulatedTransport::advance(IWindow& window, Duration /*wait*/) {
+  const Timestamp now = world_.timeline.now();
+  // A slow delivery is a fault, and ends with the others.
+  const bool is_cured = std::exchange(has_seen_faults_, world_.has_faults) && !world_.has_faults;
+  const Timestamp until = is_cured ? Timestamp::max() : now;
+  while (!under_way_.empty() && under_way_.begin()->first <= until) {
+    if (world_.chance.permille(world_.faults.breaks)) break_down();
+    BegunEvent& delivery = *under_way_.extract(under_way_.begin()).mapped().delivery;
+    Outcome outcome = is_down() ? Outcome::unavailable("connection refused") : deliver_one(*delivery.event);
+    note(*delivery.event, outcome);
+    window.end(delivery, std::move(outcome));
+  }
+  while (under_way_.size() < slots()) {
+    BegunEvent* const next = window.begin_next();
+    if (next == nullptr) return;
+    world_.tell(process_.caller.name, [&] { return "begins " + next->event->event_no; });
+    world_.auditor.offered(destination_, {next->event, 1}, next->budget);
+    if (!under_way_.empty()) world_.history.count("several slots in use");
+    const Duration length = draw_length();
+    under_way_.emplace(now + length, Request{next, now});
+    call_in_(length);
+  }
 }
 
 }  // namespace waybill::simulation

@@ -5,6 +5,7 @@
 #include <iostream>
 #include <random>
 
+#include "simulation/flow/flow.hpp"
 #include "simulation/simulation.hpp"
 
 namespace {
@@ -17,12 +18,14 @@ struct Arguments {
   int minutes{0};
   int load{kUsualLoad};
   bool trace{false};
+  bool flow{false};
+  bool keep_going{false};
   std::vector<StoreKind> stores;
 };
 
-/// True when all histories were right.
-bool run(const Arguments& arguments, std::uint64_t seed) {
-  const Scenario scenario = Scenario::draw(seed, arguments.load);
+/// Returns whether the history was right on all stores.
+template <class Drawn>
+bool run(const Arguments& arguments, const Drawn& scenario) {
   for (const StoreKind& kind : arguments.stores) {
     History::Reader reader;
     if (arguments.trace) {
@@ -31,7 +34,12 @@ bool run(const Arguments& arguments, std::uint64_t seed) {
     }
     const Verdict verdict = simulate(scenario, kind, reader);
     if (!verdict.right()) {
-      std::cout << report(scenario, kind, verdict) << std::flush;
+      if (arguments.keep_going)
+        std::cout << verdict.check << ": " << verdict.what << " (" << kind.name << ", " << scenario.to_string()
+                  << ")\n";
+      else
+        std::cout << report(scenario, kind, verdict);
+      std::cout << std::flush;
       return false;
     }
     if (arguments.trace)
@@ -45,10 +53,17 @@ int run_all(const Arguments& arguments) {
   const auto end = steady_clock::now() + std::chrono::minutes(arguments.minutes);
   std::uint64_t seed = arguments.seed;
   int done = 0;
-  for (; done < arguments.count || steady_clock::now() < end; ++done, ++seed)
-    if (!run(arguments, seed)) return 1;
-  std::cout << done << " histories from seed " << arguments.seed << " on, all right\n";
-  return 0;
+  int wrong = 0;
+  for (; done < arguments.count || steady_clock::now() < end; ++done, ++seed) {
+    if (arguments.flow ? run(arguments, flow::Setting::draw(seed))
+                       : run(arguments, Scenario::draw(seed, arguments.load)))
+      continue;
+    if (!arguments.keep_going) return 1;
+    ++wrong;
+  }
+  std::cout << done << " histories from seed " << arguments.seed << " on, "
+            << (wrong == 0 ? "all right" : std::to_string(wrong) + " wrong") << '\n';
+  return wrong == 0 ? 0 : 1;
 }
 
 }  // namespace
@@ -65,6 +80,8 @@ int main(int argc, char** argv) {
   app.add_option("--store", store, "memory, sqlite, local (both) or servers (those of WAYBILL_TEST_MYSQL)")
       ->capture_default_str();
   app.add_flag("--trace", arguments.trace, "tell each step");
+  app.add_flag("--flow", arguments.flow, "histories that are judged by time, with the presets and a troubled receiver");
+  app.add_flag("--keep-going", arguments.keep_going, "print a line for each history that fails, and go on");
   CLI11_PARSE(app, argc, argv);
   if (seed->count() == 0) arguments.seed = std::random_device{}();
   try {

@@ -4,6 +4,7 @@
 
 #include "simulation/demand.hpp"
 #include "simulation/destination.hpp"
+#include "simulation/runner_rules.hpp"
 #include "simulation/watched_connection.hpp"
 
 namespace waybill::simulation {
@@ -25,7 +26,8 @@ std::vector<Route> RelayProcess::make_routes() {
     route.pattern = RoutePattern::parse(destination == 0 ? "alpha" : "*");
     route.name = route.pattern.to_string();
     const bool ours = !world_.scenario.one_route_each || static_cast<std::size_t>(number_ % 2) == destination;
-    if (ours) route.transport = std::make_unique<SimulatedTransport>(world_, destination, process_);
+    const auto call_in = [this](Duration wait) { deliver_in(wait); };
+    if (ours) route.transport = std::make_unique<SimulatedTransport>(world_, destination, process_, call_in);
     route.retry = RetryPolicy::fixed({std::begin(kRetryDelays), std::end(kRetryDelays)}, kRetryJitter);
     std::shared_ptr<Gate>& gate = world_.gates[destination];
     if (gate == nullptr || !world_.scenario.gates_shared)
@@ -65,7 +67,7 @@ void RelayProcess::start() {
   process_.caller.life = ++world_.lives;
   process_.caller.name = "relay-" + std::to_string(number_);
   if (!scenario.names_repeat) process_.caller.name += '.' + std::to_string(process_.caller.life);
-  process_.killed = stopping_ = false;
+  process_.killed = stopping_ = has_work_ = false;
   if (scenario.write_once) join_program();
   store_ = connect(true);
   keeper_ = connect(false);
@@ -80,9 +82,14 @@ void RelayProcess::start() {
   options.delivery_budget = scenario.lease * 2 / 3;
   options.cancel_dead = {std::string(kCancelledType) + "*"};
   options.critical = {"*_VITAL"};
-  if (scenario.overlap) {
+  if (scenario.delivers_beside_steps()) {
+    options.overlap = scenario.overlap;
     options.stopwatch = [this] { return world_.timeline.now().time_since_epoch(); };
-    options.side_by_side = [this](const auto& deliver, const auto& exchange) { side_by_side(deliver, exchange); };
+    options.on_work = [this] {
+      has_work_ = true;
+      deliver_in(world_.chance.between(Duration{0}, milliseconds{2}));
+    };
+    options.on_outcomes = [this] { world_.timeline.after(Duration{0}, [this] { heed_window(); }); };
   }
   relay_ = std::make_unique<Relay>(
       *store_, make_routes(), options, [this] { return world_.chance.fraction(); }, telemetry_);
@@ -92,33 +99,37 @@ void RelayProcess::start() {
   world_.timeline.after(scenario.lease / 3, [this, life = process_.caller.life] { beat(life); });
 }
 
-// The exchange comes before the delivery, at any moment within it, or after it.
-void RelayProcess::side_by_side(const RelayOptions::Half& deliver, const RelayOptions::Half& exchange) {
-  world_.history.count("halves side by side");
-  const auto is_pending = std::make_shared<bool>(true);
-  const auto exchange_once = [this, is_pending, &exchange] {
-    if (!std::exchange(*is_pending, false)) return;
-    try {
-      exchange();
-    } catch (const Crash&) {
-      kill();
-    }
-  };
-  if (world_.chance.permille(250)) exchange_once();
-  world_.timeline.after(world_.chance.between(Duration{0}, milliseconds{80}), [this, exchange_once] {
-    if (!process_.killed && !process_.is_stalled() && world_.timeline.now() >= process_.asleep_until) exchange_once();
+void RelayProcess::deliver_in(Duration wait) {
+  world_.timeline.after(wait, [this, life = process_.caller.life] {
+    if (relay_ != nullptr && process_.caller.life == life) deliver();
   });
+}
+
+// This is the second thread. It goes on while a step waits for the store, and steps go on while a batch is delivered.
+void RelayProcess::deliver() {
+  if (!has_work_ || delivering_ || process_.killed) return;
+  if (world_.timeline.now() < process_.asleep_until) return deliver_in(kFirstBackoff);
+  if (stepping_) world_.history.count("delivery beside a step");
+  delivering_ = true;
   try {
-    if (!process_.killed) deliver();
+    has_work_ = false;
+    if (relay_->deliver(Duration{0})) has_work_ = true;
   } catch (const Crash&) {
     kill();
   }
-  if (!process_.killed) exchange_once();
-  *is_pending = false;
-  if (process_.killed) throw Crash{};
+  delivering_ = false;
+  if (process_.killed) return die();
+  if (has_work_ && world_.scenario.slots == 0) deliver_in(milliseconds{1});
+}
+
+void RelayProcess::heed_window() {
+  if (relay_ == nullptr || stepping_ || has_ended_ || process_.killed || backoff_ > kFirstBackoff) return;
+  const std::optional<Duration> due = relay_->step_due_in();
+  if (due && world_.timeline.now() + *due < next_turn_) plan_turn(*due);
 }
 
 void RelayProcess::plan_turn(Duration wait) {
+  next_turn_ = world_.timeline.now() + wait;
   world_.timeline.after(wait, [this, number = ++turn_] {
     if (number == turn_) turn();
   });
@@ -126,6 +137,7 @@ void RelayProcess::plan_turn(Duration wait) {
 
 void RelayProcess::turn() {
   if (relay_ == nullptr) return start();
+  if (process_.killed) return;
   if (world_.timeline.now() < process_.asleep_until) return plan_turn(process_.asleep_until - world_.timeline.now());
   if (process_.is_stalled()) return plan_turn(kPoll);
   Duration wait = backoff_;
@@ -140,8 +152,9 @@ void RelayProcess::turn() {
   }
   stepping_ = false;
   if (process_.killed) return die();
-  if (stopping_) return shut_down();
-  plan_turn(wait);
+  if (stopping_ && try_to_end()) return;
+  plan_turn(stopping_ ? kFirstBackoff : wait);
+  heed_window();
   misbehave();
 }
 
@@ -149,9 +162,11 @@ void RelayProcess::turn() {
 Duration RelayProcess::step() {
   const StepResult result = relay_->step();
   if (result.fenced > 0) world_.history.count("stale owner fenced");
-  empty_turns_ = result.more && result.claimed + result.settled == 0 ? empty_turns_ + 1 : 0;
+  const bool goes_on = wants_step_at_once(*relay_, result);
+  empty_turns_ = goes_on && result.claimed + result.settled == 0 ? empty_turns_ + 1 : 0;
   demand(empty_turns_ < kMostEmptyTurns, "busy loop", [] { return "a relay steps on and on, and does nothing"; });
-  if (result.claimed > 0 || result.more || !relay_->settled()) return Duration{0};
+  // Stores differ in whether a full claim says `more`, and must have the same history.
+  if (result.claimed > 0 || goes_on) return Duration{0};
   Duration wait = process_.program ? std::min(kPoll, result.rescan_in.value_or(kPoll)) : kPoll;
   if (world_.scenario.recovery_interval > Duration{0}) wait = std::min(wait, world_.scenario.recovery_interval);
   if (result.next_due) wait = std::clamp(*result.next_due - store_->now(), Duration{0}, wait);
@@ -192,17 +207,23 @@ void RelayProcess::beat(int life) {
     // The next beat, or the lease is lost.
   } catch (const Crash&) {
     kill();
-    if (!stepping_) die();
+    die();
   }
 }
 
 void RelayProcess::shut_down() {
-  if (relay_ == nullptr) return;
+  has_ended_ = true;
+  ++turn_;
+  if (relay_ != nullptr) relay_->request_stop();
+  while (relay_ != nullptr && !try_to_end()) world_.timeline.run_for(kFirstBackoff);
+}
+
+bool RelayProcess::try_to_end() {
   constexpr int kTries = 100;
   stepping_ = true;
   for (int tries = 0; tries < kTries && !process_.killed; ++tries) {
     try {
-      (void)relay_->finish();
+      if (relay_->finish().under_way > 0) return stepping_ = false;
       world_.auditor.shut_down(process_.caller);
       if (process_.program && process_.program->workers.size() == 1) leave_program();
       world_.history.count("shutdown");
@@ -216,6 +237,7 @@ void RelayProcess::shut_down() {
   if (!relay_->settled()) kill();
   stepping_ = false;
   die();
+  return true;
 }
 
 // The service does the same when it stops. It has little time, so records may be left.
@@ -232,17 +254,20 @@ void RelayProcess::kill() {
   for (RelayProcess* worker : std::exchange(process_.program->workers, {})) {
     worker->process_.killed = true;
     world_.auditor.gone(worker->process_.caller);
-    if (worker != this && !worker->stepping_) worker->die();
+    if (worker != this) worker->die();
   }
 }
 
+// A half that is in a call notices the kill when it goes on, and comes here again.
 void RelayProcess::die() {
+  if (stepping_ || delivering_) return;
   if (process_.program) std::erase(process_.program->workers, this);
   world_.tell(process_.caller.name, [] { return "is gone"; });
   relay_.reset();
   store_.reset();
   keeper_.reset();
-  plan_turn(world_.chance.between(milliseconds{100}, world_.scenario.lease * 2));
+  if (!has_ended_)
+    plan_turn(world_.chance.between(kFirstBackoff, world_.has_faults ? world_.scenario.lease * 2 : kFirstBackoff));
 }
 
 void RelayProcess::skew(Duration by) {
@@ -253,6 +278,7 @@ void RelayProcess::skew(Duration by) {
 void RelayProcess::recover() {
   process_.asleep_until = Timestamp{};
   skew(Duration{0});
+  deliver_in(Duration{0});
   plan_turn(Duration{0});
 }
 

@@ -24,9 +24,13 @@ class RelayProcess {
 
  private:
   [[nodiscard]] std::vector<Route> make_routes();
-  void side_by_side(const RelayOptions::Half& deliver, const RelayOptions::Half& exchange);
+  void deliver_in(Duration wait);
+  void deliver();
+  void heed_window();
   void plan_turn(Duration wait);
   void turn();
+  /// Returns whether the relay has ended.
+  bool try_to_end();
   [[nodiscard]] Duration step();
   void beat(int life);
   void misbehave();
@@ -44,9 +48,13 @@ class RelayProcess {
   std::unique_ptr<IEventRepository> keeper_;  ///< the heartbeat's connection
   std::unique_ptr<Relay> relay_;              ///< empty: not running
   NoTelemetry telemetry_;
-  std::uint64_t turn_{0};  ///< the only one planned that counts
-  bool stepping_{false};   ///< within a step, so within a delivery: others act now
+  std::uint64_t turn_{0};   ///< the only one planned that counts
+  bool stepping_{false};    ///< within a step, so within a delivery: others act now
+  bool has_work_{false};    ///< The second thread calls Relay::deliver(), from `on_work` until that returns false.
+  bool delivering_{false};  ///< It is within such a call.
   bool stopping_{false};
+  bool has_ended_{false};  ///< The history is over, so it takes no further turn.
+  Timestamp next_turn_{};
   int empty_turns_{0};  ///< So many steps in a row have done nothing, and were followed by another at once.
   Duration backoff_{};
 };

@@ -54,10 +54,11 @@ Scenario Scenario::draw(std::uint64_t seed, int load) {
   one.max_events = chance.permille(250) ? 30 : 0;
   one.drop_oldest = chance.permille(500);
   one.faults = draw_faults(chance);
-  one.overlap = chance.permille(400);
+  one.overlap = chance.permille(400) && one.one_route_each;
   one.write_once = seed / kWriteOnceSeeds % 2 == 1;
   one.most_unwritten = chance.one_of<std::size_t>({0, 4, 12, 1000});
   one.purge_at_once = chance.permille(250);
+  if (one.one_route_each) one.slots = chance.one_of<std::size_t>({0, 1, 3, 8});
   return one;
 }
 
@@ -71,6 +72,7 @@ std::string Scenario::to_string() const {
        << (names_repeat ? ", names repeat" : "") << (one_route_each ? ", one route each" : "")
        << (overlap ? ", overlapping" : "") << (gates_shared ? ", gates shared" : "") << ", " << steps_of_load
        << " appends";
+  if (slots != 0) text << ", " << slots << " slots";
   if (write_once)
     text << ", write-once with at most " << most_unwritten << " unwritten" << (purge_at_once ? " and purge" : "");
   if (max_events != 0)

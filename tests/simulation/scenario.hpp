@@ -51,7 +51,8 @@ struct Scenario {
   bool names_repeat{false};    ///< a restarted relay has the name it had before
   bool one_route_each{false};  ///< a relay serves one destination only, as RelayRunner's workers do
   bool gates_shared{false};    ///< the relays are workers of one program: one tries a destination for all
-  bool overlap{false};         ///< relays settle and claim while they deliver
+  bool overlap{false};         ///< With `one_route_each`, a window holds two batches, and is beside the steps.
+  std::size_t slots{0};        ///< With `one_route_each`, the transports have a sender with so many; 0: none.
   bool write_once{false};      ///< All relays have it. With `gates_shared` they share one WriteOnce and die together.
   std::size_t most_unwritten{0};
   bool purge_at_once{false};
@@ -61,6 +62,7 @@ struct Scenario {
 
   [[nodiscard]] static Scenario draw(std::uint64_t seed, int load = kUsualLoad);
   [[nodiscard]] std::string to_string() const;
+  [[nodiscard]] bool delivers_beside_steps() const { return overlap || slots > 0; }
 };
 
 /// Events of this type are cancelled when they are dead; `NOTE_VITAL` would be, too, but is critical.

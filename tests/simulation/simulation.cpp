@@ -66,6 +66,7 @@ class Play {
     world_.timeline.run_for(seconds{30});
     world_.tell("all", [] { return "faults end"; });
     world_.faults = Faults{};
+    world_.has_faults = false;
     world_.store_away_until = Timestamp{};
     world_.destination_down_until = {};
     operator_.rest();
@@ -106,13 +107,10 @@ class Play {
 
 }  // namespace
 
-Verdict simulate(const Scenario& given, const StoreKind& kind, History::Reader reader) {
-  Scenario scenario = given;
-  if (!kind.can_be_bounded) scenario.max_events = 0;
-  World world(scenario, kind, std::move(reader));
+Verdict verdict_of(const std::function<void()>& play) {
   Verdict verdict;
   try {
-    Play(world).run();
+    play();
   } catch (const Violation& violation) {
     verdict.check = violation.check;
     verdict.what = violation.what;
@@ -120,25 +118,38 @@ Verdict simulate(const Scenario& given, const StoreKind& kind, History::Reader r
     verdict.check = "exception";
     verdict.what = error.what();
   }
+  return verdict;
+}
+
+std::string last_lines(const std::function<Verdict(History::Reader)>& again, const Verdict& verdict) {
+  constexpr std::size_t kLines = 40;
+  std::deque<std::string> last;
+  const Verdict second = again([&](const std::string& line) {
+    last.push_back(line);
+    if (last.size() > kLines) last.pop_front();
+  });
+  std::string text;
+  for (const std::string& line : last) text += line + '\n';
+  text += "broken: " + verdict.check + ": " + verdict.what + '\n';
+  if (second.what != verdict.what) text += "NOT REPEATABLE: the second run ended with '" + second.what + "'\n";
+  return text;
+}
+
+Verdict simulate(const Scenario& given, const StoreKind& kind, History::Reader reader) {
+  Scenario scenario = given;
+  if (!kind.can_be_bounded) scenario.max_events = 0;
+  World world(scenario, kind, std::move(reader));
+  Verdict verdict = verdict_of([&] { Play(world).run(); });
   verdict.events = world.auditor.accepted();
   verdict.happened = world.history.counts();
   return verdict;
 }
 
 std::string report(const Scenario& scenario, const StoreKind& kind, const Verdict& verdict) {
-  constexpr std::size_t kLines = 40;
-  std::deque<std::string> last;
-  const Verdict again = simulate(scenario, kind, [&](const std::string& line) {
-    last.push_back(line);
-    if (last.size() > kLines) last.pop_front();
-  });
-  std::string text = scenario.to_string() + '\n';
-  for (const std::string& line : last) text += line + '\n';
-  text += "broken: " + verdict.check + ": " + verdict.what + '\n';
-  if (again.what != verdict.what) text += "NOT REPEATABLE: the second run ended with '" + again.what + "'\n";
+  const auto again = [&](History::Reader reader) { return simulate(scenario, kind, std::move(reader)); };
   const std::string load = scenario.load == kUsualLoad ? "" : " --load " + std::to_string(scenario.load);
-  return text + "repeat with tools/trial simulation --seed " + std::to_string(scenario.seed) + load + " --store " +
-         kind.name + " --trace\n";
+  return scenario.to_string() + '\n' + last_lines(again, verdict) + "repeat with tools/trial simulation --seed " +
+         std::to_string(scenario.seed) + load + " --store " + kind.name + " --trace\n";
 }
 
 }  // namespace waybill::simulation

@@ -19,6 +19,11 @@ struct Verdict {
   [[nodiscard]] bool right() const noexcept { return check.empty(); }
 };
 
+/// Plays a history, and returns which promise it has broken.
+[[nodiscard]] Verdict verdict_of(const std::function<void()>& play);
+/// Tells the end of a history that has failed, by running it `again`.
+[[nodiscard]] std::string last_lines(const std::function<Verdict(History::Reader)>& again, const Verdict& verdict);
+
 /// Runs it to its end or to the first broken promise.
 [[nodiscard]] Verdict simulate(const Scenario& scenario, const StoreKind& kind, History::Reader reader = {});
 

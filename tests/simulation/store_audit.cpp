@@ -150,6 +150,8 @@ void Auditor::claimed(const ClaimRequest& request, const ClaimResult& result, Ti
     account.holder_life = heard && !is_narrowed ? caller.life : 0;
     account.lease_end = now + request.lease;
     account.claimed = account.changed = now;
+    // The row of an event in flight is claimed late. From now on its own lease protects it, and not the partition's.
+    if (unclaimed_.erase({id, account.claims, request.owner}) != 0 && heard) account.holder_life = caller.life;
     if (!is_narrowed) attempts_[{id, account.claims, request.owner}].due = account.due;
   }
 }

@@ -43,6 +43,7 @@ struct World {
 
   const Scenario scenario;
   Faults faults;  ///< those that still happen
+  bool has_faults{true};
   const bool exchanges_at_once;
   Chance chance;
   Timeline timeline;

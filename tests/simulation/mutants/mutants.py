@@ -12,6 +12,10 @@ from dataclasses import dataclass, field
 
 RELAY = "core/src/relay/relay.cpp"
 DISPATCHER = "core/src/relay/dispatcher.cpp"
+JUDGE = "core/src/relay/judge.cpp"
+BATCHES = "core/src/relay/batch_sender.cpp"
+WINDOW = "core/src/relay/window.cpp"
+ROUTE_WINDOW = "core/src/relay/route_window.cpp"
 POLICY = "core/src/retry_policy.cpp"
 LIFECYCLE = "core/src/lifecycle.cpp"
 SELECTION = "backends/src/memory/memory_selection.hpp"
@@ -35,6 +39,7 @@ class Mutant:
     code: list = field(default_factory=list)  # (file, text, replacement)
     sql: list = field(default_factory=list)  # (text, replacement): in every statement of SQLite that has it
     seed: int = 1  # where the search begins: for a rare fault, the seed that the test has printed
+    flow: bool = False  # The histories that are judged by time have to find it.
 
 
 MUTANTS = [
@@ -62,7 +67,7 @@ MUTANTS = [
     Mutant("the budget is one attempt too long", "books claim", "memory sqlite",
            [(LIFECYCLE, "state.retry_count >= state.max_retry_count ?",
              "state.retry_count >= state.max_retry_count + MUTANT ?"),
-            (DISPATCHER, "if (!is_fatal(event, outcome))", "if (MUTANT || !is_fatal(event, outcome))")],
+            (JUDGE, "if (!is_fatal(event, outcome))", "if (MUTANT || !is_fatal(event, outcome))")],
            [("WHEN retry_count + 1 < max_retry_count", "WHEN retry_count < max_retry_count"),
             ("AND retry_count < max_retry_count", "AND retry_count <= max_retry_count")]),
     Mutant("a claim takes events that are not due", "claim", "memory sqlite",
@@ -124,23 +129,27 @@ MUTANTS = [
     Mutant("the heartbeat extends one lease only", "heartbeat",
            code=[(RELAY, "copy.push_back(token);", "if (!MUTANT || copy.empty()) copy.push_back(token);")]),
     Mutant("an event that is given back loses its due time", "outcome",
-           code=[(DISPATCHER, "Command::release, event.next_retry_time,",
+           code=[(JUDGE, "Command::release, event.next_retry_time,",
                   "Command::release, MUTANT ? std::optional<Timestamp>{} : event.next_retry_time,")]),
     Mutant("an exception of the transport counts as delivered", "outcome",
-           code=[(DISPATCHER,
+           code=[(BATCHES,
                   "outcomes.push_back(Outcome::retry(std::string(\"the transport failed: \") + error.what()));",
                   "outcomes.push_back(MUTANT ? Outcome::delivered() : Outcome::retry(error.what()));")]),
     Mutant("events go on behind one that made the transport throw", "delivery order",
-           code=[(DISPATCHER, "outcomes = deliver_in_order(events, alone);",
-                  "outcomes = deliver_in_order(events.first(MUTANT ? 0 : events.size()), alone); "
-                  "for (const Event& event : events.subspan(outcomes.size())) outcomes.push_back(alone(event));")],
+           code=[(BATCHES, "  Duration left = budget;\n  std::vector<Outcome> outcomes =", """if (MUTANT) {
+    std::vector<Outcome> all;
+    for (const Event& event : events) all.push_back(offer(std::span(&event, 1), budget)->front());
+    return all;
+  }
+  Duration left = budget;
+  std::vector<Outcome> outcomes =""")],
            seed=92),
     Mutant("destinations do not wait for each other", "delivery order",
            code=[(DISPATCHER, "if (first != route) first", "if (!MUTANT && first != route) first")]),
     Mutant("critical events are cancelled when dead", "outcome",
-           code=[(DISPATCHER, "!any_glob_matches(options_.critical, event_type)",
-                  "(MUTANT || !any_glob_matches(options_.critical, event_type))")]),
-    Mutant("outcomes are forgotten when the store fails", "drain shutdown",
+           code=[(JUDGE, "!any_glob_matches(options.critical, event_type)",
+                  "(MUTANT || !any_glob_matches(options.critical, event_type))")]),
+    Mutant("outcomes are forgotten when the store fails", "drain shutdown busy loop",
            code=[(RELAY, "exchanged = repository_.exchange(outcomes, request);", """{
     const std::vector<Settlement> sent = outcomes;
     if (MUTANT) outcomes.clear();
@@ -148,11 +157,31 @@ MUTANTS = [
     outcomes = sent;
   }""")]),
     Mutant("a relay that ends keeps what it holds", "shutdown",
-           code=[(RELAY, "give_back_ahead(result);\n  settle(",
-                  "give_back_ahead(result);\n  if (MUTANT) return result;\n  settle(")], seed=58),
-    Mutant("a relay that ends keeps what it has claimed ahead", "shutdown",
-           code=[(RELAY, "StepResult result;\n  give_back_ahead(result);",
-                  "StepResult result;\n  if (!MUTANT) give_back_ahead(result);")], seed=227),
+           code=[(RELAY, "  }\n  settle(unsettled_, result);",
+                  "  }\n  if (MUTANT) return result;\n  settle(unsettled_, result);")]),
+    Mutant("a relay that ends does not wait for what is under way", "shutdown",
+           code=[(RELAY, "if (locked_.settlements.empty() || dispatcher.held() > 0) return",
+                  "if (MUTANT) return result;\n  if (locked_.settlements.empty() || dispatcher.held() > 0) return")]),
+    Mutant("a window lets followers go on behind a failure", "delivery order",
+           code=[(WINDOW, "if (stops_aggregate(entry", "if (!MUTANT && stops_aggregate(entry")]),
+    Mutant("a sender that throws costs all that is under way an attempt", "outcome",
+           code=[(WINDOW, "const bool is_meant = ", "const bool is_meant = MUTANT || ")]),
+    Mutant("a window is not refilled until it is empty", "begin", flow=True,
+           code=[(ROUTE_WINDOW, "  quiet_until_.reset();",
+                  "  if (MUTANT && load.open() > 0) return {};\n  quiet_until_.reset();")]),
+    Mutant("a follower begins beside the event before it", "order", flow=True,
+           code=[(WINDOW, "if (entry.before == nullptr) set_ready(",
+                  "if (!entry.before || (MUTANT && claim.terms.ordering == Ordering::aggregate)) set_ready(")]),
+    Mutant("an outcome is not due while others are under way", "record", flow=True,
+           code=[(ROUTE_WINDOW, "options.record_within,", "options.record_within * (MUTANT ? 1000 : 1),")]),
+    Mutant("outcomes share no commit", "commits", flow=True,
+           code=[(ROUTE_WINDOW, ".record_within = ", ".record_within = (MUTANT ? 0 : 1) * ")]),
+    Mutant("events that wait for a slot are not given back", "begin", flow=True,
+           code=[(ROUTE_WINDOW, "std::min(kLongestWait, left)", "(MUTANT ? left : std::min(kLongestWait, left))")]),
+    Mutant("followers that fill a window are not given back", "begin", flow=True,
+           code=[(ROUTE_WINDOW, "|| !is_filled_by_followers(", "|| MUTANT || !is_filled_by_followers(")]),
+    Mutant("slow work is taken far ahead", "charge", flow=True,
+           code=[(ROUTE_WINDOW, ".ahead = ", ".ahead = (MUTANT ? 100 : 1) * ")]),
     Mutant("recovery rests until the clock is where it was", "recovery",
            code=[(RELAY, "&& !stepped_back) return;", "&& (MUTANT || !stepped_back)) return;")]),
     Mutant("a route stays shut until the clock is where it was", "drain",
@@ -162,7 +191,7 @@ MUTANTS = [
            code=[(QUEUE, "if (request.ordering == Ordering::aggregate)",
                   "if (!MUTANT && request.ordering == Ordering::aggregate)")]),
     Mutant("a delivery record is not saved", "repeated operator", seed=WRITE_ONCE + 1,
-           code=[(SETTLEMENTS, "if (!record.empty()) save_record(", "if (!MUTANT && !record.empty()) save_record(")]),
+           code=[(SETTLEMENTS, " save_record", " if (!MUTANT) save_record")]),
     Mutant("a relay takes partitions without reading the delivery records", "repeated", seed=WRITE_ONCE + 1,
            code=[(SHARED, "must_load_ = true;", "must_load_ = !MUTANT;")]),
     Mutant("a relay that has lost a partition records failures in it", "fencing", seed=WRITE_ONCE + 1,
@@ -202,7 +231,8 @@ def main(source, out, paths):
     with open(out / "mutants.inc", "w") as listing:
         for mutant in MUTANTS:
             edits = ", ".join("{" + quoted(text) + ", " + quoted(wrong) + "}" for text, wrong in mutant.sql)
-            listing.write(f'{{"{mutant.name}", "{mutant.check}", "{mutant.stores}", {{{edits}}}, {mutant.seed}}},\n')
+            listing.write(f'{{"{mutant.name}", "{mutant.check}", "{mutant.stores}", {{{edits}}}, {mutant.seed}, '
+                          f"{str(mutant.flow).lower()}}},\n")
 
 
 if __name__ == "__main__":

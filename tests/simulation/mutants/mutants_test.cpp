@@ -3,6 +3,7 @@
 #include <cstdio>
 #include <vector>
 
+#include "simulation/flow/flow.hpp"
 #include "simulation/mutants/switch.hpp"
 #include "simulation/simulation.hpp"
 #include "support/catch.hpp"
@@ -21,6 +22,7 @@ struct Mutant {
   std::string_view stores;
   std::vector<SqlEdit> sql;
   std::uint64_t seed;
+  bool flow;
 };
 
 const std::vector<Mutant>& mutants() {
@@ -32,12 +34,14 @@ const std::vector<Mutant>& mutants() {
 
 constexpr std::uint64_t kSeeds = 400;  // most need fewer than ten
 
-/// The first seed from `first` on that finds it, and what is broken there; 0 when none does.
-std::pair<std::uint64_t, Verdict> hunt(const StoreKind& kind, std::uint64_t first) {
+/// The first seed from the mutant's own on that finds it, and what is broken there; 0 when none does.
+std::pair<std::uint64_t, Verdict> hunt(const StoreKind& kind, const Mutant& mutant) {
+  const std::uint64_t first = mutant.seed;
   const std::uint64_t block = first / kWriteOnceSeeds * kWriteOnceSeeds;
   for (std::uint64_t tried = 0; tried < kSeeds; ++tried) {
     const std::uint64_t seed = block + (first - block - 1 + tried) % kSeeds + 1;
-    const Verdict verdict = simulate(Scenario::draw(seed), kind);
+    const Verdict verdict =
+        mutant.flow ? simulate(flow::Setting::draw(seed), kind) : simulate(Scenario::draw(seed), kind);
     if (!verdict.right()) return {seed, verdict};
   }
   return {0, Verdict{}};
@@ -49,7 +53,7 @@ TEST_CASE("every deliberate fault is found, by the check that is about it") {
     for (const StoreKind& kind : stores_named("local")) {
       if (mutant.stores.find(kind.name) == std::string_view::npos) continue;
       waybill_mutant_at_work = static_cast<int>(at) + 1;
-      const auto [seed, verdict] = hunt(kind, mutant.seed);
+      const auto [seed, verdict] = hunt(kind, mutant);
       waybill_mutant_at_work = 0;
       std::printf("%-60s %-7s seed %3d  %s: %s\n", std::string(mutant.name).c_str(), kind.name.c_str(),
                   static_cast<int>(seed), verdict.check.c_str(), verdict.what.c_str());
