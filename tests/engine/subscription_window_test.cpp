@@ -84,6 +84,12 @@ TEST_CASE_METHOD(SubscriptionWindow, "a retry comes when it is due, beside a del
   CHECK(first_stats().delivered == 2);
 }
 
+TEST_CASE_METHOD(SubscriptionWindow, "the deliveries of the last subscription end although it is removed meanwhile") {
+  append({"slow"});
+  play({[&] { REQUIRE(subscriptions.remove("a")); }});
+  CHECK(relay->under_way() == 0);
+}
+
 TEST_CASE_METHOD(SubscriptionWindow, "a lease that runs out costs only the deliveries that were not recorded") {
   append({"slow", "quick"});
   play({[&] {

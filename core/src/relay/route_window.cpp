@@ -115,7 +115,10 @@ bool RouteWindow::tend() {
   const bool has_slow_events = window_.give_back_late();
   const WindowLoad load = window_.load();
   const Duration now = window_.time();
-  if (const std::optional<Duration> due = time_to_free_followers(load); due && now >= *due) window_.give_back();
+  if (const std::optional<Duration> due = time_to_free_followers(load); due && now >= *due) {
+    window_.give_back();
+    followers_freed_for_ = load.last_begin;
+  }
   if (sender_ == nullptr) return has_slow_events;
   if (load.held() > 0) active_at_ = now;
   const bool was_slow = is_slow_;
@@ -131,9 +134,11 @@ std::optional<Duration> RouteWindow::time_of_standstill(const WindowLoad& load) 
   return load.last_begin + kLongestWait;
 }
 
-// Without order, the store would hand the same followers out again.
+// Without order, the store would hand the same followers out again. Once is enough: what stays has ended already, and
+// only its outcome waits.
 std::optional<Duration> RouteWindow::time_to_free_followers(const WindowLoad& load) const {
   if (setting_.options.claim.ordering == Ordering::none || !is_filled_by_followers(load, limits())) return std::nullopt;
+  if (followers_freed_for_ == load.last_begin) return std::nullopt;
   return load.last_begin + kLongestWaitOfFollowers;
 }
 

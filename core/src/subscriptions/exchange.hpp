@@ -24,6 +24,7 @@ struct OpenLease {
   Duration heartbeat_at{Duration::min()};
   bool is_lost{false};  ///< Another relay has taken over, or the answer to a commit was lost.
 
+  [[nodiscard]] bool is_over() const { return done.settlements.empty() && dispatcher->held() == 0; }
   /// Has the dispatcher judge the deliveries that have ended.
   void collect(Duration time) { dispatcher->collect(claim.time + (time - claimed_at), done); }
 };

@@ -330,6 +330,10 @@ void SubscriptionRelay::Impl::account(Exchange& done, Step& step) {
   }
   for (const auto& [id, when] : done.work_at) workers_.at(id).work_at = when;
   for (auto& [id, change] : done.changes) renew(change, step);
+  {
+    const std::lock_guard lock(mutex_);
+    std::erase_if(under_way_, [](const auto& one) { return one.second->is_over(); });
+  }
   turn_ = done.turn;
   last_served_ = done.last_served;
   more_events_ = done.more_events;
@@ -346,10 +350,7 @@ void SubscriptionRelay::Impl::renew(subscribed::LeaseChange& change, Step& step)
   {
     const std::lock_guard lock(mutex_);
     if (is_stopping_) lease.dispatcher->request_stop();
-    if (lease.claim.rows.empty())
-      under_way_.erase(lease.subscription);
-    else
-      under_way_[lease.subscription] = change.lease;
+    under_way_[lease.subscription] = change.lease;
   }
   if (events.empty()) return;
   step.result.claimed += events.size();
