@@ -13,6 +13,7 @@ namespace waybill::test {
 struct Slots {
   std::size_t count{4};
   EndpointFields shared_by{};
+  bool overlaps_claims{false};
   std::vector<std::string> begun{};  ///< Event numbers, as they began.
   std::map<std::string, BegunEvent*> under_way{};
   std::map<std::string, Outcome> answers{};  ///< The next turn ends these.
@@ -36,6 +37,7 @@ class SlotTransport final : public ITransport, public ISender {
   ISender* window_sender() override { return this; }
   [[nodiscard]] std::size_t slots() const override { return slots_.count; }
   [[nodiscard]] EndpointFields shared_by() const override { return slots_.shared_by; }
+  [[nodiscard]] bool overlaps_claims() const override { return slots_.overlaps_claims; }
   void abandon() noexcept override { slots_.under_way.clear(); }
 
   void advance(IWindow& window, Duration /*wait*/) override {

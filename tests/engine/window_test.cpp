@@ -143,6 +143,15 @@ TEST_CASE_METHOD(Windowed, "a failure gives back its followers, unless they may 
   CHECK_FALSE(slots.has_begun("e2"));
 }
 
+TEST_CASE_METHOD(Windowed, "events of one aggregate run side by side only without order, and if the sender allows it") {
+  options.claim.ordering = GENERATE(Ordering::none, Ordering::aggregate);
+  slots.overlaps_claims = GENERATE(false, true);
+  append_each("job", 30, "same");
+  run();
+  deliver();
+  CHECK(slots.under_way.size() == (options.claim.ordering == Ordering::none && slots.overlaps_claims ? 4 : 1));
+}
+
 TEST_CASE_METHOD(Windowed, "a window holds one batch until its outcomes are recorded, and two with overlap") {
   options.claim.limit = 10;
   options.overlap = GENERATE(false, true);

@@ -94,7 +94,7 @@ class Gate {
   void set_slow(bool is_slow) noexcept { slow_ = is_slow; }
   [[nodiscard]] bool is_slow() const noexcept { return slow_; }
   /// Claims pass over the events of all other types, which then show as paused endpoints. `on_other` is told of each
-  /// such type when it is first seen, and must be thread-safe.
+  /// such type once it has waited a second, and must be thread-safe.
   void take_only(std::set<std::string> event_types, std::function<void(const PausedEndpoint&)> on_other = {});
   /// For a destination that is paused because it stays down: after each failure nothing is admitted for so long, and
   /// then one event. 0 takes that back. Like an operator's pause, it holds for this gate alone.

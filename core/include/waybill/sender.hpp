@@ -38,18 +38,22 @@ class ISender {
  public:
   virtual ~ISender() = default;
 
-  /// Returns how many deliveries it has under way at most. The number never changes.
+  /// Returns how many deliveries its destination works on at once. It may begin more events than that, to hand them
+  /// over together. The number never changes.
   [[nodiscard]] virtual std::size_t slots() const = 0;
   /// Begins events for its free slots, waits up to `wait` for one to end, and ends those whose outcome it knows. It may
   /// return sooner, and later only while it is in a call that blocks. While deliveries are under way, it is called
   /// again and again with the same window. At is_delivery_interrupted() it ends them all.
   virtual void advance(IWindow& window, Duration wait) = 0;
-  /// Shortens the wait of a running or the next advance(), because the window has new events. Thread-safe.
+  /// Shortens the wait of a running or the next advance(), because the window has new events. Thread-safe. Any call of
+  /// a window may lead to it, so the sender must hold no lock then that this takes.
   virtual void wake() noexcept {}
   /// Forgets all that is under way, without ending it. It is called after advance() has thrown.
   virtual void abandon() noexcept {}
   /// If any is set, the endpoints that these fields choose share the slots: one that is slow gets half of them at most.
   [[nodiscard]] virtual EndpointFields shared_by() const { return {}; }
+  /// If true, and the relay keeps no order, events of one aggregate wait for each other only within one claim.
+  [[nodiscard]] virtual bool overlaps_claims() const { return false; }
 };
 
 /// Implements ITransport::deliver() with a sender. `timeout` is how long one of its tries may take: none begins that
@@ -68,6 +72,7 @@ class ForwardingSender : public ISender, protected IWindow {
   void wake() noexcept override { inner_.wake(); }
   void abandon() noexcept override { inner_.abandon(); }
   [[nodiscard]] EndpointFields shared_by() const override { return inner_.shared_by(); }
+  [[nodiscard]] bool overlaps_claims() const override { return inner_.overlaps_claims(); }
 
  protected:
   /// The other sender must outlive it.

@@ -35,6 +35,7 @@ void RouteWindow::find_sender() {
   if (sender == nullptr) return;
   slots_ = std::max<std::size_t>(sender->slots(), 1);
   shared_by_ = sender->shared_by();
+  overlaps_claims_ = sender->overlaps_claims();
   window_.set_slots(slots_);
   sender_ = sender;
 }
@@ -92,6 +93,7 @@ bool RouteWindow::add(std::vector<Event> events, Gate::Pass pass, Timestamp now,
                    .begin_until = active_at_ + std::min(kLongestWait, left),
                    .send_until = active_at_ + left,
                    .pass = std::make_shared<Gate::Pass>(std::move(pass)),
+                   .is_apart = options.claim.ordering == Ordering::none && has_sender() && overlaps_claims_,
                    .is_probe = route_.gate->is_down(),
                    .may_wait = may_wait};
   if (window_.add(std::move(events), std::move(terms), held)) return true;

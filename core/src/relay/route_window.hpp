@@ -66,8 +66,10 @@ class RouteWindow {
   Window window_;
   BatchSender batches_;
   std::atomic<ISender*> sender_{nullptr};
-  std::size_t slots_{0};      ///< It is set before `sender_`, and read after it.
-  EndpointFields shared_by_;  ///< The same holds here.
+  // These three are set before `sender_`, and read after it.
+  std::size_t slots_{0};
+  EndpointFields shared_by_;
+  bool overlaps_claims_{false};
   BatchLimit limit_;
   std::optional<BatchSize> size_;  ///< It is set if the options have a smallest batch.
   SlowEndpoints slow_endpoints_;

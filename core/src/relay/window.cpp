@@ -46,8 +46,9 @@ void Window::lend(std::span<const Event> events, ClaimTerms terms) {
 void Window::insert(Claim& claim, std::span<const Event> events) {
   claim.entries.resize(events.size());
   claim.open = events.size();
+  const std::uint64_t salt = claim.terms.is_apart ? numbers_ * detail::kFnvPrime : 0;
   for (std::size_t at = 0; at < events.size(); ++at) {
-    const std::uint64_t hash = hash_of_aggregate(events[at]);
+    const std::uint64_t hash = hash_of_aggregate(events[at]) ^ salt;
     Aggregate& aggregate = aggregates_.try_emplace(hash, Aggregate{hash}).first->second;
     Entry& entry = claim.entries[at];
     entry.event = &events[at];

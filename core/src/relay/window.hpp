@@ -32,6 +32,7 @@ struct ClaimTerms {
   Duration begin_until{Duration::max()};  ///< Its events that still wait then are given back.
   Duration send_until{Duration::max()};   ///< A batch that begins later might outlast its lease.
   std::shared_ptr<Gate::Pass> pass{};
+  bool is_apart{false};  ///< Its events wait for none of other claims.
   bool is_probe{false};  ///< The destination was down at the claim.
   bool may_wait{false};  ///< The destination was failing at the claim; see RelayOptions::waits_while_failing.
 };

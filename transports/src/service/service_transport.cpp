@@ -36,6 +36,8 @@ class ServiceTransport final : public ITransport, private ISender {
   };
 
   [[nodiscard]] std::size_t slots() const override { return service_.handlers.concurrency; }
+  /// Jobs often have no aggregate of their own, and must still use all handlers.
+  [[nodiscard]] bool overlaps_claims() const override { return true; }
   void wake() noexcept override { service_.calls.wake(); }
 
   void advance(IWindow& window, Duration wait) override {
