@@ -53,7 +53,7 @@ WindowLimits RouteWindow::limits() const {
 
 RouteWindow::Room RouteWindow::room() {
   const WindowLimits most = limits();
-  const WindowLoad load = window_.load();
+  WindowLoad load = window_.load();
   const std::size_t bytes = setting_.options.claim.max_bytes;
   if (most.slots == 0) {
     const std::size_t batches = setting_.options.overlap && expects_more_ && was_quick_ ? 2 : 1;
@@ -61,6 +61,8 @@ RouteWindow::Room RouteWindow::room() {
   }
   if (quiet_until_ && load.held() > 0 && window_.time() < *quiet_until_) return {};
   quiet_until_.reset();
+  // What has waited here in vain is for other relays, and must not be taken ahead again at once.
+  if (gave_back_at_ >= load.last_begin) load.work_ahead = 0;
   // Large events that hang get room of their own, or they would keep all others out.
   const std::size_t used = load.bytes - std::min(load.bytes_of_late, bytes);
   const std::size_t all_bytes = setting_.options.overlap ? 2 * bytes : bytes;
@@ -112,11 +114,13 @@ bool RouteWindow::clear_for_suspect() {
 
 bool RouteWindow::tend() {
   Gate& gate = *route_.gate;
-  if (window_.load().waiting > 0 && (gate.is_paused() || gate.is_down()))
+  const WindowLoad before = window_.load();
+  if (before.waiting > 0 && (gate.is_paused() || gate.is_down()))
     window_.give_back([is_paused = gate.is_paused()](const ClaimTerms& terms) { return is_paused || !terms.is_probe; });
   const bool has_slow_events = window_.give_back_late();
   const WindowLoad load = window_.load();
   const Duration now = window_.time();
+  if (load.waiting < before.waiting && load.last_begin == before.last_begin) gave_back_at_ = now;
   if (const std::optional<Duration> due = time_to_free_followers(load); due && now >= *due) {
     window_.give_back();
     followers_freed_for_ = load.last_begin;

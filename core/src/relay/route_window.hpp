@@ -77,6 +77,7 @@ class RouteWindow {
   bool was_quick_{false};  ///< The last whole batch was, and nothing came back from it untried.
   bool is_slow_{false};
   Duration active_at_{0};
+  std::optional<Duration> gave_back_at_;
   std::optional<Duration> followers_freed_for_;  ///< WindowLoad::last_begin when they were last given back.
   std::optional<Duration> quiet_until_;          ///< A suspect waits for the deliveries under way until then.
 };
