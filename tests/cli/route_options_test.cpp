@@ -43,7 +43,7 @@ class TwoRoutes {
 
 TEST_CASE_METHOD(TwoRoutes, "rate: a route gets no more events a second, whatever its workers, the others do") {
   put(30);
-  REQUIRE(drain("exec:true", "rate = '20/s'\nworkers = 2\n") == 0);
+  REQUIRE(drain("stdout:", "rate = '20/s'\nworkers = 2\n") == 0);
   const auto took = [&](const std::string& topic) {
     Timestamp first = Timestamp::max();
     Timestamp last = Timestamp::min();

@@ -214,12 +214,9 @@ TEST_CASE_METHOD(WithRoutes, "a relay that can't deliver leaves its route to the
   wait(300ms);
   const std::vector<Event> probed = take(probe);
   REQUIRE(probed.size() == 1);
-  std::size_t same_partition = 0;
-  for (const Event& event : store->query({}, {1000, false, std::nullopt, false}))
-    if (event.publish_status != Status::succeeded &&
-        Partitions::hash_of(event.aggregate_id) % 64 == Partitions::hash_of(probed[0].aggregate_id) % 64)
-      ++same_partition;
-  CHECK(deliver_all(*other, of_route(0)).size() == 60 - same_partition);
+  // The probe's row is claimed, so it keeps only its own aggregate from the other relay, and not its partition.
+  CHECK(status_of(probed[0].event_no) == Status::in_progress);
+  CHECK(deliver_all(*other, of_route(0)).size() == 59);
 }
 
 TEST_CASE_METHOD(WithRoutes, "a relay leaves a route that is down at its next claim for any route") {
@@ -267,6 +264,7 @@ TEST_CASE_METHOD(WithRoutes, "beside a rival a relay writes its rows, gives up i
   CHECK(take(of_route(0)).empty());
   CHECK(is_leased());
   CHECK(worker->settle(successes(under_way)) == Statuses(2, SettleStatus::applied));
+  CHECK(worker->write_deferred());
   CHECK(unwritten() == 0);
   CHECK(take(of_route(0, 2)).size() == 2);
   CHECK(status_of("orders6") == Status::in_progress);

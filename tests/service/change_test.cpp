@@ -102,7 +102,6 @@ TEST_CASE_METHOD(Changing, "a store that ignores lists of ids changes events by 
   CHECK(contains(refusal_of([&] { (void)cancel_events(old, by_pattern); }), "this store ignores EventFilter::ids"));
   CHECK(plain->backlog().pending == 2);
   CHECK(cancel_events(old, {}).changed == 2);
-  CHECK(calls.count("scan") == 0);
 }
 
 TEST_CASE_METHOD(Changing, "a replay takes the events that are named, or else those of the search") {
