@@ -23,18 +23,20 @@ class LockingRow final : public ForwardingRepository {
 /// Replaces E2 while it delivers it, and refuses the event that has taken its place.
 class Replacing final : public ITransport {
  public:
-  explicit Replacing(const StoreFile& file) : file_(file) {}
+  Replacing(const StoreFile& file, std::function<void()> meanwhile) : file_(file), meanwhile_(std::move(meanwhile)) {}
   std::vector<Outcome> deliver(std::span<const Event> events, Duration /*budget*/) override {
     if (events.front().event_no == "heir") return {Outcome::retry("not now")};
-    if (events.front().event_no == "E2")
-      file_.other_program().exec(
-          "REPLACE INTO biz_outbox_event (id, event_no, aggregate_type, aggregate_id, event_type, event_source, "
-          "publish_channel, event_payload) VALUES (2, 'heir', 'A', '1', 'T', 'plain', 'MQ', '{}')");
+    if (events.front().event_no != "E2") return {Outcome::delivered()};
+    file_.other_program().exec(
+        "REPLACE INTO biz_outbox_event (id, event_no, aggregate_type, aggregate_id, event_type, event_source, "
+        "publish_channel, event_payload) VALUES (2, 'heir', 'A', '1', 'T', 'plain', 'MQ', '{}')");
+    meanwhile_();
     return {Outcome::delivered()};
   }
 
  private:
   const StoreFile& file_;
+  std::function<void()> meanwhile_;
 };
 
 TEST_CASE("the success of a deleted row does not finish the event that has its id now") {
@@ -45,21 +47,25 @@ TEST_CASE("the success of a deleted row does not finish the event that has its i
   options.claim = claim_request(1);
   SECTION("claimed beside the delivery") {
     options.stopwatch = [] { return Duration{0}; };
-    options.side_by_side = [](const auto& deliver, const auto& exchange) {
-      deliver();
-      exchange();
-    };
+    options.on_work = options.on_outcomes = [] {};
+    options.overlap = true;
   }
   SECTION("claimed while the outcome waits for a lock") { store.locked_id = 2; }
   std::vector<Route> routes(1);
-  routes.front().transport = std::make_unique<Replacing>(file);
+  std::optional<Relay> relay;
+  routes.front().transport = std::make_unique<Replacing>(file, [&] {
+    if (options.overlap) CHECK(relay->step().claimed == 1);
+  });
   NoTelemetry telemetry;
   const auto no_jitter = [] { return 0.0; };
-  Relay relay(store, std::move(routes), options, no_jitter, telemetry);
-  for (int step = 0; step < 5; ++step, file.clock->advance(10ms)) (void)relay.step();
-  (void)relay.finish();
+  relay.emplace(store, std::move(routes), options, no_jitter, telemetry);
+  for (int step = 0; step < 5; ++step, file.clock->advance(10ms)) {
+    (void)relay->step();
+    (void)relay->deliver(Duration{0});
+  }
+  (void)relay->finish();
   CHECK(status_of(store, "heir") == Status::failed);
-  CHECK(relay.in_flight().size() == 0);
+  CHECK(relay->in_flight().size() == 0);
 }
 
 }  // namespace
