@@ -39,7 +39,7 @@ std::pair<std::uint64_t, Verdict> hunt(const StoreKind& kind, const Mutant& muta
   const std::uint64_t first = mutant.seed;
   const std::uint64_t block = first / kWriteOnceSeeds * kWriteOnceSeeds;
   for (std::uint64_t tried = 0; tried < kSeeds; ++tried) {
-    const std::uint64_t seed = block + (first - block - 1 + tried) % kSeeds + 1;
+    const std::uint64_t seed = mutant.flow ? first + tried : block + (first - block - 1 + tried) % kSeeds + 1;
     const Verdict verdict =
         mutant.flow ? simulate(flow::Setting::draw(seed), kind) : simulate(Scenario::draw(seed), kind);
     if (!verdict.right()) return {seed, verdict};
