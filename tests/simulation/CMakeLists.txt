@@ -21,9 +21,14 @@ add_library(waybill_simulation STATIC
   flow/instance.cpp
   flow/receiver.cpp
   flow/referee.cpp
-  flow/setting.cpp)
+  flow/setting.cpp
+  outage/instance.cpp
+  outage/outage.cpp
+  outage/receiver.cpp
+  outage/referee.cpp
+  outage/setting.cpp)
 waybill_target(waybill_simulation)
-waybill_test_code(waybill_simulation -Og)
+waybill_test_code(waybill_simulation -O1)
 target_include_directories(waybill_simulation PUBLIC ..)
 target_link_libraries(waybill_simulation PUBLIC waybill::backends)
 if(WAYBILL_WITH_MYSQL)
@@ -33,11 +38,13 @@ endif()
 
 add_executable(waybill_simulate main.cpp)
 waybill_target(waybill_simulate)
-waybill_test_code(waybill_simulate)
+# The linker takes std::string's functions from this file for the whole program, so they must be optimised.
+waybill_test_code(waybill_simulate -O1)
 set_target_properties(waybill_simulate PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/tests")
 target_link_libraries(waybill_simulate PRIVATE waybill_simulation CLI11::CLI11)
 
-waybill_test(simulation QUICK_UNLESS "[slow]" LIBS waybill_simulation SOURCES simulation_test.cpp flow/flow_test.cpp)
+waybill_test(simulation QUICK_UNLESS "[slow]" LIBS waybill_simulation
+  SOURCES simulation_test.cpp flow/flow_test.cpp outage/outage_test.cpp)
 
 # The same simulation on an engine with deliberate faults, which are put into copies of these sources.
 set(core_sources relay/breaker.cpp relay/dispatcher.cpp event_repository.cpp lifecycle.cpp relay/relay.cpp

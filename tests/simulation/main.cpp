@@ -6,6 +6,7 @@
 #include <random>
 
 #include "simulation/flow/flow.hpp"
+#include "simulation/outage/outage.hpp"
 #include "simulation/simulation.hpp"
 
 namespace {
@@ -19,6 +20,7 @@ struct Arguments {
   int load{kUsualLoad};
   bool trace{false};
   bool flow{false};
+  bool outage{false};
   bool keep_going{false};
   std::vector<StoreKind> stores;
 };
@@ -55,8 +57,9 @@ int run_all(const Arguments& arguments) {
   int done = 0;
   int wrong = 0;
   for (; done < arguments.count || steady_clock::now() < end; ++done, ++seed) {
-    if (arguments.flow ? run(arguments, flow::Setting::draw(seed))
-                       : run(arguments, Scenario::draw(seed, arguments.load)))
+    if (arguments.outage ? run(arguments, outage::Setting::draw(seed))
+        : arguments.flow ? run(arguments, flow::Setting::draw(seed))
+                         : run(arguments, Scenario::draw(seed, arguments.load)))
       continue;
     if (!arguments.keep_going) return 1;
     ++wrong;
@@ -81,6 +84,8 @@ int main(int argc, char** argv) {
       ->capture_default_str();
   app.add_flag("--trace", arguments.trace, "tell each step");
   app.add_flag("--flow", arguments.flow, "histories that are judged by time, with the presets and a troubled receiver");
+  app.add_flag("--outage", arguments.outage, "histories in which the receiver is down for a second to three days")
+      ->excludes("--flow");
   app.add_flag("--keep-going", arguments.keep_going, "print a line for each history that fails, and go on");
   CLI11_PARSE(app, argc, argv);
   if (seed->count() == 0) arguments.seed = std::random_device{}();

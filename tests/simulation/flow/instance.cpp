@@ -5,7 +5,6 @@
 #include "simulation/flow/observed_store.hpp"
 #include "simulation/flow/receiver.hpp"
 #include "simulation/runner_rules.hpp"
-#include "waybill/detail/rule_values.hpp"
 
 namespace waybill::simulation::flow {
 
@@ -40,20 +39,7 @@ std::unique_ptr<IEventRepository> Instance::connect() {
 }
 
 RelayOptions Instance::options() {
-  const Setting& setting = stage_.setting;
-  const detail::BatchRange batch = detail::parse_batch_range(setting.rule("batch"));
-  RelayOptions options;
-  options.claim.owner = name_;
-  options.claim.limit = batch.largest;
-  options.smallest_batch = batch.smallest == batch.largest ? 0 : batch.smallest;
-  options.claim.lease = kLease;
-  options.claim.ordering = setting.is_ordered() ? Ordering::aggregate : Ordering::none;
-  options.claim.dead_head = setting.skips_dead() ? DeadHead::skip : DeadHead::block;
-  options.recovery_interval = kPollAndRecovery;
-  options.delivery_budget = kLease * 2 / 3;
-  options.waits_while_failing = setting.rule("on-failing") == "wait";
-  options.record_within = setting.record_within();
-  options.stopwatch = [this] { return stage_.timeline.now().time_since_epoch(); };
+  RelayOptions options = stage_.setting.relay_options(name_, stage_.timeline);
   options.on_work = [this] {
     is_delivering_ = true;
     deliver_in(Duration{0});
@@ -63,21 +49,15 @@ RelayOptions Instance::options() {
 }
 
 void Instance::step_in(Duration wait) {
-  const Duration delay = std::max(wait, Duration{0}) + stage_.setting.store_takes;
-  const Timestamp at = stage_.timeline.now() + delay;
-  if (next_step_ && *next_step_ <= at) return;
-  next_step_ = at;
-  stage_.timeline.after(delay, [this, at] {
-    if (relay_ && next_step_ == at) step();
-  });
+  next_step_.ring_within(std::max(wait, Duration{0}) + stage_.setting.store_takes);
 }
 
 void Instance::step() {
+  if (!relay_) return;
   stage_.referee.stepped(number_);
   is_stepping_ = true;
   const StepResult result = relay_->step();
   is_stepping_ = false;
-  next_step_.reset();
   hears_commits_ = result.looked;
   stage_.tell(name_, [&] {
     return "steps: takes " + std::to_string(result.claimed) + ", records " + std::to_string(result.settled) +
@@ -93,11 +73,9 @@ void Instance::step() {
   hear_commit();
 }
 
-// The first outcome ends the wait. If it is due in a moment, the worker lets others join it.
 void Instance::heed_window() {
   if (!relay_ || is_stepping_) return;
-  const Duration due = relay_->step_due_in().value_or(Duration::max());
-  step_in(due <= stage_.setting.record_within() / 10 ? due : Duration{0});
+  step_in(wait_after_outcomes(*relay_, stage_.setting.record_within()));
 }
 
 void Instance::hear_commit() {
@@ -115,9 +93,7 @@ void Instance::deliver_in(Duration wait) {
 void Instance::beat() {
   if (!relay_) return;
   stage_.timeline.after(kLease / 3, [this] { beat(); });
-  std::vector<Token> tokens = relay_->in_flight().tokens();
-  std::sort(tokens.begin(), tokens.end(), [](const Token& a, const Token& b) { return a.id < b.id; });
-  if (!tokens.empty()) (void)keeper_->extend(tokens, kLease);
+  extend_leases(*relay_, *keeper_, kLease);
 }
 
 void Instance::kill() {

@@ -4,6 +4,7 @@
 #include <memory>
 #include <optional>
 
+#include "simulation/alarm.hpp"
 #include "simulation/flow/stage.hpp"
 #include "waybill/relay.hpp"
 #include "waybill/write_once.hpp"
@@ -38,7 +39,7 @@ class Instance {
   std::unique_ptr<IEventRepository> keeper_;  ///< The heartbeat's connection.
   NoTelemetry telemetry_;
   std::unique_ptr<Relay> relay_;  ///< It is empty after a kill.
-  std::optional<Timestamp> next_step_;
+  Alarm next_step_{stage_.timeline, [this] { step(); }};
   bool is_stepping_{false};
   bool hears_commits_{false};
   bool is_delivering_{false};  ///< The second thread calls Relay::deliver(), from `on_work` until that returns false.

@@ -4,7 +4,6 @@
 #include <sstream>
 
 #include "simulation/chance.hpp"
-#include "waybill/detail/rule_values.hpp"
 
 namespace waybill::simulation::flow {
 namespace {
@@ -47,12 +46,6 @@ Setting Setting::draw(std::uint64_t seed) {
   const Duration kill_at = chance.between(milliseconds{100}, seconds{6});
   if (chance.permille(150)) one.kill_at = kill_at;
   return one;
-}
-
-std::string_view Setting::rule(std::string_view name) const {
-  const RuleSpec& spec = *detail::find_rule_spec(name);
-  const std::string_view value = preset == "production" ? spec.production : preset == "device" ? spec.device : "";
-  return value.empty() ? spec.by_default : value;
 }
 
 std::string Setting::to_string() const {

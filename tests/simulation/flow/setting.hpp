@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "waybill/event_repository.hpp"
+#include "simulation/preset.hpp"
 
 namespace waybill::simulation::flow {
 
@@ -23,10 +23,8 @@ struct Habits {
   int rejected{0};
 };
 
-struct Setting {
+struct Setting : PresetRules {
   std::uint64_t seed{0};
-  std::string_view preset;  ///< It is empty for a store without rules.
-  bool claims{false};       ///< The table can't be written once, whatever the preset says.
   int relays{1};
   std::size_t slots{1};
   Duration store_takes{0};  ///< Each step needs so long.
@@ -40,19 +38,6 @@ struct Setting {
 
   [[nodiscard]] static Setting draw(std::uint64_t seed);
   [[nodiscard]] std::string to_string() const;
-
-  /// Returns the rule's value in the preset, or its default.
-  [[nodiscard]] std::string_view rule(std::string_view name) const;
-  [[nodiscard]] bool is_ordered() const { return rule("order") == "aggregate"; }
-  [[nodiscard]] bool skips_dead() const { return rule("dead-head") == "skip"; }
-  [[nodiscard]] bool writes_once() const { return !claims && rule("write-once") == "yes"; }
-  [[nodiscard]] Duration record_within() const {
-    return std::chrono::milliseconds{rule("profile") == "device" ? 1000 : 250};
-  }
 };
-
-// The defaults of a relay.
-inline constexpr Duration kLease = std::chrono::seconds{30};
-inline constexpr Duration kPollAndRecovery = std::chrono::seconds{1};
 
 }  // namespace waybill::simulation::flow

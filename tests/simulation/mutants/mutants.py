@@ -40,6 +40,7 @@ class Mutant:
     sql: list = field(default_factory=list)  # (text, replacement): in every statement of SQLite that has it
     seed: int = 1  # where the search begins: for a rare fault, the seed that the test has printed
     flow: bool = False  # The histories that are judged by time have to find it.
+    outage: bool = False  # The histories with an outage have to find it.
 
 
 MUTANTS = [
@@ -232,7 +233,7 @@ def main(source, out, paths):
         for mutant in MUTANTS:
             edits = ", ".join("{" + quoted(text) + ", " + quoted(wrong) + "}" for text, wrong in mutant.sql)
             listing.write(f'{{"{mutant.name}", "{mutant.check}", "{mutant.stores}", {{{edits}}}, {mutant.seed}, '
-                          f"{str(mutant.flow).lower()}}},\n")
+                          f"{str(mutant.flow).lower()}, {str(mutant.outage).lower()}}},\n")
 
 
 if __name__ == "__main__":

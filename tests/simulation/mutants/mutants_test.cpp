@@ -5,6 +5,7 @@
 
 #include "simulation/flow/flow.hpp"
 #include "simulation/mutants/switch.hpp"
+#include "simulation/outage/outage.hpp"
 #include "simulation/simulation.hpp"
 #include "support/catch.hpp"
 
@@ -23,6 +24,7 @@ struct Mutant {
   std::vector<SqlEdit> sql;
   std::uint64_t seed;
   bool flow;
+  bool outage;
 };
 
 const std::vector<Mutant>& mutants() {
@@ -39,9 +41,11 @@ std::pair<std::uint64_t, Verdict> hunt(const StoreKind& kind, const Mutant& muta
   const std::uint64_t first = mutant.seed;
   const std::uint64_t block = first / kWriteOnceSeeds * kWriteOnceSeeds;
   for (std::uint64_t tried = 0; tried < kSeeds; ++tried) {
-    const std::uint64_t seed = mutant.flow ? first + tried : block + (first - block - 1 + tried) % kSeeds + 1;
-    const Verdict verdict =
-        mutant.flow ? simulate(flow::Setting::draw(seed), kind) : simulate(Scenario::draw(seed), kind);
+    const std::uint64_t seed =
+        mutant.flow || mutant.outage ? first + tried : block + (first - block - 1 + tried) % kSeeds + 1;
+    const Verdict verdict = mutant.outage ? simulate(outage::Setting::draw(seed), kind)
+                            : mutant.flow ? simulate(flow::Setting::draw(seed), kind)
+                                          : simulate(Scenario::draw(seed), kind);
     if (!verdict.right()) return {seed, verdict};
   }
   return {0, Verdict{}};
