@@ -34,15 +34,20 @@ std::string Endpoint::name(EndpointFields fields) const {
 }
 
 EndpointQuota::EndpointQuota(const RouteFilter& routes) {
-  if (std::any_of(routes.begin(), routes.end(), [](const RouteRule& rule) { return rule.endpoints != nullptr; }))
+  if (std::any_of(routes.begin(), routes.end(), [](const RouteRule& rule) { return rule.endpoints || rule.retries; }))
     routes_ = &routes;
 }
 
 bool EndpointQuota::allows(std::string_view publish_channel, const std::optional<std::string>& topic,
                            std::string_view event_type, std::string_view routing_key) {
   asked_ = nullptr;
+  asked_retries_ = {};
   if (routes_ == nullptr) return true;
   const std::size_t route = first_match(*routes_, publish_channel, topic);
+  const RetryLimits* retries = are_retries_ && route < routes_->size() ? (*routes_)[route].retries.get() : nullptr;
+  if (retries != nullptr &&
+      !allows_retry(*retries, endpoint_of(retries->fields, text_or_nothing(topic), event_type, routing_key)))
+    return false;
   const EndpointLimits* listed = route < routes_->size() ? (*routes_)[route].endpoints.get() : nullptr;
   if (listed == nullptr) return true;
   if (listed->takes_type && !listed->takes_type(event_type)) return false;
@@ -58,7 +63,27 @@ bool EndpointQuota::allows(const EventContent& event) {
   return allows(event.publish_channel, event.topic, event.event_type, text_or_nothing(event.routing_key));
 }
 
+bool EndpointQuota::allows_retry(const RetryLimits& limits, const Endpoint& endpoint) {
+  const auto found = limits.most.find(endpoint);
+  asked_retries_ = {&limits.all, found != limits.most.end() ? &found->second : nullptr};
+  return std::all_of(asked_retries_.begin(), asked_retries_.end(),
+                     [this](const std::size_t* most) { return most == nullptr || taken_[most] < *most; });
+}
+
+std::size_t EndpointQuota::retries_left() {
+  if (routes_ == nullptr) return SIZE_MAX;
+  std::size_t left = 0;
+  for (const RouteRule& rule : *routes_) {
+    if (!rule.take) continue;
+    if (!rule.retries || rule.retries->all == SIZE_MAX) return SIZE_MAX;
+    left += rule.retries->all - taken_[&rule.retries->all];
+  }
+  return left;
+}
+
 void EndpointQuota::take() {
+  for (const std::size_t* most : asked_retries_)
+    if (most != nullptr) ++taken_[most];
   if (asked_ == nullptr) return;
   ++taken_[asked_];
   if (*asked_ == 1) ++probes_;

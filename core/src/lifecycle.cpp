@@ -1,5 +1,6 @@
 #include "waybill/lifecycle.hpp"
 
+#include <algorithm>
 #include <limits>
 
 #include "utf8.hpp"
@@ -28,8 +29,11 @@ bool guard_holds(const DeliveryState& state, const CommandInput& input) {
   return true;
 }
 
-void count_attempt(DeliveryState& state, std::optional<Timestamp> next, const std::string& reason) {
-  if (state.retry_count < std::numeric_limits<std::int32_t>::max()) ++state.retry_count;
+void count_attempt(DeliveryState& state, std::optional<Timestamp> next, const std::string& reason,
+                   AttemptCharge charge = {}) {
+  state.retry_count =
+      std::min(state.retry_count, std::numeric_limits<std::int32_t>::max() - charge.attempts) + charge.attempts;
+  if (charge.limit > 0) state.max_retry_count = std::max(state.max_retry_count, charge.limit);
   // A dead event has no next time, so that one index serves all that will be retried.
   state.next_retry_time = state.retry_count >= state.max_retry_count ? std::nullopt : next;
   state.fail_reason = clip_reason(reason);
@@ -63,6 +67,8 @@ bool apply(DeliveryState& state, const CommandInput& input) {
       unlock(state);
       break;
     case Command::fail:
+      count_attempt(state, input.next_retry_time, input.reason, input.charge.value_or(AttemptCharge{}));
+      break;
     case Command::expire:
       count_attempt(state, input.next_retry_time, input.reason);
       break;

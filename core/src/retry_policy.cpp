@@ -19,6 +19,9 @@ constexpr Duration kMaxDelay = hours{24 * 3650};  // ten years: `now + delay` st
 constexpr Duration kMaxWish = hours{24};
 constexpr std::string_view kExponential = "exponential:";
 constexpr std::string_view kJitter = "jitter=";
+constexpr std::string_view kAttempts = "attempts=";
+constexpr std::int32_t kFewestAttempts = 5;  // An event has so many anyway.
+constexpr std::int32_t kMostAttempts = 10'000;
 
 void check_delay(Duration delay, const char* what) {
   if (delay < Duration{0} || delay > kMaxDelay)
@@ -54,6 +57,18 @@ Duration read_delay(std::string_view text, std::string_view piece) {
   return *delay;
 }
 
+RetryPolicy read_delays(std::string_view text, std::string_view delays, double jitter) {
+  if (delays.starts_with(kExponential)) {
+    const std::vector<std::string_view> pieces = detail::split_at(',', delays.substr(kExponential.size()));
+    const std::optional<double> factor = pieces.size() == 3 ? parse_number(pieces[1]) : std::nullopt;
+    if (!factor.has_value()) fail(text, "exponential takes base, factor and cap");
+    return RetryPolicy::exponential(read_delay(text, pieces[0]), *factor, read_delay(text, pieces[2]), jitter);
+  }
+  std::vector<Duration> list;
+  for (const std::string_view piece : detail::split_at(',', delays)) list.push_back(read_delay(text, piece));
+  return RetryPolicy::fixed(std::move(list), jitter);
+}
+
 }  // namespace
 
 RetryPolicy::RetryPolicy() : delays_{minutes{1}, minutes{5}, minutes{30}, hours{2}} {}
@@ -84,25 +99,29 @@ RetryPolicy RetryPolicy::exponential(Duration base, double factor, Duration cap,
 }
 
 RetryPolicy RetryPolicy::parse(std::string_view text) {
+  std::optional<double> jitter;
+  std::int32_t attempts = 0;
   std::string_view delays = text;
-  double jitter = kDefaultJitter;
-  if (const std::size_t mark = text.find(';'); mark != std::string_view::npos) {
-    const std::string_view option = text.substr(mark + 1);
-    const bool known = option.starts_with(kJitter);
-    const std::optional<double> value = known ? parse_number(option.substr(kJitter.size())) : std::nullopt;
-    if (!value.has_value()) fail(text, "only jitter=NUMBER may follow the ;");
-    jitter = *value;
-    delays = text.substr(0, mark);
+  for (std::size_t mark = 0; (mark = delays.rfind(';')) != std::string_view::npos; delays = delays.substr(0, mark)) {
+    const std::string_view option = delays.substr(mark + 1);
+    if (option.starts_with(kAttempts) && attempts == 0) {
+      attempts = detail::parse_number<std::int32_t>(option.substr(kAttempts.size())).value_or(0);
+      if (attempts < kFewestAttempts || attempts > kMostAttempts)
+        fail(text, "attempts must be a number from 5 to 10000");
+      continue;
+    }
+    jitter = option.starts_with(kJitter) && !jitter ? parse_number(option.substr(kJitter.size())) : std::nullopt;
+    if (!jitter) fail(text, "only jitter=NUMBER and attempts=NUMBER may follow a ;");
   }
-  if (delays.starts_with(kExponential)) {
-    const std::vector<std::string_view> pieces = detail::split_at(',', delays.substr(kExponential.size()));
-    const std::optional<double> factor = pieces.size() == 3 ? parse_number(pieces[1]) : std::nullopt;
-    if (!factor.has_value()) fail(text, "exponential takes base, factor and cap");
-    return exponential(read_delay(text, pieces[0]), *factor, read_delay(text, pieces[2]), jitter);
-  }
-  std::vector<Duration> list;
-  for (const std::string_view piece : detail::split_at(',', delays)) list.push_back(read_delay(text, piece));
-  return fixed(std::move(list), jitter);
+  RetryPolicy policy = read_delays(text, delays, jitter.value_or(kDefaultJitter));
+  policy.attempts_ = attempts;
+  return policy;
+}
+
+Duration RetryPolicy::total_delay() const {
+  Duration total{0};
+  for (int failures = 1; failures < attempts_; ++failures) total += delay(failures, 0);
+  return total;
 }
 
 Duration RetryPolicy::delay(int failures, double random) const {
@@ -136,6 +155,7 @@ std::string RetryPolicy::to_string() const {
     for (const Duration delay : delays_) text += (text.empty() ? "" : ",") + format_duration(delay);
   }
   if (jitter_ != kDefaultJitter) text += ";" + std::string{kJitter} + format_number(jitter_);
+  if (attempts_ != 0) text += ";" + std::string{kAttempts} + std::to_string(attempts_);
   return text;
 }
 

@@ -87,7 +87,7 @@ bool accepts(const RouteFilter& filter, std::string_view publish_channel,
 bool accepts_all(const RouteFilter& filter) noexcept {
   if (filter.empty()) return true;
   for (const RouteRule& rule : filter) {
-    if (!rule.take || rule.endpoints) return false;
+    if (!rule.take || rule.endpoints || rule.retries) return false;
     if (matches_everything(rule.pattern.channel) && matches_everything(rule.pattern.topic)) return true;
   }
   return false;

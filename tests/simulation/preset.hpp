@@ -43,6 +43,7 @@ struct PresetRules {
     options.recovery_interval = kPollAndRecovery;
     options.delivery_budget = kLease * 2 / 3;
     options.waits_while_failing = rule("on-failing") == "wait";
+    options.probes_in_proportion = rule("probes") == "proportional";
     options.record_within = record_within();
     options.stopwatch = [&timeline] { return timeline.now().time_since_epoch(); };
     return options;

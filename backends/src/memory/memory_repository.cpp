@@ -41,7 +41,10 @@ class MemoryRepository final : public IEventRepository {
   std::vector<ExpiredLease> expired(std::size_t limit) override;
   Timestamp now() override { return db_->options.clock->now(); }
   [[nodiscard]] StoreTraits store_traits() const override {
-    return {.limits = db_->options.limits, .is_in_memory = true};
+    return {.limits = db_->options.limits,
+            .is_in_memory = true,
+            .holds_retries = true,
+            .default_attempts = {NewEvent{}.max_retry_count}};
   }
   bool wait_for_work(Duration timeout) override;
   void wake() noexcept override;
@@ -151,6 +154,7 @@ bool MemoryRepository::settle_one(const Settlement& settlement, CommandInput& in
   input.version = settlement.token.version;
   input.next_retry_time = settlement.next_retry_time;
   input.reason = settlement.reason;
+  input.charge = settlement.charge;
   const std::int64_t id = settlement.token.id;
   const Event* settled = db_->table.run(id, input);
   if (settled == nullptr) return false;

@@ -39,6 +39,7 @@ class Selection {
   /// Before take_new() `quota` is their share; after it they are lent what is left.
   void take_due(const IdsByTime& candidates, std::size_t quota) {
     lending_ ? budget_.begin_lending() : budget_.begin_share(quota);
+    if (&candidates == &table_.retries()) quota = std::min(quota, endpoints_.retries_left());
     for (const auto [time, id] : candidates) {
       if (time > now_ || quota == 0 || full()) return;
       if (take(id)) --quota;
@@ -80,6 +81,7 @@ class Selection {
     if (taken_.contains(id)) return false;
     const Event& event = table_.at(id);
     if (!request_.partitions.has(event.aggregate_id)) return false;
+    endpoints_.ask_for_retries(event.publish_status == Status::failed);
     if (!accepts(request_.routes, event.publish_channel, event.topic) || !endpoints_.allows(event)) return false;
     if (request_.ordering == Ordering::aggregate && head_of(table_.unsettled_beside(id)) != id) return false;
     endpoints_.take();

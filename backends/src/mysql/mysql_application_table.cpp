@@ -26,8 +26,11 @@ Rewordings rewordings_for(const TableShape& table) {
     all.emplace_back("lock_until = ?,", "lock_until = CAST(? AS DATETIME(6))" + up + ",");
     all.emplace_back("? MICROSECOND, update_time", "? MICROSECOND" + up + ", update_time");
   }
-  if (table.column("next_retry_time")->type == "datetime")
+  if (table.column("next_retry_time")->type == "datetime") {
+    all.emplace_back("next_retry_time = ?, fail_reason",
+                     "next_retry_time = CAST(? AS DATETIME(6))" + up + ", fail_reason");
     all.emplace_back("max_retry_count THEN ? END", "max_retry_count THEN CAST(? AS DATETIME(6))" + up + " END");
+  }
   return all;
 }
 

@@ -110,7 +110,8 @@ bool names_one_twice(std::span<const Settlement> settlements) {
 bool record_run(Statements& statements, backends::SettleRun run) {
   const Settlement& what = *run.front();
   const std::string reason = clip_reason(what.reason);
-  Statement& rows = statements.get_list(backends::settle_text(statements, what.command), run.size());
+  Statement& rows = statements.get_list(backends::settle_text(statements, what), run.size());
+  if (const auto charge = backends::charge_of(what)) rows.add(charge->attempts, charge->limit);
   if (backends::has_due_time(what.command)) rows.add(what.next_retry_time);
   if (is_failure(what.command)) rows.add(reason);
   rows.add_list(run, backends::settled_id).add(what.token.version, what.token.owner);

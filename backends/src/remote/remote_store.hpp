@@ -62,7 +62,9 @@ class Store : public backends::OpenStore {
   [[nodiscard]] StoreTraits traits() const {
     return {.has_existing_table = settings_.table.has_value(),
             .limits = settings_.limits,
-            .fixed_fields = settings_.table ? fixed_fields(*settings_.table) : FixedFields{}};
+            .fixed_fields = settings_.table ? fixed_fields(*settings_.table) : FixedFields{},
+            .holds_retries = true,
+            .default_attempts = default_attempts(settings_.table)};
   }
   [[nodiscard]] bool keeps_attempts() const noexcept { return settings_.attempts != 0; }
   [[nodiscard]] Memory& memory() noexcept { return memory_; }

@@ -128,11 +128,12 @@ bool ends_unwritten(Store& store, const Settlement& settlement) {
 SettleStatus settle_one(Store& store, const Settlement& settlement, Timestamp now) {
   if (ends_unwritten(store, settlement)) return SettleStatus::applied;
   const Token& token = settlement.token;
-  Statement& row = store.rows().get(backends::settle_text(store.rows(), settlement.command));
+  Statement& row = store.rows().get(backends::settle_text(store.rows(), settlement));
   const std::string reason = store.reserve().reason_to_keep(settlement.reason, token.owner);
   row.add(token.id, token.version, token.owner, now);
   if (settlement.command != Command::succeed) row.add(settlement.next_retry_time);
   if (settlement.command != Command::succeed && settlement.command != Command::release) row.add(reason);
+  if (const auto charge = backends::charge_of(settlement)) row.add(charge->attempts, charge->limit);
   if (settlement.command == Command::expire) repair_token_columns(store.rows(), token.id);  // Or no token would match.
   if (row.run() == 0) return SettleStatus::fenced;
   if (is_failure(settlement.command) && store.keeps_attempts()) record_attempt(store, settlement, now);

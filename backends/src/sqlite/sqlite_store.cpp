@@ -380,7 +380,9 @@ StoreTraits Store::traits() const {
           .has_existing_table = options_.table.has_value(),
           .limits = options_.limits,
           .fixed_fields = options_.table ? fixed_fields(*options_.table) : FixedFields{},
-          .name_in_file = table_name_};
+          .name_in_file = table_name_,
+          .holds_retries = true,
+          .default_attempts = default_attempts(options_.table)};
 }
 
 }  // namespace waybill::sqlite

@@ -1,10 +1,13 @@
 #pragma once
 // Circuit breaker of one destination. A value driven by the caller's clock.
 
+#include <array>
 #include <cstddef>
 #include <limits>
+#include <optional>
 #include <string_view>
 
+#include "waybill/destination_condition.hpp"
 #include "waybill/time.hpp"
 
 namespace waybill {
@@ -12,11 +15,45 @@ namespace waybill {
 struct BreakerOptions {
   Duration first_pause{std::chrono::seconds{1}};  ///< after the first failure; doubles with each failed probe
   Duration max_pause{std::chrono::seconds{30}};
+  bool always_doubles{false};  ///< Probing::in_proportion does not apply while it is down. parse() sets this.
 
   /// `1s,30s`: first and longest pause. Throws ConfigError.
   [[nodiscard]] static BreakerOptions parse(std::string_view text);
 };
 
+/// Says what a Breaker holds back, beyond the events of a destination that is down. A relay derives it from its
+/// options.
+struct Probing {
+  bool while_failing{false};  ///< Events that have failed wait then, and a few at a time are sent as probes.
+  bool while_suspect{false};  ///< The same holds from the first failure on.
+  bool trickles{false};       ///< After 16 failures, a failing destination gets three events a second at most.
+  bool in_proportion{false};  ///< While it is down, a pause is a fifth of the outage so far, and does not double.
+};
+
+/// Says how much a failure speaks against the destination.
+enum class FailureWeight : std::uint8_t {
+  none,   ///< The event keeps failing while others arrive.
+  light,  ///< It has failed before while others arrived, so it makes the destination suspect, but never failing.
+  full,
+};
+
+/// Describes the failures since a destination's last delivery. Relays share it through the store.
+struct FailureRun {
+  Timestamp since{};
+  Timestamp joined{};  ///< Then the last event failed for its first time, before the destination was failing.
+  bool is_failing{false};
+  /// Probes have failed in so many hours since `joined`. They are counted one by one, so that a step of the clock or a
+  /// stop of all relays adds one at most.
+  std::uint32_t hours{0};
+  Timestamp hour_began{};
+
+  /// Adds what another relay knows of the same run.
+  void merge(const FailureRun& other) noexcept;
+  bool operator==(const FailureRun&) const = default;
+};
+
+/// Applies kDestinationTransitions to one destination or endpoint, and says how many events may go to it.
+///
 /// Closed: deliver. Open: leave the route's events alone until the pause is over. Then one probe decides, and after it
 /// twice as many events go each time, so that a destination that has just come back is not run over.
 /// Thread-compatible.
@@ -42,12 +79,75 @@ class Breaker {
   /// The next probe may run now, whatever the destination has wished.
   void end_pause(Timestamp now) noexcept;
 
+  struct Failure {
+    std::int64_t event_id{0};
+    FailureWeight weight{FailureWeight::full};
+    bool is_retry{false};     ///< The event has failed before.
+    bool is_rejected{false};  ///< It will not come again.
+  };
+  [[nodiscard]] DestinationCondition condition() const noexcept { return condition_; }
+  void failed(const Failure& failure, Timestamp now) noexcept;
+  /// Ends the run of failures. Only succeeded() ends the condition `down`, since this event may have left before that.
+  void delivered(Timestamp now, Probing probing) noexcept;
+  void emptied() noexcept;
+  /// As unavailable(). If the event that was refused may be the cause, other events wait only for the first pause.
+  void refused(Timestamp now, Duration wish, Probing probing, bool in_doubt) noexcept;
+  /// Counts an event that is about to be sent against the two limits below.
+  void sending(bool is_retry, Timestamp now, Probing probing) noexcept;
+  /// Gives the trickle back the place of an event that was not sent after all.
+  void not_sent() noexcept;
+
+  /// As allowance(), with the trickle.
+  [[nodiscard]] std::size_t most_events(Timestamp now, Probing probing) const noexcept;
+  /// Returns how many of those may be events that have failed before.
+  [[nodiscard]] std::size_t most_retries(Timestamp now, Probing probing) const noexcept;
+  /// Returns when most_events() rises from 0, or nullopt if it is not 0.
+  [[nodiscard]] std::optional<Timestamp> next_event(Timestamp now, Probing probing) const noexcept;
+  /// Returns when the next round of probes begins, or nullopt if retries wait for none.
+  [[nodiscard]] std::optional<Timestamp> next_round(Timestamp now, Probing probing) const noexcept;
+  /// Returns a fifth of the trouble so far, within the pauses of the options.
+  [[nodiscard]] Duration proportional_pause(Timestamp now) const noexcept;
+  /// Returns whether it is down by a refusal that may have been meant for one event alone.
+  [[nodiscard]] bool is_in_doubt() const noexcept { return is_down() && in_doubt_; }
+
+  [[nodiscard]] std::optional<Timestamp> delivered_at() const noexcept { return delivered_at_; }
+  /// It outlasts the condition `down`.
+  [[nodiscard]] const std::optional<FailureRun>& run() const noexcept { return run_; }
+  /// Returns whether the run is more than a stray error, so that other relays should know of it.
+  [[nodiscard]] bool is_run_lasting() const noexcept { return run_ && (run_->is_failing || has_failed_retry_); }
+  /// Returns whether a probe is overdue, so that no event may be left for one.
+  [[nodiscard]] bool lacks_probe(Timestamp now) const noexcept;
+  /// Goes on with a run that another relay, or an earlier one, has recorded.
+  void adopt(const FailureRun& run) noexcept;
+
  private:
+  void signal(DestinationSignal signal) noexcept;
+  void follow_run() noexcept;
+  void end_run(DestinationSignal cause) noexcept;
+  void rest_from_probes(Timestamp now) noexcept;
+  [[nodiscard]] bool is_down() const noexcept { return condition_ == DestinationCondition::down; }
+  [[nodiscard]] bool holds_retries(Probing probing) const noexcept;
+  [[nodiscard]] bool is_trickling(Probing probing) const noexcept;
+
   BreakerOptions options_;
-  bool tripped_{false};
-  std::size_t ramp_{kAll};  ///< how many may go at once while it is not tripped
+  DestinationCondition condition_{DestinationCondition::up};
+  std::size_t ramp_{kAll};  ///< how many may go at once while it is not down
   Duration pause_{0};
   Timestamp open_until_{};
+  Timestamp down_since_{};
+  bool in_doubt_{false};
+  std::optional<Timestamp> delivered_at_;
+  // These describe the run of failures.
+  std::optional<FailureRun> run_;
+  std::array<std::optional<std::int64_t>, 2> suspects_{};  ///< The first different events that have failed.
+  std::size_t failures_{0};
+  bool has_failed_retry_{false};
+  Timestamp failed_at_{};
+  // These pace the probes and the trickle.
+  Timestamp round_began_{};
+  Timestamp next_round_{};
+  std::size_t probes_left_{0};
+  Timestamp trickled_until_{};  ///< The trickle has used up its places until then.
 };
 
 }  // namespace waybill

@@ -1,6 +1,7 @@
 #pragma once
 // A destination whose address is made from the event has many endpoints, such as a host's paths or a broker's topics.
 
+#include <array>
 #include <compare>
 #include <cstddef>
 #include <cstdint>
@@ -47,8 +48,16 @@ struct EndpointLimits {
   std::function<bool(std::string_view event_type)> takes_type{};
 };
 
-/// Counts the events of one claim against the EndpointLimits of its routes. It is meant for those who implement a
-/// store. Thread-confined. The routes must outlive its use.
+/// Limits how many failed events one claim may take for a route that is in trouble. They stay due meanwhile, so the end
+/// of the trouble releases them without a write.
+struct RetryLimits {
+  std::size_t all{SIZE_MAX};
+  EndpointFields fields{};
+  std::map<Endpoint, std::size_t> most{};  ///< Endpoints that are not listed have only the limit `all`.
+};
+
+/// Counts the events of one claim against the EndpointLimits and RetryLimits of its routes. It is meant for those who
+/// implement a store. Thread-confined. The routes must outlive its use.
 class EndpointQuota {
  public:
   /// Allows everything.
@@ -63,8 +72,16 @@ class EndpointQuota {
   [[nodiscard]] bool allows(const EventContent& event);
   /// Counts the event that allows() has just accepted.
   void take();
+  /// Says whether the events that are asked for from now on have the status `failed`.
+  void ask_for_retries(bool are_retries) noexcept { are_retries_ = are_retries; }
+  /// Returns how many more of those the claim may take at most, so that a search for them can end early.
+  [[nodiscard]] std::size_t retries_left();
 
  private:
+  [[nodiscard]] bool allows_retry(const RetryLimits& limits, const Endpoint& endpoint);
+
+  bool are_retries_{false};
+  std::array<const std::size_t*, 2> asked_retries_{};  ///< The RetryLimits of the event allowed last, if any.
   const RouteFilter* routes_{nullptr};
   const std::size_t* asked_{nullptr};                ///< The limit of the event allowed last, if any.
   std::map<const std::size_t*, std::size_t> taken_;  ///< The map counts the events taken under each limit.

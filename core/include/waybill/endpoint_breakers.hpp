@@ -6,6 +6,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -37,7 +38,20 @@ struct DestinationState {
   std::optional<Timestamp> failing_since{};
   /// So many percent of the last 100 attempts were deliveries. It is 0 only if none was, and empty before the first.
   std::optional<unsigned> success_percent{};
+  /// If only some endpoints or handlers are failing, this names the first of them, whose time `failing_since` then is.
+  std::string failing_endpoint{};
+  bool has_ceased_failing{false};  ///< It was failing, and that has ended without a delivery of this relay.
   bool operator==(const DestinationState&) const = default;
+};
+
+/// Names what a Breaker judges: an endpoint or a handler, or the whole destination if no field is set.
+struct FailureUnit {
+  EndpointFields fields{};
+  Endpoint endpoint{};
+
+  [[nodiscard]] static FailureUnit of(const Event& event, const Outcome& outcome);
+  [[nodiscard]] bool has(const Event& event) const { return Endpoint::of(fields, event) == endpoint; }
+  bool operator==(const FailureUnit&) const = default;
 };
 
 /// Pauses, probes and ramps up each endpoint separately. Thread-compatible.
@@ -54,6 +68,8 @@ class EndpointBreakers {
     bool all_down{false};                ///< So many endpoints in a row were silent that the host must be down.
     std::vector<PausedEndpoint> paused;  ///< These endpoints were up before the batch.
     std::vector<std::string> back;
+    std::vector<PausedEndpoint> failing{};  ///< These were not failing before the batch.
+    std::vector<std::string> recovered{};   ///< These were.
   };
 
   explicit EndpointBreakers(BreakerOptions options = {}) : options_(options), turns_(options) {}
@@ -75,6 +91,22 @@ class EndpointBreakers {
   [[nodiscard]] std::optional<Timestamp> next_probe(Timestamp now) const;
   void describe(DestinationState& state) const;
 
+  void set_probing(Probing probing) noexcept { probing_ = probing; }
+  /// Call it after report(), with one weight for each event. It does nothing without Probing::while_failing.
+  void count_failures(std::span<const Event> events, std::span<const Outcome> outcomes,
+                      std::span<const FailureWeight> weights, Timestamp now, News& news);
+  /// As screen(), for a claim that has not heeded limit_retries().
+  [[nodiscard]] std::vector<std::size_t> screen_retries(std::span<const Event> events, Timestamp now);
+  void limit_retries(RetryLimits& limits, Timestamp now) const;
+  /// Returns whether the failures since the last delivery are those of a few endpoints, so that others may be well.
+  [[nodiscard]] bool explain_failures() const noexcept;
+  /// Returns nullptr if the event's endpoint is not remembered.
+  [[nodiscard]] const Breaker* breaker_of(const Event& event) const;
+  [[nodiscard]] bool is_full() const noexcept { return entries_.size() >= kMost; }
+  /// Remembers the endpoint from now on, if there is room, and lets `change` have its breaker.
+  void change(const FailureUnit& unit, const std::function<void(Breaker&)>& change);
+  void for_each_run(const std::function<void(const FailureUnit&, const Breaker&)>& visit) const;
+
  private:
   struct Entry {
     Breaker breaker;
@@ -88,13 +120,20 @@ class EndpointBreakers {
 
   [[nodiscard]] std::size_t allowance(const Entries::value_type& one, Timestamp now) const;
   [[nodiscard]] PausedEndpoint shown(const Entries::value_type& one) const;
+  [[nodiscard]] std::vector<std::size_t> held_back(std::span<const Event> events, Timestamp now, bool holds_retries);
+  /// Returns nullptr if there is no room for another.
+  [[nodiscard]] Entry* entry_of(const FailureUnit& unit);
+  void describe_failing(DestinationState& state) const;
   void pass_turn(Timestamp now);
   void sort_out(std::span<const Event> events, std::span<const Outcome> outcomes, Timestamp now, News& news);
   void pause(const Endpoint& endpoint, const Outcome& outcome, Timestamp now, News& news);
   void resume(const Endpoint& endpoint, Timestamp now, News& news);
 
   BreakerOptions options_;
+  Probing probing_;
   EndpointFields fields_;
+  std::set<Endpoint> failed_;         ///< The first few at which events have failed since the last delivery to any.
+  bool has_unplaced_failure_{false};  ///< Since then, an event has also failed at no endpoint that is remembered.
   Entries entries_;
   std::uint64_t recoveries_{0};
   Breaker turns_;              ///< The breaker is closed while the host answers, and else times the next turn.

@@ -104,6 +104,8 @@ struct Settlement {
   Duration took{0};     ///< and how long its batch took
   /// If another transaction has locked the event's row, answer SettleStatus::locked instead of waiting for it.
   bool skip_locked{false};
+  /// With `fail`, for a store with StoreTraits::holds_retries. A charge that leaves no attempt has no next time.
+  std::optional<AttemptCharge> charge{};
 };
 
 enum class SettleStatus {

@@ -36,6 +36,8 @@ class Gate {
     [[nodiscard]] bool is_single() const noexcept { return single_; }
     /// For the claim; empty when all endpoints are up.
     [[nodiscard]] const std::shared_ptr<const EndpointLimits>& endpoints() const noexcept { return endpoints_; }
+    /// For the claim too; empty when no failed event has to wait for a probe.
+    [[nodiscard]] const std::shared_ptr<const RetryLimits>& retries() const noexcept { return retries_; }
     /// No more than so many will go: the rest is given back now.
     void reduce(std::size_t events) noexcept;
 
@@ -48,6 +50,7 @@ class Gate {
     bool single_{false};
     bool has_passed_{false};  ///< It has widened the ramp, which it does once however often it is reported.
     std::shared_ptr<const EndpointLimits> endpoints_;
+    std::shared_ptr<const RetryLimits> retries_;
   };
   /// What a report changed.
   enum class News { none, down, back };
@@ -79,6 +82,9 @@ class Gate {
   /// Tells the gate what became of the events; those not attempted use up nothing. News are `down` with each failed
   /// trial. The events of one pass may be reported in parts.
   Report report(Pass& pass, std::span<const Event> events, std::span<const Outcome> outcomes, Timestamp now);
+  /// The same with one weight for each event. Otherwise all failures have their full weight.
+  Report report(Pass& pass, std::span<const Event> events, std::span<const Outcome> outcomes,
+                std::span<const FailureWeight> weights, Timestamp now);
   /// The same for a destination with one endpoint.
   News report(Pass& pass, std::span<const Outcome> outcomes, Timestamp now);
 
@@ -114,14 +120,36 @@ class Gate {
   /// Returns when the destination, and the event's endpoint, may be probed.
   [[nodiscard]] Timestamp next_time_for(const Event& event, Timestamp now);
 
+  /// Like a pause, it holds for this gate alone.
+  void set_probing(Probing probing);
+  [[nodiscard]] Probing probing() const;
+  /// Returns a copy of the breaker that judges this outcome: that of the event's endpoint, or of the whole destination.
+  [[nodiscard]] Breaker breaker_for(const Event& event, const Outcome& outcome) const;
+  /// Returns nullopt if the event's endpoint is not remembered.
+  [[nodiscard]] std::optional<Breaker> breaker_of_endpoint(const Event& event) const;
+  /// Returns whether the whole destination is failing.
+  [[nodiscard]] bool is_failing() const;
+  /// Shows each breaker that has a run of failures. `visit` must not use the gate.
+  void for_each_run(const std::function<void(const FailureUnit&, const Breaker&)>& visit) const;
+  void adopt_run(const FailureUnit& unit, const FailureRun& run);
+  void end_run(const FailureUnit& unit);
+
   // As in EndpointBreakers.
+  [[nodiscard]] std::vector<std::size_t> screen_retries(std::span<const Event> events, Timestamp now);
   [[nodiscard]] std::vector<std::size_t> screen(std::span<const Event> events, Timestamp now);
   [[nodiscard]] bool remembers(const Event& event) const;
   [[nodiscard]] std::optional<Timestamp> next_probe(Timestamp now) const;
 
  private:
-  [[nodiscard]] News conclude(Pass& pass, std::optional<Duration> down_for, Timestamp now);
-  void add_to_tally(bool is_down, std::span<const Event> events, std::span<const Outcome> outcomes, Timestamp now);
+  /// Locks what is shared, and lets the endpoints go by this gate's Probing.
+  [[nodiscard]] std::unique_lock<std::mutex> enter() const;
+  /// Returns the Probing for the destination as a whole.
+  [[nodiscard]] Probing whole() const noexcept;
+  void note_sending(std::span<const Event> events, Timestamp now);
+  [[nodiscard]] News conclude(Pass& pass, std::optional<Duration> down_for, bool in_doubt, Timestamp now);
+  [[nodiscard]] Attempts count_attempts(std::span<const Event> events, std::span<const Outcome> outcomes,
+                                        std::span<const FailureWeight> weights, Timestamp now);
+  void add_to_tally(bool is_down, std::span<const Outcome> outcomes, Timestamp now);
   /// When the probe interval ends; nullopt when there is none, or it is over.
   [[nodiscard]] std::optional<Timestamp> held_until(Timestamp now) const noexcept;
   void give_back(const Pass& pass, std::size_t events) noexcept;
@@ -133,6 +161,7 @@ class Gate {
 
   struct Shared;
   std::shared_ptr<Shared> shared_;
+  Probing probing_;  ///< The shared mutex guards it.
   std::atomic<bool> paused_{false};
   std::atomic<bool> slow_{false};
   std::atomic<Duration> probe_interval_{Duration{0}};

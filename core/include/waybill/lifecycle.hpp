@@ -87,6 +87,13 @@ inline constexpr std::array<Transition, 9> kTransitions{{
   return transition(Command::claim).from.contains(state.publish_status) && is_due(state, now) && !is_dead(state);
 }
 
+/// Says what a failure costs its event, where that is not just one of the attempts that it has.
+struct AttemptCharge {
+  std::int32_t attempts{1};  ///< So many are added to `retry_count`. It is 0 if the destination may be at fault.
+  std::int32_t limit{0};     ///< `max_retry_count` is raised to this, if it is lower.
+  auto operator<=>(const AttemptCharge&) const = default;
+};
+
 /// What a command needs to know; fields a command has no use for are ignored.
 struct CommandInput {
   Command command{Command::claim};
@@ -95,9 +102,10 @@ struct CommandInput {
   std::int32_t version{0};  ///< fenced commands: must equal the state's version
   Duration lease{0};        ///< claim
   std::optional<Timestamp>
-      next_retry_time;  ///< fail, expire: when again (nullopt: dead); release: due (nullopt: at once)
-  std::string reason;   ///< fail, reject, expire, cancel; kept to 1000 characters
-  Timestamp sent{};     ///< complete: when the delivery began; `now` is when it ended
+      next_retry_time;                    ///< fail, expire: when again (nullopt: dead); release: due (nullopt: at once)
+  std::string reason;                     ///< fail, reject, expire, cancel; kept to 1000 characters
+  Timestamp sent{};                       ///< complete: when the delivery began; `now` is when it ended
+  std::optional<AttemptCharge> charge{};  ///< fail
 };
 
 /// Applies one command. False, and nothing changed, when the state, the guard or the fencing token forbids it.

@@ -46,8 +46,8 @@ bool resume_destination(IEventRepository& store, const std::string& key, std::st
 /// Forgets the outage of a destination that is gone, without an event. Throws StorageError.
 void forget_destination(IEventQueries& store, const std::string& key);
 
-/// Pauses and resumes the destinations of one relay, in agreement with all other relays of the store. It has no thread
-/// and no clock. Thread-safe.
+/// Shares the runs of failures of one relay's destinations with all other relays of the store, and pauses and resumes
+/// destinations in agreement with them. It has no thread and no clock. Thread-safe.
 ///
 /// A SubscriptionRelay has one of its own. For routes, call look() from RunnerOptions::steer and return its result.
 class OutageWatch {
@@ -58,6 +58,9 @@ class OutageWatch {
     std::shared_ptr<Gate> gate;
     /// If unset, this relay never pauses it, but obeys another relay's pause and ends that with a delivery.
     std::optional<Duration> pause_after{};
+    /// Returns whether an event that has failed there is left. Dead ones count if the last argument is true. Without
+    /// this function, only a delivery ends a run of failures.
+    std::function<bool(IEventRepository&, const FailureUnit&, bool)> has_failed_events{};
   };
 
   explicit OutageWatch(std::vector<Destination> destinations = {}, LogSink log = {});
@@ -72,6 +75,8 @@ class OutageWatch {
   /// once a second, and never while nothing happens. A StorageError is logged and delays no pause. Returns whether
   /// there may be new work.
   bool look(IEventRepository& store, Duration stopwatch);
+  /// Makes look() read what other relays have recorded, once the second has passed. Call it when events are claimed.
+  void expect_news() noexcept { expects_news_ = true; }
   /// Works like look(), but does not wait for the second to pass. Call it at the end of a run.
   void last_look(IEventRepository& store);
   /// Returns the stopwatch time at which look() has work even if no gate changes, or nullopt if it has none.
@@ -79,6 +84,7 @@ class OutageWatch {
 
  private:
   class Impl;
+  std::atomic<bool> expects_news_{false};
   mutable std::mutex mutex_;
   std::unique_ptr<Impl> impl_;
 };

@@ -66,6 +66,10 @@ struct RelayOptions {
   bool overlap{false};
   /// Outcomes wait so long at most for others to share their commit, and a tenth of it if events may wait for them.
   Duration record_within{std::chrono::milliseconds{250}};
+  /// A destination in trouble gets a trickle of events, with pauses in proportion to the trouble; see Probing.
+  bool probes_in_proportion{false};
+  /// The run ends when nothing is due, so it tries each new event at once even if the destination is failing.
+  bool drains{false};
 };
 
 /// Tokens between claim and settle, for the heartbeat. Thread-safe.

@@ -106,6 +106,7 @@ struct ServiceOptions {
   std::vector<std::string> named{};
   /// See RunnerOptions::idle_poll. The store's rule sets it, unless `poll` or `recovery` is given.
   Duration idle_poll{0};
+  bool probes_in_proportion{false};  ///< See RelayOptions::probes_in_proportion.
 };
 
 /// How a service opens destinations. builtin_connectors() (waybill/transports/connectors.hpp) gives the usual ones.

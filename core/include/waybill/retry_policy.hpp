@@ -19,7 +19,8 @@ class RetryPolicy {
   [[nodiscard]] static RetryPolicy fixed(std::vector<Duration> delays, double jitter = 0.1);
   /// base * factor^(failures-1), at most `cap`. factor >= 1.
   [[nodiscard]] static RetryPolicy exponential(Duration base, double factor, Duration cap, double jitter = 0.1);
-  /// `1m,5m,30m,2h` or `exponential:1s,2,1h` (base, factor, cap); either may end in `;jitter=0.2`. Throws ConfigError.
+  /// `1m,5m,30m,2h` or `exponential:1s,2,1h` (base, factor, cap); either may be followed by `;jitter=0.2` and by
+  /// `;attempts=40`. Throws ConfigError.
   [[nodiscard]] static RetryPolicy parse(std::string_view text);
 
   /// failures >= 1: failed attempts including the one just made. random in [0, 1) moves the delay upward only, by at
@@ -30,6 +31,11 @@ class RetryPolicy {
   [[nodiscard]] Timestamp next_time(Timestamp now, int failures, double random,
                                     std::optional<Duration> retry_after) const;
 
+  /// Returns how many attempts an event gets whose `max_retry_count` is the default, or 0 if that stands.
+  [[nodiscard]] std::int32_t attempts() const noexcept { return attempts_; }
+  /// Returns the time from the first of those attempts to the last, without jitter.
+  [[nodiscard]] Duration total_delay() const;
+
   [[nodiscard]] std::string to_string() const;
 
  private:
@@ -38,6 +44,7 @@ class RetryPolicy {
   double factor_{1};
   Duration cap_{0};
   double jitter_{0.1};
+  std::int32_t attempts_{0};
 };
 
 }  // namespace waybill

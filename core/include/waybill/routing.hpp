@@ -41,6 +41,7 @@ template <typename Routes>
 }
 
 struct EndpointLimits;  // endpoint.hpp
+struct RetryLimits;
 
 /// What a claim may take. Data, so that a store can turn it into its own query.
 struct RouteRule {
@@ -48,6 +49,8 @@ struct RouteRule {
   bool take{true};  ///< false: matched, but left alone for now (destination down)
   /// Empty: all its endpoints are up. Not heeded by accepts(): EndpointQuota counts against it.
   std::shared_ptr<const EndpointLimits> endpoints{};
+  /// Empty: all its failed events may go when they are due. EndpointQuota counts against it too.
+  std::shared_ptr<const RetryLimits> retries{};
   bool operator==(const RouteRule&) const = default;
 };
 

@@ -3,6 +3,7 @@
 
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "waybill/limits.hpp"
 
@@ -34,6 +35,11 @@ struct StoreTraits {
   FixedFields fixed_fields{};
   /// Tells the stores in one `file` apart. It is empty for Waybill's own table.
   std::string name_in_file{};
+  /// Claims heed RouteRule::retries, and settlements Settlement::charge.
+  bool holds_retries{false};
+  /// An event has one of these as its `max_retry_count` if its producer sets none. RetryPolicy::attempts() replaces
+  /// only those. The list is empty if the limit is the application's in any case.
+  std::vector<std::int32_t> default_attempts{};
 };
 
 }  // namespace waybill

@@ -104,8 +104,9 @@ struct Delivery {
   std::int32_t attempts{0};  ///< The number of failed attempts is known only until the delivery is finished.
   std::optional<Timestamp> next_try{};
   std::optional<Timestamp> last_try{};
-  std::string reason{};  ///< The reason says why the last attempt failed, or why it was cancelled.
-  bool paused{false};    ///< An operator has paused its subscription.
+  std::string reason{};                ///< The reason says why the last attempt failed, or why it was cancelled.
+  bool paused{false};                  ///< An operator has paused its subscription.
+  std::int32_t attempts_of_policy{0};  ///< For a delivery that has failed: RetryPolicy::attempts() of its relay.
 
   bool operator==(const Delivery&) const = default;
 };
@@ -154,9 +155,12 @@ struct SubscriptionStats {
   std::optional<Timestamp> last_error_time{};
   std::string served_by{};         ///< The name of the relay that is delivering now, if any.
   std::optional<Outage> outage{};  ///< The outage is set while `pause_after` keeps the subscription paused.
-  // These two are as in DestinationState.
+  // These are as in DestinationState.
   std::optional<Timestamp> failing_since{};
   std::optional<unsigned> success_percent{};
+  std::string failing_endpoint{};
+  std::size_t endpoints_paused{0};
+  std::vector<PausedEndpoint> endpoints{};  ///< Only the one that has been paused longest is listed.
 };
 
 }  // namespace waybill

@@ -39,6 +39,8 @@ struct Outcome {
   /// With `unavailable`: the refusal may be of this event alone, but must never cost it an attempt. If others arrive
   /// while it is refused, the relay puts it off instead of pausing the destination.
   bool never_counts{false};
+  /// With `retry`, and without `endpoint`: each event type has a handler of its own, which is judged alone.
+  bool of_handler{false};
 
   [[nodiscard]] static Outcome delivered() { return {Kind::delivered, {}, {}}; }
   [[nodiscard]] static Outcome retry(std::string why, std::optional<Duration> after = {}) {

@@ -65,6 +65,9 @@ class EventExplainer {
     DestinationHealth own = *destination_;
     std::erase_if(own.state.endpoints, [&](const PausedEndpoint& one) { return !is_endpoint_of(one, event_); });
     own.state.endpoints_paused = own.state.endpoints.size();
+    if (const std::string& failing = own.state.failing_endpoint;
+        !failing.empty() && !is_endpoint_of({failing, {}, {}, {}}, event_))
+      own.state.failing_since.reset();
     add(outage_of(own, situation_.now()));
   }
 

@@ -138,7 +138,9 @@ std::string status_text(const DestinationHealth& destination) {
   if (destination.paused) return pause_text(*destination.paused);
   if (destination.state.down_since) return "down since " + format_short(*destination.state.down_since);
   if (destination.status == DestinationStatus::no_relay) return "no relay seen";
-  if (destination.state.failing_since) return "failing since " + format_short(*destination.state.failing_since);
+  if (const std::string& endpoint = destination.state.failing_endpoint; destination.state.failing_since)
+    return "failing since " + format_short(*destination.state.failing_since) +
+           (endpoint.empty() ? "" : " for " + endpoint);
   const unsigned percent = destination.state.success_percent.value_or(100);
   return percent == 100 ? "up" : "up, " + std::to_string(percent) + "% of attempts succeed";
 }
@@ -147,7 +149,8 @@ DestinationHealth destination_of(const SubscriptionStats& one) {
   const Subscription& subscription = one.subscription;
   DestinationHealth destination{true, subscription.name, subscription.name};
   destination.backlog = one.waiting + one.retrying;
-  destination.state = {one.down_since, {}, one.last_error, one.last_error_time};
+  destination.state = {one.down_since, {}, one.last_error, one.last_error_time, one.endpoints_paused, one.endpoints};
+  destination.state.failing_endpoint = one.failing_endpoint;
   destination.state.failing_since = one.failing_since;
   destination.state.success_percent = one.success_percent;
   if (const auto& pause = subscription.paused)

@@ -362,6 +362,7 @@ std::optional<Problem> outage_of(const DestinationHealth& one, Timestamp now) {
   if (is_reached) {
     problem.kind = Kind::failing;
     problem.since = state.failing_since;
+    if (!state.failing_endpoint.empty()) problem.name += " (" + state.failing_endpoint + ")";
   } else if (one.paused && one.paused->down_since) {
     problem.since = one.paused->down_since;
   } else if (one.paused) {

@@ -85,7 +85,7 @@ CommandResult destinations_meant(IEventRepository& store, const DestinationComma
     if (!command.all_routes && std::none_of(command.names.begin(), command.names.end(), is_it)) continue;
     std::erase_if(unknown, is_it);
     const DestinationState& state = route.destination;
-    const bool down = state.down_since || state.next_try || state.endpoints_paused > 0;
+    const bool down = state.down_since || state.next_try || state.endpoints_paused > 0 || state.failing_since;
     meant.destinations.push_back({route.name, known.back(), false, down});
   }
   for (const std::string& name : subscription_names(store)) {
@@ -165,7 +165,11 @@ CommandedDestination command_subscription(IEventRepository& store, const std::st
     subscribed::Definition one = catalog.get(name);
     std::optional<Subscription::Pause>& paused = one.subscription.paused;
     const subscribed::Progress* progress = txn.progress(one.id);
-    result = {name, {}, !paused, progress != nullptr && progress->down_since};
+    result = {
+        name,
+        {},
+        !paused,
+        progress != nullptr && (progress->down_since || progress->failing_since || progress->endpoints_paused > 0)};
     if (!paused && command.kind == DestinationCommand::Kind::pause)
       paused = {txn.now, printable_line(command.by), printable_line(command.reason)};
     if (paused) result.paused = Pause{*paused};

@@ -5,7 +5,7 @@
 
 #include "ascii.hpp"
 #include "control/json_note.hpp"
-#include "relay/recent_attempts.hpp"
+#include "noted_failing.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/detail/route_commands.hpp"
 #include "waybill/redaction.hpp"
@@ -25,6 +25,7 @@ RouteState route_in(const nlohmann::json& entry) {
   DestinationState state{time_at(entry, "down_since"), time_at(entry, "next_try"), text_at(entry, "error"),
                          time_at(entry, "error_time"), static_cast<std::size_t>(count_at(entry, "endpoints_paused"))};
   state.failing_since = time_at(entry, "failing_since");
+  state.failing_endpoint = text_at(entry, "failing_endpoint");
   state.success_percent = percent_in(entry);
   for (const nlohmann::json& one : member_at(entry, "endpoints"))
     state.endpoints.push_back({text_at(one, "endpoint"), time_at(one, "since").value_or(Timestamp{}),
@@ -62,6 +63,7 @@ nlohmann::json route_entry(const RouteState& route, std::uint64_t relay, const n
        {"error_time", state.last_error_time, state.last_error_time.has_value()},
        {"down_since", state.down_since, state.down_since.has_value()},
        {"failing_since", state.failing_since, state.failing_since.has_value()},
+       {"failing_endpoint", state.failing_endpoint, !state.failing_endpoint.empty()},
        {"success_percent", std::uint64_t{state.success_percent.value_or(0)}, state.success_percent.has_value()},
        {"next_try", state.next_try, state.next_try.has_value()},
        {"longest_pause", format_duration(route.longest_pause), state.down_since || state.endpoints_paused > 0},

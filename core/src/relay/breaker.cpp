@@ -1,15 +1,27 @@
 #include "waybill/breaker.hpp"
 
 #include <algorithm>
+#include <tuple>
 
 #include "utf8.hpp"
 #include "waybill/error.hpp"
+#include "waybill/wait.hpp"
 
 namespace waybill {
 namespace {
 
 constexpr std::size_t kRampEnd = 1024;  // from here on a batch is not shortened any more
 constexpr Duration kLongestWish = std::chrono::hours{24};
+constexpr int kTroublePerPause = 5;
+/// A round has several probes, so that a few bad events can't keep a destination shut. It ends before they are due
+/// again.
+constexpr std::size_t kProbesOfRound = 5;
+constexpr Duration kLongestRound = std::chrono::milliseconds{400};
+/// A receiver that fails every other request fails so many in a row once in 65,000, and so keeps its pace.
+constexpr std::size_t kFailuresBeforeTrickle = 16;
+constexpr Duration kTrickleStep = std::chrono::milliseconds{333};
+constexpr Duration kTrickleAhead = 5 * kTrickleStep;
+constexpr Duration kProbeIsOverdue = std::chrono::seconds{2};
 
 }  // namespace
 
@@ -21,11 +33,21 @@ BreakerOptions BreakerOptions::parse(std::string_view text) {
   if (first <= Duration{0} || longest < first)
     throw ConfigError("'" + utf8::for_message(text) +
                       "' is no pause of a breaker; write the first and the longest one, such as 1s,30s");
-  return {first, longest};
+  return {first, longest, true};
 }
 
+void FailureRun::merge(const FailureRun& other) noexcept {
+  since = std::min(since, other.since);
+  is_failing = is_failing || other.is_failing;
+  if (const auto theirs = std::tie(other.joined, other.hours, other.hour_began);
+      std::tie(joined, hours, hour_began) < theirs)
+    std::tie(joined, hours, hour_began) = theirs;
+}
+
+void Breaker::signal(DestinationSignal signal) noexcept { condition_ = next_condition(condition_, signal); }
+
 Breaker::State Breaker::state(Timestamp now) const noexcept {
-  if (!tripped_) return State::closed;
+  if (!is_down()) return State::closed;
   // A clock that stepped back must not keep the route shut for longer than one pause.
   return now < open_until_ && open_until_ - now <= pause_ ? State::open : State::probing;
 }
@@ -43,29 +65,164 @@ std::size_t Breaker::allowance(Timestamp now) const noexcept {
 }
 
 void Breaker::succeeded() noexcept {
-  if (tripped_)
+  if (is_down()) {
     ramp_ = 2;
-  else if (ramp_ != kAll)
+    next_round_ = {};
+  } else if (ramp_ != kAll) {
     ramp_ = ramp_ * 2 < kRampEnd ? ramp_ * 2 : kAll;
-  tripped_ = false;
+  }
+  signal(DestinationSignal::answered);
+  follow_run();
   pause_ = Duration{0};
 }
 
-void Breaker::unavailable(Timestamp now, Duration wish) noexcept {
-  const Duration doubled = tripped_ ? pause_ * 2 : options_.first_pause;
-  pause_ = std::max(std::min(doubled, options_.max_pause), std::min(wish, kLongestWish));
-  tripped_ = true;
+void Breaker::unavailable(Timestamp now, Duration wish) noexcept { refused(now, wish, {}, false); }
+
+void Breaker::refused(Timestamp now, Duration wish, Probing probing, bool in_doubt) noexcept {
+  Duration pause = std::min(is_down() ? pause_ * 2 : options_.first_pause, options_.max_pause);
+  if (!is_down() || now < down_since_) down_since_ = now;
+  signal(DestinationSignal::unavailable);
+  const bool in_proportion = probing.in_proportion && !options_.always_doubles;
+  in_doubt_ = in_proportion && in_doubt;
+  if (in_proportion) pause = in_doubt_ ? options_.first_pause : proportional_pause(now);
+  if (in_doubt_ && now >= next_round_) rest_from_probes(now);
+  pause_ = std::max(pause, std::min(wish, kLongestWish));
   open_until_ = now + pause_;
 }
 
 void Breaker::prolong(Timestamp now, Duration wish) noexcept {
   wish = std::min(wish, kLongestWish);
   if (wish <= Duration{0} || (state(now) == State::open && now + wish <= open_until_)) return;
-  tripped_ = true;
+  if (!is_down()) down_since_ = now;
+  signal(DestinationSignal::unavailable);
   pause_ = std::max(pause_, wish);
   open_until_ = now + wish;
 }
 
-void Breaker::end_pause(Timestamp now) noexcept { open_until_ = std::min(open_until_, now); }
+void Breaker::end_pause(Timestamp now) noexcept {
+  open_until_ = std::min(open_until_, now);
+  next_round_ = trickled_until_ = {};
+}
+
+// The run of failures
+
+void Breaker::failed(const Failure& failure, Timestamp now) noexcept {
+  if (failure.weight == FailureWeight::none) return;
+  const bool begins = !run_;
+  FailureRun& run = run_ ? *run_ : run_.emplace(FailureRun{now, now, false, 0, now});
+  if (is_ahead(run.since, now)) run.since = now;
+  if (is_ahead(run.joined, now)) run.joined = now;
+  const bool joins = !failure.is_retry && !run.is_failing;
+  if (joins) run = {run.since, now, false, 0, now};
+  if (!run.is_failing && std::chrono::abs(now - run.hour_began) >= std::chrono::hours{1}) {
+    ++run.hours;
+    run.hour_began = now;
+  }
+  if (failure.weight == FailureWeight::full) {
+    const auto has_room = [&](const auto& id) { return !id || id == failure.event_id; };
+    if (auto* const place = std::find_if(suspects_.begin(), suspects_.end(), has_room); place != suspects_.end())
+      *place = failure.event_id;
+    else
+      run.is_failing = true;
+  }
+  if (!failure.is_rejected) ++failures_;
+  has_failed_retry_ = has_failed_retry_ || (failure.is_retry && !failure.is_rejected);
+  failed_at_ = now;
+  follow_run();
+  // An event's first retry is not put off by the pause that earlier failures have earned.
+  if (begins || joins)
+    next_round_ = {};
+  else if (failure.is_retry && next_round_ != Timestamp{})
+    rest_from_probes(now);
+}
+
+// A destination that answers again goes on with the failures that it had before it was down.
+void Breaker::follow_run() noexcept {
+  if (run_) signal(DestinationSignal::failed);
+  if (run_ && run_->is_failing) signal(DestinationSignal::third_failed);
+}
+
+void Breaker::adopt(const FailureRun& run) noexcept {
+  if (run.is_failing && !(run_ && run_->is_failing)) failures_ = kFailuresBeforeTrickle;
+  (run_ ? *run_ : run_.emplace(run)).merge(run);
+  has_failed_retry_ = true;
+  follow_run();
+}
+
+void Breaker::delivered(Timestamp now, Probing probing) noexcept {
+  if (is_trickling(probing)) ramp_ = 2;
+  delivered_at_ = now;
+  end_run(DestinationSignal::delivered);
+}
+
+void Breaker::emptied() noexcept { end_run(DestinationSignal::emptied); }
+
+void Breaker::end_run(DestinationSignal cause) noexcept {
+  signal(cause);
+  run_.reset();
+  suspects_ = {};
+  failures_ = 0;
+  has_failed_retry_ = false;
+}
+
+bool Breaker::lacks_probe(Timestamp now) const noexcept {
+  return run_ && !is_down() && now > std::max(next_round_, failed_at_) + kProbeIsOverdue;
+}
+
+// Probes and the trickle
+
+Duration Breaker::proportional_pause(Timestamp now) const noexcept {
+  const Timestamp since = is_down() ? down_since_ : run_.value_or(FailureRun{now, now}).joined;
+  return std::min(std::max((now - since) / kTroublePerPause, options_.first_pause), options_.max_pause);
+}
+
+void Breaker::rest_from_probes(Timestamp now) noexcept { next_round_ = now + proportional_pause(now); }
+
+bool Breaker::holds_retries(Probing probing) const noexcept {
+  return (condition_ == DestinationCondition::suspect && probing.while_suspect) ||
+         (condition_ == DestinationCondition::failing && probing.while_failing) ||
+         (is_in_doubt() && probing.in_proportion);
+}
+
+bool Breaker::is_trickling(Probing probing) const noexcept {
+  return probing.trickles && condition_ == DestinationCondition::failing && failures_ >= kFailuresBeforeTrickle;
+}
+
+void Breaker::sending(bool is_retry, Timestamp now, Probing probing) noexcept {
+  if (is_trickling(probing)) trickled_until_ = std::clamp(trickled_until_, now - kTrickleAhead, now) + kTrickleStep;
+  if (!is_retry || !holds_retries(probing)) return;
+  if (!next_round(now, probing)) {
+    round_began_ = now;
+    probes_left_ = kProbesOfRound;
+    rest_from_probes(now);
+  }
+  if (probes_left_ > 0) --probes_left_;
+}
+
+void Breaker::not_sent() noexcept { trickled_until_ -= kTrickleStep; }
+
+std::size_t Breaker::most_events(Timestamp now, Probing probing) const noexcept {
+  if (!is_trickling(probing)) return allowance(now);
+  const Duration unused = is_ahead(trickled_until_, now) ? kTrickleStep : now - trickled_until_;
+  return std::min(ramp_, static_cast<std::size_t>(std::clamp(unused, Duration{0}, kTrickleAhead) / kTrickleStep));
+}
+
+std::size_t Breaker::most_retries(Timestamp now, Probing probing) const noexcept {
+  if (!holds_retries(probing)) return kAll;
+  if (!next_round(now, probing)) return kProbesOfRound;
+  return now - round_began_ < kLongestRound ? probes_left_ : 0;
+}
+
+std::optional<Timestamp> Breaker::next_event(Timestamp now, Probing probing) const noexcept {
+  if (most_events(now, probing) > 0) return std::nullopt;
+  return is_down() ? open_until_ : trickled_until_ + kTrickleStep;
+}
+
+// A clock that stepped back must not put the round off for longer than one pause.
+std::optional<Timestamp> Breaker::next_round(Timestamp now, Probing probing) const noexcept {
+  if (!holds_retries(probing) || now >= next_round_ || is_ahead(next_round_ - options_.max_pause, now))
+    return std::nullopt;
+  return next_round_;
+}
 
 }  // namespace waybill

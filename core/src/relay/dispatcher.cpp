@@ -22,13 +22,14 @@ std::optional<Timestamp> earlier(std::optional<Timestamp> a, std::optional<Times
 }  // namespace
 
 Dispatcher::Dispatcher(std::vector<Route> routes, RelayOptions options, std::function<double()> random,
-                       ITelemetry& telemetry, LogSink log, Clock store_clock)
+                       ITelemetry& telemetry, LogSink log, Clock store_clock, const StoreTraits& store)
     : routes_(std::move(routes)),
       options_(std::move(options)),
       credit_(static_cast<double>(options_.claim.limit)),
       random_(std::move(random)),
       log_(std::move(log)),
-      store_clock_(std::move(store_clock)) {
+      store_clock_(std::move(store_clock)),
+      default_attempts_(store.default_attempts) {
   require(!routes_.empty(), "a relay needs at least one destination");
   require(options_.claim.limit > 0, "the batch must be at least 1");
   require(!options_.claim.owner.empty(), "the relay needs an owner name");
@@ -56,7 +57,8 @@ Dispatcher::Dispatcher(std::vector<Route> routes, RelayOptions options, std::fun
       beside_ && options_.on_outcomes,
       is_of_subscription};
   for (Route& route : routes_) {
-    judges_.emplace_back(route, judges_.size(), Judge::Setting{options_, random_, telemetry, log_});
+    judges_.emplace_back(route, judges_.size(),
+                         Judge::Setting{options_, random_, telemetry, log_, store.holds_retries, is_of_subscription});
     windows_.emplace_back(route, setting);
   }
   if (beside_ && !is_of_subscription) windows_[*beside_].find_sender();
@@ -87,7 +89,8 @@ Dispatcher::Passes Dispatcher::admit(ClaimRequest& request, Timestamp now) {
     if (passes[at].is_single()) request.limit = 1;
     const bool takes = passes[at].events() > 0;
     if (takes) request.max_bytes = room.bytes;
-    request.routes.push_back({route.pattern, takes, takes ? windows_[at].endpoint_limits(passes[at]) : nullptr});
+    request.routes.push_back(
+        {route.pattern, takes, takes ? windows_[at].endpoint_limits(passes[at]) : nullptr, passes[at].retries()});
     most = std::max(most, passes[at].events());
     if (passes[at].events() > 1 || (takes && !route.gate->is_down())) request.probe = false;
   }
@@ -143,6 +146,7 @@ bool Dispatcher::take(std::vector<Event> claimed, Passes passes, Timestamp now, 
     for (std::size_t extra = passes[at].events(); extra < events.size(); ++extra) done.release(events[extra]);
     events.resize(std::min(events.size(), passes[at].events()));
     if (events.empty()) continue;
+    set_attempts(routes_[at], events);
     if (!beside_) now = store_clock_();
     const Duration left = options_.delivery_budget - std::max(Duration{0}, now - started);
     needs_delivery = windows_[at].add(std::move(events), std::move(passes[at]), now, left);
@@ -152,6 +156,15 @@ bool Dispatcher::take(std::vector<Event> claimed, Passes passes, Timestamp now, 
   }
   adapt_claims(done.counts, blocked);
   return beside_ && needs_delivery;
+}
+
+// The row gets the new limit with its first failure, so an event that arrives at once costs no write for it.
+void Dispatcher::set_attempts(const Route& route, std::vector<Event>& events) const {
+  const std::int32_t attempts = route.retry.attempts();
+  for (Event& event : events)
+    if (event.max_retry_count < attempts &&
+        std::find(default_attempts_.begin(), default_attempts_.end(), event.max_retry_count) != default_attempts_.end())
+      event.max_retry_count = attempts;
 }
 
 // A crash costs an attempt of all events that are claimed, also of those that nobody has begun.

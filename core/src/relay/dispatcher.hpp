@@ -19,7 +19,7 @@ class Dispatcher {
   /// Without a `store_clock` it serves a subscription: it has one route, never delivers within take(), and a pause ends
   /// its batch. Throws ConfigError for options that contradict each other.
   Dispatcher(std::vector<Route> routes, RelayOptions options, std::function<double()> random, ITelemetry& telemetry,
-             LogSink log, Clock store_clock = {});
+             LogSink log, Clock store_clock = {}, const StoreTraits& store = {.holds_retries = true});
   Dispatcher(const Dispatcher&) = delete;
   Dispatcher& operator=(const Dispatcher&) = delete;
 
@@ -60,6 +60,7 @@ class Dispatcher {
   /// Returns whether the claim must be released untried, because it has a suspect that would not go alone.
   [[nodiscard]] bool has_suspect_in_company(const std::vector<std::vector<Event>>& by_route, std::size_t claimed,
                                             Passes& passes, Timestamp now);
+  void set_attempts(const Route& route, std::vector<Event>& events) const;
   void collect_from(std::size_t route, Timestamp zero, Outcomes& done, std::size_t& blocked);
   void adapt_claims(const StepResult& result, std::size_t blocked);
 
@@ -69,6 +70,7 @@ class Dispatcher {
   std::function<double()> random_;
   LogSink log_;
   Clock store_clock_;
+  std::vector<std::int32_t> default_attempts_;  ///< See StoreTraits.
   StopRequest stop_;
   std::deque<Judge> judges_;         ///< There is one for each route.
   std::deque<RouteWindow> windows_;  ///< There is one for each route.

@@ -4,6 +4,8 @@
 #include <set>
 #include <utility>
 
+#include "relay/failure.hpp"
+
 namespace waybill {
 namespace {
 
@@ -23,9 +25,16 @@ bool is_dealt_with(const Outcome& outcome) {
 
 }  // namespace
 
+FailureUnit FailureUnit::of(const Event& event, const Outcome& outcome) {
+  const EndpointFields fields =
+      outcome.endpoint.any() ? outcome.endpoint : EndpointFields{.event_type = outcome.of_handler};
+  return {fields, Endpoint::of(fields, event)};
+}
+
 std::shared_ptr<const EndpointLimits> EndpointBreakers::limits(std::size_t batch, Timestamp now) {
   recoveries_ += std::erase_if(entries_, [&](const auto& one) {
     const Entry& entry = one.second;
+    if (entry.breaker.run() && !entry.down_since) return false;  // Other relays may be probing it.
     return entry.breaker.state(now) != Breaker::State::open &&
            std::chrono::abs(now - std::max(entry.heard, entry.breaker.probe_time())) > kForgetAfter;
   });
@@ -33,13 +42,23 @@ std::shared_ptr<const EndpointLimits> EndpointBreakers::limits(std::size_t batch
   // Every other probe of the host is left to endpoints that were never tried, since their events are not the oldest.
   if (turns_.state(now) == Breaker::State::probing) {
     if (std::exchange(newcomer_next_, false))
-      turns_.unavailable(now);
+      turns_.refused(now, Duration{0}, probing_, false);
     else
       pass_turn(now);
   }
   EndpointLimits listed{fields_, {}, std::max<std::size_t>(1, batch / 4), recoveries_};
-  for (const auto& one : entries_) listed.most.emplace_hint(listed.most.end(), one.first, allowance(one, now));
+  for (const auto& one : entries_)
+    if (const std::size_t most = allowance(one, now); most != Breaker::kAll)
+      listed.most.emplace_hint(listed.most.end(), one.first, most);
+  if (listed.most.empty()) return nullptr;
   return std::make_shared<const EndpointLimits>(std::move(listed));
+}
+
+void EndpointBreakers::limit_retries(RetryLimits& limits, Timestamp now) const {
+  limits.fields = fields_;
+  for (const auto& [endpoint, entry] : entries_)
+    if (const std::size_t most = entry.breaker.most_retries(now, probing_); most != Breaker::kAll)
+      limits.most.emplace_hint(limits.most.end(), endpoint, most);
 }
 
 // A turn ends by time and not by its probe, because no event may be left for that endpoint.
@@ -52,25 +71,38 @@ void EndpointBreakers::pass_turn(Timestamp now) {
   if (next == entries_.end()) return;
   turn_ = next->first;
   turn_open_ = true;
-  turns_.unavailable(now);
+  turns_.refused(now, Duration{0}, probing_, false);
 }
 
 std::size_t EndpointBreakers::allowance(const Entries::value_type& one, Timestamp now) const {
   const Entry& entry = one.second;
-  if (entry.probed && std::chrono::abs(now - *entry.probed) < kLongestProbe) return 0;
+  const Duration longest = entry.breaker.is_in_doubt() ? options_.first_pause : kLongestProbe;
+  if (entry.probed && std::chrono::abs(now - *entry.probed) < longest) return 0;
   if (entry.maybe_all && turns_.state(now) != Breaker::State::closed && !(turn_open_ && one.first == turn_)) return 0;
-  return entry.breaker.allowance(now);
+  return entry.breaker.most_events(now, probing_);
 }
 
 std::vector<std::size_t> EndpointBreakers::screen(std::span<const Event> events, Timestamp now) {
+  return held_back(events, now, false);
+}
+
+std::vector<std::size_t> EndpointBreakers::screen_retries(std::span<const Event> events, Timestamp now) {
+  return held_back(events, now, true);
+}
+
+std::vector<std::size_t> EndpointBreakers::held_back(std::span<const Event> events, Timestamp now, bool holds_retries) {
   std::vector<std::size_t> held;
   for (std::size_t at = 0; !entries_.empty() && at < events.size(); ++at) {
     const auto found = entries_.find(Endpoint::of(fields_, events[at]));
     if (found == entries_.end()) continue;
-    if (allowance(*found, now) == 0)
+    Entry& entry = found->second;
+    if (allowance(*found, now) == 0 ||
+        (holds_retries && is_retry(events[at]) && entry.breaker.most_retries(now, probing_) == 0)) {
       held.push_back(at);
-    else if (found->second.down_since)
-      found->second.probed = now;
+      continue;
+    }
+    if (entry.down_since) entry.probed = now;
+    entry.breaker.sending(is_retry(events[at]), now, probing_);
   }
   return held;
 }
@@ -107,6 +139,7 @@ void EndpointBreakers::sort_out(std::span<const Event> events, std::span<const O
     const auto found = entries_.find(endpoint);
     if (found == entries_.end() || outcome.claim_again) continue;  // screened out: the probe is another worker's
     found->second.probed.reset();
+    if (outcome.kind == Outcome::Kind::not_attempted) found->second.breaker.not_sent();
     if (is_dealt_with(outcome)) working.insert(endpoint);
   }
   for (const Endpoint& endpoint : working) resume(endpoint, now, news);
@@ -117,7 +150,7 @@ void EndpointBreakers::pause(const Endpoint& endpoint, const Outcome& outcome, T
   const bool was_up = found == entries_.end() || !found->second.down_since;
   if (was_up && !nothing_since_) nothing_since_ = now;
   if (outcome.maybe_all) {
-    if (turns_.state(now) == Breaker::State::closed) turns_.unavailable(now);
+    if (turns_.state(now) == Breaker::State::closed) turns_.refused(now, Duration{0}, probing_, false);
     if (endpoint == turn_) turn_open_ = false;
     if (was_up) ++silent_;
     news.all_down = silent_ >= kSilentForHost;
@@ -134,7 +167,7 @@ void EndpointBreakers::pause(const Endpoint& endpoint, const Outcome& outcome, T
   if (entry.breaker.state(now) == Breaker::State::open)
     entry.breaker.prolong(now, wish);
   else
-    entry.breaker.unavailable(now, wish);
+    entry.breaker.refused(now, wish, probing_, outcome.in_doubt);
   entry.error = outcome.reason;
   entry.maybe_all = outcome.maybe_all;
   entry.heard = now;
@@ -146,11 +179,76 @@ void EndpointBreakers::pause(const Endpoint& endpoint, const Outcome& outcome, T
 void EndpointBreakers::resume(const Endpoint& endpoint, Timestamp now, News& news) {
   Entry& entry = entries_.at(endpoint);
   if (entry.breaker.state(now) == Breaker::State::open) return;  // it was sent before the pause began
+  if (entry.breaker.allowance(now) == Breaker::kAll) return;
   if (entry.down_since) news.back.push_back(endpoint.name(fields_));
   entry.breaker.succeeded();
-  entry = Entry{.breaker = entry.breaker, .heard = now};
+  entry = Entry{.breaker = entry.breaker, .error = entry.error, .heard = now};
   ++recoveries_;
-  if (entry.breaker.allowance(now) == Breaker::kAll) entries_.erase(endpoint);
+  if (entry.breaker.allowance(now) == Breaker::kAll && !probing_.while_failing) entries_.erase(endpoint);
+}
+
+// Deliveries come last: in one batch, any of them outweighs all failures at its endpoint.
+void EndpointBreakers::count_failures(std::span<const Event> events, std::span<const Outcome> outcomes,
+                                      std::span<const FailureWeight> weights, Timestamp now, News& news) {
+  if (!probing_.while_failing) return;
+  const auto is_failing = [](const Entry& entry) { return entry.breaker.condition() == DestinationCondition::failing; };
+  const std::size_t count = std::min(events.size(), outcomes.size());
+  for (std::size_t at = 0; at < count; ++at) {
+    if (outcomes[at].kind != Outcome::Kind::retry) continue;
+    const FailureUnit unit = FailureUnit::of(events[at], outcomes[at]);
+    Entry* const entry = unit.fields.any() ? entry_of(unit) : nullptr;
+    has_unplaced_failure_ = has_unplaced_failure_ || entry == nullptr;
+    if (entry == nullptr) continue;
+    if (failed_.size() < kSilentForHost) failed_.insert(unit.endpoint);
+    const bool was_failing = is_failing(*entry);
+    entry->breaker.failed(failure_of(events[at], outcomes[at], weights[at]), now);
+    entry->error = outcomes[at].reason;
+    entry->heard = now;
+    if (!was_failing && is_failing(*entry))
+      news.failing.push_back({unit.endpoint.name(fields_), now, now, entry->error});
+  }
+  for (std::size_t at = 0; at < count; ++at) {
+    if (outcomes[at].kind != Outcome::Kind::delivered) continue;
+    failed_.clear();
+    has_unplaced_failure_ = false;
+    if (entries_.empty()) return;
+    const auto found = entries_.find(Endpoint::of(fields_, events[at]));
+    if (found == entries_.end()) continue;
+    if (is_failing(found->second)) {
+      const std::string name = found->first.name(fields_);
+      if (std::erase_if(news.failing, [&](const auto& one) { return one.name == name; }) == 0)
+        news.recovered.push_back(name);
+      ++recoveries_;
+    }
+    found->second.breaker.delivered(now, probing_);
+  }
+}
+
+bool EndpointBreakers::explain_failures() const noexcept {
+  return !entries_.empty() && !has_unplaced_failure_ && failed_.size() < kSilentForHost;
+}
+
+EndpointBreakers::Entry* EndpointBreakers::entry_of(const FailureUnit& unit) {
+  if (std::exchange(fields_, unit.fields) != unit.fields) entries_.clear();
+  if (is_full() && !entries_.contains(unit.endpoint)) return nullptr;
+  return &entries_.try_emplace(unit.endpoint, Entry{Breaker{options_}}).first->second;
+}
+
+const Breaker* EndpointBreakers::breaker_of(const Event& event) const {
+  const auto found = entries_.empty() ? entries_.end() : entries_.find(Endpoint::of(fields_, event));
+  return found == entries_.end() ? nullptr : &found->second.breaker;
+}
+
+// A run with other fields was recorded for an earlier URL of the route.
+void EndpointBreakers::change(const FailureUnit& unit, const std::function<void(Breaker&)>& change) {
+  if (!entries_.empty() && unit.fields != fields_) return;
+  if (Entry* const entry = entry_of(unit)) change(entry->breaker);
+  ++recoveries_;
+}
+
+void EndpointBreakers::for_each_run(const std::function<void(const FailureUnit&, const Breaker&)>& visit) const {
+  for (const auto& [endpoint, entry] : entries_)
+    if (entry.breaker.run()) visit({fields_, endpoint}, entry.breaker);
 }
 
 void EndpointBreakers::end_pauses(Timestamp now) noexcept {
@@ -169,8 +267,8 @@ Timestamp EndpointBreakers::probe_time(const Event& event) const {
 std::optional<Timestamp> EndpointBreakers::next_probe(Timestamp now) const {
   std::optional<Timestamp> next;
   const auto consider = [&](const Breaker& breaker) {
-    if (breaker.state(now) == Breaker::State::open)
-      next = std::min(next.value_or(Timestamp::max()), breaker.probe_time());
+    for (const auto& time : {breaker.next_event(now, probing_), breaker.next_round(now, probing_)})
+      if (time) next = std::min(next.value_or(*time), *time);
   };
   consider(turns_);
   for (const auto& [endpoint, entry] : entries_) consider(entry.breaker);
@@ -182,7 +280,18 @@ PausedEndpoint EndpointBreakers::shown(const Entries::value_type& one) const {
   return {one.first.name(fields_), entry.down_since.value_or(entry.heard), entry.breaker.probe_time(), entry.error};
 }
 
+void EndpointBreakers::describe_failing(DestinationState& state) const {
+  if (state.failing_since) return;
+  for (const auto& [endpoint, entry] : entries_) {
+    const std::optional<FailureRun>& run = entry.breaker.run();
+    if (!run || !run->is_failing || state.failing_since.value_or(Timestamp::max()) <= run->since) continue;
+    state.failing_since = run->since;
+    state.failing_endpoint = endpoint.name(fields_);
+  }
+}
+
 void EndpointBreakers::describe(DestinationState& state) const {
+  describe_failing(state);
   Timestamp next = Timestamp::max();
   for (const auto& one : entries_) {
     if (!one.second.down_since) continue;

@@ -93,16 +93,16 @@ Duration Judge::judge(EndedEvents& ended, Timestamp zero, bool is_batch, Outcome
   const Timestamp now = zero + all.ended;
   const auto stepping_back = doubts_.judge(events, ended.outcomes, longest);
   Gate::Pass& pass = *ended.terms.pass;
-  log_report(route_.gate->report(pass, events, ended.outcomes, now));
-  const std::optional<Timestamp> failing_since =
-      ended.terms.may_wait ? route_.gate->state().failing_since : std::nullopt;
+  const std::vector<FailureWeight> weights = weigh(ended);
+  log_report(route_.gate->report(pass, events, ended.outcomes, weights, now));
   measure(ended, zero, is_batch);
   if (done.observer) tell_observer(ended, zero, done);
   const std::size_t first = done.settlements.size();
   for (std::size_t at = 0; at < events.size(); ++at)
-    keep({zero + ended.times[at].ended, length_of(ended.times[at]), pass.endpoints().get(), failing_since}, events[at],
-         ended.outcomes[at], done);
+    keep({zero + ended.times[at].ended, length_of(ended.times[at]), pass.endpoints().get(), ended.terms.may_wait},
+         events[at], ended.outcomes[at], done);
   for (const auto& [event, wait] : stepping_back) {
+    if (done.settlements[first + event].command != Command::release) continue;  // It waits behind the other probes.
     // The event is due again when the next probe has had the time to find another.
     const Timestamp probe = route_.gate->next_time_for(events[event], now);
     std::optional<Timestamp>& due = done.settlements[first + event].next_retry_time;
@@ -112,6 +112,24 @@ Duration Judge::judge(EndedEvents& ended, Timestamp zero, bool is_batch, Outcome
                                  ": " + ended.outcomes[event].reason + "; next try at " + format_time(*due));
   }
   return longest;
+}
+
+// A doubt about an event that is known to be bad goes against the event.
+std::vector<FailureWeight> Judge::weigh(EndedEvents& ended) const {
+  std::vector weights(ended.events.size(), FailureWeight::full);
+  for (std::size_t at = 0; probing_.while_suspect && at < weights.size(); ++at) {
+    const Event& event = ended.events[at];
+    Outcome& outcome = ended.outcomes[at];
+    if (outcome.kind != Outcome::Kind::retry && outcome.kind != Outcome::Kind::unavailable) continue;
+    const Breaker breaker = route_.gate->breaker_for(event, outcome);
+    if (outcome.in_doubt && !outcome.never_counts && !outcome.retry_after && charges_.is_proven_bad(event) &&
+        breaker.condition() == DestinationCondition::up) {
+      outcome.kind = Outcome::Kind::retry;
+      outcome.maybe_all = false;
+    }
+    weights[at] = charges_.weight(event, outcome, breaker);
+  }
+  return weights;
 }
 
 // Adjacent events with the same type and outcome are counted in one call.
@@ -141,6 +159,12 @@ void Judge::log_report(const Gate::Report& report) const {
     log(LogLevel::warning,
         route_.name + (report.attempts == Gate::Attempts::failing ? " is failing: " : " did not take an event: ") +
             route_.gate->state().last_error);
+  if (report.attempts != Gate::Attempts::failing)
+    for (const PausedEndpoint& one : report.endpoints.failing)
+      log(LogLevel::warning, route_.name + " is failing for " + one.name + ": " + one.error);
+  if (report.attempts != Gate::Attempts::recovered)
+    for (const std::string& name : report.endpoints.recovered)
+      log(LogLevel::info, route_.name + " takes events again for " + name);
   // Any answer closes the breaker, but only a delivery ends the pause of an outage, which is then logged.
   if (news == Gate::News::back && route_.gate->probe_interval() == Duration{0})
     log(LogLevel::info, route_.name + " is available again");
@@ -158,7 +182,6 @@ void Judge::log_report(const Gate::Report& report) const {
 }
 
 void Judge::keep(const Attempted& attempted, const Event& event, const Outcome& outcome, Outcomes& done) {
-  if (outcome.kind == Outcome::Kind::retry && attempted.failing_since) return put_off(attempted, event, outcome, done);
   Settlement settlement{token_of(event), Command::succeed, std::nullopt, outcome.reason,
                         cancels_dead(setting_.options, &route_, event.event_type)};
   switch (outcome.kind) {
@@ -166,25 +189,29 @@ void Judge::keep(const Attempted& attempted, const Event& event, const Outcome& 
       ++done.counts.delivered;
       deaths_.delivered(event);
       break;
-    case Outcome::Kind::retry:
+    case Outcome::Kind::retry: {
+      ++done.counts.retried;
+      const std::int32_t attempts = attempts_for(attempted, event, outcome);
+      if (attempts == 0) return keep_uncharged(attempted, event, outcome, done);
       settlement.command = Command::fail;
-      if (!is_fatal(event, outcome))
+      if (setting_.holds_retries && event.max_retry_count > 0 && event.max_retry_count == route_.retry.attempts())
+        settlement.charge = {attempts, event.max_retry_count};
+      if (attempts > 1)
+        route_.gate->end_run(FailureUnit::of(event, outcome));  // The next event gets a time of its own.
+      else if (!is_fatal(event, outcome))
         settlement.next_retry_time =
             route_.retry.next_time(attempted.now, event.retry_count + 1, setting_.random(), outcome.retry_after);
-      ++done.counts.retried;
       break;
+    }
     case Outcome::Kind::rejected:
       settlement.command = Command::reject;
       ++done.counts.rejected;
       break;
     case Outcome::Kind::unavailable:
     case Outcome::Kind::not_attempted:
-      done.release(event);
-      if (const auto pause = pause_in_store(*route_.gate, attempted.limits, event, outcome))
-        done.settlements.back().next_retry_time = attempted.now + *pause;
-      return;
+      return give_back(attempted, event, outcome, done);
   }
-  if (is_fatal(event, outcome))
+  if (is_failure(settlement.command) && !settlement.next_retry_time)
     if (const std::string run = deaths_.died(event, outcome); !run.empty())
       log(LogLevel::warning, route_.name + ": " + run + (route_.advice.empty() ? "" : "; " + route_.advice));
   if (is_failure(settlement.command)) {
@@ -194,14 +221,52 @@ void Judge::keep(const Attempted& attempted, const Event& event, const Outcome& 
   done.add(std::move(settlement), place_, event.event_type);
 }
 
-// The breaker stays closed, so that new events are tried at once, and a few bad ones hold up no other. The wait grows
-// with the outage: a short one ends soon after its cure, and a long one costs few requests.
-void Judge::put_off(const Attempted& attempted, const Event& event, const Outcome& outcome, Outcomes& done) {
-  const Duration wait = std::clamp<Duration>((attempted.now - attempted.failing_since.value_or(attempted.now)) / 4,
-                                             std::chrono::seconds{5}, std::chrono::minutes{15});
-  const Timestamp due = RetryPolicy::fixed({wait}).next_time(attempted.now, 1, setting_.random(), outcome.retry_after);
-  done.add(Settlement{token_of(event), Command::release, due, {}, false}, place_, event.event_type);
-  ++done.counts.retried;
+std::int32_t Judge::attempts_for(const Attempted& attempted, const Event& event, const Outcome& outcome) const {
+  if (!setting_.options.waits_while_failing) return 1;
+  const Breaker breaker = route_.gate->breaker_for(event, outcome);
+  const bool is_failing = breaker.condition() == DestinationCondition::failing || route_.gate->is_failing();
+  return charges_.attempts(event, outcome, breaker, attempted.may_wait && is_failing);
+}
+
+void Judge::give_back(const Attempted& attempted, const Event& event, const Outcome& outcome, Outcomes& done) {
+  if (outcome.kind == Outcome::Kind::unavailable && outcome.in_doubt && probing_.in_proportion &&
+      route_.gate->breaker_for(event, outcome).is_in_doubt()) {
+    ++done.counts.released;
+    return keep_uncharged(attempted, event, outcome, done);
+  }
+  done.release(event);
+  std::optional<Timestamp>& due = done.settlements.back().next_retry_time;
+  if (const auto pause = pause_in_store(*route_.gate, attempted.limits, event, outcome)) due = attempted.now + *pause;
+  if (setting_.is_of_subscription && outcome.claim_again && !outcome.retry_after)
+    if (const std::optional<Timestamp> turn = turn_of_endpoint(event, attempted.now)) due = turn;
+}
+
+// The times are spread a little, so that not always the same deliveries are the first, and so the probes.
+std::optional<Timestamp> Judge::turn_of_endpoint(const Event& event, Timestamp now) const {
+  constexpr Duration kSpread = std::chrono::milliseconds{200};
+  const std::optional<Breaker> breaker = route_.gate->breaker_of_endpoint(event);
+  if (!breaker || breaker->condition() == DestinationCondition::up) return std::nullopt;
+  if (breaker->condition() == DestinationCondition::down && !probing_.in_proportion) return std::nullopt;
+  Timestamp turn = std::max(breaker->probe_time(), breaker->next_round(now, probing_).value_or(now));
+  if (turn <= now) turn = now + breaker->proportional_pause(now);
+  return turn + std::chrono::duration_cast<Duration>(kSpread * setting_.random());
+}
+
+// The event is soon due again, and the gate holds it until the next round of probes or the next delivery.
+void Judge::keep_uncharged(const Attempted& attempted, const Event& event, const Outcome& outcome, Outcomes& done) {
+  Settlement settlement{token_of(event), Command::fail, {}, outcome.reason, false, route_.name, attempted.took};
+  Duration delay = charges_.free_delay(event);
+  if (setting_.holds_retries && event.retry_count < event.max_retry_count) {
+    settlement.charge = {0, event.max_retry_count};
+  } else {
+    // As a failed event it would be charged, or be dead. So its due time must do the work of the gate.
+    settlement.command = Command::release;
+    delay = std::max(delay, route_.gate->breaker_for(event, outcome).proportional_pause(attempted.now));
+  }
+  // The wish of a destination that is down is the gate's to keep, and `waybill try` may overrule it there.
+  const auto wish = outcome.kind == Outcome::Kind::retry ? outcome.retry_after : std::nullopt;
+  settlement.next_retry_time = RetryPolicy::fixed({delay}).next_time(attempted.now, 1, 1, wish);
+  done.add(std::move(settlement), place_, event.event_type);
 }
 
 void Judge::log(LogLevel level, const std::string& line) const {

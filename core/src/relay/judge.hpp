@@ -2,6 +2,7 @@
 // Turns a route's outcomes into settlements. It alone decides who pays for a failure.
 
 #include "relay/blame.hpp"
+#include "relay/charges.hpp"
 #include "relay/window.hpp"
 #include "waybill/relay.hpp"
 
@@ -35,10 +36,18 @@ class Judge {
     const std::function<double()>& random;
     ITelemetry& telemetry;
     const LogSink& log;
+    bool holds_retries;       ///< See StoreTraits.
+    bool is_of_subscription;  ///< Its claims do not pass over the events of single endpoints.
   };
 
   /// The route, and what the setting refers to, must outlive it. `place` is the route's index.
-  Judge(const Route& route, std::size_t place, Setting setting) : route_(route), place_(place), setting_(setting) {}
+  Judge(const Route& route, std::size_t place, Setting setting)
+      : route_(route),
+        place_(place),
+        setting_(setting),
+        probing_(probing_of(setting.options, route.retry, setting.holds_retries)) {
+    if (route.transport) route.gate->set_probing(probing_);
+  }
 
   /// Tells the gate, and adds one settlement for each event. `zero` is the store's time when the window's stopwatch
   /// showed 0. The events of a `batch` all take as long as it does. Returns the longest time that one of them took.
@@ -48,12 +57,16 @@ class Judge {
   struct Attempted {
     Timestamp now;
     Duration took;
-    const EndpointLimits* limits;              ///< These are the limits of its claim, or nullptr.
-    std::optional<Timestamp> failing_since{};  ///< If it is set, a failure is the destination's and costs no attempt.
+    const EndpointLimits* limits;  ///< These are the limits of its claim, or nullptr.
+    bool may_wait;                 ///< See ClaimTerms.
   };
 
   void keep(const Attempted& attempted, const Event& event, const Outcome& outcome, Outcomes& done);
-  void put_off(const Attempted& attempted, const Event& event, const Outcome& outcome, Outcomes& done);
+  [[nodiscard]] std::vector<FailureWeight> weigh(EndedEvents& ended) const;
+  [[nodiscard]] std::int32_t attempts_for(const Attempted& attempted, const Event& event, const Outcome& outcome) const;
+  [[nodiscard]] std::optional<Timestamp> turn_of_endpoint(const Event& event, Timestamp now) const;
+  void give_back(const Attempted& attempted, const Event& event, const Outcome& outcome, Outcomes& done);
+  void keep_uncharged(const Attempted& attempted, const Event& event, const Outcome& outcome, Outcomes& done);
   void measure(const EndedEvents& ended, Timestamp zero, bool is_batch) const;
   void log_report(const Gate::Report& report) const;
   void log(LogLevel level, const std::string& line) const;
@@ -61,6 +74,8 @@ class Judge {
   const Route& route_;
   std::size_t place_;
   Setting setting_;
+  Probing probing_;
+  Charges charges_{route_.retry, probing_};
   ConsecutiveDeadLetters deaths_;
   DoubtfulFailures doubts_;
 };

@@ -6,12 +6,14 @@
 #include "codec/json_object.hpp"
 #include "utf8.hpp"
 #include "waybill/detail/notes.hpp"
+#include "waybill/detail/text.hpp"
 #include "waybill/new_event.hpp"
 
 namespace waybill {
 namespace {
 
 constexpr std::size_t kLongestAggregateId = 64;
+constexpr const char* kRunPrefix = "failures of ";
 
 JsonLine outage_line() { return JsonLine(JsonLine::OnBadUtf8::replace, 256); }
 
@@ -19,9 +21,43 @@ void put_outage_time(JsonLine& line, std::string_view key, std::optional<Timesta
   if (time) line.text(key, format_time(*time));
 }
 
+std::string run_text(const std::string& key, const UnitRun& one) {
+  JsonLine line = outage_line();
+  line.text("key", key);
+  line.text("condition", one.run.is_failing ? "failing" : "suspect");
+  put_outage_time(line, "first", one.run.since);
+  put_outage_time(line, "joined", one.run.joined);
+  line.text("hours", std::to_string(one.run.hours));
+  put_outage_time(line, "hour_began", one.run.hour_began);
+  if (one.unit.fields.topic) line.text("topic", one.unit.endpoint.topic);
+  if (one.unit.fields.event_type) line.text("event_type", one.unit.endpoint.event_type);
+  if (one.unit.fields.routing_key) line.text("routing_key", one.unit.endpoint.routing_key);
+  return std::move(line).finish();
+}
+
+void read_run_member(std::string_view key, const std::string& value, UnitRun& one) {
+  if (key == "condition") one.run.is_failing = value == "failing";
+  if (key == "first") one.run.since = parse_time(value).value_or(Timestamp{});
+  if (key == "joined") one.run.joined = parse_time(value).value_or(Timestamp{});
+  if (key == "hours") one.run.hours = detail::parse_number<std::uint32_t>(value).value_or(0);
+  if (key == "hour_began") one.run.hour_began = parse_time(value).value_or(Timestamp{});
+  const auto read_field = [&](std::string_view name, bool& is_set, std::string& field) {
+    if (key != name) return;
+    is_set = true;
+    field = value;
+  };
+  read_field("topic", one.unit.fields.topic, one.unit.endpoint.topic);
+  read_field("event_type", one.unit.fields.event_type, one.unit.endpoint.event_type);
+  read_field("routing_key", one.unit.fields.routing_key, one.unit.endpoint.routing_key);
+}
+
 std::string outages_text(const NotedOutages& outages) {
   std::string text;
   for (const NotedOutage& one : outages) {
+    if (one.failures) {
+      text.append(run_text(one.key, *one.failures)) += '\n';
+      continue;
+    }
     JsonLine line = outage_line();
     line.text("key", one.key);
     line.text("destination", one.destination);
@@ -54,8 +90,12 @@ NotedOutages outages_in(std::string_view text) {
       if (key == "told") one.is_pause_told = true;
       if (key == "ended") one.ended = parse_time(value);
       if (key == "ended_by") one.ended_by = value;
+      if (key == "condition") one.failures.emplace();
+      if (one.failures) read_run_member(key, value, *one.failures);
     }
-    if (!one.key.empty()) outages.push_back(std::move(one));
+    // An earlier release that rewrites the note keeps only the key of a run.
+    if (!one.key.empty() && one.key.starts_with(kRunPrefix) == one.failures.has_value())
+      outages.push_back(std::move(one));
   }
   return outages;
 }
@@ -149,6 +189,19 @@ bool end_outage(NotedOutages& outages, const std::string& key, Timestamp now, st
   return true;
 }
 
+UnitRuns noted_runs(const NotedOutages& outages, const std::string& key) {
+  UnitRuns runs;
+  for (const NotedOutage& one : outages)
+    if (one.failures && one.key == kRunPrefix + key) runs.push_back(*one.failures);
+  return runs;
+}
+
+void set_noted_runs(NotedOutages& outages, const std::string& key, const UnitRuns& runs) {
+  if (noted_runs(outages, key) == runs) return;
+  std::erase_if(outages, [&](const NotedOutage& one) { return one.key == kRunPrefix + key; });
+  for (const UnitRun& run : runs) outages.emplace_back(NotedOutage{{kRunPrefix + key}}).failures = run;
+}
+
 void tell_outages(IEventRepository& store, NotedOutages& outages, const LogSink& log) {
   NotedOutages told;
   std::exception_ptr failure;
@@ -191,6 +244,7 @@ bool resume_destination(IEventRepository& store, const std::string& key, std::st
 void forget_destination(IEventQueries& store, const std::string& key) {
   (void)edit_outages(store, [&](NotedOutages& noted) {
     if (const NotedOutage* outage = current_outage(noted, key)) erase_outage(noted, outage);
+    set_noted_runs(noted, key, {});
   });
 }
 

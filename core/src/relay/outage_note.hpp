@@ -10,10 +10,20 @@
 
 namespace waybill {
 
+struct UnitRun {
+  FailureUnit unit{};
+  FailureRun run{};
+  bool operator==(const UnitRun&) const = default;
+};
+using UnitRuns = std::vector<UnitRun>;
+
 struct NotedOutage : Outage {
   bool is_pause_told{false};
   std::optional<Timestamp> ended{};  ///< An ended entry stays only until its event is appended.
   std::string ended_by{};            ///< The text is empty if a delivery ended the outage.
+  /// If it is set, the entry is no outage but a run of failures. Its key has a prefix, so that relays of earlier
+  /// releases take it for that of another destination.
+  std::optional<UnitRun> failures{};
 
   [[nodiscard]] bool owes_event() const noexcept { return paused && (!is_pause_told || ended); }
   bool operator==(const NotedOutage&) const = default;
@@ -29,6 +39,9 @@ NotedOutages edit_outages(IEventQueries& store, const std::function<void(NotedOu
 [[nodiscard]] NotedOutage* current_outage(NotedOutages& outages, const std::string& key);
 /// Returns whether the destination was paused.
 bool end_outage(NotedOutages& outages, const std::string& key, Timestamp now, std::string_view by);
+
+[[nodiscard]] UnitRuns noted_runs(const NotedOutages& outages, const std::string& key);
+void set_noted_runs(NotedOutages& outages, const std::string& key, const UnitRuns& runs);
 
 /// Appends the events that `outages` owes, and notes that. One that the table can never take is logged and given up.
 /// After a StorageError the rest stays owed.

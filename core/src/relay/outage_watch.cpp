@@ -1,8 +1,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "relay/outage_note.hpp"
+#include "relay/shared_runs.hpp"
 #include "utf8.hpp"
+#include "waybill/detail/pacer.hpp"
 #include "waybill/wait.hpp"
 
 namespace waybill {
@@ -16,8 +17,10 @@ class OutageWatch::Impl {
   void follow(std::vector<Destination> destinations);
   bool look(IEventRepository& store, Duration stopwatch, bool at_once);
   [[nodiscard]] std::optional<Duration> next_look() const {
-    return is_waiting_ ? std::optional(rested_) : std::nullopt;
+    if (is_waiting_) return rested_;
+    return has_runs_ ? std::optional(runs_rested_) : std::nullopt;
   }
+  void expect_news() noexcept { is_waiting_ = true; }
 
  private:
   struct Watched : Destination {
@@ -26,6 +29,9 @@ class OutageWatch::Impl {
     bool has_outage{false};
     /// The start of the outage stays here for as long as the store refuses to record it.
     std::optional<Timestamp> unnoted_since{};
+    UnitRuns known{};   ///< The gate and the note have agreed on these.
+    UnitRuns own{};     ///< The current look has read these from the gate.
+    UnitRuns merged{};  ///< It wants the note to have these.
 
     [[nodiscard]] bool has_delivered() const noexcept { return latest.successes != noted.successes; }
     [[nodiscard]] bool has_failed() const noexcept { return latest.is_failing && latest.failures != noted.failures; }
@@ -35,6 +41,8 @@ class OutageWatch::Impl {
   void decide(NotedOutages& outages, Timestamp now);
   static void count_failure(Watched& one, NotedOutages& outages, Timestamp now);
   [[nodiscard]] bool set_gates(Timestamp now);
+  [[nodiscard]] bool end_empty_runs(IEventRepository& store, Timestamp now, Duration stopwatch);
+  [[nodiscard]] Duration rest_of_runs(Timestamp now) const;
   void warn(const std::exception& error);
 
   LogSink log_;
@@ -43,6 +51,9 @@ class OutageWatch::Impl {
   bool is_waiting_{true};   ///< Another look is due after the rest, as at the start.
   bool is_refused_{false};  ///< The last look could not read or write the note.
   Duration rested_{Duration::min()};
+  bool has_runs_{false};                   ///< A gate has a run of failures, which another relay may end.
+  Duration runs_rested_{Duration::min()};  ///< Then the note is read again for that.
+  Duration search_rested_{Duration::min()};
   std::string warning_;
 };
 
@@ -55,7 +66,9 @@ void OutageWatch::Impl::follow(std::vector<Destination> destinations) {
         std::find_if(watched_.begin(), watched_.end(), [&](const Watched& old) { return old.gate == one.gate; });
     // Whatever a gate saw before it was watched here has been recorded by another watch.
     one.noted = known != watched_.end() ? known->noted : one.gate->tally();
-    if (known != watched_.end()) one.unnoted_since = known->unnoted_since;
+    if (known == watched_.end()) continue;
+    one.unnoted_since = known->unnoted_since;
+    one.known = known->known;
   }
   watched_ = std::move(watched);
   is_waiting_ = true;
@@ -64,14 +77,22 @@ void OutageWatch::Impl::follow(std::vector<Destination> destinations) {
 
 bool OutageWatch::Impl::is_due(Duration stopwatch) {
   bool is_urgent = false;
+  has_runs_ = false;
   for (Watched& one : watched_) {
     one.latest = one.gate->tally();
     is_waiting_ = is_waiting_ || one.has_delivered() || one.has_failed();
+    if (one.gate->probing().while_failing) {
+      one.gate->for_each_run([this](const FailureUnit&, const Breaker&) { has_runs_ = true; });
+      one.own = lasting_runs(*one.gate);
+      is_waiting_ =
+          is_waiting_ || !std::is_permutation(one.own.begin(), one.own.end(), one.known.begin(), one.known.end());
+    }
     // Each further failure of a destination that answers quickly would cost a look, so only the first is urgent.
     const bool begins = one.pause_after && one.has_failed() && !one.has_outage;
     is_urgent = is_urgent || begins || (one.has_outage && one.has_delivered());
   }
-  return (is_urgent && !is_refused_) || (is_waiting_ && stopwatch >= rested_);
+  return (is_urgent && !is_refused_) || (is_waiting_ && stopwatch >= rested_) ||
+         (has_runs_ && stopwatch >= runs_rested_);
 }
 
 void OutageWatch::Impl::count_failure(Watched& one, NotedOutages& outages, Timestamp now) {
@@ -95,7 +116,43 @@ void OutageWatch::Impl::decide(NotedOutages& outages, Timestamp now) {
   for (Watched& one : watched_) {
     if (one.has_delivered()) (void)end_outage(outages, one.key, now, {});
     if (one.pause_after && one.has_failed()) count_failure(one, outages, now);
+    if (!one.gate->probing().while_failing) continue;
+    one.merged = merge_runs(noted_runs(outages, one.key), one.own, one.known);
+    set_noted_runs(outages, one.key, one.merged);
   }
+}
+
+// The events that have failed may have been cancelled, or delivered elsewhere. No probe would then ever end their run.
+bool OutageWatch::Impl::end_empty_runs(IEventRepository& store, Timestamp now, Duration stopwatch) {
+  constexpr Pacing kSearchPacing{200, std::chrono::seconds{2}, std::chrono::minutes{10}};
+  constexpr std::size_t kMostAsked = 20;
+  if (stopwatch < search_rested_) return false;
+  bool has_ended = false;
+  for (const Watched& one : watched_) {
+    if (!one.has_failed_events || !one.gate->probing().while_failing) continue;
+    std::vector<std::pair<FailureUnit, bool>> idle;
+    one.gate->for_each_run([&](const FailureUnit& unit, const Breaker& breaker) {
+      if (breaker.lacks_probe(now) && idle.size() < kMostAsked)
+        idle.emplace_back(unit, breaker.condition() == DestinationCondition::failing);
+    });
+    for (const auto& [unit, is_failing] : idle)
+      if (!one.has_failed_events(store, unit, is_failing)) {
+        one.gate->end_run(unit);
+        has_ended = true;
+      }
+    if (!idle.empty()) search_rested_ = stopwatch + kSearchPacing.pause_after(store.now() - now);
+  }
+  return has_ended;
+}
+
+// Long trouble costs few reads, as it costs few probes.
+Duration OutageWatch::Impl::rest_of_runs(Timestamp now) const {
+  std::optional<Duration> shortest;
+  for (const Watched& one : watched_)
+    one.gate->for_each_run([&](const FailureUnit&, const Breaker& breaker) {
+      shortest = std::min(shortest.value_or(Duration::max()), breaker.proportional_pause(now));
+    });
+  return std::max<Duration>(shortest.value_or(Duration{0}) / 3, std::chrono::seconds{1});
 }
 
 bool OutageWatch::Impl::set_gates(Timestamp now) {
@@ -129,16 +186,26 @@ void OutageWatch::Impl::warn(const std::exception& error) {
 
 bool OutageWatch::Impl::look(IEventRepository& store, Duration stopwatch, bool at_once) {
   // The end of a run waits for the store only if there is an outage to write about.
-  if (!is_due(at_once && !outages_.empty() ? Duration::max() : stopwatch)) return false;
+  const auto has_run = [](const Watched& one) {
+    return one.gate->probing().while_failing && !lasting_runs(*one.gate).empty();
+  };
+  const bool is_last = at_once && (!outages_.empty() || std::any_of(watched_.begin(), watched_.end(), has_run));
+  if (!is_due(is_last ? Duration::max() : stopwatch)) return false;
   const auto is_owing = [](const NotedOutage& one) { return one.owes_event(); };
   std::optional<Timestamp> now;
   bool has_told = false;
+  bool has_news = false;
   is_refused_ = true;
   try {
     now = store.now();
     outages_ = edit_outages(store, [&](NotedOutages& outages) { decide(outages, *now); });
     is_refused_ = false;
-    for (Watched& one : watched_) one.noted = one.latest;
+    for (Watched& one : watched_) {
+      one.noted = one.latest;
+      has_news = follow_runs(*one.gate, one.own, one.merged) || has_news;
+      one.known = one.merged;
+    }
+    has_news = end_empty_runs(store, *now, stopwatch) || has_news;
     has_told = std::any_of(outages_.begin(), outages_.end(), is_owing);
     tell_outages(store, outages_, log_);
     warning_.clear();
@@ -148,9 +215,10 @@ bool OutageWatch::Impl::look(IEventRepository& store, Duration stopwatch, bool a
     if (is_refused_ && now) decide(outages_, *now);
   }
   const bool has_work_left = std::any_of(outages_.begin(), outages_.end(), is_owing);
-  is_waiting_ = has_work_left || (is_refused_ && !outages_.empty());
+  is_waiting_ = has_work_left || has_news || (is_refused_ && !outages_.empty());
   rested_ = stopwatch + std::chrono::seconds{1};
-  return (now && set_gates(*now)) || has_told;
+  runs_rested_ = stopwatch + rest_of_runs(now.value_or(Timestamp{}));
+  return (now && set_gates(*now)) || has_told || has_news;
 }
 
 OutageWatch::OutageWatch(std::vector<Destination> destinations, LogSink log)
@@ -168,6 +236,7 @@ void OutageWatch::follow(std::vector<Destination> destinations) {
 bool OutageWatch::look(IEventRepository& store, Duration stopwatch) {
   // A worker whose connection hangs must not hold the others up. Their news keep until the next look.
   const std::unique_lock lock(mutex_, std::try_to_lock);
+  if (lock.owns_lock() && expects_news_.exchange(false)) impl_->expect_news();
   return lock.owns_lock() && impl_->look(store, stopwatch, false);
 }
 

@@ -59,8 +59,9 @@ class Relay::Impl {
  public:
   Impl(IEventRepository& repository, std::vector<Route> routes, RelayOptions options, std::function<double()> random,
        ITelemetry& telemetry, LogSink log)
-      : dispatcher(std::move(routes), std::move(options), std::move(random), telemetry, log,
-                   [this] { return last_known_time(); }),
+      : dispatcher(
+            std::move(routes), std::move(options), std::move(random), telemetry, log,
+            [this] { return last_known_time(); }, repository.store_traits()),
         repository_(repository),
         telemetry_(telemetry),
         log_(std::move(log)) {}

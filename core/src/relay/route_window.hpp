@@ -17,8 +17,8 @@ class RouteWindow {
     const StopRequest& stop;
     const LogSink& log;
     std::function<Duration()> stopwatch;
-    bool uses_sender;       ///< Otherwise the transport gets whole batches, even if it has a sender.
-    bool pause_ends_batch;  ///< Otherwise a batch that has begun is finished.
+    bool uses_sender;         ///< Otherwise the transport gets whole batches, even if it has a sender.
+    bool is_of_subscription;  ///< A pause then ends a batch, and claims do not pass over single endpoints.
   };
   struct Room {
     std::size_t events{0};

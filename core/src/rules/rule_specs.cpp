@@ -15,8 +15,8 @@ using RuleType = RuleSpec::Type;
 constexpr RuleSpec::Force kBinding = RuleSpec::Force::binding;
 constexpr RuleSpec::Force kFallback = RuleSpec::Force::fallback;
 
-// Four waits, for the five attempts that an event has by default.
-constexpr std::string_view kLongRetry = "10s,10m,6h,3d";
+// An earlier release can't read it, and takes its own default. So no relay uses these short waits with five attempts.
+constexpr std::string_view kLongRetry = "exponential:500ms,1.5,6h;attempts=40";
 
 // docs/concepts/rules.md gives the reason for each value of a preset, and a test compares its table with this one.
 constexpr auto kRuleSpecs = std::to_array<RuleSpec>({
@@ -39,6 +39,8 @@ constexpr auto kRuleSpecs = std::to_array<RuleSpec>({
      "none|4xx"},
     {"on-failing", RuleType::choice, kFallback, "count", "wait", "wait",
      "whether attempts count while a destination fails every event", "count|wait"},
+    {"probes", RuleType::choice, kFallback, "doubling", "proportional", "proportional",
+     "how a destination in trouble is probed", "doubling|proportional"},
     {"write-once", RuleType::boolean, kFallback, "no", "yes", "yes", "write each row once, after its delivery"},
     {"batch", RuleType::batch, kFallback, "100", "100..1000", "25..100", "how many events are delivered together"},
     {"pipeline", RuleType::boolean, kFallback, "no", "yes", "yes", "send to Kafka without waiting for each receipt"},

@@ -65,6 +65,8 @@ ServiceOptions options_by(const StoreRules& rules, ServiceOptions options, const
   if (rules.find("retry") != nullptr) options.retry = RetryPolicy::parse(resolve("retry", options.retry.to_string()));
   options.write_once = resolve("write-once", options.write_once ? "yes" : "no") == "yes";
   options.waits_while_failing = resolve("on-failing", options.waits_while_failing ? "wait" : "count") == "wait";
+  options.probes_in_proportion =
+      resolve("probes", options.probes_in_proportion ? "proportional" : "doubling") == "proportional";
   if (!sets_own_pace(options)) options.idle_poll = parse_duration(rules.value("idle-poll")).value_or(Duration{0});
   const std::string own_batch = std::to_string(options.batch);
   if (const std::string batch = resolve("batch", own_batch); batch != own_batch) {

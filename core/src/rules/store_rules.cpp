@@ -40,6 +40,31 @@ bool is_for_store(const RuleSpec& spec, const StoreTraits& store) {
   return !spec.needs_file || !store.file.empty();
 }
 
+/// Returns nothing if the preset leaves the rule alone in such a store.
+std::string_view preset_value(const RuleSpec& spec, std::string_view preset, const StoreTraits& store) {
+  // Where no limit of attempts can be raised, four waits have to span the three days.
+  if (spec.name == "retry" && store.default_attempts.empty()) return "10s,10m,6h,3d";
+  if (!is_for_store(spec, store)) return {};
+  return preset == "device" ? spec.device : spec.production;
+}
+
+/// Says what a store would gain from today's values of its preset. A rule that somebody has set is left alone.
+void add_gains_of_preset(const StoreRules& rules, const StoreTraits& store, std::vector<Finding>& findings) {
+  std::string gains;
+  std::string command = "waybill rules";
+  for (const auto& [name, gain] :
+       {std::pair{"retry", "a failed event is tried again within a second, and then at slowly growing intervals"},
+        std::pair{"probes", "a destination in trouble gets a trickle of events, and is probed more often at first"}}) {
+    const Rule* rule = rules.find(name);
+    const std::string value{preset_value(require_rule_spec(name), rules.value("preset"), store)};
+    if (rule != nullptr && (rule->origin != Rule::Origin::preset || rule->value == value)) continue;
+    gains.append(gains.empty() ? "" : "; ").append(gain);
+    command.append(" ").append(name).append("=").append(shell_word(value));
+  }
+  if (!gains.empty())
+    findings.back().detail += ", with the values of an earlier release. After `" + command + "`, " + gains;
+}
+
 /// An application may also have made biz_outbox_event, which its store then does not count as an existing table.
 StoreTraits traits_for_rules(IEventQueries& store) {
   StoreTraits traits = store.store_traits();
@@ -123,8 +148,7 @@ void StoreRules::set_preset(const std::string& preset, const Rule& stamp, const 
     if (rule.origin == Rule::Origin::url) rule.origin = Rule::Origin::init;
   rules_["preset"] = {preset, stamp.origin, stamp.since, stamp.by};
   for (const RuleSpec& spec : rule_specs())
-    if (const std::string_view value = preset == "device" ? spec.device : spec.production;
-        !value.empty() && is_for_store(spec, store))
+    if (const std::string_view value = preset_value(spec, preset, store); !value.empty())
       rules_.emplace(spec.name, Rule{std::string{value}, Rule::Origin::preset, stamp.since});
 }
 
@@ -215,6 +239,7 @@ std::vector<Finding> rule_findings(IEventRepository& store) {
                         "none. With one, every process keeps each aggregate in order, retries for days and drains a "
                         "backlog faster, and Waybill's own table stays small",
                         {}});
+  if (rules.find("preset") != nullptr) add_gains_of_preset(rules, store.store_traits(), findings);
   for (const auto& [name, rule] : rules.all())
     if (rules.find(name) == nullptr)
       findings.push_back({Level::warning, "rules",

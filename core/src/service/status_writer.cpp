@@ -147,7 +147,8 @@ bool StatusWriter::is_news(const RouteState& route, const DestinationState& note
     return a.name == b.name && a.since == b.since && kind_of_error(a.error) == kind_of_error(b.error);
   };
   return is_answer || has_wished || state.down_since != noted.down_since ||
-         state.failing_since != noted.failing_since || (state.success_percent > 0U) != (noted.success_percent > 0U) ||
+         state.failing_since != noted.failing_since || state.has_ceased_failing != noted.has_ceased_failing ||
+         (state.success_percent > 0U) != (noted.success_percent > 0U) ||
          state.endpoints_paused != noted.endpoints_paused ||
          !std::equal(state.endpoints.begin(), state.endpoints.end(), noted.endpoints.begin(), noted.endpoints.end(),
                      is_same) ||

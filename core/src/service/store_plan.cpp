@@ -162,6 +162,8 @@ RunnerOptions StorePlan::runner_options() const {
   relay.claim.limit = options.batch;
   relay.smallest_batch = options.smallest_batch;
   relay.waits_while_failing = options.waits_while_failing;
+  relay.probes_in_proportion = options.probes_in_proportion;
+  relay.drains = drains;
   relay.claim.lease = options.lease;
   relay.claim.ordering = options.ordering;
   relay.claim.dead_head = options.dead_head;
@@ -222,7 +224,7 @@ std::vector<Route> StorePlan::open_routes(std::size_t only, const std::optional<
   return routes;
 }
 
-RuledPlan::RuledPlan(const StorePlan& given, IEventQueries& store)
+RuledPlan::RuledPlan(const StorePlan& given, IEventQueries& store, bool drains)
     : rules_(read_rules(store)),
       options_(rules_.all().empty() ? std::nullopt : std::optional(options_by(rules_, given.options, given.log))),
       plan_{options_ ? *options_ : given.options,
@@ -233,7 +235,8 @@ RuledPlan::RuledPlan(const StorePlan& given, IEventQueries& store)
             given.destinations,
             given.gates,
             given.listening,
-            rules_} {
+            rules_,
+            drains} {
   const bool names_workers =
       given.options.workers != 1 || std::count(given.options.named.begin(), given.options.named.end(), "workers") != 0;
   if (names_workers || rules_.value("pipeline") != "yes") return;

@@ -23,6 +23,7 @@ struct StorePlan {
   std::vector<std::shared_ptr<Gate>> gates{};  ///< Those of the destinations, but with a pause for this store alone.
   std::shared_ptr<void> listening{};           ///< The store's own warnings go to the log while this lives.
   StoreRules rules{};                          ///< They are empty until RuledPlan has read them.
+  bool drains{false};
 
   /// Returns `store NAME: `, or nothing for a store without a name.
   [[nodiscard]] std::string prefix() const { return served.name.empty() ? "" : "store " + served.name + ": "; }
@@ -46,7 +47,7 @@ struct StorePlan {
 class RuledPlan {
  public:
   /// The given plan must outlive this one. Throws StorageError.
-  RuledPlan(const StorePlan& given, IEventQueries& store);
+  RuledPlan(const StorePlan& given, IEventQueries& store, bool drains);
   RuledPlan(const RuledPlan&) = delete;
   RuledPlan& operator=(const RuledPlan&) = delete;
 

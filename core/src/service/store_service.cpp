@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "relay/running.hpp"
+#include "relay/shared_runs.hpp"
 #include "runner/predecessors.hpp"
 #include "service/address_check.hpp"
 #include "waybill/detail/notes.hpp"
@@ -21,9 +22,16 @@ std::unique_ptr<SubscriptionService> subscriptions_of(const StorePlan& plan, ITe
 
 std::vector<OutageWatch::Destination> watched_routes(const StorePlan& plan) {
   std::vector<OutageWatch::Destination> watched;
-  for (const RouteOptions& route : plan.served.routes)
+  for (const RouteOptions& route : plan.served.routes) {
     watched.push_back(
         {Outage::key_of_route(route.pattern), route.name(), plan.gates[watched.size()], route.policy.pause_after});
+    // A destination that loses every event leaves none behind, and is failing all the same.
+    if (route.policy.cancel_dead || !plan.options.cancel_dead.empty()) continue;
+    watched.back().has_failed_events = [pattern = route.pattern](IEventRepository& store, const FailureUnit& unit,
+                                                                 bool dead) {
+      return has_failed_events(store, pattern, unit, dead);
+    };
+  }
   return watched;
 }
 
@@ -44,7 +52,7 @@ ListedRelay listed_relay(const StorePlan& plan, const std::string& owner, bool w
 StoreService::StoreService(const StorePlan& given, bool drain)
     : drain_(drain),
       store_(given.served.store.connect()),
-      ruled_(given, *store_),
+      ruled_(given, *store_, drain),
       plan_(ruled_.plan()),
       traits_(store_->store_traits()),
       may_write_once_(store_->write_once_table() != nullptr && !plan_.served.routes.empty()),
@@ -131,6 +139,7 @@ std::unique_ptr<RelayRunner> StoreService::open_runner() {
     const bool has_types = has_news_of_types();
     return commands_.follow(own) || has_news || has_work || has_types;
   };
+  if (options.relay.waits_while_failing) options.relay.on_claim = [this] { outages_.expect_news(); };
   options.on_activity = [this] { writing_.wake(); };
   const auto connect = [this] {
     std::unique_ptr<IEventRepository> store = plan_.served.store.connect();

@@ -31,11 +31,12 @@ bool is_coming(Transaction& txn, const Definition& definition, const Event& even
 
 }  // namespace
 
-Delivery delivery_of(const Held& row) {
+Delivery delivery_of(const Held& row, const Progress* progress) {
   using State = Delivery::State;
   Delivery delivery{.attempts = row.attempts, .reason = row.reason};
   if (row.due != Held::kNever) delivery.next_try = row.due;
-  if (row.attempts > 0) delivery.last_try = row.changed;
+  if (row.attempts > 0 || is_retry(row)) delivery.last_try = row.changed;
+  if (has_begun(row) && progress != nullptr) delivery.attempts_of_policy = progress->attempts;
   delivery.state = row.dead             ? State::dead
                    : !delivery.next_try ? State::behind
                    : row.attempts > 0   ? State::retrying
@@ -64,7 +65,8 @@ std::unordered_map<Id, Delivery> deliveries_among(Transaction& txn, const Defini
   }
   // The queue is read first, because on a server a delivery may move from there to the held rows between two queries.
   for (const Id event : tables.queued_among(definition.id, given)) found[event] = {};
-  for (const Held& row : tables.held_among(definition.id, given)) found[row.event] = delivery_of(row);
+  for (const Held& row : tables.held_among(definition.id, given))
+    found[row.event] = delivery_of(row, txn.progress(definition.id));
   // A delivery is cancelled with its event, whether a relay has seen that yet or not.
   for (const Event& event : events) {
     const auto one = is_withdrawn(event) ? found.find(event.id) : found.end();
@@ -120,7 +122,7 @@ void show_delivery(Event& event, const Delivery& delivery, const Subscription& s
       state.publish_status = Status::cancelled;
   }
   state.retry_count = delivery.attempts;
-  state.max_retry_count = std::max(attempts_of(subscription).value_or(event.max_retry_count),
+  state.max_retry_count = std::max(attempts_of(subscription, event, delivery.attempts_of_policy),
                                    delivery.attempts + (delivery.next_try ? 1 : 0));
   state.next_retry_time = delivery.next_try;
   state.last_publish_time = delivery.last_try;

@@ -9,7 +9,7 @@ namespace waybill::subscribed {
 /// One transaction lists or changes at most so many deliveries.
 inline constexpr std::size_t kRowsAtOnce = 500;
 
-[[nodiscard]] Delivery delivery_of(const Held& row);
+[[nodiscard]] Delivery delivery_of(const Held& row, const Progress* progress);
 /// Returns by event id the deliveries that the subscription has or will get. `marks` are those of the events.
 [[nodiscard]] std::unordered_map<Id, Delivery> deliveries_among(Transaction& txn, const Definition& definition,
                                                                 std::span<const Event> events, Marks& marks);

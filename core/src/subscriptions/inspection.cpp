@@ -26,7 +26,10 @@ SubscriptionStats uncounted_stats(const Definition& definition, const Progress& 
           .last_error_time = progress.error_time,
           .served_by = progress.is_leased(now) ? progress.owner : std::string{},
           .failing_since = progress.failing_since,
-          .success_percent = progress.success_percent};
+          .success_percent = progress.success_percent,
+          .failing_endpoint = progress.failing_endpoint,
+          .endpoints_paused = progress.endpoints_paused,
+          .endpoints = std::vector(std::min<std::size_t>(progress.endpoints_paused, 1), progress.first_paused)};
 }
 
 void add_outage(const std::vector<Outage>& paused, SubscriptionStats& one) {
@@ -42,7 +45,7 @@ std::optional<Event> find_blocker(Transaction& txn, const Definition& definition
       if (is_behind_another(head) || !txn.tables.is_before(head.event, waiting.event)) continue;
       std::vector<Event> events = events_among(txn.tables, {}, std::span(&head.event, 1), false);
       if (events.empty()) continue;
-      show_delivery(events.front(), delivery_of(head), definition.subscription);
+      show_delivery(events.front(), delivery_of(head, txn.progress(definition.id)), definition.subscription);
       return std::move(events.front());
     }
   return std::nullopt;
@@ -155,6 +158,10 @@ std::vector<SubscriptionStats> Subscriptions::stats() {
       stats.retrying = counts.retrying;
       stats.dead = counts.dead;
       stats.oldest = counts.oldest;
+      if (counts.waiting + counts.retrying > 0) continue;
+      // No probe will ever tell that they are back.
+      stats.endpoints_paused = 0;
+      stats.endpoints.clear();
     }
   });
   if (all.empty()) return all;

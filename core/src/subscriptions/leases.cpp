@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "deliveries.hpp"
-#include "relay/recent_attempts.hpp"
+#include "noted_failing.hpp"
 
 namespace waybill::subscribed {
 namespace {
@@ -36,6 +36,12 @@ void merge_into(Claim& claim, Claim earlier, Tables& tables) {
 void note_destination(Progress& progress, const DestinationState& state) {
   progress.down_since = state.down_since && progress.down_since ? progress.down_since : state.down_since;
   progress.failing_since = failing_since(state, progress.failing_since);
+  progress.failing_endpoint = state.failing_endpoint;
+  progress.endpoints_paused = state.endpoints_paused;
+  const auto first = std::min_element(state.endpoints.begin(), state.endpoints.end(),
+                                      [](const auto& a, const auto& b) { return a.since < b.since; });
+  progress.first_paused = first != state.endpoints.end() ? *first : PausedEndpoint{};
+  progress.first_paused.error = clip_reason(progress.first_paused.error);
   if (state.success_percent) progress.success_percent = state.success_percent;
   if (state.last_error_time <= progress.error_time) return;
   progress.error = clip_reason(state.last_error);
@@ -90,7 +96,7 @@ bool Leases::take_over(Id id, Worker& worker, Timestamp unstepped) {
   }
   OpenLease& lease = *done_.recovered.emplace_back(new_lease(id, worker.dispatcher(txn_.now)));
   Queue queue(txn_, id);
-  lease.claim = queue.claim_of(known->batch, attempts_of(worker.subscription()));
+  lease.claim = queue.claim_of(known->batch, worker.subscription());
   for (const Event& event : lease.claim.events)
     lease.dispatcher->expire({token_of(event), event.event_type, event.retry_count, event.max_retry_count,
                               event.publish_channel, event.topic},
@@ -115,10 +121,15 @@ void Leases::claim(Id id, Worker& worker, const std::shared_ptr<OpenLease>& open
   // A window that takes few events would otherwise need a transaction for each few that must wait.
   const std::size_t most = request.limit;
   if (worker.looks_far) request.limit = dispatcher->options().claim.limit;
+  if (const std::int32_t attempts = dispatcher->routes().front().retry.attempts();
+      txn_.progress(id)->attempts != attempts)
+    txn_.change_progress(id).attempts = attempts;
   Claim claim = Queue(txn_, id).claim(request, worker.subscription(), cache_, worker.turn++,
                                       {under_way.rows, request.ordering, worker.aggregates}, most);
   worker.looks_far = claim.has_put_aside;
-  done_.work_at.emplace_back(id, claim.more ? Timestamp{} : claim.next_due.value_or(Worker::kNoWork));
+  Timestamp work_at = claim.more ? Timestamp{} : claim.next_due.value_or(Worker::kNoWork);
+  if (claim.has_held_retries) work_at = std::min(work_at, worker.gate().next_probe(txn_.now).value_or(txn_.now));
+  done_.work_at.emplace_back(id, work_at);
   if (claim.events.empty()) return;
   ++done_.claims;
   Progress& progress = txn_.change_progress(id);

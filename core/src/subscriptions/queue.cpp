@@ -13,14 +13,14 @@ constexpr std::string_view kBlocking = "block";
 constexpr std::string_view kSkipping = "skip";
 
 /// Adds the event to the claim, with the state of this delivery in place of its own.
-void take(Claim& claim, Id subscription, const Event& stored, Held row, bool held,
-          std::optional<std::int32_t> attempts) {
+void take(Claim& claim, Id subscription, const Event& stored, Held row, bool held, std::int32_t attempts) {
   DeliveryState state;
   state.publish_status = Status::in_progress;
   state.retry_count = row.attempts;
-  state.max_retry_count = attempts.value_or(stored.max_retry_count);
+  state.max_retry_count = attempts;
   state.last_publish_time = claim.time;
   if (!row.reason.empty()) state.fail_reason = row.reason;
+  if (is_retry(row)) state.next_retry_time = row.due;
   // The owner's name lets a broker tell a repeated attempt from another subscription's copy and from a replay.
   state.locked_by =
       "subscription " + std::to_string(subscription) + '-' + std::to_string(row.queued.time_since_epoch().count());
@@ -116,6 +116,31 @@ std::unordered_map<Id, Id> Queue::blockers(const ClaimRequest& request, const st
   return first;
 }
 
+/// Returns the held deliveries that are due, without the retries that exceed the gate's limit.
+std::vector<Held> Queue::first_due(const ClaimRequest& request, const UnderWay& under_way, std::size_t most,
+                                   Claim& claim) {
+  constexpr std::size_t kMostPassed = 200;
+  std::size_t retries = EndpointQuota(request.routes).retries_left();
+  if (retries >= most) return under_way.first_due(tables_, id_, txn_.now, most);
+  std::vector<Held> due;
+  for (Held& row : under_way.first_due(tables_, id_, Held::kNever, most + kMostPassed)) {
+    if (row.due > txn_.now) claim.next_due = row.due;
+    if (row.due > txn_.now || due.size() == most) break;
+    if (is_retry(row) && retries == 0) {
+      claim.has_held_retries = true;
+      continue;
+    }
+    if (is_retry(row)) --retries;
+    due.push_back(std::move(row));
+  }
+  return due;
+}
+
+std::int32_t Queue::attempts_of_policy() {
+  const Progress* progress = txn_.progress(id_);
+  return progress != nullptr ? progress->attempts : 0;
+}
+
 /// Returns the candidates in id order, and notes in `claim` whether and when there is more.
 std::vector<Queue::Candidate> Queue::choose(const ClaimRequest& request, std::uint64_t turn, UnderWay& under_way,
                                             Claim& claim) {
@@ -130,12 +155,12 @@ std::vector<Queue::Candidate> Queue::choose(const ClaimRequest& request, std::ui
     const ClaimShares shares = claim_shares(request.limit, request.retry_percent, turn);
     const std::size_t most =
         std::max(std::min(shares.retries + shares.scheduled, request.limit), request.limit - queued.size());
-    due = under_way.first_due(tables_, id_, now, most);
+    due = first_due(request, under_way, most, claim);
     // A held delivery may follow a queued one that is behind the followers which were passed over.
     const bool is_hidden = ordered && front.last_seen && queued.size() < request.limit;
     const auto is_unseen = [&](const Held& row) { return tables_.is_before(*front.last_seen, row.event); };
     if (is_hidden) std::erase_if(due, is_unseen);
-    claim.more = claim.more || !due.empty() || !is_hidden;
+    claim.more = claim.more || !due.empty() || (!is_hidden && !claim.has_held_retries);
     if (ordered) due = due_runs(request, due, most);
     if (is_hidden) std::erase_if(due, is_unseen);
     if (!ordered) queued.resize(std::min(queued.size(), request.limit - due.size()));
@@ -182,7 +207,7 @@ std::vector<const Event*> Queue::read(std::vector<Candidate>& candidates, const 
 Claim Queue::claim(const ClaimRequest& request, const Subscription& subscription, EventCache& cache, std::uint64_t turn,
                    UnderWay under_way, std::size_t most) {
   adopt_terms(request);
-  const std::optional<std::int32_t> attempts = attempts_of(subscription);
+  const std::int32_t attempts = attempts_of_policy();
   const bool ordered = request.ordering == Ordering::aggregate;
   Claim claim{.time = txn_.now};
   std::vector<Candidate> candidates = choose(request, turn, under_way, claim);
@@ -213,7 +238,7 @@ Claim Queue::claim(const ClaimRequest& request, const Subscription& subscription
       waiting.push_back(std::move(one.row));
       continue;
     }
-    take(claim, id_, *events[at], std::move(one.row), one.held, attempts);
+    take(claim, id_, *events[at], std::move(one.row), one.held, attempts_of(subscription, *events[at], attempts));
   }
   hold(waiting, leaving);
   claim.has_put_aside = !waiting.empty();
@@ -221,7 +246,7 @@ Claim Queue::claim(const ClaimRequest& request, const Subscription& subscription
   return claim;
 }
 
-Claim Queue::claim_of(const Ids& batch, std::optional<std::int32_t> attempts) {
+Claim Queue::claim_of(const Ids& batch, const Subscription& subscription) {
   std::unordered_map<Id, Candidate> unfinished;
   for (const Tables::Queued& one : queued_among(tables_, id_, batch))
     unfinished[one.event] = {{.event = one.event, .queued = one.since}, false};
@@ -233,7 +258,8 @@ Claim Queue::claim_of(const Ids& batch, std::optional<std::int32_t> attempts) {
     const auto one = event == nullptr ? unfinished.end() : unfinished.find(event->id);
     if (one == unfinished.end()) continue;
     one->second.row.aggregate = aggregate_of(*event);
-    take(claim, id_, *event, one->second.row, one->second.held, attempts);
+    take(claim, id_, *event, one->second.row, one->second.held,
+         attempts_of(subscription, *event, attempts_of_policy()));
   }
   return claim;
 }
@@ -269,12 +295,13 @@ std::vector<std::size_t> Queue::settle(const Claim& claim, std::span<const Settl
       is_held ? done_held.push_back(*found) : done_queued.push_back(found->event);
       continue;
     }
+    if (one.command == Command::release && is_held && one.next_retry_time == found->due) continue;
     Held row = *found;
     row.due = one.next_retry_time.value_or(Held::kNever);
     // If the clock was set back meanwhile, the due time is of the old clock, and so must be the start of the wait.
     row.changed = std::max(txn_.now, claim.time);
     if (is_failure(one.command)) {
-      ++row.attempts;
+      row.attempts += one.charge.value_or(AttemptCharge{}).attempts;
       row.reason = clip_reason(one.reason);
       row.dead = !one.next_retry_time;
     }

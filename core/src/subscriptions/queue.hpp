@@ -47,6 +47,7 @@ struct Claim {
   bool more{false};
   bool has_put_aside{false};  ///< It has found deliveries that must wait, and made them held.
   std::optional<Timestamp> next_due{};
+  bool has_held_retries{false};  ///< It has left deliveries that are due, because they wait for the gate.
 };
 
 /// A Queue must not outlive its transaction.
@@ -59,7 +60,7 @@ class Queue {
   [[nodiscard]] Claim claim(const ClaimRequest& request, const Subscription& subscription, EventCache& cache,
                             std::uint64_t turn, UnderWay under_way, std::size_t most);
   /// Rebuilds another relay's claim from its unfinished deliveries. Its events have no payloads.
-  [[nodiscard]] Claim claim_of(const Ids& batch, std::optional<std::int32_t> attempts);
+  [[nodiscard]] Claim claim_of(const Ids& batch, const Subscription& subscription);
   /// Records the outcomes of a claim. Returns the indexes of the settlements that made a delivery dead.
   std::vector<std::size_t> settle(const Claim& claim, std::span<const Settlement> settlements);
 
@@ -85,6 +86,9 @@ class Queue {
   [[nodiscard]] std::vector<const Event*> read(std::vector<Candidate>& candidates, const ClaimRequest& request,
                                                EventCache& cache);
   [[nodiscard]] std::unordered_set<Id> still_claimed(const Claim& claim);
+  [[nodiscard]] std::vector<Held> first_due(const ClaimRequest& request, const UnderWay& under_way, std::size_t most,
+                                            Claim& claim);
+  [[nodiscard]] std::int32_t attempts_of_policy();
   Ids take_out(const Ids& queued, const std::vector<Held>& held);
   void adopt_terms(const ClaimRequest& request);
   [[nodiscard]] std::vector<Held> due_runs(const ClaimRequest& request, const std::vector<Held>& due, std::size_t most);

@@ -136,6 +136,13 @@ void progress_members(Member& member, Record& progress) {
   member("down_since", progress.down_since);
   member("failing_since", progress.failing_since);
   member("success_percent", progress.success_percent);
+  member("failing_endpoint", progress.failing_endpoint);
+  member("endpoints_paused", progress.endpoints_paused);
+  member("endpoint", progress.first_paused.name);
+  member("endpoint_since", progress.first_paused.since);
+  member("endpoint_next_try", progress.first_paused.next_try);
+  member("endpoint_error", progress.first_paused.error);
+  member("attempts", progress.attempts);
   member("error_time", progress.error_time);
   member("error", progress.error);
   member("arrived", progress.history[0].lines);
@@ -318,9 +325,12 @@ std::optional<Timestamp> scheduled_for(const Event& event, Timestamp now) noexce
   return waits ? event.next_retry_time : std::nullopt;
 }
 
-std::optional<std::int32_t> attempts_of(const Subscription& subscription) noexcept {
+std::int32_t attempts_of(const Subscription& subscription, const Event& event, std::int32_t of_policy) noexcept {
   constexpr std::int32_t kWebhookAttempts = 12;
-  return !subscription.attempts && subscription.is_webhook() ? kWebhookAttempts : subscription.attempts;
+  if (subscription.attempts) return *subscription.attempts;
+  if (subscription.is_webhook()) return of_policy != 0 ? of_policy : kWebhookAttempts;
+  const bool is_default = event.max_retry_count == DeliveryState{}.max_retry_count;
+  return is_default && of_policy != 0 ? of_policy : event.max_retry_count;
 }
 
 std::uint64_t hash_of(std::initializer_list<std::string_view> parts) noexcept {

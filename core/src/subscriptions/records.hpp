@@ -91,6 +91,10 @@ struct Progress {
   std::optional<unsigned> success_percent{};
   std::optional<Timestamp> error_time{};
   std::string error{};
+  std::string failing_endpoint{};
+  std::size_t endpoints_paused{0};
+  PausedEndpoint first_paused{};
+  std::int32_t attempts{0};                          ///< RetryPolicy::attempts() of the relay that has claimed last.
   std::array<HistoryRing, kHistoryRings> history{};  ///< The first has the successes, the second all other attempts.
 
   [[nodiscard]] bool is_leased(Timestamp now) const noexcept { return !owner.empty() && lease().holds_at(now); }
@@ -138,6 +142,11 @@ template <class Row>
 }
 /// Returns whether the delivery was attempted. If so, it goes on when its event is withdrawn.
 [[nodiscard]] inline bool has_begun(const Held& row) noexcept { return row.attempts > 0 || !row.reason.empty(); }
+/// Returns whether the delivery waits after a failure. One that an operator has retried was queued anew at its due
+/// time.
+[[nodiscard]] inline bool is_retry(const Held& row) noexcept {
+  return !row.reason.empty() && row.due != row.queued && row.due != Held::kNever;
+}
 [[nodiscard]] inline bool is_behind_another(const Held& row) noexcept { return !row.dead && row.due == Held::kNever; }
 /// Returns the time for which the producer has scheduled the event, if that is yet to come.
 [[nodiscard]] std::optional<Timestamp> scheduled_for(const Event& event, Timestamp now) noexcept;
@@ -149,6 +158,8 @@ template <class Row>
 
 /// A webhook has these retry delays by default, which give twelve attempts in about five days.
 inline constexpr std::string_view kWebhookRetry = "5s,1m,5m,30m,2h,5h,10h,24h";
-[[nodiscard]] std::optional<std::int32_t> attempts_of(const Subscription& subscription) noexcept;
+/// Returns how many attempts a delivery of the event has. `of_policy` is Progress::attempts.
+[[nodiscard]] std::int32_t attempts_of(const Subscription& subscription, const Event& event,
+                                       std::int32_t of_policy) noexcept;
 
 }  // namespace waybill::subscribed

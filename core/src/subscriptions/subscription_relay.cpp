@@ -77,6 +77,7 @@ class SubscriptionRelay::Impl {
   [[nodiscard]] bool is_heartbeat_due() const;
   bool write_with_heartbeat(const subscribed::Work& work);
   void update_watch();
+  void follow_gates();
   void follow(Transaction& txn);
   void refresh_due_times(Transaction& txn);
   [[nodiscard]] bool is_ready(const Worker& worker, Timestamp now) const;
@@ -183,6 +184,22 @@ void SubscriptionRelay::Impl::update_watch() {
   if (auto destinations = std::exchange(unwatched_, std::nullopt)) outages_.follow(std::move(*destinations));
 }
 
+// A run of failures may have ended without a delivery of this relay, which frees its retries and changes its status.
+void SubscriptionRelay::Impl::follow_gates() {
+  subscribed::Ids ceased;
+  for (auto& [id, worker] : workers_) {
+    if (worker.has_work()) worker.work_at = Timestamp{};
+    if (const DestinationState state = worker.gate().state(); state.has_ceased_failing && !state.failing_since)
+      ceased.push_back(id);
+  }
+  if (ceased.empty()) return;
+  write_with_heartbeat([&](Transaction& txn) {
+    for (const Id id : ceased)
+      if (const subscribed::Progress* known = txn.progress(id); known != nullptr && known->failing_since)
+        txn.change_progress(id).failing_since.reset();
+  });
+}
+
 // The workers know what this relay has done, but not what other processes have queued or released.
 void SubscriptionRelay::Impl::refresh_due_times(Transaction& txn) {
   if (!is_stale_ || !refreshes_.is_due()) return;
@@ -238,7 +255,7 @@ SubscriptionRelay::Step SubscriptionRelay::Impl::step(std::size_t room, bool wor
   follow_clock();
   if (is_heartbeat_due()) write_with_heartbeat([](Transaction&) {});
   // Outages go before the outcomes, or a crash could leave a destination paused with no event left to probe it.
-  if (has_any_ && works) outages_.look(store_, time());
+  if (has_any_ && works && outages_.look(store_, time())) follow_gates();
   if (has_any_ && !works) outages_.last_look(store_);
   if (works && has_any_) {
     run_periodic_tasks();

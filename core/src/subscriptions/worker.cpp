@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "transaction.hpp"
 #include "waybill/delivery_policy.hpp"
 #include "waybill/subscriptions.hpp"
 #include "waybill/url.hpp"
@@ -41,6 +42,22 @@ class OpenedOnDemand final : public ITransport {
   std::optional<std::string> failure_;  ///< The next deliver() reports it, and does not try again.
 };
 
+/// In doubt it says yes.
+bool has_failed_deliveries(IEventRepository& store, Id subscription, const FailureUnit& unit, bool counts_dead) {
+  constexpr std::size_t kSample = 200;
+  bool may_have = false;
+  Catalog catalog;
+  read_txn(store, catalog, [&](Transaction& txn) {
+    std::vector<Held> rows = txn.tables.held(subscription, {kSample});
+    may_have = rows.size() == kSample;
+    if (may_have) return;
+    std::erase_if(rows, [&](const Held& row) { return !has_begun(row) || (row.dead && !counts_dead); });
+    for (const Event& event : events_among(txn.tables, {}, events_of(rows), false))
+      may_have = may_have || unit.has(event);
+  });
+  return may_have;
+}
+
 Subscription without_secrets(Subscription subscription) {
   subscription.to = redact_url(subscription.to);
   subscription.secret.clear();
@@ -78,6 +95,7 @@ Worker::~Worker() {
 
 void Worker::follow(const Definition& definition, Timestamp now) {
   const Subscription& stored = definition.subscription;
+  id_ = definition.id;
   const bool is_tried = std::exchange(tries_, definition.tries) != definition.tries;
   const auto& configured = context_.options.configured;
   const auto own = std::find_if(configured.begin(), configured.end(),
@@ -92,6 +110,7 @@ void Worker::follow(const Definition& definition, Timestamp now) {
     gate_ = policy_of(next).make_gate();
     dispatcher_.reset();
     subscription_ = std::move(next);
+    gate_->set_probing(probing_of(context_.options.relay, retry_policy(), true));
     work_at = Timestamp{};
   } else if (served_ && (is_tried || !was_served)) {
     gate_->try_now(now);
@@ -102,7 +121,12 @@ void Worker::follow(const Definition& definition, Timestamp now) {
 
 OutageWatch::Destination Worker::destination() const {
   const std::string key = Outage::key_of_subscription(subscription_.name);
-  return {key, key, gate_, subscription_.pause_after};
+  OutageWatch::Destination destination{key, key, gate_, subscription_.pause_after};
+  if (!subscription_.cancel_dead && context_.options.relay.cancel_dead.empty())
+    destination.has_failed_events = [id = id_](IEventRepository& store, const FailureUnit& unit, bool counts_dead) {
+      return has_failed_deliveries(store, id, unit, counts_dead);
+    };
+  return destination;
 }
 
 void Worker::open(Timestamp now) { make_dispatcher(context_.options.open(subscription_, now), now); }
@@ -121,6 +145,14 @@ const std::shared_ptr<Dispatcher>& Worker::dispatcher(Timestamp now) {
   return dispatcher_;
 }
 
+// A relay's policy that is made for five attempts would not last a webhook for days.
+RetryPolicy Worker::retry_policy() const {
+  const Subscription& one = subscription_;
+  if (!one.retry.empty()) return RetryPolicy::parse(one.retry);
+  const bool suits = !one.is_webhook() || (context_.options.retry.attempts() != 0 && !one.attempts);
+  return suits ? context_.options.retry : RetryPolicy::parse(kWebhookRetry);
+}
+
 void Worker::make_dispatcher(std::unique_ptr<ITransport> transport, Timestamp now) {
   const Subscription& one = subscription_;
   RelayOptions options = context_.options.relay;
@@ -131,9 +163,7 @@ void Worker::make_dispatcher(std::unique_ptr<ITransport> transport, Timestamp no
   Route& route = routes.front();
   route.name = "subscription:" + one.name;
   route.transport = std::move(transport);
-  route.retry = !one.retry.empty() ? RetryPolicy::parse(one.retry)
-                : one.is_webhook() ? RetryPolicy::parse(kWebhookRetry)
-                                   : context_.options.retry;
+  route.retry = retry_policy();
   route.gate = gate_;
   if (one.deadline) route.budget = std::min(*one.deadline, options.delivery_budget);
   if (context_.options.timeout_of) route.timeout = context_.options.timeout_of(one.to);

@@ -50,10 +50,12 @@ class Worker {
   bool looks_far{false};  ///< The last claim had Claim::has_put_aside.
 
  private:
+  [[nodiscard]] RetryPolicy retry_policy() const;
   void make_dispatcher(std::unique_ptr<ITransport> transport, Timestamp now);
 
   const WorkerContext& context_;
   Subscription subscription_;  ///< Its `paused` is always empty.
+  Id id_{0};
   bool served_{false};
   bool used_{false};
   std::uint64_t tries_{0};  ///< Definition::tries had this value when last seen.

@@ -12,6 +12,12 @@ SET publish_status = {to:fail}, next_retry_time = CASE WHEN retry_count + 1 < ma
     fail_reason = ?, retry_count = retry_count + 1, {lease_ended}
 WHERE id IN ({list}) AND version = ? AND locked_by = ? AND {from:fail}
 
+-- name: settle_fail_charged
+UPDATE biz_outbox_event
+SET publish_status = {to:fail}, retry_count = retry_count + ?, max_retry_count = GREATEST(max_retry_count, ?),
+    next_retry_time = ?, fail_reason = ?, {lease_ended}
+WHERE id IN ({list}) AND version = ? AND locked_by = ? AND {from:fail}
+
 -- name: settle_reject
 UPDATE biz_outbox_event
 SET publish_status = {to:reject}, next_retry_time = NULL, fail_reason = ?, retry_count = retry_count + 1, {lease_ended}

@@ -14,6 +14,13 @@ SET publish_status = {to:fail}, retry_count = retry_count + 1, fail_reason = ?6,
     lock_until = NULL, next_retry_time = CASE WHEN retry_count + 1 < max_retry_count THEN ?5 END
 WHERE id = ?1 AND version = ?2 AND locked_by = ?3 AND {from:fail}
 
+-- name: settle_fail_charged
+-- As settle_fail, with ?7 attempts to add, and ?8 the lowest limit.
+UPDATE biz_outbox_event
+SET publish_status = {to:fail}, retry_count = retry_count + ?7, max_retry_count = max(max_retry_count, ?8),
+    fail_reason = ?6, update_time = ?4, locked_by = NULL, lock_until = NULL, next_retry_time = ?5
+WHERE id = ?1 AND version = ?2 AND locked_by = ?3 AND {from:fail}
+
 -- name: settle_reject
 -- ?1 id, ?2 version, ?3 owner, ?4 now, ?5 unused, ?6 reason.
 UPDATE biz_outbox_event

@@ -33,6 +33,9 @@ void write_subscriptions(const std::vector<SubscriptionStats>& all, Timestamp ti
         [time](const SubscriptionStats& one) { return std::max(0.0, in_seconds(time - one.oldest.value_or(time))); });
   gauge("waybill_subscription_up", "It is 0 while a subscription's destination is down, and otherwise 1.",
         [](const SubscriptionStats& one) { return one.down_since || one.outage ? 0 : 1; });
+  gauge("waybill_subscription_endpoints_paused",
+        "This many addresses or topics of a subscription's destination are down.",
+        [](const SubscriptionStats& one) { return one.endpoints_paused; });
   gauge("waybill_subscription_failing",
         "It is 1 once three different deliveries in a row to a subscription have failed, until one succeeds.",
         [](const SubscriptionStats& one) { return one.failing_since ? 1 : 0; });

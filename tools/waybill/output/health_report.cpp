@@ -28,6 +28,7 @@ ordered_json route_health_json(const DestinationHealth& route) {
        {"advice", state.down_since ? ordered_json(cure_for(state.last_error)) : ordered_json()},
        {"status", to_string(route.status)},
        {"failing_since", state.failing_since, state.failing_since.has_value()},
+       {"failing_endpoint", state.failing_endpoint, !state.failing_endpoint.empty()},
        {"success_percent", std::uint64_t{state.success_percent.value_or(0)}, state.success_percent.has_value()},
        {"label", route.label, !route.label.empty()},
        {"rate", route.rate, !route.rate.empty()}});

@@ -244,6 +244,10 @@ std::string AdoptedTable::assignments() const {
       value = "COALESCE(" + value + ", " + (is_time(name) ? own(name) : "''") + ")";
     all.push_back(alias + dialect_->quoted(theirs.name) + " = " + value);
   }
+  // A retry policy may have raised the limit, and the application's queries compare the count with it.
+  if (const std::string limit = "max_retry_count"; has(limit) && !default_attempts(model_).empty())
+    all.push_back(alias + dialect_->quoted(mapped(limit).name) + " = CASE WHEN d.max_retry_count > " + own(limit) +
+                  " AND d.publish_status = 3 THEN d.max_retry_count ELSE " + own(limit) + " END");
   return list_of(all);
 }
 

@@ -68,8 +68,11 @@ ClaimResult ClaimPasses::run_passes(const ClaimRequest& request, Timestamp now) 
 
 void ClaimPasses::take_timed(Source source, std::size_t most) {
   Timed& timed = source == Source::retries ? retries_ : scheduled_;
+  if (source == Source::retries) most = std::min(most, quota_.retries_left());
   if (most == 0 || timed.done) return;
+  quota_.ask_for_retries(source == Source::retries);
   const TimedWalk walk = walk_timed(source, timed.place, most);
+  quota_.ask_for_retries(false);
   // A walk that found enough without passing many leaves its place, so the next claim looks there again.
   if (walk.at_end)
     timed = {{}, false, timed.place.id != 0 || walk.passed == 0};

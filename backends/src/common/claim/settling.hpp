@@ -37,11 +37,15 @@ auto settle_with_fallback(Transaction transaction) {
   return outcome != Command::succeed && outcome != Command::reject;
 }
 
+[[nodiscard]] inline std::optional<AttemptCharge> charge_of(const Settlement& one) noexcept {
+  return one.command == Command::fail ? one.charge : std::nullopt;
+}
+
 /// Settlements with equal keys differ in nothing but the event, so one statement can record them.
 [[nodiscard]] inline auto statement_key(const Settlement& one) {
   return std::tuple(one.command, has_due_time(one.command) ? one.next_retry_time : std::nullopt,
                     is_failure(one.command) ? std::string_view(one.reason) : std::string_view{}, one.cancel_if_dead,
-                    std::string_view(one.token.owner), one.token.version);
+                    std::string_view(one.token.owner), one.token.version, charge_of(one));
 }
 
 using SettleRun = std::span<const Settlement* const>;
@@ -73,8 +77,8 @@ std::vector<SettleStatus> settle_in_runs(std::span<const Settlement> settlements
 [[nodiscard]] inline std::int64_t settled_id(const Settlement* one) noexcept { return one->token.id; }
 
 /// Returns the dialect's statement for an outcome, whose name is `settle_` and that of the command.
-[[nodiscard]] inline std::string_view settle_text(const Statements& statements, Command outcome) {
-  return statements.text("settle_" + std::string(to_string(outcome)));
+[[nodiscard]] inline std::string_view settle_text(const Statements& statements, const Settlement& one) {
+  return statements.text(charge_of(one) ? "settle_fail_charged" : "settle_" + std::string(to_string(one.command)));
 }
 
 }  // namespace waybill::backends

@@ -31,7 +31,8 @@ inline constexpr std::string_view kSubscriptions = kSubscriptionsNote;
 inline constexpr std::string_view kCommands = "orders";
 /// JSON (StoreRules::to_note()), by `init` and `rules`. Lost: each process goes by its own flags.
 inline constexpr std::string_view kRules = "rules";
-/// JSON, by relays with `pause_after`. Lost: outages count from anew, and an announcement that was owed is not made.
+/// JSON, by relays with `pause_after` or `on-failing=wait`. Lost: outages count from anew, and an announcement that was
+/// owed is not made.
 inline constexpr std::string_view kOutages = "outages";
 /// The store's name, by `init` or the first relay that needs it. Lost: a receiver takes repetitions for new events.
 inline constexpr std::string_view kOrigin = kOriginNote;

@@ -31,7 +31,7 @@ const note = (/** @type {unknown[]} */ ...children) => h("div", { class: "faint"
 /**
  * Shows the status of a route or a subscription. A pause with `down_since` is Waybill's own, and ends by itself.
  * @param {{status: string, paused: ?Pause, since: ?string, next_try?: ?string, endpoints_paused?: number,
- *   failing_since?: ?string, success_percent?: ?number}} destination
+ *   failing_since?: ?string, failing_endpoint?: ?string, success_percent?: ?number}} destination
  */
 export function destinationState(destination) {
   const { status, paused, since, next_try, endpoints_paused, failing_since, success_percent } = destination;
@@ -45,9 +45,10 @@ export function destinationState(destination) {
     badge(status),
     " ",
     since ? lasting(since) : status === "failing" && failing_since && lasting(failing_since),
+    status === "failing" && destination.failing_endpoint && note(destination.failing_endpoint),
     !since && typeof success_percent === "number" && note(t("success_percent", { n: success_percent })),
     next_try && note(t("next_try"), " ", relative(next_try)),
-    endpoints_paused && note(t("endpoints_down", { n: endpoints_paused })),
+    !!endpoints_paused && note(t("endpoints_down", { n: endpoints_paused })),
   ];
 }
 

@@ -1,0 +1,53 @@
+#pragma once
+// The state machine of a destination, as lifecycle.hpp is that of an event. A Breaker applies it to whatever can fail
+// alone: a whole destination, one of its addresses or topics, or the handler of one event type.
+
+#include <array>
+#include <cstdint>
+
+namespace waybill {
+
+enum class DestinationCondition : std::uint8_t {
+  up,
+  suspect,  ///< An event has failed, and none has arrived since. That may be the event's fault or the destination's.
+  failing,  ///< Three different events have failed, and none has arrived since.
+  down,     ///< It can't be reached, or has said that it takes nothing now.
+};
+
+enum class DestinationSignal : std::uint8_t {
+  failed,        ///< An event has failed.
+  third_failed,  ///< The third different event has.
+  delivered,     ///< An event has arrived, from this relay or from another.
+  emptied,       ///< No event that has failed is left, so nothing speaks against the destination.
+  unavailable,   ///< The outcome of a delivery was Outcome::Kind::unavailable.
+  answered,      ///< It was anything else, even a failure.
+};
+
+struct DestinationTransition {
+  DestinationCondition from;
+  DestinationSignal signal;
+  DestinationCondition to;
+};
+
+/// A signal that has no row for a condition leaves it as it is.
+inline constexpr std::array<DestinationTransition, 10> kDestinationTransitions{{
+    {DestinationCondition::up, DestinationSignal::failed, DestinationCondition::suspect},
+    {DestinationCondition::suspect, DestinationSignal::third_failed, DestinationCondition::failing},
+    {DestinationCondition::suspect, DestinationSignal::delivered, DestinationCondition::up},
+    {DestinationCondition::failing, DestinationSignal::delivered, DestinationCondition::up},
+    {DestinationCondition::suspect, DestinationSignal::emptied, DestinationCondition::up},
+    {DestinationCondition::failing, DestinationSignal::emptied, DestinationCondition::up},
+    {DestinationCondition::up, DestinationSignal::unavailable, DestinationCondition::down},
+    {DestinationCondition::suspect, DestinationSignal::unavailable, DestinationCondition::down},
+    {DestinationCondition::failing, DestinationSignal::unavailable, DestinationCondition::down},
+    {DestinationCondition::down, DestinationSignal::answered, DestinationCondition::up},
+}};
+
+[[nodiscard]] constexpr DestinationCondition next_condition(DestinationCondition from,
+                                                            DestinationSignal signal) noexcept {
+  for (const DestinationTransition& row : kDestinationTransitions)
+    if (row.from == from && row.signal == signal) return row.to;
+  return from;
+}
+
+}  // namespace waybill

@@ -1,0 +1,20 @@
+#pragma once
+// How events and their outcomes appear to a Breaker.
+
+#include "waybill/breaker.hpp"
+#include "waybill/transport.hpp"
+
+namespace waybill {
+
+/// Returns whether a claimed event has failed before.
+[[nodiscard]] inline bool is_retry(const Event& event) noexcept { return event.fail_reason && event.next_retry_time; }
+
+[[nodiscard]] inline bool is_failed_attempt(const Outcome& outcome) noexcept {
+  return outcome.kind == Outcome::Kind::retry || outcome.kind == Outcome::Kind::rejected;
+}
+
+[[nodiscard]] inline Breaker::Failure failure_of(const Event& event, const Outcome& outcome, FailureWeight weight) {
+  return {event.id, weight, is_retry(event), outcome.kind == Outcome::Kind::rejected};
+}
+
+}  // namespace waybill
