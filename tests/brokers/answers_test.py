@@ -68,6 +68,9 @@ class Redis(Answers):
         self.confirms(scripted.Redis())
         self.waits("NOPERM", scripted.Redis(forbidden=("XADD",)))
 
+    def test_one_error_is_no_outage(self) -> None:
+        self.confirms(scripted.Redis().at_first(entry="-BUSY Redis is busy running a script"))
+
     def test_one_replica_is_not_two(self) -> None:
         self.confirms(scripted.Redis(replicas=2), preset=False, options="replicas=2")
         self.waits("only 1 of 2", scripted.Redis(replicas=2, confirming=1), preset=False, options="replicas=2")
@@ -96,7 +99,7 @@ class Redis(Answers):
     def test_a_primary_that_may_have_been_replaced_confirms_nothing(self) -> None:
         self.waits("no replica left", scripted.Redis(syncs=1, sentinels=1))
         self.waits("no replica left", scripted.Redis(sentinels=1, after_xadd={"syncs": 1}))
-        self.waits("as the primary", scripted.Redis(after_xadd={"role": "slave", "history": "second"}))
+        self.waits("not the primary", scripted.Redis(after_xadd={"role": "slave", "history": "second"}))
         self.confirms(scripted.Redis(syncs=1))
         promoted = scripted.Redis(history="second", parent="first", forbidden=("XADD",))
         self.waits("NOPERM", scripted.Redis(replicas=1), promoted)
@@ -128,6 +131,9 @@ class Redis(Answers):
 class Nats(Answers):
     pattern = "nats://{}/orders.{{topic}}?"
 
+    def test_one_error_is_no_outage(self) -> None:
+        self.confirms(scripted.Nats('{"stream":"S", "seq":1}').at_first(answer='{"error":{"code":503}}'))
+
     def test_only_a_stream_confirms(self) -> None:
         self.confirms(scripted.Nats('{"stream":"S", "seq":1}'))
         self.waits("full", scripted.Nats('{"error":{"description":"full"},"stream":"S","seq":0}'))
@@ -151,6 +157,10 @@ class Nats(Answers):
 class Mqtt(Answers):
     pattern = "mqtt://{}/orders?"
 
+    def test_one_error_is_no_outage(self) -> None:
+        for code in (0x80, 0x97, None):
+            self.confirms(scripted.Mqtt(0).at_first(code=code))
+
     def test_only_a_puback_without_an_error_confirms(self) -> None:
         self.confirms(scripted.Mqtt(0))
         self.waits("MQTT at", scripted.Mqtt(None))
@@ -167,6 +177,9 @@ class Mqtt(Answers):
 class Amqp(Answers):
     pattern = "amqp://{}/?"
 
+    def test_one_error_is_no_outage(self) -> None:
+        self.confirms(scripted.Amqp("ack").at_first(outcome="nack"))
+
     def test_only_the_ack_of_a_routed_message_confirms(self) -> None:
         self.confirms(server := scripted.Amqp("ack"))
         self.assertTrue(server.is_persistent)
@@ -182,6 +195,10 @@ class Amqp(Answers):
 class Rocketmq(Answers):
     pattern = "rocketmq://{}/orders?"
 
+    def test_one_error_is_no_outage(self) -> None:
+        for code in (1, 2, 10, 12):
+            self.confirms(scripted.Rocketmq().at_first(code=code))
+
     def test_only_send_ok_confirms(self) -> None:
         self.confirms(server := scripted.Rocketmq())
         self.assertTrue(server.was_asked_to_wait)
@@ -195,23 +212,36 @@ class Rocketmq(Answers):
 
 
 class Aws(Answers):
-    def test_only_an_entry_that_is_listed_as_successful_is_confirmed(self) -> None:
-        def in_json(listed: str, entry: int) -> str:
-            return json.dumps({listed: [{"Id": str(entry), "Code": "InternalError"}]})
+    def test_one_error_is_no_outage(self) -> None:
+        for scheme, taken in [("sqs", '{"Successful":[{"Id":"@"}]}'),
+                              ("sns", "<Successful><member><Id>@</Id></member></Successful>")]:
+            self.pattern = scheme + "://{}/123456789012/orders.fifo?tls=no&region=us-east-1&"
+            self.confirms(scripted.Aws(taken).at_first(answer=taken.replace("Successful", "Failed")))
+            for status in (500, 429, None):
+                self.confirms(scripted.Aws(taken).at_first(status=status))
 
-        def in_xml(listed: str, entry: int) -> str:
+    def test_only_an_entry_that_is_listed_as_successful_is_confirmed(self) -> None:
+        def in_json(listed: str, entry: str) -> str:
+            return json.dumps({listed: [{"Id": entry, "Code": "InternalError"}]})
+
+        def in_xml(listed: str, entry: str) -> str:
             return f"<{listed}><member><Id>{entry}</Id><Code>InternalError</Code></member></{listed}>"
 
         for scheme, answer in [("sqs", in_json), ("sns", in_xml)]:
             self.pattern = scheme + "://{}/123456789012/orders?tls=no&region=us-east-1&"
-            self.confirms(scripted.Aws(answer("Successful", 0)))
-            self.waits("InternalError", scripted.Aws(answer("Failed", 0)))
-            self.waits("does not confirm", scripted.Aws(answer("Successful", 1)))
-            self.waits("not accepted", scripted.Aws(answer("Successful", 0), 500))
+            self.confirms(scripted.Aws(answer("Successful", "@")))
+            self.waits("InternalError", scripted.Aws(answer("Failed", "@")))
+            self.waits("does not confirm", scripted.Aws(answer("Successful", "1@")))
+            self.waits("not accepted", scripted.Aws(answer("Successful", "@"), 500))
 
 
 class Kafka(Answers):
     pattern = "kafka://{}/orders?"
+
+    def test_one_error_is_no_outage(self) -> None:
+        for code in (-1, 6, 7, 19):
+            with self.subTest(code):
+                self.confirms(scripted.Kafka(code, times=1), preset=False)
 
     def test_only_a_report_without_an_error_confirms(self) -> None:
         self.confirms(scripted.Kafka(0), preset=False)

@@ -3,6 +3,7 @@
 import contextlib
 import ctypes
 import json
+import re
 import socketserver
 import struct
 import threading
@@ -12,6 +13,16 @@ from typing import Any, BinaryIO
 
 class Scripted:
     """Listens on a free port of the loopback address until the stack ends."""
+
+    _at_first: dict[str, Any] | None = None
+
+    def at_first(self, **fields: Any) -> Any:
+        """The first message is answered as if the fields had these values."""
+        self._at_first = fields
+        return self
+
+    def now(self, name: str) -> Any:
+        return (self._at_first or {}).pop(name, getattr(self, name))
 
     def listen(self, stack: contextlib.ExitStack) -> Any:
         talk = self.talk
@@ -51,6 +62,7 @@ class Redis(Scripted):
     policy: str = "noeviction"
     appendonly: int = 1
     appendfsync: str = "always"
+    entry: str = "1-0"  # the answer to XADD
     login: list[str] = field(default_factory=list)
     forbidden: tuple[str, ...] = ()
     after_xadd: dict[str, Any] = field(default_factory=dict)  # These fields change with the first entry.
@@ -69,12 +81,14 @@ class Redis(Scripted):
             return "-NOPERM"
         if verb == "XADD":
             vars(self).update(self.after_xadd)
+            return self.now("entry")
         if words == ["stats"]:
             return f"sync_full:{self.syncs}\r\n"
         info = {"role": self.role, "connected_slaves": self.replicas, "repl_backlog_active": int(self.syncs > 0),
                 "master_replid": self.history, "master_replid2": self.parent, "maxmemory_policy": self.policy,
                 "aof_enabled": self.appendonly}
-        return {"AUTH": "OK", "XADD": "1-0", "HELLO": ["role", self.role], "PUBSUB": ["hello", self.sentinels],
+        role = self.role.replace("slave", "replica")  # HELLO and INFO have different words for it.
+        return {"AUTH": "OK", "HELLO": ["role", role], "PUBSUB": ["hello", self.sentinels],
                 "WAIT": self.confirming if has_written and self.confirming is not None else self.replicas,
                 "CONFIG": ["appendfsync", self.appendfsync],
                 "INFO": "".join(f"{name}:{value}\r\n" for name, value in info.items())
@@ -95,7 +109,8 @@ class Nats(Scripted):
                 subscription = words[-1]
             elif verb in ("PUB", "HPUB"):
                 source.read(int(words[-1]) + 2)
-                sink.write(f"MSG {words[1]} {subscription} {len(self.answer)}\r\n{self.answer}\r\n".encode())
+                answer = self.now("answer")
+                sink.write(f"MSG {words[1]} {subscription} {len(answer)}\r\n{answer}\r\n".encode())
 
 
 @dataclass
@@ -110,9 +125,9 @@ class Mqtt(Scripted):
             packet = source.read(size | byte << shift)
             if kind >> 4 == 1:
                 sink.write(b"\x20\x03\0\0\0")
-            elif kind >> 4 == 3 and self.code is not None:
+            elif kind >> 4 == 3 and (code := self.now("code")) is not None:
                 number = 2 + int.from_bytes(packet[:2], "big")
-                sink.write(b"\x40\x03" + packet[number:number + 2] + bytes([self.code]))
+                sink.write(b"\x40\x03" + packet[number:number + 2] + bytes([code]))
             else:
                 return
 
@@ -129,7 +144,7 @@ class Amqp(Scripted):
         def method(group: int, number: int, fields: bytes = b"") -> None:
             send(1, struct.pack(">HH", group, number) + fields)
 
-        channel, confirms = 0, False
+        channel, confirms, tag = 0, False, 0
         source.read(8)
         method(10, 10, b"\0\x09\0\0\0\0" + b"\0\0\0\5PLAIN" + b"\0\0\0\5en_US")
         answers = {(10, 11): (10, 30, struct.pack(">HIH", 10, 131072, 0)), (10, 40): (10, 41, b"\0"),
@@ -152,7 +167,8 @@ class Amqp(Scripted):
                     method(60, 50, b"\x01\x38\0\0\0")
                     send(2, header)
                     send(3, payload)
-                method(60, 120 if self.outcome == "nack" else 80, struct.pack(">QB", 1 + (self.outcome == "other"), 0))
+                tag += 1 + (self.outcome == "other")
+                method(60, 120 if self.now("outcome") == "nack" else 80, struct.pack(">QB", tag, 0))
                 if self.outcome == "other":
                     return
 
@@ -173,28 +189,33 @@ class Rocketmq(Scripted):
             operation, request = struct.unpack(">4xH3xI", frame[:13])
             self.was_asked_to_wait |= b"WAIT\1true" in frame
             body = {105: route, 26: self.config}.get(operation, "").encode()
-            header = json.dumps({"code": self.code if operation == 310 else 0, "opaque": request, "flag": 1}).encode()
+            code = self.now("code") if operation == 310 else 0
+            header = json.dumps({"code": code, "opaque": request, "flag": 1}).encode()
             sink.write(struct.pack(">II", 4 + len(header) + len(body), len(header)) + header + body)
 
 
 @dataclass
 class Aws(Scripted):
-    answer: str
-    status: int = 200
+    answer: str  # @ stands for the id of the first entry
+    status: int | None = 200  # None hangs up
 
     def talk(self, source: BinaryIO, sink: BinaryIO) -> None:
         lines = []
         while line := source.readline().strip().lower():
             lines.append(line.partition(b":"))
-        source.read(sum(int(value) for name, _, value in lines if name == b"content-length"))
-        sink.write(f"HTTP/1.1 {self.status} X\r\nConnection: close\r\n\r\n{self.answer}".encode())
+        body = source.read(sum(int(value) for name, _, value in lines if name == b"content-length"))
+        entry = re.search(r'(?:"Id":"|\.Id=)(\d+)', body.decode())
+        if entry and (status := self.now("status")):
+            answer = self.now("answer").replace("@", entry[1])
+            sink.write(f"HTTP/1.1 {status} X\r\nConnection: close\r\n\r\n{answer}".encode())
 
 
 @dataclass
 class Kafka:
     """librdkafka's own mock cluster."""
 
-    error: int  # It answers each Produce request so.
+    error: int  # It answers Produce requests so.
+    times: int = 1000
 
     def listen(self, stack: contextlib.ExitStack) -> "Kafka":
         library, pointer = ctypes.CDLL("librdkafka.so.1"), ctypes.c_void_p
@@ -208,7 +229,7 @@ class Kafka:
         cluster = pointer(library.rd_kafka_mock_cluster_new(client, 1))
         stack.callback(library.rd_kafka_mock_cluster_destroy, cluster)
         library.rd_kafka_mock_topic_create(cluster, b"orders", 1, 1)
-        errors = (ctypes.c_int * 1000)(*[self.error] * 1000)
+        errors = (ctypes.c_int * self.times)(*[self.error] * self.times)
         library.rd_kafka_mock_push_request_errors_array(cluster, 0, ctypes.c_size_t(len(errors)), errors)
         self.address = library.rd_kafka_mock_cluster_bootstraps(cluster).decode()
         return self

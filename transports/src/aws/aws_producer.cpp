@@ -134,14 +134,14 @@ class BatchProducer final : public IProducer {
       return;
     }
     for (const Entry& entry : entries) receipts_.push_back({entry.tag, meaning.kind, reason});
-    if (meaning.kind == Receipt::Kind::no_topic) give_up_waiting(batch.path, reason);
+    if (meaning.kind == Receipt::Kind::no_topic) give_up_waiting(batch.path);
   }
 
-  /// A queue that throttles is not sent the rest.
-  void give_up_waiting(const std::string& path, const std::string& reason) {
+  /// A queue that throttles is not sent the rest. Those messages have not failed, so they use up no repeat.
+  void give_up_waiting(const std::string& path) {
     for (const Batch& batch : waiting_)
       if (batch.path == path)
-        for (const Entry& entry : batch.entries) receipts_.push_back({entry.tag, Receipt::Kind::no_topic, reason});
+        for (const Entry& entry : batch.entries) receipts_.push_back({entry.tag, Receipt::Kind::again});
     std::erase_if(waiting_, [&](const Batch& batch) { return batch.path == path; });
   }
 

@@ -7,6 +7,7 @@
 
 #include "broker/binding.hpp"
 #include "broker/connector.hpp"
+#include "broker/repeats.hpp"
 #include "common/store_origin.hpp"
 #include "waybill/sender.hpp"
 #include "waybill/transports/broker.hpp"
@@ -190,18 +191,18 @@ class BrokerTransport final : public ITransport, private ISender {
     if (!flights_.empty() && Clock::now() >= give_up_at()) end_the_overdue();
   }
 
-  /// Returns false if one of them says that the broker takes nothing, which ends all.
+  /// Returns false if one of them says that the broker takes nothing, which ends the connection.
   bool take_receipts() {
     if (receipts_.empty()) return true;
     const Time now = Clock::now();
     const std::size_t oldest = flights_.empty() ? 0 : flights_.begin()->first;
-    std::optional<Outcome> down;
+    std::optional<std::string> down;
     for (const Receipt& receipt : receipts_) {
       const auto found = flights_.find(receipt.tag);
       if (found == flights_.end()) continue;
       longest_gap_ = std::max(longest_gap_, now - std::max(heard_at_, found->second.sent_at));
       if (receipt.kind == Receipt::Kind::no_broker) {
-        down = Outcome::unavailable(connector_.told(receipt.reason));
+        down = receipt.reason;
         continue;
       }
       take(receipt, found->second, now);
@@ -214,7 +215,7 @@ class BrokerTransport final : public ITransport, private ISender {
     stale_until_ = {};
     collect_wait_ = kFirstCollect;
     if (!flights_.empty() && flights_.begin()->first != oldest) note_new_oldest(now);
-    if (down) end_all(*down);
+    if (down) lose_connection(*down);
     return !down;
   }
 
@@ -225,6 +226,7 @@ class BrokerTransport final : public ITransport, private ISender {
       case Receipt::Kind::confirmed:
         flight.lane->second.confirmed_at = confirmed_at_ = now;
         witnessed_ = 0;
+        repeats_.note_confirmed(flight.lane->first, delivery.event->event_no);
         window_->end(delivery, Outcome::delivered());
         return end_refusals(Outcome::Kind::retry);
       case Receipt::Kind::suspect:
@@ -233,11 +235,17 @@ class BrokerTransport final : public ITransport, private ISender {
       case Receipt::Kind::rejected:
         return window_->end(delivery, Outcome::rejected(connector_.told(receipt.reason)));
       case Receipt::Kind::no_topic:
+        if (earns_repeat(flight, now)) return window_->put_back(delivery);
         return take_refusal(flight, receipt.reason, now);
       case Receipt::Kind::again:
       case Receipt::Kind::no_broker:
         return window_->put_back(delivery);
     }
+  }
+
+  /// A slow failure is not repeated, because the relay would learn of an outage only after twice that time.
+  [[nodiscard]] bool earns_repeat(const Flight& flight, Time now) {
+    return now - flight.sent_at < timeout_ / 4 && repeats_.grant(flight.lane->first, flight.delivery->event->event_no);
   }
 
   void put_back_suspect(BegunEvent& delivery) {
@@ -319,7 +327,10 @@ class BrokerTransport final : public ITransport, private ISender {
 
   /// With nothing in flight nothing is lost: the next message gets a new connection.
   void lose_connection(const std::string& reason) {
-    if (!flights_.empty() && Clock::now() >= stale_until_)
+    const Time now = Clock::now();
+    // The oldest message stands for all. A failure to connect is an outage at once.
+    if (!flights_.empty() && now >= stale_until_ &&
+        (connector_.client() == nullptr || !earns_repeat(flights_.begin()->second, now)))
       return end_all(Outcome::unavailable(connector_.told(reason)));
     const Flights lost = hang_up();
     std::for_each(lost.rbegin(), lost.rend(), [&](const auto& one) { window_->put_back(*one.second.delivery); });
@@ -359,6 +370,7 @@ class BrokerTransport final : public ITransport, private ISender {
 
   std::unordered_set<std::string> suspects_;  ///< Their event numbers.
   Turn turn_{Turn::shared};
+  Repeats repeats_;
   std::vector<Refusal> refusals_;
   Time confirmed_at_{Time::min()};
   std::size_t witnessed_{0};  ///< So many refusals have followed the last confirmation.

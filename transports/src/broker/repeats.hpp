@@ -1,0 +1,62 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <string>
+
+#include "waybill/endpoint.hpp"
+
+namespace waybill::brokers {
+
+/// Tells a broker's passing error from an outage, by what happens when the message is sent again. Error codes can't
+/// tell: a nack or a closed connection may be either. Thread-compatible.
+///
+/// A message is repeated once, and further only while its endpoint confirms others. After that the endpoint gets no
+/// repeats until it confirms something, so that the probes of an outage are sent once.
+class Repeats {
+ public:
+  /// Notes that the event's message has failed, and returns whether to send it again at once.
+  [[nodiscard]] bool grant(const Endpoint& endpoint, const std::string& event_no) {
+    if (events_.size() + endpoints_.size() >= kMostRemembered) {
+      // Events that another relay has taken would stay. The refusal keeps forgetting from making repeats endless.
+      *this = {};
+      return false;
+    }
+    AtEndpoint& at = endpoints_[endpoint];
+    Repeated& event = events_[event_no];
+    if (at.is_down || event.count == kMostRepeats || (event.count > 0 && event.confirmations == at.confirmations)) {
+      at.is_down = true;
+      events_.erase(event_no);
+      return false;
+    }
+    event = {event.count + 1, at.confirmations};
+    return true;
+  }
+
+  void note_confirmed(const Endpoint& endpoint, const std::string& event_no) {
+    const auto found = endpoints_.find(endpoint);
+    if (found == endpoints_.end()) return;
+    found->second = {found->second.confirmations + 1, false};
+    events_.erase(event_no);
+    if (events_.empty()) endpoints_.erase(found);
+  }
+
+ private:
+  static constexpr int kMostRepeats = 3;
+  static constexpr std::size_t kMostRemembered = 20'000;
+
+  struct AtEndpoint {
+    std::uint64_t confirmations{0};
+    bool is_down{false};
+  };
+  struct Repeated {
+    int count{0};
+    std::uint64_t confirmations{0};  ///< Its endpoint had so many when it last failed.
+  };
+
+  std::map<Endpoint, AtEndpoint> endpoints_;
+  std::map<std::string, Repeated> events_;
+};
+
+}  // namespace waybill::brokers
