@@ -4,6 +4,7 @@ waybill_test(transports QUICK LIBS waybill::backends waybill::transports nlohman
   exec_transport_test.cpp
   handler_relay_test.cpp
   handler_transport_test.cpp
+  handler_waits_test.cpp
   line_transport_test.cpp
   message_mapping_test.cpp
   registry_test.cpp

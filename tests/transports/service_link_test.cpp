@@ -165,7 +165,8 @@ class SteppedWindow final : private IWindow {
     }
   }
 
-  std::string reason;  ///< It is that of the last outcome.
+  std::string reason;       ///< It is that of the last outcome.
+  EndpointFields endpoint;  ///< So is this.
 
  private:
   BegunEvent* begin_next() override {
@@ -178,6 +179,7 @@ class SteppedWindow final : private IWindow {
   void end(BegunEvent& delivery, Outcome outcome) override {
     outcomes_ += delivery.event->event_no + sign_of(outcome);
     reason = outcome.reason;
+    endpoint = outcome.endpoint;
     ++ended_;
   }
   void put_back(BegunEvent& delivery) override { waiting_.push_front(&delivery); }
@@ -207,6 +209,42 @@ std::map<char, std::string> handle_by_chance(PlayedService& service, std::uint64
     service.answer("done", call, handled, handled < most ? R"(,"failure":"retry","reason":"\ud800")" : "");
   }
   return ran;
+}
+
+TEST_CASE("a service may ask to wait or say that its dependency is down, with any wait or none") {
+  using namespace std::chrono_literals;
+  PlayedService service(1);
+  const auto outcome_of = [&](const std::string& more) {
+    auto signs = service.deliver({"A1"});
+    service.answer("done", service.hear(), 0, R"(,"reason":"why","failure":)" + more);
+    (void)signs.get();
+    return service.outcomes.at(0);
+  };
+  const Outcome later = outcome_of(R"("later","after_ms":2500.0)");
+  CHECK((sign_of(later) == '.' && later.claim_again && later.retry_after == 2500ms));
+  CHECK(later.reason == "the handler asked to wait: why");
+  for (const std::string odd : {"0", "-1", "null", R"("soon")"})
+    CHECK(outcome_of(R"("later","after_ms":)" + odd).retry_after == 1s);
+  CHECK(outcome_of(R"("later","after_ms":1e300)").retry_after == std::chrono::days{30});
+  const Outcome down = outcome_of(R"("down")");
+  CHECK((sign_of(down) == '!' && down.endpoint.event_type && down.never_counts && down.in_doubt && !down.retry_after));
+  CHECK(sign_of(outcome_of(R"("of a later release")")) == '-');
+}
+
+TEST_CASE("the first success after a silence is a witness for the service, and later ones for their type") {
+  PlayedService service(1, std::chrono::milliseconds{20});
+  CHECK(service.deliver({"A1"}).get() == "!");
+  const EndpointFields of_silence = service.outcomes.at(0).endpoint;
+  service.answer("done", service.hear(), 0);
+  for (const EndpointFields expected : {of_silence, EndpointFields{.event_type = true}}) {
+    service.synchronise();
+    SteppedWindow window(service);
+    window.offer({"B1"});
+    service.answer("done", window.hear("call"), 1);
+    service.synchronise();
+    CHECK(window.outcomes(1) == "B1+");
+    CHECK(window.endpoint == expected);
+  }
 }
 
 TEST_CASE("handlers get each aggregate's events once and in order, up to the first that fails") {

@@ -1,5 +1,6 @@
 #include <utility>
 
+#include "common/handler_outcomes.hpp"
 #include "common/serial_transport.hpp"
 #include "waybill/transports/handler.hpp"
 
@@ -19,7 +20,13 @@ class HandlerTransport final : public transports::SerialTransport {
     if (handler == nullptr) return Outcome::rejected("no handler for event type '" + event.event_type + "'");
     try {
       (*handler)(event);
-      return Outcome::delivered();
+      return transports::handled_outcome();
+    } catch (const RetryLater& wish) {
+      return transports::retry_later_outcome(wish.what(), wish.after());
+    } catch (const DependencyDown& error) {
+      return transports::dependency_down_outcome(error.what(), error.after());
+    } catch (const TransportError& error) {
+      return transports::dependency_down_outcome(error.what());
     } catch (const RejectEvent& error) {
       return Outcome::rejected(error.what());
     } catch (const std::exception& error) {

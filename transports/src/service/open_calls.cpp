@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/handler_outcomes.hpp"
+
 namespace waybill::transports {
 namespace {
 
@@ -59,6 +61,7 @@ void OpenCalls::abandon(Id id, std::size_t handled, std::deque<LeftEvent> events
   const auto found = calls_.find(id);
   if (found == calls_.end()) return;
   found->second.is_abandoned = true;
+  if (!found->second.answer) was_silent_ = true;
   found->second.handled = handled;
   found->second.events = std::move(events);
   learn_from_abandoned(found);
@@ -99,6 +102,11 @@ std::optional<Outcome> OpenCalls::recall(const Event& event) {
 void OpenCalls::forget(const Event& event) {
   const std::lock_guard lock(mutex_);
   std::erase_if(late_, [&](const Late& late) { return late.is_recalled && late.event.is(event); });
+}
+
+Outcome OpenCalls::next_success() {
+  const std::lock_guard lock(mutex_);
+  return std::exchange(was_silent_, false) ? Outcome::delivered() : handled_outcome();
 }
 
 std::string OpenCalls::outage() const {

@@ -61,6 +61,9 @@ class OpenCalls {
   /// ended there. Call forget() once the outcome is passed on.
   [[nodiscard]] std::optional<Outcome> recall(const Event& event);
   void forget(const Event& event);
+  /// Returns the outcome for an event that was handled. The first after a silence names no type, because the relay
+  /// looks for a witness under the endpoint of the failure, and a silence is of the whole service.
+  [[nodiscard]] Outcome next_success();
   /// Returns why the service can take no event, or an empty text.
   [[nodiscard]] std::string outage() const;
 
@@ -104,6 +107,7 @@ class OpenCalls {
   Id last_id_{0};
   Calls calls_;
   std::deque<Late> late_;  ///< The oldest is the first.
+  bool was_silent_{false};
   std::string ended_;
 };
 

@@ -55,7 +55,7 @@ void SentCall::follow(const CallAnswer& answer, IWindow& window) {
   const std::size_t succeeded = std::min(answer.handled - std::min(answer.handled, handled_), deliveries_.size());
   put_back_all_but(succeeded + 1, window);
   for (std::size_t count = 0; count < succeeded; ++count, ++handled_, deliveries_.pop_front())
-    window.end(*deliveries_.front(), Outcome::delivered());
+    window.end(*deliveries_.front(), service_.calls.next_success());
 }
 
 void SentCall::cancel(Cancelled why, Clock::time_point now) {

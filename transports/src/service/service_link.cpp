@@ -3,9 +3,11 @@
 #include <pthread.h>
 
 #include <algorithm>
+#include <charconv>
 #include <csignal>
 #include <thread>
 
+#include "common/handler_outcomes.hpp"
 #include "service/service_transport.hpp"
 #include "waybill/detail/text.hpp"
 #include "waybill/json.hpp"
@@ -30,6 +32,13 @@ class ServiceMessage {
     if (const std::optional<Number> value = detail::parse_number<Number>(find(name))) return *value;
     throw TransportError("the service has sent an answer without the number '" + name + "'");
   }
+  /// Returns 0 for what is absent or no number, since a wrong wait is no reason to end the link.
+  [[nodiscard]] AskedWait milliseconds(std::string_view name) const {
+    const std::string_view value = find(name);
+    double count = 0;
+    std::from_chars(value.data(), value.data() + value.size(), count);
+    return std::chrono::duration<double, std::milli>{count};
+  }
 
  private:
   static constexpr std::size_t kMostFields = 64;
@@ -43,16 +52,22 @@ class ServiceMessage {
   JsonFields fields_;
 };
 
+std::optional<Outcome> failure_in(const ServiceMessage& message) {
+  const std::string failure = message.text("failure");
+  if (failure.empty()) return std::nullopt;
+  std::string reason = message.text("reason");
+  std::replace(reason.begin(), reason.end(), '\n', ' ');
+  reason = printable_line(reason);
+  // Without the words in front, an exception such as "connection refused" would read as a fault of the relay.
+  const AskedWait after = message.milliseconds("after_ms");
+  if (failure == "later") return retry_later_outcome("the handler asked to wait: " + reason, after);
+  reason = "the handler failed: " + reason;
+  if (failure == "down") return dependency_down_outcome(reason, after);
+  return failure == "reject" ? Outcome::rejected(reason) : Outcome::retry(reason);
+}
+
 CallAnswer answer_in(const ServiceMessage& message, bool is_final) {
-  CallAnswer answer{is_final, message.number<std::size_t>("handled")};
-  if (const std::string failure = message.text("failure"); !failure.empty()) {
-    std::string reason = message.text("reason");
-    std::replace(reason.begin(), reason.end(), '\n', ' ');
-    // Without these words, an exception such as "connection refused" would read as a fault of the relay.
-    reason = "the handler failed: " + printable_line(reason);
-    answer.failure = failure == "reject" ? Outcome::rejected(reason) : Outcome::retry(reason);
-  }
-  return answer;
+  return {is_final, message.number<std::size_t>("handled"), failure_in(message)};
 }
 
 void read_service(LinkedService service, const ServiceListener& listener) {

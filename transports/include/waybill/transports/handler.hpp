@@ -1,6 +1,7 @@
 #pragma once
 // Delivery to C++ functions of this process: the EVENT_BUS channel.
 
+#include <chrono>
 #include <functional>
 #include <map>
 #include <memory>
@@ -10,10 +11,36 @@
 
 namespace waybill {
 
-/// Thrown by a handler: this event can never be handled. Any other std::exception means "try again".
+/// Thrown by a handler: this event can never be handled. Any exception but this, RetryLater and TransportError
+/// means "try again", and costs an attempt.
 class RejectEvent : public std::runtime_error {
  public:
   using std::runtime_error::runtime_error;
+};
+
+/// Thrown by a handler that wants this event again after a wait. It costs no attempt.
+class RetryLater : public std::runtime_error {
+ public:
+  /// The relay keeps the wait between 0.1 seconds and 30 days. One that is not above 0 means a second.
+  explicit RetryLater(std::chrono::duration<double> after, const std::string& reason = "not now")
+      : std::runtime_error(reason), after_(after) {}
+  [[nodiscard]] std::chrono::duration<double> after() const noexcept { return after_; }
+
+ private:
+  std::chrono::duration<double> after_;
+};
+
+/// Thrown by a handler when something that it needs is down. The events of this type wait, at the cost of no attempt,
+/// until one that the relay tries succeeds. A handler's plain TransportError means the same.
+class DependencyDown : public TransportError {
+ public:
+  /// `after` is the least wait before the next try, up to a day. Unless it is above 0, the relay chooses.
+  explicit DependencyDown(const std::string& reason, std::chrono::duration<double> after = {})
+      : TransportError(reason), after_(after) {}
+  [[nodiscard]] std::chrono::duration<double> after() const noexcept { return after_; }
+
+ private:
+  std::chrono::duration<double> after_;
 };
 
 /// Event type -> function. A plain value; thread-compatible. With several relay workers the functions are called from

@@ -39,8 +39,8 @@ struct HandlerRelayOptions {
 /// Delivers a store's events to C++ functions, at least once. Thread-compatible.
 ///
 /// Handlers run on the relay's threads. One that returns has delivered its event; after an exception the event is tried
-/// again later; after RejectEvent it is dead, and so is one whose type has no handler. Like any relay it obeys
-/// `waybill pause`, and shows itself in `waybill who` and on the dashboard.
+/// again later; after RejectEvent it is dead, and so is one whose type has no handler. RetryLater and DependencyDown
+/// cost no attempt. Like any relay it obeys `waybill pause`, and shows itself in `waybill who` and on the dashboard.
 class HandlerRelay {
  public:
   explicit HandlerRelay(Store store, HandlerRelayOptions options = {});

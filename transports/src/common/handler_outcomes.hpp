@@ -1,0 +1,47 @@
+#pragma once
+// What the answers of a handler mean, in C++ and in a client package alike.
+
+#include <algorithm>
+#include <chrono>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "waybill/transport.hpp"
+
+namespace waybill::transports {
+
+/// A wait as a handler has asked for it. It may be negative, infinite or NaN.
+using AskedWait = std::chrono::duration<double>;
+
+/// Returns nullopt unless the wait is above 0. The bounds keep a slip in a handler's arithmetic from becoming a busy
+/// loop or an overflow.
+[[nodiscard]] inline std::optional<Duration> bounded_wait(AskedWait asked, AskedWait longest) {
+  constexpr AskedWait kShortest = std::chrono::milliseconds{100};
+  if (asked.count() > 0) return std::chrono::round<Duration>(std::clamp(asked, kShortest, longest));
+  return std::nullopt;
+}
+
+/// A success names its type, so that the relay can tell a dependency that is down from one event that always says so.
+[[nodiscard]] inline Outcome handled_outcome() {
+  Outcome outcome = Outcome::delivered();
+  outcome.endpoint.event_type = true;
+  return outcome;
+}
+
+[[nodiscard]] inline Outcome retry_later_outcome(std::string reason, AskedWait after) {
+  Outcome outcome = Outcome::not_attempted(std::move(reason));
+  outcome.retry_after = bounded_wait(after, std::chrono::days{30}).value_or(std::chrono::seconds{1});
+  outcome.claim_again = true;
+  return outcome;
+}
+
+[[nodiscard]] inline Outcome dependency_down_outcome(std::string reason, AskedWait after = {}) {
+  Outcome outcome = Outcome::unavailable(std::move(reason), bounded_wait(after, std::chrono::days{1}));
+  outcome.endpoint.event_type = true;
+  outcome.in_doubt = true;
+  outcome.never_counts = true;
+  return outcome;
+}
+
+}  // namespace waybill::transports
