@@ -7,6 +7,7 @@ import json
 import os
 import random
 import signal
+import tempfile
 import time
 from collections import defaultdict
 from pathlib import Path
@@ -104,6 +105,45 @@ def outcomes_and_inbox(world):
     if password := urlsplit(world.url).password:
         assert f":{password}@".encode() not in Path(f"/proc/{service.children()[0]}/cmdline").read_bytes()
     service.stop()
+
+
+def retry_later_costs_no_attempt(world: World) -> None:
+    world.init()
+    cure = Path(world.enter_context(tempfile.TemporaryDirectory()), "cure")
+    short, long = ["1", "0", "-5", "NaN"], {"3600": 3600, "Infinity": 30 * 86400}
+    put(world.url, [*(event(wait, payload={"later": wait, "until": str(cure)}, max_retry_count=1)
+                      for wait in [*short, *long]), event("behind", "1"), event("other")])
+    begun = time.time()
+    service = world.start(inbox="billing", arguments=[])
+    service.expect(lambda: all(len(service.attempts(no)) >= 3 for no in short) and world.is_delivered("other"),
+                   "three calls for each")
+    assert all(len(service.attempts(no)) <= 1 + time.time() - begun for no in short), "at most a call a second"
+    assert world.handled() == ["other"], "the work must be rolled back, and the follower must wait"
+    cure.touch()
+    service.expect(lambda: world.undelivered() == len(long), "the events that have waited")
+    service.stop()
+    assert world.handled().index("1") < world.handled().index("behind")
+    assert {one["attempt"] for one in service.heard["event"]} == {1}
+    for no, seconds in long.items():
+        assert begun <= int(world.column(no, "next_retry_time")) / 1e6 - seconds <= time.time(), no
+    assert not [line for line in service.heard["log"] if "still packing" in line and not line.startswith("info")]
+
+
+def dependency_pauses_its_type(world: World) -> None:
+    world.init()
+    cure = Path(world.enter_context(tempfile.TemporaryDirectory()), "cure")
+    put(world.url, [event("fax", payload={"down": "3600", "until": str(cure)}, event_type="FAX"),
+                    *(event(f"mail-{n}", payload={"down": "0", "until": str(cure)}, event_type="MAIL",
+                            max_retry_count=1) for n in range(20))])
+    service = world.start(types=["*"], arguments=[]).ready()
+    service.expect(lambda: "no mail server" in service.status()["summary"] and service.attempts("fax"), "the cause")
+    put(world.url, [event("usual")])
+    service.expect(lambda: world.is_delivered("usual"), "the event of another type")
+    cure.touch()
+    service.expect(lambda: world.undelivered() == 1, "the events that have waited")
+    service.stop()
+    assert {one["attempt"] for one in service.heard["event"]} == {1}
+    assert service.attempts("fax") == [1], "its handler has asked for an hour"
 
 
 def other_events_wait(world):
@@ -291,7 +331,7 @@ def plan(language, variant, kinds):
     """Yields each case with its database."""
     blocks = (language, variant) == ("node", "plain")  # Such a handler can't be interrupted, nor ask a server.
     for case in (events_arrive_whole, other_events_wait, failed_starts, stop_finishes_what_has_begun,
-                 relay_is_restarted, fatal_event_ends_dead,
+                 relay_is_restarted, fatal_event_ends_dead, retry_later_costs_no_attempt, dependency_pauses_its_type,
                  *([late_success_of_a_silent_service] if blocks else [time_limit, long_job_holds_no_other])):
         yield case, "sqlite"
     if (language, variant) == ("python", "plain"):  # These try the relay, and not the package.

@@ -1,9 +1,12 @@
 // The service of ../handlers.md.
+import { existsSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { context, trace } from "@opentelemetry/api";
 import { AsyncLocalStorageContextManager } from "@opentelemetry/context-async-hooks";
-import { Handlers, mysqlInbox, onKysely, postgresInbox, RejectedEventError, sqliteInbox } from "waybill/handlers";
+import {
+  DependencyDownError, Handlers, mysqlInbox, onKysely, postgresInbox, RejectedEventError, RetryLaterError, sqliteInbox,
+} from "waybill/handlers";
 import { dialectOf, load, openPg, openSqlite } from "./drivers.mjs";
 
 const settings = JSON.parse(process.argv[2]);
@@ -36,6 +39,9 @@ function obey(event) {
     if (orders.crash) process.kill(process.pid, "SIGKILL");
     if (event.attempt < orders.fail_until) throw new Error("not yet");
     if (orders.reject !== undefined) throw new RejectedEventError(orders.reject);
+    if (!orders.until || existsSync(orders.until)) return;
+    if (orders.later) throw new RetryLaterError("still packing", { afterMs: orders.later * 1000 });
+    throw new DependencyDownError("no mail server", { afterMs: orders.down * 1000 });
   }
   if (!orders.sleep_ms) return finish();
   const blocks = orders.blocks || (inbox && !isAsync);

@@ -65,6 +65,10 @@ def obey(orders: dict[str, Any], attempt: int) -> None:
         raise RuntimeError("not yet")
     if "reject" in orders:
         raise waybill.Reject(orders["reject"])
+    if "later" in orders and not os.path.exists(orders["until"]):
+        raise waybill.RetryLater(float(orders["later"]), "still packing")
+    if "down" in orders and not os.path.exists(orders["until"]):
+        raise waybill.DependencyDown("no mail server", float(orders["down"]))
 
 
 def handle(event: waybill.HandlerEvent, connection: Any = None) -> None:

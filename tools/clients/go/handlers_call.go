@@ -54,11 +54,20 @@ func (c *handlerCall) run(ctx context.Context, finish func(callAnswer)) {
 		return
 	}
 	failure := "retry"
-	if errors.Is(err, ErrRejected) {
+	switch {
+	case errors.Is(err, ErrRejected):
 		failure = "reject"
+	case errors.Is(err, ErrRetryLater):
+		failure = "later"
+	case errors.Is(err, ErrDependencyDown):
+		failure = "down"
 	}
 	// Errors that carry a stack trace print it for %+v.
 	done = c.failed(failure, fmt.Sprint(err), fmt.Sprintf("%+v", err))
+	var wait waitError
+	if errors.As(err, &wait) {
+		done.AfterMs = wait.after.Milliseconds()
+	}
 }
 
 func (c *handlerCall) handleAll(ctx context.Context) error {
@@ -97,6 +106,9 @@ func (c *handlerCall) handle(ctx context.Context, event *calledEvent) error {
 func (c *handlerCall) failed(failure, reason, details string) callAnswer {
 	done := c.answer("done")
 	done.Failure, done.Reason = failure, fmt.Sprintf("%.1000s", reason)
+	if failure == "later" {
+		return done // Nothing has gone wrong, so it is no warning.
+	}
 	event := &c.Events[done.Handled]
 	c.launch.Logger.Warn(fmt.Sprintf("event %q: the handler failed in attempt %d: %s", event.No, event.Attempt, details))
 	return done

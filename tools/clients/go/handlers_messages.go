@@ -43,6 +43,7 @@ type callAnswer struct {
 	Handled int64  `json:"handled"`
 	Failure string `json:"failure,omitempty"`
 	Reason  string `json:"reason,omitempty"`
+	AfterMs int64  `json:"after_ms,omitempty"`
 }
 
 type bareMessage struct {

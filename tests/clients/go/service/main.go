@@ -65,6 +65,9 @@ func obey(ctx context.Context, e waybill.HandlerEvent) error {
 		FailUntil int `json:"fail_until"`
 		Crash     any
 		Reject    *string
+		Later     string
+		Down      string
+		Until     string
 	}
 	_ = e.Decode(&orders) // Any other payload gives no orders.
 	if orders.SleepMs > 0 {
@@ -81,8 +84,27 @@ func obey(ctx context.Context, e waybill.HandlerEvent) error {
 		return errors.New("not yet")
 	case orders.Reject != nil:
 		return fmt.Errorf("%w: %s", waybill.ErrRejected, *orders.Reject)
+	case orders.Later != "" && isMissing(orders.Until):
+		return fmt.Errorf("%w: still packing", waybill.RetryLater(waitOf(orders.Later)))
+	case orders.Down == "0" && isMissing(orders.Until):
+		return fmt.Errorf("%w: no mail server", waybill.ErrDependencyDown)
+	case orders.Down != "" && isMissing(orders.Until):
+		return fmt.Errorf("%w: no mail server", waybill.DependencyDown(waitOf(orders.Down)))
 	}
 	return nil
+}
+
+func isMissing(path string) bool {
+	_, err := os.Stat(path)
+	return err != nil
+}
+
+func waitOf(seconds string) time.Duration {
+	if seconds == "Infinity" {
+		return 1<<63 - 1
+	}
+	wait, _ := time.ParseDuration(seconds + "s") // A Duration can't be NaN, so that becomes 0.
+	return wait
 }
 
 func withInbox(ctx context.Context) (waybill.InboxHandler, error) {

@@ -3,7 +3,9 @@ import { performance } from "node:perf_hooks";
 import { inspect } from "node:util";
 import { aboutEvent } from "../errors";
 import { inTrace } from "../trace";
-import { type Handler, type HandlerEvent, isPromise, RejectedEventError } from "./event";
+import {
+  DependencyDownError, type Handler, type HandlerEvent, isPromise, RejectedEventError, RetryLaterError,
+} from "./event";
 import type { Log } from "./log";
 import type { CallMessage, EventItems } from "./messages";
 
@@ -51,7 +53,8 @@ class CalledEvent implements HandlerEvent {
 }
 
 interface Failure {
-  failure: "retry" | "reject";
+  failure: "retry" | "reject" | "later" | "down";
+  after_ms?: number;
   reason: string;
 }
 
@@ -94,6 +97,7 @@ export class Call {
       return undefined;
     } catch (error) {
       const { details, ...failure } = describe(error);
+      if (failure.failure === "later") return failure; // Nothing has gone wrong, so it is no warning.
       const what = failure.failure === "reject" ? "rejected it" : `failed in attempt ${this.#current?.attempt}`;
       log("warn", `${aboutEvent(this.#current?.no)}the handler ${what}: ${details}`);
       return failure;
@@ -106,6 +110,15 @@ const begun = (result: unknown) => (isPromise(result) ? Promise.resolve(result) 
 
 const MAX_REASON = 1000;
 
+function meaningOf(error: unknown): Omit<Failure, "reason"> {
+  if (error instanceof RetryLaterError || error instanceof DependencyDownError) {
+    // JSON would make null of Infinity, and so the shortest wait of the longest.
+    const wait = Math.min(error.afterMs, Number.MAX_SAFE_INTEGER);
+    return { failure: error instanceof RetryLaterError ? "later" : "down", after_ms: wait };
+  }
+  return { failure: error instanceof RejectedEventError ? "reject" : "retry" };
+}
+
 function describe(error: unknown): Failure & { details: string } {
   try {
     const details = inspect(error);
@@ -113,7 +126,7 @@ function describe(error: unknown): Failure & { details: string } {
     const text = typeof message === "string" ? `${name}: ${message}` : details;
     // JSON.stringify would write half a surrogate pair as an escape that is not Unicode.
     const reason = text.slice(0, MAX_REASON).replace(/\p{Cs}/gu, "\ufffd");
-    return { failure: error instanceof RejectedEventError ? "reject" : "retry", reason, details };
+    return { ...meaningOf(error), reason, details };
   } catch {
     const reason = "the handler threw a value that cannot be shown";
     return { failure: "retry", reason, details: reason };

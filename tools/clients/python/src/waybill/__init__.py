@@ -7,7 +7,7 @@ SQLAlchemy. `waybill.asyncio` has the same calls for asyncio.
 from ._api import Outbox, consume_once, create_schema
 from ._errors import InvalidEventError, NoTablesError, NoTransactionError, Refusal, RefusedRequestError, WaybillError
 from ._handlers.threads import Handlers
-from ._handlers.values import HandlerEvent, HandlerStatus, Reject
+from ._handlers.values import DependencyDown, HandlerEvent, HandlerStatus, Reject, RetryLater
 from ._receive import receive
 from ._sql import Dialect, is_waybill_table, schema_statements
 from ._sqlite import configure_sqlite
@@ -16,6 +16,7 @@ from ._types import AppendResult, Event, RawJSON, ReceivedEvent, Status
 __version__ = "0.3.0"
 __all__ = [
     "AppendResult",
+    "DependencyDown",
     "Dialect",
     "Event",
     "HandlerEvent",
@@ -30,6 +31,7 @@ __all__ = [
     "Refusal",
     "RefusedRequestError",
     "Reject",
+    "RetryLater",
     "Status",
     "WaybillError",
     "configure_sqlite",

@@ -70,6 +70,7 @@ class BaseHandlers:
         """Returns a decorator that registers a function for these event types. "*" stands for all other types.
 
         The function takes a HandlerEvent. A return is a success, Reject a rejection, and any other exception a retry.
+        RetryLater and DependencyDown cost no attempt.
 
         With `inbox`, a consumer's name, it also takes a connection or session. That is in a transaction which records
         the event under the name, and which the function must not end. An event that is recorded already is skipped.

@@ -10,7 +10,7 @@ from typing import Any
 from .frameworks import continue_trace, uses_tracing
 from .handler import Handler
 from .inbox import handle_once
-from .values import EventDraft, HandlerEvent, Reject
+from .values import DependencyDown, EventDraft, HandlerEvent, Reject, RetryLater
 
 Routes = Mapping[str, Sequence[Handler]]
 """The handlers of each event type."""
@@ -29,16 +29,19 @@ class Call:
         self._answering = threading.Lock()
         self._handled = 0
         self._is_trimmed = False
-        self._failure: dict[str, str] = {}
+        self._failure: dict[str, str | float] = {}
 
     async def run(self, routes: Routes, logger: logging.Logger) -> None:
         """Logs and records a failure, and raises it again."""
         try:
             await self._handle_events(routes)
         except BaseException as error:
-            self._failure = {"failure": "reject" if isinstance(error, Reject) else "retry", "reason": _reason(error)}
+            self._failure = {**_meaning(error), "reason": _reason(error)}
             row = self._message["events"][self._handled]
-            logger.exception("a handler failed on event %r of type %r, attempt %d", row[0], row[1], row[7])
+            if isinstance(error, RetryLater):
+                logger.debug("a handler asked to wait with event %r: %s", row[0], self._failure["reason"])
+            else:
+                logger.exception("a handler failed on event %r of type %r, attempt %d", row[0], row[1], row[7])
             raise
 
     async def _handle_events(self, routes: Routes) -> None:
@@ -96,6 +99,12 @@ class Call:
             self.finished.set()
             # The function refers to the call, whose events would wait for the garbage collector.
             self.interrupt = lambda: None
+
+
+def _meaning(error: BaseException) -> dict[str, str | float]:
+    if isinstance(error, RetryLater | DependencyDown):
+        return {"failure": "later" if isinstance(error, RetryLater) else "down", "after_ms": error.after * 1000}
+    return {"failure": "reject" if isinstance(error, Reject) else "retry"}
 
 
 def _reason(error: BaseException) -> str:

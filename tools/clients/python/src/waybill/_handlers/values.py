@@ -16,6 +16,44 @@ class Reject(Exception):
     __module__ = "waybill"
 
 
+class RetryLater(Exception):
+    """Raised by a handler that wants this event again after so many seconds. It costs no attempt.
+
+    The relay keeps the wait between 0.1 seconds and 30 days. One that is not above 0 means a second.
+    """
+
+    __module__ = "waybill"
+    after: float = 0
+
+    def __init__(self, after: float | timedelta, reason: str = "not now") -> None:
+        # Pickle calls the class with these arguments, as when the error comes from a process pool.
+        super().__init__(after, reason)
+        self.after, self._reason = _seconds(after), reason
+
+    def __str__(self) -> str:
+        return str(self._reason)
+
+
+class DependencyDown(Exception):
+    """Raised by a handler when something that it needs is down. The events of this type wait, and lose no attempt.
+
+    `after` is the least wait before the next try, in seconds and up to a day. By default the relay chooses.
+    """
+
+    __module__ = "waybill"
+    after: float = 0
+
+    def __init__(self, reason: str = "a dependency is down", after: float | timedelta | None = None) -> None:
+        super().__init__(reason)
+        self.after = _seconds(after or 0)
+
+
+def _seconds(wait: float | timedelta) -> float:
+    seconds = wait.total_seconds() if isinstance(wait, timedelta) else wait
+    # JSON has neither NaN nor infinity. The relay sets the real bounds.
+    return float(min(seconds, 1e9)) if seconds > 0 else 0
+
+
 @dataclass(frozen=True, kw_only=True)
 class HandlerStatus:
     state: Literal["ok", "warning", "critical", "unknown"]

@@ -6,6 +6,7 @@ import java.util.Arrays;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 
 /** The events of one message {@code call}. One thread runs them, and any other may trim or cancel them. */
@@ -45,11 +46,15 @@ final class HandlerCall {
             }
         } catch (Throwable failure) {
             boolean isRejected = failure instanceof RejectedEventException;
-            done.put("failure", isRejected ? "reject" : "retry");
+            done.putAll(meaningOf(failure));
             // This reason stays if the exception's own getMessage() throws.
             done.put("reason", failure.getClass().getName());
             done.put("reason", reasonOf(failure));
-            logger.log(Level.WARNING, "a handler " + (isRejected ? "rejected " : "failed on ") + event, failure);
+            if (failure instanceof RetryLaterException) {
+                logger.log(Level.DEBUG, "a handler asked to wait with " + event, failure);
+            } else {
+                logger.log(Level.WARNING, "a handler " + (isRejected ? "rejected " : "failed on ") + event, failure);
+            }
         } finally {
             finish(done);
         }
@@ -94,6 +99,17 @@ final class HandlerCall {
         int from = offset;
         offset += ((Number) count).intValue();
         return Arrays.copyOfRange(bytes, from, offset);
+    }
+
+    // TimeUnit saturates where Duration.toMillis() would throw.
+    private static Map<String, Object> meaningOf(Throwable failure) {
+        if (failure instanceof RetryLaterException later) {
+            return Map.of("failure", "later", "after_ms", TimeUnit.MILLISECONDS.convert(later.after()));
+        }
+        if (failure instanceof DependencyDownException down) {
+            return Map.of("failure", "down", "after_ms", TimeUnit.MILLISECONDS.convert(down.after()));
+        }
+        return Map.of("failure", failure instanceof RejectedEventException ? "reject" : "retry");
     }
 
     private static String reasonOf(Throwable failure) {

@@ -9,6 +9,7 @@ import java.lang.annotation.Target;
 /**
  * Has a bean's method called for each event of its types. A return is a success, a
  * {@link waybill.RejectedEventException} makes the event dead, and any other throw is a retry.
+ * {@link waybill.RetryLaterException} and {@link waybill.DependencyDownException} cost no attempt.
  *
  * <p>The method returns void. It may take the event, as a {@link waybill.HandlerEvent} or a
  * {@link waybill.ReceivedEvent}, and the payload: as bytes, as text, or as any type that the application's Jackson

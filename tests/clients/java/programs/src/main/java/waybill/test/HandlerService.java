@@ -11,10 +11,12 @@ import com.zaxxer.hikari.HikariDataSource;
 import io.opentelemetry.api.trace.Span;
 import io.opentelemetry.api.trace.SpanContext;
 import java.io.BufferedReader;
+import java.io.File;
 import java.io.IOException;
 import java.io.InputStreamReader;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
+import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
@@ -29,10 +31,12 @@ import org.springframework.boot.SpringApplication;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jdbc.datasource.DataSourceTransactionManager;
+import waybill.DependencyDownException;
 import waybill.HandlerEvent;
 import waybill.HandlerStatus;
 import waybill.RefusedRequestException;
 import waybill.RejectedEventException;
+import waybill.RetryLaterException;
 import waybill.spring.SpringTransactions;
 import waybill.spring.WaybillHandler;
 import waybill.spring.WaybillHandlers;
@@ -117,6 +121,13 @@ public final class HandlerService {
             throw new IllegalStateException("not yet");
         }
         if (orders.get("reject") instanceof String reason) throw new RejectedEventException(reason);
+        if (!(orders.get("until") instanceof String path) || new File(path).exists()) return;
+        if (orders.get("later") instanceof String wait) throw new RetryLaterException(waitOf(wait), "still packing");
+        throw new DependencyDownException("no mail server", waitOf((String) orders.get("down")));
+    }
+
+    private static Duration waitOf(String seconds) {
+        return Duration.ofSeconds((long) Double.parseDouble(seconds));
     }
 
     private static Map<?, ?> ordersOf(HandlerEvent event) {
