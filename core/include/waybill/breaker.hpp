@@ -40,10 +40,11 @@ enum class FailureWeight : std::uint8_t {
 /// Describes the failures since a destination's last delivery. Relays share it through the store.
 struct FailureRun {
   Timestamp since{};
-  Timestamp joined{};  ///< Then the last event failed for its first time, before the destination was failing.
+  /// Pauses grow from this time. Then the destination went down, or an event joined the run before it was failing.
+  Timestamp joined{};
   bool is_failing{false};
-  /// Probes have failed in so many hours since `joined`. They are counted one by one, so that a step of the clock or a
-  /// stop of all relays adds one at most.
+  /// Probes have failed in so many hours since the last event joined. They are counted one by one, so that a step of
+  /// the clock or a stop of all relays adds one at most.
   std::uint32_t hours{0};
   Timestamp hour_began{};
 

@@ -92,7 +92,7 @@ class EndpointBreakers {
   void describe(DestinationState& state) const;
 
   void set_probing(Probing probing) noexcept { probing_ = probing; }
-  /// Call it after report(), with one weight for each event. It does nothing without Probing::while_failing.
+  /// Call it after report(), with one weight for each event. It does nothing under the default Probing.
   void count_failures(std::span<const Event> events, std::span<const Outcome> outcomes,
                       std::span<const FailureWeight> weights, Timestamp now, News& news);
   /// As screen(), for a claim that has not heeded limit_retries().

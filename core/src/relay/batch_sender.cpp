@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "relay/failure.hpp"
 #include "waybill/in_order.hpp"
 
 namespace waybill {
@@ -13,7 +14,7 @@ std::size_t size_of_next_round(std::span<const Outcome> outcomes) {
   std::size_t answered = 0;
   bool has_failed = false;
   for (const Outcome& outcome : outcomes) {
-    if (outcome.kind == Outcome::Kind::not_attempted) continue;
+    if (outcome.kind == Outcome::Kind::not_attempted && !(is_postponed(outcome) && outcome.claim_again)) continue;
     if (!outcome.maybe_all) ++answered;
     has_failed = has_failed || outcome.kind != Outcome::Kind::delivered;
   }

@@ -80,12 +80,15 @@ void Breaker::unavailable(Timestamp now, Duration wish) noexcept { refused(now, 
 
 void Breaker::refused(Timestamp now, Duration wish, Probing probing, bool in_doubt) noexcept {
   Duration pause = std::min(is_down() ? pause_ * 2 : options_.first_pause, options_.max_pause);
-  if (!is_down() || now < down_since_) down_since_ = now;
+  // An answer in between ends no outage unless an event has arrived: a gateway may refuse a bad one by itself.
+  const bool goes_on = is_down() || (delivered_at_ < down_since_ && now - open_until_ <= options_.max_pause);
+  if (!goes_on || now < down_since_) down_since_ = now;
+  if (run_) run_->joined = std::max(run_->joined, down_since_);
   signal(DestinationSignal::unavailable);
   const bool in_proportion = probing.in_proportion && !options_.always_doubles;
   in_doubt_ = in_proportion && in_doubt;
   if (in_proportion) pause = in_doubt_ ? options_.first_pause : proportional_pause(now);
-  if (in_doubt_ && now >= next_round_) rest_from_probes(now);
+  if (in_doubt_ && (now >= next_round_ || next_round_ - now > proportional_pause(now))) rest_from_probes(now);
   pause_ = std::max(pause, std::min(wish, kLongestWish));
   open_until_ = now + pause_;
 }

@@ -13,6 +13,8 @@ constexpr std::size_t kEndpointsShown = 20;
 constexpr std::size_t kSilentForHost = 16;
 constexpr Duration kLongestProbe = std::chrono::minutes{1};  // a worker that hangs must not keep the others out
 constexpr Duration kForgetAfter = std::chrono::minutes{10};  // if no event came for it while it could have had one
+/// For a step of the ramp, and for a probe that may hang by its own fault.
+constexpr Duration kLongestStep = std::chrono::seconds{1};
 
 bool pauses_endpoint(const Outcome& outcome) {
   return outcome.endpoint.any() && (outcome.kind == Outcome::Kind::unavailable || outcome.maybe_all);
@@ -76,7 +78,7 @@ void EndpointBreakers::pass_turn(Timestamp now) {
 
 std::size_t EndpointBreakers::allowance(const Entries::value_type& one, Timestamp now) const {
   const Entry& entry = one.second;
-  const Duration longest = entry.breaker.is_in_doubt() ? options_.first_pause : kLongestProbe;
+  const Duration longest = entry.down_since && !entry.breaker.is_in_doubt() ? kLongestProbe : kLongestStep;
   if (entry.probed && std::chrono::abs(now - *entry.probed) < longest) return 0;
   if (entry.maybe_all && turns_.state(now) != Breaker::State::closed && !(turn_open_ && one.first == turn_)) return 0;
   return entry.breaker.most_events(now, probing_);
@@ -92,6 +94,7 @@ std::vector<std::size_t> EndpointBreakers::screen_retries(std::span<const Event>
 
 std::vector<std::size_t> EndpointBreakers::held_back(std::span<const Event> events, Timestamp now, bool holds_retries) {
   std::vector<std::size_t> held;
+  std::vector<Entry*> ramping;
   for (std::size_t at = 0; !entries_.empty() && at < events.size(); ++at) {
     const auto found = entries_.find(Endpoint::of(fields_, events[at]));
     if (found == entries_.end()) continue;
@@ -103,7 +106,11 @@ std::vector<std::size_t> EndpointBreakers::held_back(std::span<const Event> even
     }
     if (entry.down_since) entry.probed = now;
     entry.breaker.sending(is_retry(events[at]), now, probing_);
+    if (probing_.in_proportion && !holds_retries && entry.breaker.allowance(now) != Breaker::kAll)
+      ramping.push_back(&entry);
   }
+  // A window would otherwise take one step of the ramp again and again, before any of it has an answer.
+  for (Entry* entry : ramping) entry->probed = now;
   return held;
 }
 
@@ -137,9 +144,9 @@ void EndpointBreakers::sort_out(std::span<const Event> events, std::span<const O
     const Endpoint endpoint = Endpoint::of(fields_, events[at]);
     if (pauses_endpoint(outcome)) pause(endpoint, outcome, now, news);
     const auto found = entries_.find(endpoint);
-    if (found == entries_.end() || outcome.claim_again) continue;  // screened out: the probe is another worker's
+    if (found == entries_.end() || is_screened_out(outcome)) continue;  // the probe is another worker's
     found->second.probed.reset();
-    if (outcome.kind == Outcome::Kind::not_attempted) found->second.breaker.not_sent();
+    if (is_untried(outcome)) found->second.breaker.not_sent();
     if (is_dealt_with(outcome)) working.insert(endpoint);
   }
   for (const Endpoint& endpoint : working) resume(endpoint, now, news);
@@ -190,7 +197,7 @@ void EndpointBreakers::resume(const Endpoint& endpoint, Timestamp now, News& new
 // Deliveries come last: in one batch, any of them outweighs all failures at its endpoint.
 void EndpointBreakers::count_failures(std::span<const Event> events, std::span<const Outcome> outcomes,
                                       std::span<const FailureWeight> weights, Timestamp now, News& news) {
-  if (!probing_.while_failing) return;
+  if (!probing_.while_failing && !probing_.in_proportion) return;
   const auto is_failing = [](const Entry& entry) { return entry.breaker.condition() == DestinationCondition::failing; };
   const std::size_t count = std::min(events.size(), outcomes.size());
   for (std::size_t at = 0; at < count; ++at) {

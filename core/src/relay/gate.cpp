@@ -157,7 +157,7 @@ Gate::Report Gate::report(Pass& pass, std::span<const Event> events, std::span<c
   bool in_doubt = !report.endpoints.all_down;
   for (const Outcome& outcome : outcomes) {
     if (outcome.kind == Outcome::Kind::not_attempted) {
-      shared_->breaker.not_sent();
+      if (is_untried(outcome)) shared_->breaker.not_sent();
       continue;
     }
     if (pass.events_ > 0) --pass.events_;

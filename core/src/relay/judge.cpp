@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "relay/failure.hpp"
 #include "utf8.hpp"
 
 namespace waybill {
@@ -35,7 +36,7 @@ const char* counter_of(Outcome::Kind kind) {
 std::optional<Duration> pause_in_store(const Gate& gate, const EndpointLimits* limits, const Event& event,
                                        const Outcome& outcome) {
   constexpr Duration kShortest = std::chrono::seconds{30};
-  if (outcome.kind == Outcome::Kind::not_attempted && outcome.retry_after) return outcome.retry_after;
+  if (is_postponed(outcome)) return outcome.retry_after;
   if (outcome.kind == Outcome::Kind::unavailable && outcome.endpoint.any() && !gate.remembers(event))
     return std::clamp<Duration>(outcome.retry_after.value_or(kShortest), kShortest, std::chrono::hours{24});
   if (limits == nullptr) return std::nullopt;
@@ -196,9 +197,7 @@ void Judge::keep(const Attempted& attempted, const Event& event, const Outcome& 
       settlement.command = Command::fail;
       if (setting_.holds_retries && event.max_retry_count > 0 && event.max_retry_count == route_.retry.attempts())
         settlement.charge = {attempts, event.max_retry_count};
-      if (attempts > 1)
-        route_.gate->end_run(FailureUnit::of(event, outcome));  // The next event gets a time of its own.
-      else if (!is_fatal(event, outcome))
+      if (attempts == 1 && !is_fatal(event, outcome))
         settlement.next_retry_time =
             route_.retry.next_time(attempted.now, event.retry_count + 1, setting_.random(), outcome.retry_after);
       break;
@@ -236,8 +235,10 @@ void Judge::give_back(const Attempted& attempted, const Event& event, const Outc
   }
   done.release(event);
   std::optional<Timestamp>& due = done.settlements.back().next_retry_time;
-  if (const auto pause = pause_in_store(*route_.gate, attempted.limits, event, outcome)) due = attempted.now + *pause;
-  if (setting_.is_of_subscription && outcome.claim_again && !outcome.retry_after)
+  // With pauses in proportion, a subscription's delivery waits for its endpoint's turn, and not for a fixed time.
+  const EndpointLimits* limits = setting_.is_of_subscription && probing_.in_proportion ? nullptr : attempted.limits;
+  if (const auto pause = pause_in_store(*route_.gate, limits, event, outcome)) due = attempted.now + *pause;
+  if (setting_.is_of_subscription && is_screened_out(outcome))
     if (const std::optional<Timestamp> turn = turn_of_endpoint(event, attempted.now)) due = turn;
 }
 
@@ -246,9 +247,11 @@ std::optional<Timestamp> Judge::turn_of_endpoint(const Event& event, Timestamp n
   constexpr Duration kSpread = std::chrono::milliseconds{200};
   const std::optional<Breaker> breaker = route_.gate->breaker_of_endpoint(event);
   if (!breaker || breaker->condition() == DestinationCondition::up) return std::nullopt;
-  if (breaker->condition() == DestinationCondition::down && !probing_.in_proportion) return std::nullopt;
+  const bool is_down = breaker->condition() == DestinationCondition::down;
+  if (is_down && !probing_.in_proportion) return std::nullopt;
   Timestamp turn = std::max(breaker->probe_time(), breaker->next_round(now, probing_).value_or(now));
-  if (turn <= now) turn = now + breaker->proportional_pause(now);
+  // The probe of an endpoint that is down is then under way.
+  if (turn <= now) turn = now + (is_down ? std::chrono::seconds{1} : breaker->proportional_pause(now));
   return turn + std::chrono::duration_cast<Duration>(kSpread * setting_.random());
 }
 

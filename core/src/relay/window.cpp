@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "relay/failure.hpp"
 #include "waybill/byte_budget.hpp"
 #include "waybill/detail/hash.hpp"
 #include "waybill/detail/long_texts.hpp"
@@ -292,16 +293,16 @@ std::vector<BegunEvent*> Window::begin_batch(std::size_t most) {
 void Window::end_batch(std::span<BegunEvent* const> batch, std::vector<Outcome> outcomes) {
   const Duration now = time();
   const std::lock_guard lock(mutex_);
-  const auto is_untried = [](const Outcome& one) {
+  const auto waits_again = [](const Outcome& one) {
     return one.kind == Outcome::Kind::not_attempted && !one.claim_again;
   };
   for (std::size_t at = 0; at < batch.size(); ++at)
-    if (is_untried(outcomes[at])) {
+    if (waits_again(outcomes[at])) {
       static_cast<Entry*>(batch[at])->outcome = outcomes[at];
       wait_again(static_cast<Entry&>(*batch[at]), now);
     }
   for (std::size_t at = 0; at < batch.size(); ++at)
-    if (!is_untried(outcomes[at])) finish(static_cast<Entry&>(*batch[at]), std::move(outcomes[at]), now);
+    if (!waits_again(outcomes[at])) finish(static_cast<Entry&>(*batch[at]), std::move(outcomes[at]), now);
 }
 
 // The rest changes the states, under the lock.
@@ -332,7 +333,8 @@ void Window::leave_slot(Entry& entry, State state, Duration now) {
 
 void Window::finish(Entry& entry, Outcome outcome, Duration now) {
   leave_slot(entry, State::finished, now);
-  if (outcome.kind != Outcome::Kind::not_attempted) pace_.note_end(limits_.slots);
+  if (!is_untried(outcome)) pace_.note_end(limits_.slots);
+  if (is_postponed(outcome)) ++blocked_events_;
   entry.outcome = std::move(outcome);
   if (entry.outcome.kind == Outcome::Kind::unavailable) block(entry, now);
   if (entry.state == State::finished) move_on(*entry.aggregate, now);
@@ -413,7 +415,7 @@ void Window::remove(Entry& entry, Duration now) {
   --load_.waiting;
   if (load_.ended++ == 0) load_.first_end = now;
   const Outcome::Kind kind = entry.outcome.kind;
-  load_.must_record = load_.must_record || kind == Outcome::Kind::unavailable || kind == Outcome::Kind::not_attempted;
+  load_.must_record = load_.must_record || kind == Outcome::Kind::unavailable || is_untried(entry.outcome);
 }
 
 void Window::set_ready(Entry& entry, bool is_ready) {

@@ -79,7 +79,8 @@ class Window final : public IWindow {
   void supersede(std::span<const Event> claimed);
   /// Shows each event that has not ended, with how long it has been under way.
   void for_each_open(const std::function<void(const Event&, Duration)>& visit) const;
-  /// `blocked` is raised for each event that found its destination down, or was given back for that reason.
+  /// `blocked` is raised for each event that its destination has postponed, or that was given back because that is
+  /// down.
   [[nodiscard]] std::vector<EndedEvents> take_ended(std::size_t& blocked);
 
   // For the side that delivers.

@@ -68,7 +68,7 @@ MUTANTS = [
     Mutant("the budget is one attempt too long", "books claim", "memory sqlite",
            [(LIFECYCLE, "state.retry_count >= state.max_retry_count ?",
              "state.retry_count >= state.max_retry_count + MUTANT ?"),
-            (JUDGE, "if (!is_fatal(event, outcome))", "if (MUTANT || !is_fatal(event, outcome))")],
+            (JUDGE, "&& !is_fatal(event, outcome))", "&& (MUTANT || !is_fatal(event, outcome)))")],
            [("WHEN retry_count + 1 < max_retry_count", "WHEN retry_count < max_retry_count"),
             ("AND retry_count < max_retry_count", "AND retry_count <= max_retry_count")]),
     Mutant("a claim takes events that are not due", "claim", "memory sqlite",
@@ -188,6 +188,12 @@ MUTANTS = [
     Mutant("a route stays shut until the clock is where it was", "drain",
            code=[("core/src/relay/breaker.cpp", "&& open_until_ - now <= pause_",
                   "&& (MUTANT || open_until_ - now <= pause_)")]),
+    *(Mutant(f"a destination that is {condition} ignores the signal {signal}", check, outage=True,
+             code=[("core/src/relay/breaker.cpp", "condition_ = next_condition(",
+                    f"if (!MUTANT || condition_ != DestinationCondition::{condition} || "
+                    f"signal != DestinationSignal::{signal}) condition_ = next_condition(")])
+      for condition, signal, check in (("up", "failed", "trickle"), ("up", "unavailable", "trickle"),
+                                       ("failing", "delivered", "releases"), ("down", "answered", "releases others"))),
     Mutant("events overtake those that are in flight without a claim", "order", seed=WRITE_ONCE + 1,
            code=[(QUEUE, "if (request.ordering == Ordering::aggregate)",
                   "if (!MUTANT && request.ordering == Ordering::aggregate)")]),

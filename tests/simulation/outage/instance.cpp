@@ -17,6 +17,10 @@ class RouteInstance final : public Instance {
  public:
   RouteInstance(Stage& stage, const std::string& name) : Instance(stage, name), store_(stage.open_store()) {
     RelayOptions options = stage.setting.relay_options(name, stage.timeline);
+    options.on_claim = [this] {
+      watch_.expect_news();
+      (void)watch_.look(*store_, stage_.timeline.now().time_since_epoch());
+    };
     options.on_work = [this] {
       is_delivering_ = true;
       deliver_in(0s);

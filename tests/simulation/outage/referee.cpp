@@ -14,6 +14,8 @@ constexpr Duration kPromptly = 2s;
 constexpr Duration kShortestLife = std::chrono::days{3};
 constexpr Duration kLongestLife = std::chrono::days{8};
 
+Duration bound_after(Duration trouble) { return std::clamp<Duration>(trouble / 4, kPromptly, 60s); }
+
 Duration time_of_request(const Setting& setting) { return setting.answer_takes + 2 * kStepTakes; }
 
 // The events of one aggregate go one after the other, however many slots there are.
@@ -48,7 +50,7 @@ Referee::Referee(const Setting& setting, Timeline& timeline, IEventRepository& s
     : setting_(setting),
       timeline_(timeline),
       store_(store),
-      bound_(std::clamp<Duration>(setting.length / 4, kPromptly, 60s)),
+      bound_(bound_after(setting.length)),
       slots_need_(time_for_slots(setting)),
       most_failures_(failures_allowed(setting)),
       well_at_(setting.trouble_ends()) {}
@@ -126,7 +128,9 @@ void Referee::begun(std::size_t place) {
 
 void Referee::ended(std::size_t place, const Outcome& outcome) {
   const Timestamp now = timeline_.now();
+  // The time that a receiver asks for is part of its trouble.
   if (outcome.retry_after) well_at_ = std::max(well_at_, now + *outcome.retry_after);
+  bound_ = bound_after(well_at_ - kTroubleBegins);
   if (outcome.kind != Outcome::Kind::delivered) return;
   const PlannedEvent& event = setting_.events[place];
   Record& record = records_[place];

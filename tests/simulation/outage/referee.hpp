@@ -51,7 +51,7 @@ class Referee {
   const Setting& setting_;
   Timeline& timeline_;
   IEventRepository& store_;
-  const Duration bound_;
+  Duration bound_;
   const Duration slots_need_;
   const std::size_t most_failures_;
   std::vector<Record> records_;

@@ -29,6 +29,12 @@ using AskedWait = std::chrono::duration<double>;
   return outcome;
 }
 
+[[nodiscard]] inline Outcome failed_outcome(std::string reason) {
+  Outcome outcome = Outcome::retry(std::move(reason));
+  outcome.of_handler = true;
+  return outcome;
+}
+
 [[nodiscard]] inline Outcome retry_later_outcome(std::string reason, AskedWait after) {
   Outcome outcome = Outcome::not_attempted(std::move(reason));
   outcome.retry_after = bounded_wait(after, std::chrono::days{30}).value_or(std::chrono::seconds{1});

@@ -30,9 +30,9 @@ class HandlerTransport final : public transports::SerialTransport {
     } catch (const RejectEvent& error) {
       return Outcome::rejected(error.what());
     } catch (const std::exception& error) {
-      return Outcome::retry(error.what());
+      return transports::failed_outcome(error.what());
     } catch (...) {
-      return Outcome::retry("the handler threw something that is no std::exception");
+      return transports::failed_outcome("the handler threw something that is no std::exception");
     }
   }
 

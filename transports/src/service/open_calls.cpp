@@ -94,7 +94,7 @@ std::optional<Outcome> OpenCalls::recall(const Event& event) {
     for (LeftEvent& left : call.events)
       if (left.is(event)) left.follow(event);
     if (call.answer && !call.events.empty() && call.events.front().is(event))
-      known = Outcome::retry("the handler is past its time limit, and still runs from an earlier attempt");
+      known = failed_outcome("the handler is past its time limit, and still runs from an earlier attempt");
   }
   return known;
 }

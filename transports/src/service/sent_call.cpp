@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/handler_outcomes.hpp"
 #include "service/call_message.hpp"
 
 namespace waybill::transports {
@@ -91,7 +92,7 @@ std::optional<Outcome> SentCall::failure_of(const std::optional<CallAnswer>& ans
   if (cancelled_ == Cancelled::for_stop) return Outcome::not_attempted("the relay stopped before the handler ended");
   if (answer) {
     const Duration budget = std::chrono::duration_cast<std::chrono::milliseconds>(budget_);
-    return Outcome::retry("the handler took longer than " +
+    return failed_outcome("the handler took longer than " +
                           format_duration(std::min(service_.handlers.timeout, budget)));
   }
   Outcome outcome = Outcome::unavailable(kServiceIsSilent);

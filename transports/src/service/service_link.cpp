@@ -63,7 +63,7 @@ std::optional<Outcome> failure_in(const ServiceMessage& message) {
   if (failure == "later") return retry_later_outcome("the handler asked to wait: " + reason, after);
   reason = "the handler failed: " + reason;
   if (failure == "down") return dependency_down_outcome(reason, after);
-  return failure == "reject" ? Outcome::rejected(reason) : Outcome::retry(reason);
+  return failure == "reject" ? Outcome::rejected(reason) : failed_outcome(reason);
 }
 
 CallAnswer answer_in(const ServiceMessage& message, bool is_final) {
