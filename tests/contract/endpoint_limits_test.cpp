@@ -29,7 +29,7 @@ class LimitedEndpoints : public Contract {
   }
   /// Of the first claim that takes something or has seen all.
   Counts claimed(ClaimRequest request) {
-    request.routes = {{RoutePattern{}, true, std::make_shared<EndpointLimits>(limits)}};
+    request.routes = {{RoutePattern{}, true, std::make_shared<EndpointLimits>(limits), retries}};
     ClaimResult result = store->claim(request);
     while (result.events.empty() && result.more) result = store->claim(request);
     Counts counts;
@@ -38,6 +38,7 @@ class LimitedEndpoints : public Contract {
   }
 
   EndpointLimits limits;
+  std::shared_ptr<RetryLimits> retries;
 
  private:
   int appended_{0};
@@ -85,6 +86,40 @@ TEST_CASE_METHOD(LimitedEndpoints, "a long backlog is passed while its endpoint 
   limits.most[paused] = 2;
   ++limits.recoveries;
   CHECK(claimed(claim_request()) == Counts{{"paused", 2}});
+}
+
+TEST_CASE_METHOD(LimitedEndpoints, "a limit of retries holds back failed events alone", "[claim]") {
+  limits.fields.topic = true;
+  const Endpoint sick = append_for("sick", 5);
+  append_for("well", 5);
+  std::vector<Settlement> failures;
+  for (const Event& event : store->claim(claim_request()).events)
+    failures.push_back({token_of(event), Command::fail, now() - 1s, "no"});
+  REQUIRE(store->settle(failures).size() == 10);
+  append_for("sick", 1);
+  append_for("sick", 1, now() - 1s);
+  retries = std::make_shared<RetryLimits>(RetryLimits{0, limits.fields});
+  CHECK(claimed(claim_request()) == Counts{{"sick", 2}});
+  *retries = {3, limits.fields, {{sick, 1}}};
+  CHECK(claimed(ordered_request()) == Counts{{"sick", 1}, {"well", 2}});
+  retries.reset();
+  CHECK(claimed(claim_request()) == Counts{{"sick", 4}, {"well", 3}});
+}
+
+TEST_CASE_METHOD(LimitedEndpoints, "a failure costs what its charge says, and never lowers the limit", "[settle]") {
+  append_for("one", 1);
+  const auto fail = [&](AttemptCharge charge, std::optional<Timestamp> again) {
+    Settlement failure{token_of(store->claim(claim_request()).events.at(0)), Command::fail, again, "no"};
+    failure.charge = charge;
+    CHECK(store->settle({&failure, 1}).at(0) == SettleStatus::applied);
+    CHECK(store->settle({&failure, 1}).at(0) == SettleStatus::fenced);
+    const Event event = store->query({}, {}).at(0);
+    CHECK(event.fail_reason == "no");
+    return std::tuple(event.retry_count, event.max_retry_count, is_dead(event));
+  };
+  CHECK(fail({0, 2}, now()) == std::tuple(0, 5, false));
+  CHECK(fail({1, 40}, now()) == std::tuple(1, 40, false));
+  CHECK(fail({39, 40}, std::nullopt) == std::tuple(40, 40, true));
 }
 
 }  // namespace

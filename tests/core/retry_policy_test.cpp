@@ -195,5 +195,13 @@ TEST_CASE("any text is a policy or a clear error") {
   });
 }
 
+TEST_CASE("a policy may say how many attempts it is made for") {
+  const RetryPolicy policy = RetryPolicy::parse("1s,1m;attempts=6;jitter=0");
+  CHECK(policy.to_string() == "1s,1m;jitter=0;attempts=6");
+  CHECK(policy.total_delay() == 4min + 1s);
+  for (const char* wrong : {"1s;attempts=", "1s;attempts=4", "1s;attempts=10001", "1s;attempts=6;attempts=7", "1s;"})
+    CHECK_THROWS_AS(RetryPolicy::parse(wrong), ConfigError);
+}
+
 }  // namespace
 }  // namespace waybill::test

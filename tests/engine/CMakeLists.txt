@@ -14,6 +14,7 @@ waybill_test(engine QUICK LIBS waybill::backends SOURCES
   locked_outcome_test.cpp
   order_property_test.cpp
   outage_test.cpp
+  probing_test.cpp
   window_test.cpp
   receiving_test.cpp
   relay_test.cpp

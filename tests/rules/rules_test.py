@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import re
+import shlex
 import subprocess
 import sys
 import unittest
@@ -89,6 +90,34 @@ class OnEveryStore:
         self.assertEqual(self.rules(), before)
         self.assertEqual([before[name]["origin"] for name in ("preset", "order", "purge-after", "write-once")],
                          ["init", "preset", "command", "default"])
+
+    def test_an_earlier_preset_keeps_its_retries_until_the_command_that_doctor_prints(self):
+        def advice():
+            finding = next(one for one in self.objects("doctor", status=None) if one["name"] == "preset")
+            return re.findall("`waybill (.*?)`", finding["detail"])
+
+        self.ask("init", "--preset", "production")
+        newest = {name: one["value"] for name, one in self.rules().items()}
+        note = json.loads(sql(self.url, "SELECT value FROM waybill_note WHERE name = 'rules'")[0][0])
+        note["retry"]["value"] = "10s,10m,6h,3d"
+        del note["probes"]
+        sql(self.url, f"UPDATE waybill_note SET value = '{json.dumps(note)}' WHERE name = 'rules'")
+        self.ask("init", "--preset", "production")
+        self.assertEqual([self.rules()[name]["value"] for name in ("retry", "probes")], ["10s,10m,6h,3d", "doubling"])
+        self.ask(*shlex.split(advice()[0]))
+        self.assertEqual({name: one["value"] for name, one in self.rules().items()}, newest)
+        self.assertEqual(advice(), [])
+
+    def test_a_failure_raises_the_default_limit_of_attempts_in_the_row_and_no_other(self):
+        for table, query in ("biz_outbox_event", ""), ("biz_message_event", "table=biz_message_event"):
+            self.ask("init", "--preset", "production", query=query)
+            self.ask("put", query=query, stdin="".join(
+                json.dumps({"event_no": no, "aggregate_type": "ORDER", "aggregate_id": no, "event_type": "PAID",
+                            "event_payload": {}, **limit}) + "\n"
+                for no, limit in (("E1", {}), ("E2", {"max_retry_count": 1}))))
+            self.ask("relay", "--to", "exec:false", "--drain", query=query)
+            rows = sql(self.url, f"SELECT retry_count, max_retry_count FROM {table} ORDER BY id")
+            self.assertEqual([tuple(map(int, row)) for row in rows], [(1, 40), (1, 1)])
 
     def test_the_zone_of_a_table_is_given_once(self):
         kind = {"sqlite": "TEXT", "mysql": "DATETIME", "postgres": "timestamp"}[self.url.split(":")[0]]

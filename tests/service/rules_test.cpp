@@ -306,6 +306,22 @@ TEST_CASE_METHOD(Ruled, "an event that waits out a failing destination lets no l
   CHECK(delivered.count() == 0);
 }
 
+TEST_CASE_METHOD(Ruled, "a route is failing until no event that has failed is left") {
+  traits = plain->store_traits();
+  change({{"preset", "production"}});
+  append_numbered({"A", "B", "C"});
+  answer = [](const Event&) { return Outcome::retry("no"); };
+  const auto is_failing_after_a_run = [&] {
+    clock->advance(std::chrono::minutes{1});
+    (void)drain();
+    return saved_routes(*plain).value_or(std::vector<RouteState>{}).at(0).destination.failing_since.has_value();
+  };
+  CHECK(is_failing_after_a_run());
+  CHECK(is_failing_after_a_run());
+  REQUIRE(plain->cancel({}, "given up", 3) == 3);
+  CHECK_FALSE(is_failing_after_a_run());
+}
+
 TEST_CASE_METHOD(Ruled, "a pause outlasts an edit of its route's pattern, and holds no other route") {
   served().routes = {{RoutePattern::parse("order.*"), "test:"}, {RoutePattern::parse("bill.*"), "test:"}};
   (void)drain();

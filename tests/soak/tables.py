@@ -3,7 +3,7 @@
 import uuid
 from dataclasses import dataclass
 
-ATTEMPTS = 1_000_000  # No number of failures and crashes is to make an event dead.
+ATTEMPTS = 10_000  # No number of failures and crashes is to make an event dead.
 FEW_ATTEMPTS = 3  # An outage is to cost none, but for one at each of its ends, where others get through.
 
 COLUMNS = """number VARCHAR(64) NOT NULL UNIQUE, tenant VARCHAR(8) NOT NULL DEFAULT 'a', customer VARCHAR(64) NOT NULL,

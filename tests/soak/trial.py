@@ -150,6 +150,8 @@ class Trial:
     def set_rules(self, store):
         """The trial's sizes and times replace those of the preset."""
         rules = {"batch": f"2..{BATCH}", "retry": RETRY, "dead-head": "block"} | retention_of(self.case, store)
+        if not self.is_mixed:  # The events' limit is then the policy's, so that they are probed as under a preset.
+            rules["retry"] += f";attempts={ATTEMPTS}"
         if "claims" in self.case:
             rules["write-once"] = "no"
         done = self.command(store, "rules", *(f"{name}={value}" for name, value in rules.items()))

@@ -96,6 +96,8 @@ groups:
           max without (instance) (waybill_endpoints_paused) > 0
           and min without (instance) (waybill_destination_up) == 1
           and max without (instance) (waybill_route_backlog_events) > 0
+          or max without (instance) (label_replace(waybill_subscription_endpoints_paused * waybill_subscription_up,
+          "route", "subscription:$1", "subscription", "(.*)")) > 0
         for: 5m
         labels: { severity: warning }
         annotations:

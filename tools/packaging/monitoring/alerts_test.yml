@@ -422,6 +422,22 @@ tests:
               action: "`waybill stats` names them, with their last errors."
               runbook_url: file:///usr/share/doc/waybill/docs/operating/alerts.md#waybillendpointsdown
 
+  - name: a subscription of which some addresses are down
+    interval: 1m
+    input_series:
+      - { series: 'waybill_subscription_endpoints_paused{instance="a",subscription="billing"}', values: 2x30 }
+      - { series: 'waybill_subscription_up{instance="a",subscription="billing"}', values: 0x10 1x20 }
+    alert_rule_test:
+      - { eval_time: 10m, alertname: WaybillEndpointsDown }
+      - eval_time: 17m
+        alertname: WaybillEndpointsDown
+        exp_alerts:
+          - exp_labels: { severity: warning, route: "subscription:billing", subscription: billing }
+            exp_annotations:
+              summary: "2 addresses of subscription:billing are down"
+              action: "`waybill stats` names them, with their last errors."
+              runbook_url: file:///usr/share/doc/waybill/docs/operating/alerts.md#waybillendpointsdown
+
   - name: a source that lost messages just now, not long ago
     interval: 1m
     input_series:

@@ -35,7 +35,7 @@ void write_subscriptions(const std::vector<SubscriptionStats>& all, Timestamp ti
         [](const SubscriptionStats& one) { return one.down_since || one.outage ? 0 : 1; });
   gauge("waybill_subscription_endpoints_paused",
         "This many addresses or topics of a subscription's destination are down.",
-        [](const SubscriptionStats& one) { return one.endpoints_paused; });
+        [](const SubscriptionStats& one) { return static_cast<double>(one.endpoints_paused); });
   gauge("waybill_subscription_failing",
         "It is 1 once three different deliveries in a row to a subscription have failed, until one succeeds.",
         [](const SubscriptionStats& one) { return one.failing_since ? 1 : 0; });

@@ -79,7 +79,8 @@ constexpr auto kSubscriptionFlags = std::to_array<SubscriptionFlag>({
     {"token-file", "FILE", kSaving, "as --bearer-token, from a file; the file is read now, and its token is stored"},
     {"retry", "POLICY", kSaving, "the delays between the attempts at a delivery, written as for `relay --retry`"},
     {"attempts", "N", kSaving,
-     "the number of failed attempts after which a delivery is dead; default: 12 for a webhook, else the event's "
+     "the number of failed attempts after which a delivery is dead; default: those of the retry policy, else 12 for a "
+     "webhook, else the event's "
      "max_retry_count"},
     {"rate", "RATE", kSaving, "the rate limit in events, such as 100/s or 600/m"},
     {"breaker", "FIRST,LONGEST", kSaving,

@@ -71,7 +71,8 @@ export const orderAtOnce = (verb, destination, done) => order(verb, destination)
  * @type {(route: Route, done: Done, withPause?: boolean) => unknown[]}
  */
 export function destinationControls(route, done, withPause = true) {
-  const { pattern, subscription, paused, destination, endpoints_paused } = route;
+  const { pattern, subscription, paused, destination, endpoints_paused, status } = route;
+  const isProbed = destination === "down" || status === "failing" || !!endpoints_paused;
   const name = subscription ?? pattern;
   const atOnce = (/** @type {"try" | "resume"} */ verb) => () => orderAtOnce(verb, route, done);
   const pause = () => {
@@ -90,7 +91,7 @@ export function destinationControls(route, done, withPause = true) {
       t(verb),
     );
   return [
-    (paused ? paused.down_since : destination === "down" || endpoints_paused) && button("try", atOnce("try")),
+    (paused ? paused.down_since : isProbed) && button("try", atOnce("try")),
     withPause && (paused ? button("resume", atOnce("resume"), "pause") : button("pause", pause)),
     !subscription && button("test", () => sendTest(pattern)),
   ];

@@ -1,0 +1,210 @@
+// Retries and probes under the values of the presets. tests/simulation/outage judges their times.
+
+#include "engine/subscription_fixture.hpp"
+#include "waybill/forwarding_repository.hpp"
+#include "waybill/health.hpp"
+
+namespace waybill::test {
+namespace {
+
+/// Events whose numbers begin with `bad` always fail, and all do while `is_broken`.
+class Probed : public Subscribing {
+ protected:
+  Probed() {
+    options.waits_while_failing = options.probes_in_proportion = true;
+    settings.relay.waits_while_failing = settings.relay.probes_in_proportion = true;
+    settings.retry = policy;
+    destination->answer = [this](std::span<const Event> events) {
+      return answer_each(events, [this](const Event& event) {
+        return is_broken || event.event_no.starts_with("bad") ? failure : Outcome::delivered();
+      });
+    };
+  }
+  void restart(IEventRepository& connection) {
+    if (routed) (void)routed->finish();
+    std::vector<Route> routes;
+    routes.push_back(make_route("*", destination));
+    routes.front().retry = policy;
+    gate = routes.front().gate;
+    options.claim.owner = "relay";
+    routed = std::make_unique<Relay>(
+        connection, std::move(routes), options, [] { return 0.0; }, telemetry);
+    watch.follow({{"route:*", "*", gate}});
+  }
+  void run_for(Duration length) {
+    if (!routed) restart(*store);
+    for (const Timestamp end = clock->now() + length;;) {
+      (void)watch.look(*store, stopwatch);
+      const StepResult step = routed->step();
+      if (step.claimed > 0 || step.more) continue;
+      if (clock->now() >= end) return;
+      wait(std::min(step.next_due.value_or(end), end) - clock->now());
+    }
+  }
+  void append_limited(const std::string& number, std::int32_t attempts) {
+    NewEvent event = make_event(number);
+    event.max_retry_count = attempts;
+    append(event);
+  }
+
+  RetryPolicy policy{RetryPolicy::parse("exponential:500ms,1.5,6h;attempts=40")};
+  Outcome failure{Outcome::retry("HTTP 500")};
+  bool is_broken{false};
+  std::shared_ptr<Gate> gate;
+  std::unique_ptr<Relay> routed;
+  OutageWatch watch;
+};
+
+TEST_CASE_METHOD(Probed, "a producer's own limit is the number of tries") {
+  const std::int32_t limit = GENERATE(1, 3, 8);
+  append_limited("bad", limit);
+  run_for(1h);
+  CHECK(std::ssize(destination->seen) == limit);
+  CHECK(std::pair(get("bad").retry_count, get("bad").max_retry_count) == std::pair(limit, limit));
+}
+
+TEST_CASE_METHOD(Probed, "a user's own retry policy keeps its delays and five attempts") {
+  policy = RetryPolicy::parse("10m");
+  append({"bad"});
+  run_for(39min);
+  CHECK(destination->seen.size() == 4);
+  run_for(1min);
+  CHECK(is_dead(get("bad")));
+}
+
+TEST_CASE_METHOD(Probed, "a bad event among good ones is tried 40 times in more than three days") {
+  append({"bad"});
+  for (int at = 0; at < 40; ++at) {
+    append(make_event(std::to_string(at)));
+    run_for(250ms);
+  }
+  run_for(72h);
+  CHECK_FALSE(is_dead(get("bad")));
+  run_for(24h);
+  CHECK(get("bad").retry_count == get("bad").max_retry_count);
+  CHECK(std::count(destination->seen.begin(), destination->seen.end(), "bad") == 40);
+}
+
+TEST_CASE_METHOD(Probed, "a step of the clock does not end the life of a lonely event") {
+  append({"bad"});
+  run_for(1min);
+  clock->advance(24h * 365);
+  run_for(72h);
+  CHECK(get("bad").retry_count == 1);
+  restart(*store);
+  run_for(24h);
+  CHECK(is_dead(get("bad")));
+}
+
+TEST_CASE_METHOD(Probed, "bad events that have made a destination failing hold up no new one") {
+  append_many(300, "bad");
+  run_for(1h);
+  REQUIRE(gate->is_failing());
+  append({"good"});
+  run_for(400ms);
+  CHECK(get("good").publish_status == Status::succeeded);
+  run_for(1h);
+  CHECK_FALSE(gate->is_failing());
+}
+
+TEST_CASE_METHOD(Probed, "events wait out a failing destination with their reason, also after a restart") {
+  is_broken = true;
+  append_many(3);
+  run_for(1h);
+  restart(*store);
+  append_limited("once", 1);
+  append_limited("never", 0);
+  append_many(40, "later");
+  run_for(1min);
+  const std::optional<std::string> note = store->note("outages");
+  run_for(2h);
+  CHECK(store->note("outages") == note);
+  CHECK(get("later39").fail_reason == "HTTP 500");
+  CHECK(get("later39").retry_count + get("once").retry_count + get("never").retry_count == 0);
+  cancel_event("never");
+
+  is_broken = false;
+  SECTION("until a try by hand") { gate->try_now(clock->now()); }
+  SECTION("until one is retried by hand") { REQUIRE(store->requeue(numbered("once"), 1) == 1); }
+  run_for(2s);
+  CHECK(destination->delivered.size() == 44);
+  CHECK(store->note("outages") == "");
+}
+
+TEST_CASE_METHOD(Probed, "a handler that fails every call is failing beside one that works, and does not slow it") {
+  failure.of_handler = true;
+  for (int at = 0; at < 50; ++at) {
+    NewEvent mail = make_event("bad" + std::to_string(at));
+    mail.event_type = "MAIL";
+    append(mail);
+  }
+  run_for(1min);
+  append_many(500);
+  run_for(0s);
+  CHECK(destination->delivered.size() == 500);
+  CHECK(gate->state().failing_since);
+  CHECK(gate->state().failing_endpoint == "event_type=MAIL");
+}
+
+TEST_CASE_METHOD(Probed, "an event that alone gets no answer keeps no other waiting for the next probe") {
+  failure = Outcome::unavailable("timeout");
+  failure.in_doubt = true;
+  append({"bad"});
+  run_for(10min + GENERATE(0s, 10s, 20s));
+  CHECK(get("bad").fail_reason == "timeout");
+  append({"good"});
+  run_for(1s);
+  CHECK(get("good").publish_status == Status::succeeded);
+}
+
+TEST_CASE_METHOD(Probed, "events that a handler postpones make no claim smaller") {
+  failure = {.kind = Outcome::Kind::not_attempted, .reason = "later", .retry_after = 1h, .claim_again = true};
+  append_many(1000, "bad");
+  run_for(0s);
+  CHECK(destination->calls == 10);
+}
+
+TEST_CASE_METHOD(Probed, "a store that can't hold retries gets no failure that must not count") {
+  class Earlier final : public ForwardingRepository {
+   public:
+    using ForwardingRepository::ForwardingRepository;
+    [[nodiscard]] StoreTraits store_traits() const override { return {}; }
+  } earlier(make_memory_repository(database));
+  restart(earlier);
+  append_many(3, "bad");
+  run_for(1h);
+  CHECK(get("bad0").publish_status == Status::pending);
+  CHECK(get("bad0").max_retry_count == 5);
+  CHECK(destination->seen.size() < 500);
+  routed.reset();
+}
+
+TEST_CASE_METHOD(Probed,
+                 "a webhook follows the presets' policy, and is no longer failing once its failures are cancelled") {
+  REQUIRE(subscriptions.add({.name = "a", .to = "https://example.com/"}));
+  append_many(3, "bad");
+  (void)drain();
+  CHECK(delivery_of("bad0").next_try == clock->now() + 500ms);
+  CHECK(subscriptions.query("a", {}, {}).at(0).max_retry_count == 40);
+  REQUIRE(first_stats().failing_since);
+  const bool cancels = GENERATE(false, true);
+  if (cancels) REQUIRE(subscriptions.cancel("a", {}) == 3);
+  wait(1min);
+  (void)drain();
+  CHECK(first_stats().failing_since.has_value() != cancels);
+}
+
+TEST_CASE_METHOD(Probed, "a subscription shows an address that is down beside one that works") {
+  subscribe({.name = "a"});
+  failure = Outcome::unavailable("HTTP 429");
+  failure.endpoint.topic = true;
+  append_many(1, "bad");
+  append_many(1);
+  (void)drain();
+  CHECK(destination_of(first_stats()).state.endpoints.at(0).name == "topic=bad");
+  REQUIRE(subscriptions.cancel("a", {}) == 1);
+  CHECK(first_stats().endpoints_paused == 0);
+}
+
+}  // namespace
+}  // namespace waybill::test
