@@ -100,10 +100,13 @@ TEST_CASE_METHOD(Probed, "bad events that have made a destination failing hold u
   append_many(300, "bad");
   run_for(1h);
   REQUIRE(gate->is_failing());
-  append({"good"});
-  run_for(400ms);
-  CHECK(get("good").publish_status == Status::succeeded);
-  run_for(1h);
+  // A single success may be a moment between two outages.
+  for (const char* number : {"good", "better"}) {
+    append({number});
+    run_for(400ms);
+    CHECK(get(number).publish_status == Status::succeeded);
+    run_for(1h);
+  }
   CHECK_FALSE(gate->is_failing());
 }
 

@@ -28,7 +28,7 @@ add_library(waybill_simulation STATIC
   outage/referee.cpp
   outage/setting.cpp)
 waybill_target(waybill_simulation)
-waybill_test_code(waybill_simulation -O1)
+waybill_test_code(waybill_simulation -Og)
 target_include_directories(waybill_simulation PUBLIC ..)
 target_link_libraries(waybill_simulation PUBLIC waybill::backends)
 if(WAYBILL_WITH_MYSQL)

@@ -111,6 +111,7 @@ void claim_in_every_way(IEventRepository& store, ManualClock& clock) {
   const Event plain = store.claim(claim_request(1)).events.at(0);
   Settlement failed = settlement_of(plain, Command::fail);
   failed.next_retry_time = clock.now();
+  failed.charge = AttemptCharge{};
   (void)settle(store, failed);
   (void)store.claim(claim_request());
 }

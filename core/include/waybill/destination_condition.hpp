@@ -1,9 +1,9 @@
 #pragma once
-// The state machine of a destination, as lifecycle.hpp is that of an event. A Breaker applies it to whatever can fail
-// alone: a whole destination, one of its addresses or topics, or the handler of one event type.
-
+// The state machine of whatever can fail alone: a destination, one of its addresses or topics, or a handler.
 #include <array>
 #include <cstdint>
+
+#include "waybill/detail/cxx20.hpp"
 
 namespace waybill {
 

@@ -7,6 +7,9 @@
 
 namespace waybill {
 
+/// Where no limit of attempts can be raised, these four waits have to span three days.
+inline constexpr std::string_view kRetryOfFiveAttempts = "10s,10m,6h,3d";
+
 /// Returns what a route's gate holds back under these options. `holds_retries` is the store's trait.
 [[nodiscard]] Probing probing_of(const RelayOptions& options, const RetryPolicy& policy, bool holds_retries);
 

@@ -57,6 +57,8 @@ Dispatcher::Dispatcher(std::vector<Route> routes, RelayOptions options, std::fun
       beside_ && options_.on_outcomes,
       is_of_subscription};
   for (Route& route : routes_) {
+    // A program's own store, or its wrapper, would let events die after the first few waits of such a policy.
+    if (route.retry.attempts() != 0 && !store.holds_retries) route.retry = RetryPolicy::parse(kRetryOfFiveAttempts);
     judges_.emplace_back(route, judges_.size(),
                          Judge::Setting{options_, random_, telemetry, log_, store.holds_retries, is_of_subscription});
     windows_.emplace_back(route, setting);

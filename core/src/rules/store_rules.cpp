@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "control/json_note.hpp"
+#include "relay/charges.hpp"
 #include "rules/ruled_options.hpp"
 #include "utf8.hpp"
 #include "waybill/detail/background_maintenance.hpp"
@@ -42,8 +43,7 @@ bool is_for_store(const RuleSpec& spec, const StoreTraits& store) {
 
 /// Returns nothing if the preset leaves the rule alone in such a store.
 std::string_view preset_value(const RuleSpec& spec, std::string_view preset, const StoreTraits& store) {
-  // Where no limit of attempts can be raised, four waits have to span the three days.
-  if (spec.name == "retry" && store.default_attempts.empty()) return "10s,10m,6h,3d";
+  if (spec.name == "retry" && store.default_attempts.empty()) return kRetryOfFiveAttempts;
   if (!is_for_store(spec, store)) return {};
   return preset == "device" ? spec.device : spec.production;
 }

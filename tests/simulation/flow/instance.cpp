@@ -59,6 +59,7 @@ void Instance::step() {
   const StepResult result = relay_->step();
   is_stepping_ = false;
   hears_commits_ = result.looked;
+  stage_.referee.holds_retries(number_, gate_->next_probe(stage_.timeline.now()));
   stage_.tell(name_, [&] {
     return "steps: takes " + std::to_string(result.claimed) + ", records " + std::to_string(result.settled) +
            ", gives back " + std::to_string(result.released) + ", has " + std::to_string(result.under_way) +

@@ -42,17 +42,25 @@ void Referee::check_waits() {
   const Timestamp now = timeline_.now();
   Timestamp free_since = now;
   for (const Slots& relay : relays_) free_since = std::min(free_since, relay.free_since.value_or(now));
+  Timestamp retries_held_until{};
+  for (const Slots& relay : relays_) retries_held_until = std::max(retries_held_until, relay.holds_retries_until);
   const Timestamp since = std::max(free_since, excused_until_);
   for (const auto& [ready, id] : ready_) {
     if (now - std::max(ready, since) <= longest_wait_) return;
     const Entry& entry = entries_.at(id);
-    const Duration wait = now - std::max({ready, since, in_line_until_.at(entry.partition)});
+    const Timestamp probed = entry.has_failed ? retries_held_until : Timestamp{};
+    const Duration wait = now - std::max({ready, since, in_line_until_.at(entry.partition), probed});
     longest_wait_ = std::max(longest_wait_, wait);
     demand(wait <= bounds_.begin, "begin", [&] {
       return entry.number + " has waited for " + in_ms(wait) + " beside a free slot; the bound is " +
              in_ms(bounds_.begin);
     });
   }
+}
+
+void Referee::holds_retries(int relay, std::optional<Timestamp> until) {
+  Timestamp& held = relays_.at(static_cast<std::size_t>(relay)).holds_retries_until;
+  held = until.value_or(std::min(held, timeline_.now()));
 }
 
 void Referee::leased(int relay, Partitions partitions) {
@@ -108,6 +116,7 @@ void Referee::killed(int relay) {
   note_news();
   const Timestamp back = timeline_.now() + kLease + 2 * kPollAndRecovery;
   if (setting_.writes_once()) excused_until_ = back;
+  holds_retries(relay, std::nullopt);
   for (auto& [id, entry] : entries_) {
     if (entry.relay != relay && entry.claimer != relay) continue;
     if (entry.relay == relay && entry.state != State::under_way && accept_record(id)) continue;
@@ -120,7 +129,8 @@ void Referee::killed(int relay) {
     line.insert(id);
     make_ready(id, back);
   }
-  relays_.at(static_cast<std::size_t>(relay)) = {};
+  Slots& slots = relays_.at(static_cast<std::size_t>(relay));
+  slots = {.holds_retries_until = slots.holds_retries_until};
 }
 
 void Referee::begun(int relay, const Event& event) {
@@ -151,7 +161,7 @@ void Referee::ended(int relay, const Event& event, const Outcome& outcome) {
     let_follower_go(event.id);
   entry.ended = timeline_.now();
   timeline_.after(bounds_.record, [this, &entry, relay, id = event.id, ended = entry.ended] {
-    if (entry.relay != relay || entry.ended != ended) return;
+    if (entry.relay != relay || entry.ended != ended || entry.state == State::under_way) return;
     demand(accept_record(id), "record",
            [&] { return entry.number + " has ended " + in_ms(bounds_.record) + " ago, and the store does not know"; });
   });
@@ -163,7 +173,6 @@ void Referee::let_follower_go(std::int64_t id) {
   if (is_ordered_ && !line.empty()) make_ready(*line.begin(), timeline_.now());
 }
 
-// While a destination fails every event, a failure is recorded as a later due time, without an attempt.
 bool Referee::is_recorded(const Entry& entry, const Event& row) {
   if (entry.state == State::delivered)
     return row.publish_status == Status::succeeded || recorded_delivery(rows_, row).has_value();
@@ -177,15 +186,22 @@ bool Referee::accept_record(std::int64_t id) {
   if (!is_recorded(entry, row)) return false;
   entry.relay = kNobody;
   if (entry.state == State::failed) {
-    entry.state = State::waiting;
-    entry.due = row.next_retry_time.value();
-    make_ready(id, timeline_.now());
+    await_retry(id, row.next_retry_time.value());
     return true;
   }
   close(entry);
   if (entry.state == State::dead && is_ordered_ && !setting_.skips_dead())
     for (const std::int64_t follower : lines_.at(entry.aggregate)) close(entries_.at(follower));
   return true;
+}
+
+void Referee::await_retry(std::int64_t id, Timestamp due) {
+  Entry& entry = entries_.at(id);
+  entry.relay = kNobody;
+  entry.state = State::waiting;
+  entry.has_failed = true;
+  entry.due = due;
+  make_ready(id, timeline_.now());
 }
 
 void Referee::forget_claim(Entry& entry) {
@@ -212,6 +228,12 @@ void Referee::settled(std::span<const Settlement> settlements) {
   for (const Settlement& settlement : settlements) {
     Entry& entry = entries_.at(settlement.token.id);
     forget_claim(entry);
+    // The retry may begin before the time to record is over.
+    if (entry.state == State::failed && settlement.command == Command::fail && settlement.next_retry_time)
+      await_retry(settlement.token.id, *settlement.next_retry_time);
+    // With a failure and a crash against it, it is delivered alone, which holds the others for up to a minute.
+    if (settlement.command == Command::expire && entry.has_failed)
+      excused_until_ = std::max(excused_until_, timeline_.now() + seconds{60});
     demand(settlement.command != Command::expire || setting_.kill_at, "charge",
            [&] { return entry.number + " has lost an attempt to its lease, and no relay was killed"; });
   }

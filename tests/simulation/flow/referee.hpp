@@ -34,6 +34,8 @@ class Referee {
   void begun(int relay, const Event& event);
   void ended(int relay, const Event& event, const Outcome& outcome);
   void stepped(int relay);
+  /// Nothing has arrived since a failure, so retries wait for the next probe. The histories of outages judge that wait.
+  void holds_retries(int relay, std::optional<Timestamp> until);
   /// A transaction has written something.
   void committed();
   void leased(int relay, Partitions partitions);
@@ -63,6 +65,7 @@ class Referee {
     Timestamp held_until{};            ///< A relay that was killed has it until then.
     Timestamp ended{};
     bool is_open{true};
+    bool has_failed{false};
   };
   struct Slots {
     std::size_t busy{0};
@@ -70,11 +73,13 @@ class Referee {
     std::size_t ahead{0};
     Partitions partitions{0};
     std::deque<Timestamp> idle_steps{};  ///< Those of the last second, since anything has happened.
+    Timestamp holds_retries_until{};
   };
 
   void make_ready(std::int64_t id, Timestamp since);
   void unready(std::int64_t id);
   void let_follower_go(std::int64_t id);
+  void await_retry(std::int64_t id, Timestamp due);
   void forget_claim(Entry& entry);
   void close(Entry& entry);
   /// Returns whether the store has the outcome, and then goes on from what it has.
