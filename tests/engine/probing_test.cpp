@@ -147,6 +147,11 @@ TEST_CASE_METHOD(Probed, "a handler that fails every call is failing beside one 
   CHECK(destination->delivered.size() == 500);
   CHECK(gate->state().failing_since);
   CHECK(gate->state().failing_endpoint == "event_type=MAIL");
+  NewEvent late = make_event("bad mail");
+  late.event_type = "MAIL";
+  append(late);
+  run_for(1s);
+  CHECK(get("bad mail").fail_reason == "HTTP 500 (no attempt counted)");
 }
 
 TEST_CASE_METHOD(Probed, "an event that alone gets no answer keeps no other waiting for the next probe") {

@@ -5,6 +5,7 @@ import re
 import shlex
 import sqlite3
 import subprocess
+import time
 import unittest
 from contextlib import closing
 
@@ -37,23 +38,26 @@ class Delivery(unittest.TestCase):
         return world
 
     def cost(self, aggregates, *words):
-        """Claims and pages written for 300 refused events."""
+        """Claims, pages written and seconds for 300 refused events."""
         world = self.new_world()
         world.put(event(n, f"{n % aggregates:03}") for n in range(300))
         # An open reader keeps all that is written in the log.
         with closing(sqlite3.connect(world.folder / "events.db")) as reader:
             reader.execute("BEGIN")
             reader.execute("SELECT count(*) FROM biz_outbox_event").fetchall()
+            begun = time.monotonic()
             done = world.waybill("relay", "--to", self.receiver.url, "--drain", "--json", "--lease", "10m", *words)
             pages = (world.folder / "events.db-wal").stat().st_size // 4096
-        return json.loads(done.stderr.splitlines()[-1])["claimed"], pages
+        return json.loads(done.stderr.splitlines()[-1])["claimed"], pages, time.monotonic() - begun
 
     def test_refused_events_of_one_aggregate_cost_no_more_than_those_of_many(self):
         self.receiver.statuses["/"] = 400
         for words in ((), ("--order", "aggregate", "--dead-head", "skip")):
             one, many = self.cost(1, *words), self.cost(300, *words)
             self.assertEqual((one[0], many[0]), (300, 300))
-            self.assertLessEqual(one[1], many[1] * 1.25)  # the note about routes is written each second
+            # One aggregate goes event by event, and a window with free slots commits some 10 pages every 25 ms.
+            by_time = 10 * one[2] / 0.025
+            self.assertLessEqual(one[1], many[1] * 1.25 + by_time)  # the note about routes is written each second
 
     def test_an_endpoint_that_is_gone_stops_no_other_and_is_shown(self):
         self.receiver.statuses["/gone"] = 410
@@ -110,7 +114,7 @@ class Delivery(unittest.TestCase):
         while seconds <= 3600:
             self.world.waybill("relay", *words)
             self.assertEqual(self.world.stats()["dead"], 0)
-            seconds += self.pass_time()
+            seconds += max(self.pass_time(), 60)  # A timer starts the relay once a minute at most.
         self.receiver.statuses.clear()
         self.world.waybill("relay", *words)
         self.assertEqual(len(set(self.receiver.taken)), 30)

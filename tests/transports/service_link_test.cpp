@@ -382,6 +382,10 @@ TEST_CASE("the success of an abandoned handler stands for the next attempt, but 
   event.version = event.retry_count = 1;
   event.fail_reason = window.reason;
   SECTION("it stands once") {
+    if (GENERATE(false, true)) {
+      event.retry_count = 0;
+      event.fail_reason = window.reason + " (no attempt counted)";
+    }
     window.offer_event(event);
     CHECK(window.outcomes(1) == "A1+");
   }

@@ -199,7 +199,9 @@ CommandResult apply_command(IEventRepository& store, const DestinationCommand& c
         resume_destination(store, Outage::key_of_route(RoutePattern::parse(one.pattern)), command.by))
       one.changed = true;
   }
-  if (has_routes && command.kind == DestinationCommand::Kind::pause) std::this_thread::sleep_for(kCommandsHold);
+  // A worker that has taken events ahead needs one more look.
+  if (has_routes && command.kind == DestinationCommand::Kind::pause)
+    std::this_thread::sleep_for(kCommandsHold + 2 * kInterruptLook);
   return result;
 }
 

@@ -5,6 +5,7 @@
 
 #include "relay/failure.hpp"
 #include "utf8.hpp"
+#include "waybill/detail/uncounted.hpp"
 
 namespace waybill {
 namespace {
@@ -242,9 +243,9 @@ void Judge::give_back(const Attempted& attempted, const Event& event, const Outc
     if (const std::optional<Timestamp> turn = turn_of_endpoint(event, attempted.now)) due = turn;
 }
 
-// The times are spread a little, so that not always the same deliveries are the first, and so the probes.
+// A random few are due a little sooner, so that not always the same are the probes. The rest share their transactions.
 std::optional<Timestamp> Judge::turn_of_endpoint(const Event& event, Timestamp now) const {
-  constexpr Duration kSpread = std::chrono::milliseconds{200};
+  constexpr Duration kStep = std::chrono::milliseconds{50};
   const std::optional<Breaker> breaker = route_.gate->breaker_of_endpoint(event);
   if (!breaker || breaker->condition() == DestinationCondition::up) return std::nullopt;
   const bool is_down = breaker->condition() == DestinationCondition::down;
@@ -252,12 +253,16 @@ std::optional<Timestamp> Judge::turn_of_endpoint(const Event& event, Timestamp n
   Timestamp turn = std::max(breaker->probe_time(), breaker->next_round(now, probing_).value_or(now));
   // The probe of an endpoint that is down is then under way.
   if (turn <= now) turn = now + (is_down ? std::chrono::seconds{1} : breaker->proportional_pause(now));
-  return turn + std::chrono::duration_cast<Duration>(kSpread * setting_.random());
+  const double lot = setting_.random();
+  for (const double share : {1.0 / 256, 1.0 / 32, 1.0 / 4})
+    if (lot >= share) turn += kStep;
+  return turn;
 }
 
 // The event is soon due again, and the gate holds it until the next round of probes or the next delivery.
 void Judge::keep_uncharged(const Attempted& attempted, const Event& event, const Outcome& outcome, Outcomes& done) {
   Settlement settlement{token_of(event), Command::fail, {}, outcome.reason, false, route_.name, attempted.took};
+  if (outcome.of_handler && event.retry_count == 0) settlement.reason += detail::kUncounted;
   Duration delay = charges_.free_delay(event);
   if (setting_.holds_retries && event.retry_count < event.max_retry_count) {
     settlement.charge = {0, event.max_retry_count};

@@ -205,9 +205,9 @@ bool OutageWatch::Impl::look(IEventRepository& store, Duration stopwatch, bool a
       has_news = follow_runs(*one.gate, one.own, one.merged) || has_news;
       one.known = one.merged;
     }
-    has_news = end_empty_runs(store, *now, stopwatch) || has_news;
     has_told = std::any_of(outages_.begin(), outages_.end(), is_owing);
     tell_outages(store, outages_, log_);
+    has_news = end_empty_runs(store, *now, stopwatch) || has_news;
     warning_.clear();
   } catch (const std::exception& error) {
     warn(error);

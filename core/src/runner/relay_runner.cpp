@@ -302,6 +302,9 @@ bool RelayRunner::Impl::continues_drain(RelayWorker& worker, std::uint64_t progr
 
 void RelayRunner::Impl::wait_for_work(RelayWorker& worker, const StepResult& result, Duration took, Duration longest) {
   constexpr int kPausePerWorker = 4;
+  // Events that wait in the window begin without a step, and must not do so after `waybill pause` has returned.
+  if (options_.steer && result.under_way > 1 && worker.relay.step_due_in())
+    longest = std::min<Duration>(longest, kInterruptLook);
   const Duration wait = std::min(idle_.plan_wait(worker, result), longest);
   const SteadyTime until = Clock::now() + wait;
   // Each commit wakes all workers, and most of them claim in vain. Together they must not take the store's time from

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/handler_outcomes.hpp"
+#include "waybill/detail/uncounted.hpp"
 
 namespace waybill::transports {
 namespace {
@@ -24,7 +25,9 @@ LeftEvent::LeftEvent(const Event& event)
 // `send --again` may have followed. That command and `retry` set the count to 0, and keep the reason of a failure.
 void LeftEvent::follow(const Event& event) {
   const bool is_next_claim = event.version == version_ || event.version == version_ + 1;
-  const bool was_reset = event.retry_count < retry_count_ || (event.retry_count == 0 && event.fail_reason);
+  const bool was_counted =
+      event.fail_reason && *event.fail_reason != kServiceIsSilent && !event.fail_reason->ends_with(detail::kUncounted);
+  const bool was_reset = event.retry_count < retry_count_ || (event.retry_count == 0 && was_counted);
   if (!is_next_claim || was_reset || event.create_time != created_) is_same_job_ = false;
   version_ = event.version;
   retry_count_ = event.retry_count;
