@@ -252,7 +252,7 @@ std::optional<Timestamp> Judge::turn_of_endpoint(const Event& event, Timestamp n
   if (is_down && !probing_.in_proportion) return std::nullopt;
   Timestamp turn = std::max(breaker->probe_time(), breaker->next_round(now, probing_).value_or(now));
   // The probe of an endpoint that is down is then under way.
-  if (turn <= now) turn = now + (is_down ? std::chrono::seconds{1} : breaker->proportional_pause(now));
+  if (turn <= now) turn = now + breaker->proportional_pause(now) / (is_down ? 8 : 2);
   const double lot = setting_.random();
   for (const double share : {1.0 / 256, 1.0 / 32, 1.0 / 4})
     if (lot >= share) turn += kStep;
