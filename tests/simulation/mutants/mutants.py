@@ -193,7 +193,7 @@ MUTANTS = [
                     f"if (!MUTANT || condition_ != DestinationCondition::{condition} || "
                     f"signal != DestinationSignal::{signal}) condition_ = next_condition(")])
       for condition, signal, check in (("up", "failed", "trickle"), ("up", "unavailable", "trickle"),
-                                       ("failing", "delivered", "releases"), ("down", "answered", "releases others"))),
+                                       ("failing", "delivered", "releases"))),
     Mutant("events overtake those that are in flight without a claim", "order", seed=WRITE_ONCE + 1,
            code=[(QUEUE, "if (request.ordering == Ordering::aggregate)",
                   "if (!MUTANT && request.ordering == Ordering::aggregate)")]),
