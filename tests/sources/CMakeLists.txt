@@ -9,6 +9,7 @@ waybill_test(sources QUICK LIBS waybill::sources waybill::backends ZLIB::ZLIB SO
   broker_test.cpp
   health_test.cpp
   inbox_test.cpp
+  log_positions_test.cpp
   log_test.cpp
   reading_test.cpp
   reread_test.cpp

@@ -16,13 +16,16 @@ waybill_library(sources SOURCES
   broker_source.cpp
   delayed_events.cpp
   delivered_rows.cpp
+  durable_log_consumer.cpp
   log_consumer.cpp
+  log_positions.cpp
   log_rows.cpp
   log_source.cpp
   message_reader.cpp
   message_sink.cpp
   reread.cpp
   source_health.cpp
+  straight_log_consumer.cpp
   undelivered.cpp
   unreadable.cpp)
 waybill_sources_in(waybill_sources ../input byte_source calendar compression encoding event_reader input_file

@@ -1,86 +1,105 @@
 #pragma once
 // Reads a database's log as a consumer reads a broker, and outlives its connections. Its one rule: the saved position
-// never passes an event that is neither delivered nor durably stored.
+// never passes an event that is neither delivered nor durably stored. log_positions.hpp keeps that rule.
+//
+// This class has what both modes do. The rest is in durable_log_consumer.cpp and straight_log_consumer.cpp.
 
 #include "source/delayed_events.hpp"
 #include "source/delivered_rows.hpp"
+#include "source/log_positions.hpp"
 #include "source/message_sink.hpp"
-#include "source/undelivered.hpp"
 
 namespace waybill::input {
 
 /// Thread-confined.
-class LogConsumer final : public brokers::IConsumer {
+class LogConsumer : public brokers::IConsumer {
  public:
-  LogConsumer(std::shared_ptr<const IChangeLog> log, MessageSink& sink, const SourceContext& context,
-              std::string origin);
+  struct Setting {
+    std::shared_ptr<const IChangeLog> log;
+    MessageSink& sink;
+    const SourceContext& context;
+    std::string origin;  ///< It is the store's.
+  };
 
-  std::vector<brokers::Message> receive(Duration wait) override;
+  std::vector<brokers::Message> receive(Duration wait) final;
   /// Does the same without making messages of the rows.
   [[nodiscard]] std::vector<LogEvent> receive_rows(Duration wait);
-  void acknowledge() override;
-  void keep_alive() override;
-  [[nodiscard]] bool ready() const override;
+  void keep_alive() final;
+  [[nodiscard]] bool ready() const override { return has_caught_up_; }
   [[nodiscard]] std::string trouble() const override;
-  [[nodiscard]] std::vector<brokers::Loss> take_losses() override { return std::exchange(losses_, {}); }
+  [[nodiscard]] std::vector<brokers::Loss> take_losses() final { return std::exchange(losses_, {}); }
   [[nodiscard]] std::optional<LogLag> measured_lag() const { return lag_; }
   /// Saves the position for the last time, and disconnects.
   void finish();
 
- private:
-  [[nodiscard]] const LogProgress& safe() const {
-    return is_durable_ ? stored_ : purged_rows_ ? cleaned_ : undelivered_.delivered();
-  }
-  [[nodiscard]] bool has_refused_row() const { return !is_durable_ && sink_.counts().dead > 0; }
-  void with_log(const std::function<void()>& call);
+ protected:
+  LogConsumer(Setting setting, PositionKeeper keeper);
+
+  [[nodiscard]] const IChangeLog::Settings& settings() const noexcept { return setting_.log->settings(); }
+  [[nodiscard]] MessageSink& sink() const noexcept { return setting_.sink; }
+  [[nodiscard]] const SourceContext& context() const noexcept { return setting_.context; }
+  /// Returns whether events leave the store as soon as they are finished.
+  [[nodiscard]] bool purges_events() const;
+
+  /// Connects if need be. Throws the log's errors as TransportError, so that they are told from those of the store.
+  void with_reader(const std::function<void(ILogReader&)>& call);
+  /// Runs work that events need not wait for. If the store fails, it is left for the next time.
   void beside_events(const std::function<void()>& call);
-  void connect();
-  [[nodiscard]] std::vector<LogEvent> take(LogBatch batch);
-  [[nodiscard]] bool is_save_due() const;
+  /// Throws StorageError if the rows can't be deleted, so that this holds no event back.
+  void erase_rows(std::span<const std::string> references);
   void save();
-  void save_position(const std::string& position);
-  void note_delivered();
+  /// Writes the position to where the next run finds it. Here that is the log's server.
+  virtual void write_position(const std::string& position);
+
+ private:
+  // What each mode does in its own way, in the order of the calls. It also has acknowledge(), which must not save: the
+  // caller records a batch's losses first.
+
+  [[nodiscard]] virtual LogPositions& positions() noexcept = 0;
+  /// Returns how many bytes of events the store may get now.
+  [[nodiscard]] virtual std::size_t wait_for_room(Duration wait) = 0;
+  /// It is called when this relay has become the log's reader, before it starts to read.
+  virtual void take_over(DelayedEvents& /*delayed*/) {}
+  virtual void save_if_due() = 0;
+  /// It is called before the rows are stored.
+  virtual void note_rows(std::span<const LogEvent> /*rows*/) {}
+  virtual void save_last() = 0;
+  /// Returns the position before which all events are finished, at the end of a run.
+  [[nodiscard]] virtual std::string last_delivered() = 0;
+
+  void with_log(const std::function<void()>& call);
+  void connect();
+  void disconnect_if_unread();
+  [[nodiscard]] std::vector<LogEvent> take(LogBatch batch);
   void follow_delayed_events();
   [[nodiscard]] bool erase_delivered_rows();
-  void erase_purged_rows();
-  void erase_rows(std::span<const std::string> references);
-  [[nodiscard]] std::size_t wait_for_room(Duration wait);
 
-  const std::shared_ptr<const IChangeLog> log_;
-  MessageSink& sink_;
-  const SourceContext& context_;
-  const bool is_durable_{sink_.is_durable()};
-  const std::string note_;  ///< The name under which a durable store keeps the position.
+  const Setting setting_;
+  const PositionKeeper keeper_;
   const LogFeed feed_;
-  /// Straight through it has each batch, and decides the position. Otherwise it has those that were saved, and tells
-  /// from where another store would have to go on.
-  Undelivered undelivered_;
   std::optional<DelayedEvents> delayed_;
-  std::optional<DeliveredRows> delivered_rows_;  ///< With delete_after, either this is set
-  std::optional<PurgedRows> purged_rows_;        ///< or this.
+  std::optional<DeliveredRows> delivered_rows_;  ///< It is set with delete_after, unless purges_events().
+  Duration erased_at_{};
+  std::string last_warning_;
+  bool is_receiving_{false};  ///< A wait for the store then calls keep_alive() in the midst of other work.
+
+  // The connection.
   std::unique_ptr<ILogReader> reader_;
-  LogProgress returned_;  ///< The position is behind the last batch of receive().
-  LogProgress stored_;    ///< The position is behind the last batch that the store has taken.
-  LogProgress cleaned_;   ///< With purged_rows_, no row before this position waits for its deletion.
-  LogProgress saved_;
-  std::optional<LogProgress> told_;  ///< What the log was last told to be delivered.
-  std::string noted_;                ///< The position that the store's note had when it was last read or written.
-  std::size_t returned_bytes_{0};
-  std::uint64_t refused_{0};  ///< So many rows had given no event at the last acknowledge().
+  Duration connected_at_{};
+  Duration read_at_{};
+  std::optional<ErrorCode> failure_;  ///< That of the last call of the log, if it has failed.
+
+  // What its batches have said.
   std::vector<brokers::Loss> losses_;
   std::string trouble_;
   std::optional<LogLag> lag_;
-  std::string last_warning_;
-  Duration connected_at_{};
-  Duration saved_at_{};
-  Duration told_at_{};
-  Duration erased_at_{};
-  Duration read_at_{};
   bool has_caught_up_{false};
-  bool has_room_{true};
-  std::optional<ErrorCode> failure_;  ///< That of the last call of the log, if it has failed.
-  bool is_receiving_{false};
 };
+
+/// For a store that keeps its events and the position through a crash.
+[[nodiscard]] std::unique_ptr<LogConsumer> make_durable_consumer(LogConsumer::Setting setting);
+/// For any other store.
+[[nodiscard]] std::unique_ptr<LogConsumer> make_straight_consumer(LogConsumer::Setting setting);
 
 /// Returns who reads for this store. `origin` is the store's.
 [[nodiscard]] LogFeed feed_of(IEventRepository& store, std::string origin);

@@ -24,7 +24,8 @@ SourceKind kind_of_log(std::shared_ptr<const IChangeLog> log) {
                   .read = read_row};
   kind.open = [log = std::move(log)](MessageSink& sink, const SourceContext& context, std::string origin,
                                      auto&& /*checkpoint*/) {
-    return std::make_unique<LogConsumer>(log, sink, context, std::move(origin));
+    const auto make = sink.is_durable() ? make_durable_consumer : make_straight_consumer;
+    return make({log, sink, context, std::move(origin)});
   };
   // What has become due while no source ran may have been cancelled meanwhile.
   kind.prepare = [](MessageSink& sink) { DelayedEvents(sink.plain_store(), sink.source()).hold(); };

@@ -5,16 +5,10 @@
 #include <optional>
 #include <string>
 
+#include "source/log_positions.hpp"
 #include "waybill/event_repository.hpp"
 
 namespace waybill::input {
-
-/// A position in a log, with the numbers of rows and of milestones before it.
-struct LogProgress {
-  std::string position{};
-  std::uint64_t rows{0};
-  std::uint64_t milestones{0};
-};
 
 /// Knows which batches of a log still have unfinished events in the store. It purges the others from one that is known
 /// to be in memory. Thread-confined.

@@ -1,0 +1,86 @@
+// Follows a log by a durable store, which takes any number of events and keeps the position in a note.
+
+#include "source/log_consumer.hpp"
+#include "source/undelivered.hpp"
+#include "waybill/detail/notes.hpp"
+#include "waybill/detail/source_notes.hpp"
+
+namespace waybill::input {
+namespace {
+
+class DurableLogConsumer final : public LogConsumer {
+ public:
+  explicit DurableLogConsumer(Setting setting) : LogConsumer(std::move(setting), PositionKeeper::caller) {}
+
+  void acknowledge() override { positions_.note_stored(); }
+
+ private:
+  LogPositions& positions() noexcept override { return positions_; }
+  std::size_t wait_for_room(Duration /*wait*/) override { return SIZE_MAX; }
+
+  // Another relay may have read on while this one was not connected.
+  void take_over(DelayedEvents& delayed) override {
+    std::string noted;
+    sink().retry([&] { noted = read_source_place(sink().plain_store(), note_).checkpoint; });
+    sink().retry([&] { delayed.refresh(); });
+    positions_.note_was_read(noted);
+  }
+
+  void save_if_due() override {
+    if (positions_.is_save_due(steady_time())) save_and_watch();
+    report_if_due();
+  }
+
+  void save_last() override { save_and_watch(); }
+
+  std::string last_delivered() override {
+    positions_.forget_report();
+    report_if_due();
+    return positions_.reported().position;
+  }
+
+  // The note comes first, so a server that is ahead of the note proves a gap.
+  void write_position(const std::string& position) override {
+    if (positions_.in_note() != position) {
+      sink().retry([&] { write_source_place(sink().plain_store(), note_, {position}); });
+      positions_.note_was_written(position);
+    }
+    LogConsumer::write_position(position);
+  }
+
+  /// Saves the position, and watches for the delivery of the events before it.
+  void save_and_watch() {
+    const bool has_moved = positions_.has_moved();
+    // The store may hold events of an earlier run, so the first position counts as one behind rows.
+    const bool has_rows = positions_.safe().rows != positions_.saved().rows || positions_.saved().position.empty();
+    save();
+    if (has_moved) beside_events([&] { undelivered_.add(positions_.saved(), has_rows ? 1 : 0); });
+  }
+
+  void report_if_due() {
+    const Duration now = steady_time();
+    if (!positions_.is_report_due(now)) return;
+    const LogProgress before = positions_.reported();
+    LogProgress delivered = before;
+    beside_events([&] {
+      (void)undelivered_.look();
+      // What a subscription is still owed does not show in an event's status.
+      if (sink().plain_store().note(notes::kSubscriptions).value_or("").empty()) delivered = undelivered_.delivered();
+    });
+    positions_.note_reported(delivered, now);
+    if (delivered.position != before.position)
+      with_reader([&](ILogReader& reader) { reader.note_delivered(delivered.position); });
+  }
+
+  const std::string note_{log_place_name(sink().source())};
+  DurablePositions positions_;
+  Undelivered undelivered_{sink().plain_store(), SIZE_MAX};  ///< It has each position that was saved.
+};
+
+}  // namespace
+
+std::unique_ptr<LogConsumer> make_durable_consumer(LogConsumer::Setting setting) {
+  return std::make_unique<DurableLogConsumer>(std::move(setting));
+}
+
+}  // namespace waybill::input

@@ -1,0 +1,103 @@
+#pragma once
+// How far a source has come in a log, and when that is saved. Nothing here has a clock, a store or a connection.
+//
+// The invariant, in the order of the log:   saved <= safe <= stored <= returned
+//
+// A new run goes on from `saved`, so every event before `safe` must outlast a crash or have been delivered.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "waybill/time.hpp"
+
+namespace waybill::input {
+
+/// A position in a log, with the numbers of rows and of milestones before it. Only the log can compare its text.
+struct LogProgress {
+  std::string position{};
+  std::uint64_t rows{0};
+  std::uint64_t milestones{0};
+};
+
+/// Each save is a commit, so it is not made for each batch, and seldom where only other tables move the position.
+inline constexpr Duration kSaveAfterRows = std::chrono::seconds{1};
+inline constexpr Duration kSaveWithoutRows = std::chrono::seconds{10};
+
+/// What both modes have in common. They differ in what is safe. Thread-compatible.
+class LogPositions {
+ public:
+  virtual ~LogPositions() = default;
+
+  /// It lies behind the last batch of the log. A new connection goes on from there.
+  [[nodiscard]] const LogProgress& returned() const noexcept { return returned_; }
+  /// It lies behind the last batch that the store has taken.
+  [[nodiscard]] const LogProgress& stored() const noexcept { return stored_; }
+  [[nodiscard]] virtual const LogProgress& safe() const noexcept = 0;
+  [[nodiscard]] const LogProgress& saved() const noexcept { return saved_; }
+
+  void note_returned(std::string position, std::size_t rows, bool is_milestone);
+  void note_stored();
+  /// Call it when safe() has been saved, or needed no saving.
+  void note_saved(Duration now);
+
+  [[nodiscard]] bool has_moved() const { return safe().position != saved_.position; }
+  [[nodiscard]] bool is_save_due(Duration now) const;
+
+ protected:
+  /// Aborts if the invariant is broken, in builds without NDEBUG.
+  void check() const;
+  void jump_to(const std::string& position) { returned_.position = stored_.position = position; }
+  void hurry_save() noexcept { saved_at_ -= kSaveAfterRows; }
+
+ private:
+  LogProgress returned_;
+  LogProgress stored_;
+  LogProgress saved_;
+  Duration saved_at_{};
+};
+
+/// A durable store makes an event safe by taking it. The log is also told how far the store has delivered, so that
+/// another store could go on from there: reported <= saved.
+class DurablePositions final : public LogPositions {
+ public:
+  [[nodiscard]] const LogProgress& safe() const noexcept override { return stored(); }
+
+  /// Returns the position that the store's note had when it was last read or written.
+  [[nodiscard]] const std::string& in_note() const noexcept { return in_note_; }
+  /// If the note has changed, another relay has read on, and this one goes on from there.
+  void note_was_read(const std::string& position);
+  void note_was_written(const std::string& position) { in_note_ = position; }
+
+  [[nodiscard]] LogProgress reported() const { return reported_.value_or(LogProgress{}); }
+  [[nodiscard]] bool is_report_due(Duration now) const;
+  void note_reported(LogProgress delivered, Duration now);
+  /// Makes a report due at once.
+  void forget_report() noexcept { reported_.reset(); }
+
+ private:
+  std::string in_note_;
+  std::optional<LogProgress> reported_;
+  Duration reported_at_{};
+};
+
+/// Straight through, only its delivery makes an event safe. Where delivered rows are deleted, it takes that too, since
+/// nobody would find the row again: safe <= delivered <= stored.
+class StraightPositions final : public LogPositions {
+ public:
+  explicit StraightPositions(bool deletes_rows) : deletes_rows_(deletes_rows) {}
+  [[nodiscard]] const LogProgress& safe() const noexcept override { return deletes_rows_ ? deleted_ : delivered_; }
+
+  void note_delivered(const LogProgress& delivered);
+  /// Call it when no row of a delivered event waits for its deletion.
+  void note_deleted();
+  /// Returns whether a milestone, which must be saved at once, waits only for deletions.
+  [[nodiscard]] bool has_waiting_milestone() const noexcept { return delivered_.milestones != safe().milestones; }
+
+ private:
+  bool deletes_rows_;
+  LogProgress delivered_;
+  LogProgress deleted_;
+};
+
+}  // namespace waybill::input
