@@ -96,6 +96,19 @@ TEST_CASE_METHOD(Probed, "a step of the clock does not end the life of a lonely 
   CHECK(is_dead(get("bad")));
 }
 
+TEST_CASE_METHOD(Probed, "a delivery from before the clock was set back is no proof against a lonely event") {
+  append({"good"});
+  run_for(1s);
+  clock->advance(-24h);
+  is_broken = true;
+  append({"lonely"});
+  run_for(1h);
+  CHECK(get("lonely").retry_count == 1);
+  is_broken = false;
+  run_for(1min);
+  CHECK(get("lonely").publish_status == Status::succeeded);
+}
+
 TEST_CASE_METHOD(Probed, "bad events that have made a destination failing hold up no new one") {
   append_many(300, "bad");
   run_for(1h);
@@ -212,6 +225,33 @@ TEST_CASE_METHOD(Probed, "a subscription shows an address that is down beside on
   CHECK(destination_of(first_stats()).state.endpoints.at(0).name == "topic=bad");
   REQUIRE(subscriptions.cancel("a", {}) == 1);
   CHECK(first_stats().endpoints_paused == 0);
+}
+
+TEST_CASE_METHOD(Probed, "a subscription's deliveries to an address that is down hide no retry for another") {
+  const int waiting = GENERATE(50, 1500);
+  subscribe({.name = "a"});
+  bool is_down = true;
+  int flaky_failures = 1;
+  destination->answer = [&](std::span<const Event> events) {
+    return answer_each(events, [&](const Event& event) {
+      Outcome outcome = Outcome::delivered();
+      if (event.topic == "down" && is_down) outcome = Outcome::unavailable("HTTP 429");
+      if (event.topic == "flaky" && flaky_failures-- > 0) outcome = Outcome::retry("HTTP 500");
+      outcome.endpoint.topic = true;
+      return outcome;
+    });
+  };
+  append_many(waiting, "down");
+  append_many(1, "flaky");
+  (void)drain();
+  wait(1min);
+  (void)drain();
+  CHECK(first_stats().delivered == 1);
+
+  is_down = false;
+  wait(30s);
+  (void)drain();
+  CHECK(first_stats().delivered == static_cast<std::uint64_t>(waiting) + 1);
 }
 
 }  // namespace

@@ -29,6 +29,7 @@ class SubscriptionWindow : public Subscribing {
     const SubscriptionRelay::Step step = relay->step(10);
     REQUIRE(step.deliveries.empty());
     wait(50ms);
+    if (++turns > 20'000) FAIL("the relay does not come to rest");
     quiet_turns = step.result.more || step.result.claimed + step.result.settled > 0 ? 0 : quiet_turns + 1;
     if (quiet_turns < 10) return;
     quiet_turns = 0;
@@ -42,6 +43,7 @@ class SubscriptionWindow : public Subscribing {
 
   Slots slots;
   std::deque<std::function<void()>> script;
+  int turns{0};
   int quiet_turns{0};
 };
 

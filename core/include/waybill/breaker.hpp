@@ -124,6 +124,7 @@ class Breaker {
  private:
   void signal(DestinationSignal signal) noexcept;
   void follow_run() noexcept;
+  void forget_delivery_after(Timestamp now) noexcept;
   void end_run(DestinationSignal cause) noexcept;
   void rest_from_probes(Timestamp now) noexcept;
   [[nodiscard]] bool is_down() const noexcept { return condition_ == DestinationCondition::down; }

@@ -95,8 +95,6 @@ class EndpointBreakers {
   /// Call it after report(), with one weight for each event. It does nothing under the default Probing.
   void count_failures(std::span<const Event> events, std::span<const Outcome> outcomes,
                       std::span<const FailureWeight> weights, Timestamp now, News& news);
-  /// As screen(), for a claim that has not heeded limit_retries().
-  [[nodiscard]] std::vector<std::size_t> screen_retries(std::span<const Event> events, Timestamp now);
   void limit_retries(RetryLimits& limits, Timestamp now) const;
   /// Returns whether the failures since the last delivery are those of a few endpoints, so that others may be well.
   [[nodiscard]] bool explain_failures() const noexcept;
@@ -120,7 +118,6 @@ class EndpointBreakers {
 
   [[nodiscard]] std::size_t allowance(const Entries::value_type& one, Timestamp now) const;
   [[nodiscard]] PausedEndpoint shown(const Entries::value_type& one) const;
-  [[nodiscard]] std::vector<std::size_t> held_back(std::span<const Event> events, Timestamp now, bool holds_retries);
   /// Returns nullptr if there is no room for another.
   [[nodiscard]] Entry* entry_of(const FailureUnit& unit);
   void describe_failing(DestinationState& state) const;

@@ -125,8 +125,6 @@ class Gate {
   [[nodiscard]] Probing probing() const;
   /// Returns a copy of the breaker that judges this outcome: that of the event's endpoint, or of the whole destination.
   [[nodiscard]] Breaker breaker_for(const Event& event, const Outcome& outcome) const;
-  /// Returns nullopt if the event's endpoint is not remembered.
-  [[nodiscard]] std::optional<Breaker> breaker_of_endpoint(const Event& event) const;
   /// Returns whether the whole destination is failing.
   [[nodiscard]] bool is_failing() const;
   /// Shows each breaker that has a run of failures. `visit` must not use the gate.
@@ -135,7 +133,6 @@ class Gate {
   void end_run(const FailureUnit& unit);
 
   // As in EndpointBreakers.
-  [[nodiscard]] std::vector<std::size_t> screen_retries(std::span<const Event> events, Timestamp now);
   [[nodiscard]] std::vector<std::size_t> screen(std::span<const Event> events, Timestamp now);
   [[nodiscard]] bool remembers(const Event& event) const;
   [[nodiscard]] std::optional<Timestamp> next_probe(Timestamp now) const;

@@ -79,6 +79,7 @@ void Breaker::succeeded() noexcept {
 void Breaker::unavailable(Timestamp now, Duration wish) noexcept { refused(now, wish, {}, false); }
 
 void Breaker::refused(Timestamp now, Duration wish, Probing probing, bool in_doubt) noexcept {
+  forget_delivery_after(now);
   Duration pause = std::min(is_down() ? pause_ * 2 : options_.first_pause, options_.max_pause);
   // An answer in between ends no outage unless an event has arrived: a gateway may refuse a bad one by itself.
   const bool goes_on = is_down() || (delivered_at_ < down_since_ && now - open_until_ <= options_.max_pause);
@@ -110,6 +111,7 @@ void Breaker::end_pause(Timestamp now) noexcept {
 // The run of failures
 
 void Breaker::failed(const Failure& failure, Timestamp now) noexcept {
+  forget_delivery_after(now);
   if (failure.weight == FailureWeight::none) return;
   const bool begins = !run_;
   FailureRun& run = run_ ? *run_ : run_.emplace(FailureRun{now, now, false, 0, now});
@@ -156,6 +158,11 @@ void Breaker::delivered(Timestamp now, Probing probing) noexcept {
   if (is_trickling(probing)) ramp_ = 2;
   delivered_at_ = now;
   end_run(DestinationSignal::delivered);
+}
+
+// After the clock was set back, the last delivery would seem to follow each new failure.
+void Breaker::forget_delivery_after(Timestamp now) noexcept {
+  if (delivered_at_ && is_ahead(*delivered_at_, now)) delivered_at_.reset();
 }
 
 void Breaker::emptied() noexcept { end_run(DestinationSignal::emptied); }

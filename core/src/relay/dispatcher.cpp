@@ -60,7 +60,7 @@ Dispatcher::Dispatcher(std::vector<Route> routes, RelayOptions options, std::fun
     // A program's own store, or its wrapper, would let events die after the first few waits of such a policy.
     if (route.retry.attempts() != 0 && !store.holds_retries) route.retry = RetryPolicy::parse(kRetryOfFiveAttempts);
     judges_.emplace_back(route, judges_.size(),
-                         Judge::Setting{options_, random_, telemetry, log_, store.holds_retries, is_of_subscription});
+                         Judge::Setting{options_, random_, telemetry, log_, store.holds_retries});
     windows_.emplace_back(route, setting);
   }
   if (beside_ && !is_of_subscription) windows_[*beside_].find_sender();

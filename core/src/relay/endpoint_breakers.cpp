@@ -85,29 +85,19 @@ std::size_t EndpointBreakers::allowance(const Entries::value_type& one, Timestam
 }
 
 std::vector<std::size_t> EndpointBreakers::screen(std::span<const Event> events, Timestamp now) {
-  return held_back(events, now, false);
-}
-
-std::vector<std::size_t> EndpointBreakers::screen_retries(std::span<const Event> events, Timestamp now) {
-  return held_back(events, now, true);
-}
-
-std::vector<std::size_t> EndpointBreakers::held_back(std::span<const Event> events, Timestamp now, bool holds_retries) {
   std::vector<std::size_t> held;
   std::vector<Entry*> ramping;
   for (std::size_t at = 0; !entries_.empty() && at < events.size(); ++at) {
     const auto found = entries_.find(Endpoint::of(fields_, events[at]));
     if (found == entries_.end()) continue;
     Entry& entry = found->second;
-    if (allowance(*found, now) == 0 ||
-        (holds_retries && is_retry(events[at]) && entry.breaker.most_retries(now, probing_) == 0)) {
+    if (allowance(*found, now) == 0) {
       held.push_back(at);
       continue;
     }
     if (entry.down_since) entry.probed = now;
     entry.breaker.sending(is_retry(events[at]), now, probing_);
-    if (probing_.in_proportion && !holds_retries && entry.breaker.allowance(now) != Breaker::kAll)
-      ramping.push_back(&entry);
+    if (probing_.in_proportion && entry.breaker.allowance(now) != Breaker::kAll) ramping.push_back(&entry);
   }
   // A window would otherwise take one step of the ramp again and again, before any of it has an answer.
   for (Entry* entry : ramping) entry->probed = now;

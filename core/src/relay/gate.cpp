@@ -322,12 +322,6 @@ std::vector<std::size_t> Gate::screen(std::span<const Event> events, Timestamp n
   return shared_->endpoints.screen(events, now);
 }
 
-std::vector<std::size_t> Gate::screen_retries(std::span<const Event> events, Timestamp now) {
-  const auto lock = enter();
-  note_sending(events, now = steadied(now));
-  return shared_->endpoints.screen_retries(events, now);
-}
-
 void Gate::note_sending(std::span<const Event> events, Timestamp now) {
   if (shared_->breaker.condition() == DestinationCondition::up) return;
   for (const Event& event : events) shared_->breaker.sending(is_retry(event), now, whole());
@@ -338,12 +332,6 @@ Breaker Gate::breaker_for(const Event& event, const Outcome& outcome) const {
   if (!outcome.endpoint.any() && !outcome.of_handler) return shared_->breaker;
   if (const Breaker* own = shared_->endpoints.breaker_of(event)) return *own;
   return shared_->endpoints.is_full() || !probing_.while_failing ? shared_->breaker : Breaker{};
-}
-
-std::optional<Breaker> Gate::breaker_of_endpoint(const Event& event) const {
-  const auto lock = enter();
-  const Breaker* own = shared_->endpoints.breaker_of(event);
-  return own != nullptr ? std::optional(*own) : std::nullopt;
 }
 
 bool Gate::is_failing() const {

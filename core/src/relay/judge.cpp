@@ -235,28 +235,8 @@ void Judge::give_back(const Attempted& attempted, const Event& event, const Outc
     return keep_uncharged(attempted, event, outcome, done);
   }
   done.release(event);
-  std::optional<Timestamp>& due = done.settlements.back().next_retry_time;
-  // With pauses in proportion, a subscription's delivery waits for its endpoint's turn, and not for a fixed time.
-  const EndpointLimits* limits = setting_.is_of_subscription && probing_.in_proportion ? nullptr : attempted.limits;
-  if (const auto pause = pause_in_store(*route_.gate, limits, event, outcome)) due = attempted.now + *pause;
-  if (setting_.is_of_subscription && is_screened_out(outcome))
-    if (const std::optional<Timestamp> turn = turn_of_endpoint(event, attempted.now)) due = turn;
-}
-
-// A random few are due a little sooner, so that not always the same are the probes. The rest share their transactions.
-std::optional<Timestamp> Judge::turn_of_endpoint(const Event& event, Timestamp now) const {
-  constexpr Duration kStep = std::chrono::milliseconds{50};
-  const std::optional<Breaker> breaker = route_.gate->breaker_of_endpoint(event);
-  if (!breaker || breaker->condition() == DestinationCondition::up) return std::nullopt;
-  const bool is_down = breaker->condition() == DestinationCondition::down;
-  if (is_down && !probing_.in_proportion) return std::nullopt;
-  Timestamp turn = std::max(breaker->probe_time(), breaker->next_round(now, probing_).value_or(now));
-  // The probe of an endpoint that is down is then under way.
-  if (turn <= now) turn = now + breaker->proportional_pause(now) / (is_down ? 8 : 2);
-  const double lot = setting_.random();
-  for (const double share : {1.0 / 256, 1.0 / 32, 1.0 / 4})
-    if (lot >= share) turn += kStep;
-  return turn;
+  if (const auto pause = pause_in_store(*route_.gate, attempted.limits, event, outcome))
+    done.settlements.back().next_retry_time = attempted.now + *pause;
 }
 
 // The event is soon due again, and the gate holds it until the next round of probes or the next delivery.

@@ -36,8 +36,7 @@ class Judge {
     const std::function<double()>& random;
     ITelemetry& telemetry;
     const LogSink& log;
-    bool holds_retries;       ///< See StoreTraits.
-    bool is_of_subscription;  ///< Its claims do not pass over the events of single endpoints.
+    bool holds_retries;  ///< See StoreTraits.
   };
 
   /// The route, and what the setting refers to, must outlive it. `place` is the route's index.
@@ -64,7 +63,6 @@ class Judge {
   void keep(const Attempted& attempted, const Event& event, const Outcome& outcome, Outcomes& done);
   [[nodiscard]] std::vector<FailureWeight> weigh(EndedEvents& ended) const;
   [[nodiscard]] std::int32_t attempts_for(const Attempted& attempted, const Event& event, const Outcome& outcome) const;
-  [[nodiscard]] std::optional<Timestamp> turn_of_endpoint(const Event& event, Timestamp now) const;
   void give_back(const Attempted& attempted, const Event& event, const Outcome& outcome, Outcomes& done);
   void keep_uncharged(const Attempted& attempted, const Event& event, const Outcome& outcome, Outcomes& done);
   void measure(const EndedEvents& ended, Timestamp zero, bool is_batch) const;

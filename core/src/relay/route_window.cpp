@@ -86,8 +86,7 @@ bool RouteWindow::add(std::vector<Event> events, Gate::Pass pass, Timestamp now,
   const RelayOptions& options = setting_.options;
   // The batch that shows a destination to be failing still counts, or a few bad events together would never end.
   const bool may_wait = options.waits_while_failing && route_.gate->state().failing_since;
-  const std::vector<std::size_t> held =
-      setting_.is_of_subscription ? route_.gate->screen_retries(events, now) : route_.gate->screen(events, now);
+  const std::vector<std::size_t> held = route_.gate->screen(events, now);
   active_at_ = window_.time();
   // An event that waits is not dead, whatever its attempts, so no later one may pass it.
   ClaimTerms terms{.ordering = options.claim.ordering,

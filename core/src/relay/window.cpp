@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "aggregate_hash.hpp"
 #include "relay/failure.hpp"
 #include "waybill/byte_budget.hpp"
 #include "waybill/detail/hash.hpp"
@@ -12,10 +13,6 @@ namespace waybill {
 namespace {
 
 constexpr const char* kBehindFailure = "an earlier event of its aggregate was not delivered";
-
-std::uint64_t hash_of_aggregate(const Event& event) {
-  return detail::fnv1a(event.aggregate_id, detail::fnv1a({"\0", 1}, detail::fnv1a(event.aggregate_type)));
-}
 
 bool stops_aggregate(const ClaimTerms& terms, const Event& event, const Outcome& outcome) {
   return outcome.kind != Outcome::Kind::delivered && terms.ordering == Ordering::aggregate &&
@@ -49,7 +46,7 @@ void Window::insert(Claim& claim, std::span<const Event> events) {
   claim.open = events.size();
   const std::uint64_t salt = claim.terms.is_apart ? numbers_ * detail::kFnvPrime : 0;
   for (std::size_t at = 0; at < events.size(); ++at) {
-    const std::uint64_t hash = hash_of_aggregate(events[at]) ^ salt;
+    const std::uint64_t hash = aggregate_hash(events[at].aggregate_type, events[at].aggregate_id) ^ salt;
     Aggregate& aggregate = aggregates_.try_emplace(hash, Aggregate{hash}).first->second;
     Entry& entry = claim.entries[at];
     entry.event = &events[at];

@@ -8,6 +8,25 @@
 namespace waybill::subscribed {
 namespace {
 
+/// The gate has no time for the next probe while one is under way, but may admit more before that ends.
+constexpr Duration kLookDuringProbe = std::chrono::milliseconds{250};
+constexpr Duration kLongestPostponement = std::chrono::seconds{30};
+constexpr Duration kShortestPostponement = kLongestPostponement / 64;
+
+/// Returns Queue::Turn::postponement. It grows with the trouble, so that a long one costs few writes. It ends at a
+/// round time, so that the postponed deliveries share their next transactions.
+std::optional<Duration> postponement(Worker& worker, const RouteRule& rule, Timestamp now) {
+  if (!rule.endpoints && (!rule.retries || rule.retries->most.empty())) {
+    worker.limited_since.reset();
+    return std::nullopt;
+  }
+  const Timestamp since = std::min(now, worker.limited_since.value_or(now));
+  worker.limited_since = since;
+  Duration step = kLongestPostponement;
+  while (step > kShortestPostponement && step > (now - since) / 10) step /= 2;
+  return step - now.time_since_epoch() % step;
+}
+
 void erase_settled(Claim& claim, const std::unordered_set<Id>& settled) {
   std::size_t kept = 0;
   for (std::size_t at = 0; at < claim.rows.size(); ++at) {
@@ -118,17 +137,18 @@ void Leases::claim(Id id, Worker& worker, const std::shared_ptr<OpenLease>& open
   ClaimRequest request = dispatcher->options().claim;
   Dispatcher::Passes passes = dispatcher->admit(request, txn_.now);
   if (request.limit == 0) return;
+  const Queue::Turn turn{worker.turn++, request.limit, postponement(worker, request.routes.front(), txn_.now)};
   // A window that takes few events would otherwise need a transaction for each few that must wait.
-  const std::size_t most = request.limit;
   if (worker.looks_far) request.limit = dispatcher->options().claim.limit;
   if (const std::int32_t attempts = dispatcher->routes().front().retry.attempts();
       txn_.progress(id)->attempts != attempts)
     txn_.change_progress(id).attempts = attempts;
-  Claim claim = Queue(txn_, id).claim(request, worker.subscription(), cache_, worker.turn++,
-                                      {under_way.rows, request.ordering, worker.aggregates}, most);
+  Claim claim = Queue(txn_, id).claim(request, worker.subscription(), cache_, turn,
+                                      {under_way.rows, request.ordering, worker.aggregates});
   worker.looks_far = claim.has_put_aside;
   Timestamp work_at = claim.more ? Timestamp{} : claim.next_due.value_or(Worker::kNoWork);
-  if (claim.has_held_retries) work_at = std::min(work_at, worker.gate().next_probe(txn_.now).value_or(txn_.now));
+  if (claim.passed > 0)
+    work_at = std::min(work_at, worker.gate().next_probe(txn_.now).value_or(txn_.now + kLookDuringProbe));
   done_.work_at.emplace_back(id, work_at);
   if (claim.events.empty()) return;
   ++done_.claims;

@@ -11,6 +11,17 @@ namespace {
 constexpr std::string_view kUnordered = "none";
 constexpr std::string_view kBlocking = "block";
 constexpr std::string_view kSkipping = "skip";
+/// Each claim reads the deliveries that wait for the gate anew, so only this many of them stay due. More would hide
+/// those of other endpoints.
+constexpr std::size_t kMostPassed = 100;
+
+/// Returns whether the gate lets the delivery go, and counts it if so.
+bool admit(EndpointQuota& quota, const Held& row, const Event& event) {
+  quota.ask_for_retries(is_retry(row));
+  if (!quota.allows(event)) return false;
+  quota.take();
+  return true;
+}
 
 /// Adds the event to the claim, with the state of this delivery in place of its own.
 void take(Claim& claim, Id subscription, const Event& stored, Held row, bool held, std::int32_t attempts) {
@@ -116,23 +127,35 @@ std::unordered_map<Id, Id> Queue::blockers(const ClaimRequest& request, const st
   return first;
 }
 
-/// Returns the held deliveries that are due, without the retries that exceed the gate's limit.
+/// Returns the held deliveries that are due, without those that exceed the gate's limits. These stay due, so that the
+/// end of the trouble releases them without a write.
 std::vector<Held> Queue::first_due(const ClaimRequest& request, const UnderWay& under_way, std::size_t most,
-                                   Claim& claim) {
-  constexpr std::size_t kMostPassed = 200;
-  std::size_t retries = EndpointQuota(request.routes).retries_left();
-  if (retries >= most) return under_way.first_due(tables_, id_, txn_.now, most);
+                                   std::optional<Duration> postponement, Claim& claim) {
+  EndpointQuota quota(request.routes);
+  if (!quota.limits()) return under_way.first_due(tables_, id_, txn_.now, most);
+  std::vector<Held> rows = under_way.first_due(tables_, id_, Held::kNever, most + 2 * kMostPassed);
+  const auto later = std::find_if(rows.begin(), rows.end(), [&](const Held& row) { return row.due > txn_.now; });
+  if (later != rows.end()) claim.next_due = later->due;
+  rows.erase(later, rows.end());
+
+  EventCache without_payloads(tables_, false);
+  const std::vector<const Event*> events =
+      postponement ? without_payloads.read(events_of(rows), 0) : std::vector<const Event*>(rows.size());
+  const Event any;
   std::vector<Held> due;
-  for (Held& row : under_way.first_due(tables_, id_, Held::kNever, most + kMostPassed)) {
-    if (row.due > txn_.now) claim.next_due = row.due;
-    if (row.due > txn_.now || due.size() == most) break;
-    if (is_retry(row) && retries == 0) {
-      claim.has_held_retries = true;
-      continue;
+  std::vector<Held> postponed;
+  for (std::size_t at = 0; at < rows.size() && due.size() < most; ++at) {
+    Held& row = rows[at];
+    if (admit(quota, row, events[at] != nullptr ? *events[at] : any)) {
+      due.push_back(std::move(row));
+    } else if (++claim.passed > kMostPassed && postponement) {
+      row.due = txn_.now + *postponement;
+      row.changed = txn_.now;
+      postponed.push_back(std::move(row));
     }
-    if (is_retry(row)) --retries;
-    due.push_back(std::move(row));
   }
+  hold(postponed, {});
+  claim.more = claim.more || !postponed.empty();
   return due;
 }
 
@@ -142,7 +165,7 @@ std::int32_t Queue::attempts_of_policy() {
 }
 
 /// Returns the candidates in id order, and notes in `claim` whether and when there is more.
-std::vector<Queue::Candidate> Queue::choose(const ClaimRequest& request, std::uint64_t turn, UnderWay& under_way,
+std::vector<Queue::Candidate> Queue::choose(const ClaimRequest& request, const Turn& turn, UnderWay& under_way,
                                             Claim& claim) {
   const bool ordered = request.ordering == Ordering::aggregate;
   const Timestamp now = txn_.now;
@@ -152,15 +175,15 @@ std::vector<Queue::Candidate> Queue::choose(const ClaimRequest& request, std::ui
   if (!due.empty() && due.front().due > now) claim.next_due = std::exchange(due, {}).front().due;
   claim.more = front.has_more;
   if (!due.empty()) {
-    const ClaimShares shares = claim_shares(request.limit, request.retry_percent, turn);
+    const ClaimShares shares = claim_shares(request.limit, request.retry_percent, turn.number);
     const std::size_t most =
         std::max(std::min(shares.retries + shares.scheduled, request.limit), request.limit - queued.size());
-    due = first_due(request, under_way, most, claim);
+    due = first_due(request, under_way, most, turn.postponement, claim);
     // A held delivery may follow a queued one that is behind the followers which were passed over.
     const bool is_hidden = ordered && front.last_seen && queued.size() < request.limit;
     const auto is_unseen = [&](const Held& row) { return tables_.is_before(*front.last_seen, row.event); };
     if (is_hidden) std::erase_if(due, is_unseen);
-    claim.more = claim.more || !due.empty() || (!is_hidden && !claim.has_held_retries);
+    claim.more = claim.more || !due.empty() || (!is_hidden && claim.passed == 0);
     if (ordered) due = due_runs(request, due, most);
     if (is_hidden) std::erase_if(due, is_unseen);
     if (!ordered) queued.resize(std::min(queued.size(), request.limit - due.size()));
@@ -204,8 +227,8 @@ std::vector<const Event*> Queue::read(std::vector<Candidate>& candidates, const 
   return events;
 }
 
-Claim Queue::claim(const ClaimRequest& request, const Subscription& subscription, EventCache& cache, std::uint64_t turn,
-                   UnderWay under_way, std::size_t most) {
+Claim Queue::claim(const ClaimRequest& request, const Subscription& subscription, EventCache& cache, const Turn& turn,
+                   UnderWay under_way) {
   adopt_terms(request);
   const std::int32_t attempts = attempts_of_policy();
   const bool ordered = request.ordering == Ordering::aggregate;
@@ -222,23 +245,25 @@ Claim Queue::claim(const ClaimRequest& request, const Subscription& subscription
   std::vector<Held> waiting;
   Ids leaving;
   std::unordered_set<Id> stopped;  // These aggregates have a delivery that has to wait.
+  EndpointQuota quota(request.routes);
   claim.events.reserve(events.size());
-  for (std::size_t at = 0; at < events.size() && claim.events.size() < most; ++at) {
+  for (std::size_t at = 0; at < events.size() && claim.events.size() < turn.most; ++at) {
     Candidate& one = candidates[at];
     if (under_way.holds_back(one.row)) continue;
     const auto blocker = one.held ? first_held.end() : first_held.find(one.row.aggregate);
     const bool behind = stopped.contains(one.row.aggregate) ||
                         (blocker != first_held.end() && tables_.is_before(blocker->second, one.row.event));
     const std::optional<Timestamp> scheduled = scheduled_for(*events[at], txn_.now);
-    if (behind || scheduled) {
-      one.row.due = behind ? Held::kNever : scheduled.value_or(txn_.now);
-      if (!behind) one.row.queued = one.row.due;  // A delayed delivery ages from its time.
-      if (ordered) stopped.insert(one.row.aggregate);
-      if (!one.held) leaving.push_back(one.row.event);
-      waiting.push_back(std::move(one.row));
+    if (!behind && !scheduled && admit(quota, one.row, *events[at])) {
+      take(claim, id_, *events[at], std::move(one.row), one.held, attempts_of(subscription, *events[at], attempts));
       continue;
     }
-    take(claim, id_, *events[at], std::move(one.row), one.held, attempts_of(subscription, *events[at], attempts));
+    if (ordered) stopped.insert(one.row.aggregate);
+    if (one.held && (behind ? is_behind_another(one.row) : !scheduled)) continue;  // Its row is right as it is.
+    one.row.due = behind ? Held::kNever : scheduled.value_or(txn_.now);
+    if (!behind && scheduled) one.row.queued = one.row.due;  // A delayed delivery ages from its time.
+    if (!one.held) leaving.push_back(one.row.event);
+    waiting.push_back(std::move(one.row));
   }
   hold(waiting, leaving);
   claim.has_put_aside = !waiting.empty();

@@ -2,9 +2,9 @@
 // A Queue decides which deliveries of one subscription go next, and records their outcomes.
 //
 // A delivery is queued until it is finished. That costs one small row, and a claim writes none, because a relay leases
-// the whole subscription. Only a delivery that fails, waits for a time, or is behind such a one is held, with a state.
-// With ordering, only the first held delivery of an aggregate has a due time or is dead, so claims never read a blocked
-// delivery twice.
+// the whole subscription. Only a delivery that fails, waits for a time or for its endpoint, or is behind such a one is
+// held, with a state. With ordering, only the first held delivery of an aggregate has a due time or is dead, so claims
+// never read a blocked delivery twice.
 
 #include <unordered_map>
 #include <unordered_set>
@@ -47,7 +47,7 @@ struct Claim {
   bool more{false};
   bool has_put_aside{false};  ///< It has found deliveries that must wait, and made them held.
   std::optional<Timestamp> next_due{};
-  bool has_held_retries{false};  ///< It has left deliveries that are due, because they wait for the gate.
+  std::size_t passed{0};  ///< It has left so many due deliveries, because they wait for the gate.
 };
 
 /// A Queue must not outlive its transaction.
@@ -55,10 +55,17 @@ class Queue {
  public:
   Queue(Transaction& txn, Id subscription) : txn_(txn), tables_(txn.tables), id_(subscription) {}
 
-  /// Obeys `limit`, `max_bytes`, `ordering`, `dead_head` and `retry_percent`. The caller takes the lease. It looks
-  /// at `limit` deliveries, and takes `most` of them at most.
+  struct Turn {
+    std::uint64_t number{0};
+    std::size_t most{0};  ///< A claim looks at `limit` deliveries, and takes so many of them at most.
+    /// It is set while single endpoints have limits. Where too many deliveries wait for them, some are postponed by it.
+    std::optional<Duration> postponement{};
+  };
+
+  /// Obeys `limit`, `max_bytes`, `ordering`, `dead_head`, `retry_percent` and the limits in `routes`. The caller takes
+  /// the lease.
   [[nodiscard]] Claim claim(const ClaimRequest& request, const Subscription& subscription, EventCache& cache,
-                            std::uint64_t turn, UnderWay under_way, std::size_t most);
+                            const Turn& turn, UnderWay under_way);
   /// Rebuilds another relay's claim from its unfinished deliveries. Its events have no payloads.
   [[nodiscard]] Claim claim_of(const Ids& batch, const Subscription& subscription);
   /// Records the outcomes of a claim. Returns the indexes of the settlements that made a delivery dead.
@@ -81,13 +88,13 @@ class Queue {
     bool held{false};
   };
 
-  [[nodiscard]] std::vector<Candidate> choose(const ClaimRequest& request, std::uint64_t turn, UnderWay& under_way,
+  [[nodiscard]] std::vector<Candidate> choose(const ClaimRequest& request, const Turn& turn, UnderWay& under_way,
                                               Claim& claim);
   [[nodiscard]] std::vector<const Event*> read(std::vector<Candidate>& candidates, const ClaimRequest& request,
                                                EventCache& cache);
   [[nodiscard]] std::unordered_set<Id> still_claimed(const Claim& claim);
   [[nodiscard]] std::vector<Held> first_due(const ClaimRequest& request, const UnderWay& under_way, std::size_t most,
-                                            Claim& claim);
+                                            std::optional<Duration> postponement, Claim& claim);
   [[nodiscard]] std::int32_t attempts_of_policy();
   Ids take_out(const Ids& queued, const std::vector<Held>& held);
   void adopt_terms(const ClaimRequest& request);

@@ -57,10 +57,6 @@ void skip_longest_run(std::vector<std::int64_t>& ids, NewEventsRequest& request)
 
 }  // namespace
 
-std::uint64_t aggregate_hash(std::string_view type, std::string_view id) {
-  return detail::fnv1a(id, detail::fnv1a({"\0", 1}, detail::fnv1a(type)));
-}
-
 EventKeys::EventKeys(const Event& event)
     : aggregate(aggregate_hash(event.aggregate_type, event.aggregate_id)),
       partition_hash(Partitions::hash_of(event.aggregate_id)),

@@ -10,6 +10,7 @@
 #include <memory>
 #include <unordered_map>
 
+#include "aggregate_hash.hpp"
 #include "write_once/unwritten_rows.hpp"
 
 namespace waybill::write_once {
@@ -55,8 +56,6 @@ struct Underway {
   /// When usual claims have last taken events of these aggregates. It only tells a short wait from a long one.
   std::unordered_map<std::uint64_t, Timestamp> claimed_at{};
 };
-
-[[nodiscard]] std::uint64_t aggregate_hash(std::string_view type, std::string_view id);
 
 /// A worker that was crowded claims as usual for so long, before it tries again without.
 inline constexpr Duration kCrowdedFor = std::chrono::seconds{5};

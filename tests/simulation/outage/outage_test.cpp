@@ -35,6 +35,15 @@ TEST_CASE("delivery resumes soon after an outage, on SQLite") {
   (void)require_recovery(test::test_rounds(12), sqlite_store(), is_short);
 }
 
+TEST_CASE("a relay that has not seen an address recover holds back none of a subscription's deliveries") {
+  for (const std::uint64_t seed : {1293U, 1391U, 2825U}) {
+    const Setting setting = Setting::draw(seed);
+    REQUIRE((setting.subscribes && setting.relays == 3));
+    if (const Verdict verdict = simulate(setting, memory_store()); !verdict.right())
+      FAIL(report(setting, memory_store(), verdict));
+  }
+}
+
 TEST_CASE("good events outlive an outage of three days") {
   (void)require_recovery(1, memory_store(), [](const Setting& one) {
     return one.length == std::chrono::days{3} && one.relays == 1 && !one.subscribes && one.trouble == Trouble::fails;
