@@ -13,7 +13,10 @@
 #include "handlers/start_message.hpp"
 #include "handlers/status_answers.hpp"
 #include "output/json_text.hpp"
+#include "store/store_setup.hpp"
 #include "verb.hpp"
+#include "waybill/backends/detail/driver_zone.hpp"
+#include "waybill/detail/relay_list.hpp"
 #include "waybill/transports/exec.hpp"
 
 namespace waybill::cli {
@@ -86,24 +89,52 @@ TransportRegistry::Entry service_entry(transports::ServiceLink& link, Duration t
   return {open, "service:", "the handlers of the service that has started this relay", kOptions};
 }
 
+void add_zone_of_driver(const StartMessage& start, Session& session) {
+  Url url = Url::parse(start.store);
+  const std::string zone = survey::zone_for_new_store(start.driver_url, url, session.open_context(OpenMode::read_only));
+  if (zone.empty()) return;
+  url.query.emplace_back("time_zone", zone);
+  session.common.store = url.to_string();
+}
+
+/// A test whose events another relay takes would fail now and then, and not say why.
+void require_no_other_relay(const RoutePattern& match, const Session& session) try {
+  OpenContext context = session.open_context(OpenMode::read_only);
+  context.log = nullptr;
+  // A relay of the opposite kind is a rival exactly if their routes overlap.
+  for (const ListedRelay& other : listed_relays(*session.stores.open(session.common.store, context)))
+    if (other.delivers() && are_rivals({.routes = {{"", match.to_string()}}, .write_once = !other.write_once}, other))
+      throw ConfigError("the relay " + other.owner + " takes these events too; stop the handlers that run in the " +
+                        "background, and give tests that run side by side a database each");
+} catch (const StorageError& error) {
+  if (error.code() != ErrorCode::schema) throw;  // The start creates the tables, or says that they are missing.
+}
+
 }  // namespace
 
 int run_for_service(RelayArguments& arguments, Session& session, const std::function<int()>& run) {
   if (::isatty(STDIN_FILENO) == 1)
     throw ConfigError("--handlers is not for a terminal: a client package passes it; see docs/concepts/handlers.md");
   if (arguments.check) throw ConfigError("a relay for handlers can't be checked or reloaded; restart its service");
-  if (arguments.drain) throw ConfigError("a relay for handlers runs as long as its service does; leave --drain out");
   if (!session.common.listed.empty())
     throw ConfigError("a relay for handlers serves only its service's store; leave the [[store]] sections out");
   separate_from_service();
   StatusAnswers status;
   transports::ServiceLink link{{take_stream(STDIN_FILENO), take_stream(STDOUT_FILENO)}};
   const StartMessage start = StartMessage::parse(link.read_line());
+  if (arguments.drain && !start.drain)
+    throw ConfigError("a relay for handlers runs as long as its service does; leave --drain out");
   link.listen(start.handlers, listener_for(status, session.log()));
 
   session.common.store = start.store;
   arguments.create_tables = arguments.create_tables || start.create_tables;
   if (start.create_tables && session.common.preset.empty()) session.common.preset = "production";
+  if (arguments.create_tables) add_zone_of_driver(start, session);
+  if (start.handlers.types.empty()) {
+    if (arguments.create_tables) create_missing_tables(session);
+    return kDone;
+  }
+  if (arguments.drain) require_no_other_relay(start.match, session);
   session.transports.add("service", service_entry(link, start.handlers.timeout));
   add_service_route(start, arguments, session);
   arguments.beside = [&](const RelayService& relay) {

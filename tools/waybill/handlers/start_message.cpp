@@ -40,7 +40,7 @@ std::string store_of_start(const nlohmann::json& message) {
 
 transports::ServiceHandlers handlers_of_start(const nlohmann::json& message) {
   transports::ServiceHandlers handlers{start_setting<std::set<std::string>>(message, "types")};
-  if (handlers.types.empty()) throw ConfigError("the service has no handler");
+  if (handlers.types.empty() && !start_setting<bool>(message, "drain")) throw ConfigError("the service has no handler");
   const double concurrency = start_setting(message, "concurrency", static_cast<double>(handlers.concurrency));
   if (concurrency < 1 || concurrency > 1000) throw ConfigError("the handlers' concurrency must be from 1 to 1000");
   handlers.concurrency = static_cast<std::size_t>(concurrency);
@@ -62,8 +62,12 @@ StartMessage StartMessage::parse(std::string_view line) {
     throw ConfigError("this program, waybill " WAYBILL_VERSION
                       ", does not know the client package's protocol; install the program of the package's release");
   const auto match = start_setting<std::string>(message, "match");
-  return {store_of_start(message), match.empty() ? RoutePattern{} : RoutePattern::parse(match),
-          start_setting<bool>(message, "create_tables"), handlers_of_start(message)};
+  return {store_of_start(message),
+          match.empty() ? RoutePattern{} : RoutePattern::parse(match),
+          start_setting<bool>(message, "create_tables"),
+          handlers_of_start(message),
+          start_setting<bool>(message, "drain"),
+          start_setting<std::string>(message, "store")};
 }
 
 }  // namespace waybill::cli

@@ -13,7 +13,9 @@ struct StartMessage {
   std::string store{};  ///< The URL has the login, the table and the options that the message names beside it.
   RoutePattern match{};
   bool create_tables{false};
-  transports::ServiceHandlers handlers{};
+  transports::ServiceHandlers handlers{};  ///< A drain may have none, and then only prepares the tables.
+  bool drain{false};                       ///< The package expects the relay to end by itself, and will not restart it.
+  std::string driver_url{};                ///< The URL as it was given, with the options that only its driver knows.
 
   /// Throws ConfigError, which quotes no password.
   [[nodiscard]] static StartMessage parse(std::string_view line);

@@ -81,12 +81,16 @@ int report_relay(const Session& session, const RelayArguments& arguments, std::s
     if (!session.common.listed.empty()) session.tell(summary_line(report, "a store"));
   }
   const RunSummary& summary = report.summary;
+  // For handlers, a type that nobody handles would count as down, but only in a drain that lasts a second.
+  const bool drains_for_service = arguments.drain && session.transports.knows("service");
   std::string problem;
   if (!summary.finished.empty())
     problem = summary.finished + "; what was not delivered is kept";
   else if (!summary.store_error.empty())
     problem = summary.store_error;
-  else if (summary.breaker_open)
+  else if (drains_for_service && summary.total.retried + summary.total.rejected > 0)
+    problem = "an event has failed, and its fail_reason says why";
+  else if (!drains_for_service && summary.breaker_open)
     problem = "ended with a destination down; what was not delivered is kept";
   if (problem.empty()) return arguments.fail_on_dead && summary.total.dead > 0 ? kNotAccepted : kDone;
   session.complain(arguments.verb, problem);
