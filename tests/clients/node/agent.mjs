@@ -81,8 +81,8 @@ const OPERATIONS = {
     connection = await connect(request.driver, url);
     outbox = OUTBOXES[dialectOf(url)]();
   },
-  async create_schema() {
-    for (const statement of schemaStatements(await kindOf(url))) await connection.run(statement);
+  async create_schema({ preset }) {
+    for (const statement of schemaStatements(await kindOf(url), preset)) await connection.run(statement);
   },
   begin: async ({ serializable }) => void (await connection.begin(serializable)),
   commit: async () => void (await connection.commit()),

@@ -106,8 +106,8 @@ class Client:
     async def consume_once(self, consumer, event_no):
         return await settled(self.api.consume_once(self.connection, consumer, event_no))
 
-    async def create_schema(self):
-        await settled(self.api.create_schema(self.connection))
+    async def create_schema(self, *preset):
+        await settled(self.api.create_schema(self.connection, *preset))
 
     async def events(self):
         events = waybill.testing.events_async if self.is_async else waybill.testing.events

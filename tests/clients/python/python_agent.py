@@ -110,6 +110,8 @@ async def answer(client, op, **members):
     match op:
         case "begin" if members.get("serializable"):
             await client.begin_serializable()
+        case "create_schema" if "preset" in members:
+            await client.create_schema(members["preset"])
         case "begin" | "create_schema":
             await getattr(client, op)()
         case "commit" | "rollback":

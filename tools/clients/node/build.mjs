@@ -5,9 +5,10 @@ import process from "node:process";
 
 const read = (name) => readFileSync(`../go/sql/${name}`, "utf8").replaceAll("\r\n", "\n");
 
+const script = (name) => read(`${name}.sql`).trim().replace(/;$/, "").split(";\n\n");
 const schemas = {};
 for (const database of ["sqlite", "mysql", "mariadb", "postgres"]) {
-  schemas[database] = read(`${database}.sql`).trim().replace(/;$/, "").split(";\n\n");
+  schemas[database] = { none: script(database), production: script(`${database}-production`) };
 }
 
 /**

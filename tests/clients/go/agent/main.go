@@ -18,6 +18,7 @@ import (
 
 type request struct {
 	Op, Driver, URL, Consumer, What, Prefix string
+	Preset                                  string
 	EventNo                                 string `json:"event_no"`
 	Event                                   event
 	Events                                  []event
@@ -80,6 +81,9 @@ func (a *agent) handle(r *request) (answer, error) {
 	case "connect":
 		return answer{}, a.connect(r.Driver, r.URL)
 	case "create_schema":
+		if r.Preset != "" {
+			return answer{}, a.store.Dialect.CreateProductionTables(ctx, a.executor())
+		}
 		return answer{}, a.store.Dialect.CreateTables(ctx, a.executor())
 	case "begin":
 		return answer{}, a.begin(r.Serializable)

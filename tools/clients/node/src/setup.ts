@@ -2,11 +2,17 @@ import type { SqliteDatabase } from "./drivers";
 import { SCHEMAS } from "./sql.generated";
 
 /** Returns the statements that create the tables in a database that has none. Run them one by one, in order. */
-export function schemaStatements(database: "sqlite" | "mysql" | "mariadb" | "postgres"): string[] {
+export function schemaStatements(
+  database: "sqlite" | "mysql" | "mariadb" | "postgres",
+  preset?: "production",
+): string[] {
   if (!Object.hasOwn(SCHEMAS, database)) {
     throw new RangeError(`there is no schema for '${database}'; choose one of ${Object.keys(SCHEMAS).join(", ")}`);
   }
-  return [...SCHEMAS[database]];
+  // Array.map passes an index here.
+  const name = typeof preset === "string" ? preset : "none";
+  if (!Object.hasOwn(SCHEMAS[database], name)) throw new RangeError(`the preset must be 'production', not '${name}'`);
+  return [...SCHEMAS[database][name]];
 }
 
 /** Globs for the names of Waybill's tables, which a migration tool must leave alone. */

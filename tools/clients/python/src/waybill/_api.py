@@ -7,6 +7,7 @@ from ._append import append_all
 from ._options import OutboxOptions
 from ._row import text, to_rows
 from ._run import run
+from ._sql import Preset
 from ._types import AppendResult, Event
 
 
@@ -34,6 +35,6 @@ def consume_once(connection: object, consumer: str, event_no: str) -> bool:
     return run(connection, _steps.consume_once, text("consumer", consumer, 64), text("event_no", event_no, 64))
 
 
-def create_schema(connection: object) -> None:
-    """Creates Waybill's tables in a database that has none. The caller commits."""
-    run(connection, _steps.create_schema)
+def create_schema(connection: object, preset: Preset = None) -> None:
+    """Creates Waybill's tables in a database that has none, with the preset if one is given. The caller commits."""
+    run(connection, _steps.create_schema, preset)

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Literal, get_args
 
 Dialect = Literal["sqlite", "mysql", "mariadb", "postgres"]
+Preset = Literal["production"] | None
 Columns = tuple[tuple[str, str | None], ...]
 """The names of an INSERT's columns, each with the literal that stands for its parameter in all rows, if any."""
 
@@ -43,11 +44,14 @@ def statement(dialect: Dialect, placeholder: str, name: str, size: int, columns:
     return re.sub(r"\?", lambda _: placeholder.format(next(positions)), sql)
 
 
-def schema_statements(dialect: Dialect) -> list[str]:
-    """Returns the single statements that create Waybill's tables in a database that has none."""
+def schema_statements(dialect: Dialect, preset: Preset = None) -> list[str]:
+    """Returns the single statements that create Waybill's tables in a database that has none, with a preset."""
     if dialect not in get_args(Dialect):
         raise ValueError(f"the dialect {dialect!r} is none of {', '.join(get_args(Dialect))}")
-    return [sql.strip() for sql in _read(f"{dialect}.sql").split(";\n\n") if sql.strip()]
+    if preset not in ("production", None):
+        raise ValueError(f"the preset must be 'production' or None, not {preset!r}")
+    script = _read(f"{dialect}-{preset}.sql" if preset else f"{dialect}.sql")
+    return [sql.strip() for sql in script.split(";\n\n") if sql.strip()]
 
 
 def is_waybill_table(name: str) -> bool:

@@ -12,7 +12,7 @@ from . import _time
 from ._drivers import BaseLink
 from ._errors import NoTablesError, NoTransactionError
 from ._row import Row
-from ._sql import schema_statements
+from ._sql import Preset, schema_statements
 from ._types import StoredEvent
 
 T = TypeVar("T")
@@ -55,8 +55,8 @@ def consume_once(link: BaseLink, consumer: str, event_no: str) -> Steps[bool]:
     return bool((yield link.sql("consume"), (consumer, event_no)))
 
 
-def create_schema(link: BaseLink) -> Steps[None]:
-    for sql in schema_statements(link.dialect):
+def create_schema(link: BaseLink, preset: Preset) -> Steps[None]:
+    for sql in schema_statements(link.dialect, preset):
         yield sql, None
 
 

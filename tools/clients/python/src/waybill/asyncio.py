@@ -9,6 +9,7 @@ from ._handlers.tasks import Handlers
 from ._options import OutboxOptions
 from ._row import text, to_rows
 from ._run import run_async
+from ._sql import Preset
 from ._sqlite import PRAGMAS
 from ._types import AppendResult, Event
 
@@ -33,9 +34,9 @@ async def consume_once(connection: object, consumer: str, event_no: str) -> bool
     return await run_async(connection, _steps.consume_once, *key)
 
 
-async def create_schema(connection: object) -> None:
-    """Creates Waybill's tables in a database that has none. The caller commits."""
-    await run_async(connection, _steps.create_schema)
+async def create_schema(connection: object, preset: Preset = None) -> None:
+    """Creates Waybill's tables in a database that has none, with the preset if one is given. The caller commits."""
+    await run_async(connection, _steps.create_schema, preset)
 
 
 async def configure_sqlite(connection: Any) -> None:

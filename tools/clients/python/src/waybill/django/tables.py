@@ -3,6 +3,7 @@
 import re
 from contextlib import nullcontext
 
+from django.conf import settings
 from django.db import connections, router, transaction
 from django.db.backends.base.base import BaseDatabaseWrapper
 from django.db.migrations.loader import MigrationLoader
@@ -22,7 +23,7 @@ def create_if_absent(connection: BaseDatabaseWrapper) -> set[str]:
     if missing != wanted:
         return missing
     with transaction.atomic(connection.alias) if connection.features.can_rollback_ddl else nullcontext():
-        create_schema(connection)
+        create_schema(connection, getattr(settings, "WAYBILL_PRESET", "production"))
     return set()
 
 

@@ -14,13 +14,27 @@ public final class Schema {
 
     /** Returns the single statements that create the tables in a database that has none of them. */
     public static List<String> statements(Dialect dialect) {
-        String script = Dialect.resource(dialect.name().toLowerCase(Locale.ROOT) + ".sql").replace("\r\n", "\n");
+        return statements(dialect, null);
+    }
+
+    /** Returns the statements for tables with a preset: {@code production}, or null for none. */
+    public static List<String> statements(Dialect dialect, String preset) {
+        if (preset != null && !"production".equals(preset)) {
+            throw new IllegalArgumentException("the preset must be 'production' or null, not '" + preset + "'");
+        }
+        String name = dialect.name().toLowerCase(Locale.ROOT) + (preset == null ? "" : "-" + preset);
+        String script = Dialect.resource(name + ".sql").replace("\r\n", "\n");
         return Stream.of(script.split(";\n\n")).map(String::strip).filter(sql -> !sql.isEmpty()).toList();
     }
 
     /** Runs the statements. MySQL and MariaDB commit an open transaction when they create a table. */
     public static void create(Connection connection) throws SQLException {
-        for (String sql : statements(Dialect.of(connection))) {
+        create(connection, null);
+    }
+
+    /** Runs the statements for tables with a preset: {@code production}, or null for none. */
+    public static void create(Connection connection, String preset) throws SQLException {
+        for (String sql : statements(Dialect.of(connection), preset)) {
             try (Statement statement = connection.createStatement()) {
                 statement.execute(sql);
             }

@@ -100,7 +100,7 @@ public final class Agent {
                         Drivers.jdbcUrl(text(request, "driver"), text(request, "url")));
                 if (Dialect.of(connection) == Dialect.SQLITE) Sqlite.configure(connection);
             }
-            case "create_schema" -> Schema.create(connection);
+            case "create_schema" -> Schema.create(connection, (String) request.get("preset"));
             case "begin" -> {
                 if (Boolean.TRUE.equals(request.get("serializable"))) {
                     connection.setTransactionIsolation(Connection.TRANSACTION_SERIALIZABLE);
