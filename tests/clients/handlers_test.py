@@ -11,10 +11,11 @@ import tempfile
 import time
 from collections import defaultdict
 from pathlib import Path
+from unittest import mock
 from urllib.parse import urlsplit
 
 from service import VARIANTS, Service, event, put
-from stores import DIALECTS, empty_database, eventually, run_sql, servers, waybill
+from stores import DIALECTS, PATIENCE, empty_database, eventually, run_sql, servers, waybill
 
 QUICK = ["--retry", "50ms", "--lease", "3s", "--recovery", "200ms"]
 HOUR_MS = 3_600_000
@@ -44,6 +45,13 @@ class World(contextlib.ExitStack):
     def start(self, **settings):
         settings = {"store": self.url, "variant": self.variant, "arguments": QUICK} | settings
         return self.enter_context(Service(self.options.language, self.options.work, **settings))
+
+    def drain(self, **settings):
+        """Returns the numbers of the handled events, or else the error."""
+        service = self.start(**{"drain_ms": int(PATIENCE * 1000), "arguments": []} | settings)
+        [answer] = service.expect(lambda: service.heard["drained"] + service.heard["error"], "the end of the drain")
+        assert not service.children(), "the relay has outlived its drain"
+        return answer
 
     def column(self, no, name):
         return self.sql(f"SELECT {name} FROM biz_outbox_event WHERE event_no = '{no}'")
@@ -184,6 +192,57 @@ def messages_in_new_tables(world):
     for service in services:
         service.stop()
     assert [one["aggregate_id"] for service in services for one in service.heard["event"]] == ["7"]
+
+
+def rejection_spares_the_next_handler(world):
+    world.init()
+    put(world.url, [event("refused", payload={"reject": "no address"}), event("late", payload={"fail_until": 2})])
+    service = world.start(second=True)
+    service.expect(lambda: world.is_dead("refused") and world.is_delivered("late"), "both outcomes")
+    service.stop()
+    assert sorted(service.heard["second"]) == ["late", "refused"], service.heard["second"]
+    assert "no address" in world.column("refused", "fail_reason")
+
+
+def drain_handles_what_is_due(world):
+    assert world.drain(create_tables=True) == []
+    put(world.url, [event("mail", payload={"down": "3600", "until": "/nowhere"})])
+    assert "no mail server" in world.drain()
+    waybill("cancel", world.url, "mail")
+    # After a second, the type without a handler counts as down.
+    put(world.url, [event("unknown", event_type="SHIPPED"), event("slow", 1, {"sleep_ms": 1500}), event("behind", 1),
+                    event("waits", payload={"later": "3600", "until": "/nowhere"}),
+                    event("delayed", next_retry_time="2999-01-01T00:00:00Z")])
+    assert (answer := world.drain()) == ["slow", "behind"], answer
+    put(world.url, [event("refused", payload={"reject": "no address"}), event("good")])
+    assert "no address" in world.drain()
+    assert world.is_dead("refused") and world.is_delivered("good")
+
+
+def drain_fails_beside_a_relay_or_when_late(world):
+    world.init()
+    service = world.start(match="local.*").ready()
+    assert "takes these events too" in world.drain()
+    service.kill()
+    put(world.url, [event("hangs", payload={"sleep_ms": HOUR_MS})])
+    assert "did not end in time" in world.drain(drain_ms=1000, arguments=["--shutdown-deadline", "100ms"])
+
+
+def created_tables_get_the_drivers_zone(world):
+    """The server is at +03:00."""
+    def zone_after(url, query):
+        assert (answer := world.drain(store=f"{url}?{query}", create_tables=True)) == [], answer
+        return run_sql(url, "SELECT value FROM waybill_note WHERE name = 'time zone'")
+
+    cases = {"java": {"serverTimezone=GMT%2B3": "+03:00"}, "node": {"timezone=%2B03:00": "+03:00"},
+             "go": {"loc=Europe%2FIstanbul": "+03:00", "loc=Local": "+03:00", "connectionTimeZone=SERVER": "+03:00",
+                    "serverTimezone=UTC": "", "loc=Nowhere": "", "loc=Local&time_zone=Asia/Tokyo": "Asia/Tokyo"}}
+    world.enter_context(mock.patch.dict(os.environ, TZ="Europe/Istanbul"))
+    for query, zone in cases[world.options.language].items():
+        with empty_database(world.url) as url:
+            assert zone_after(url, query) == zone, query
+    if world.options.language == "go":
+        assert zone_after(world.url, "parseTime=true") == zone_after(world.url, "loc=Local") == "", "it was in use"
 
 
 def failed_starts(world):
@@ -332,6 +391,7 @@ def plan(language, variant, kinds):
     blocks = (language, variant) == ("node", "plain")  # Such a handler can't be interrupted, nor ask a server.
     for case in (events_arrive_whole, other_events_wait, failed_starts, stop_finishes_what_has_begun,
                  relay_is_restarted, fatal_event_ends_dead, retry_later_costs_no_attempt, dependency_pauses_its_type,
+                 rejection_spares_the_next_handler, drain_fails_beside_a_relay_or_when_late,
                  *([late_success_of_a_silent_service] if blocks else [time_limit, long_job_holds_no_other])):
         yield case, "sqlite"
     if (language, variant) == ("python", "plain"):  # These try the relay, and not the package.
@@ -341,8 +401,10 @@ def plan(language, variant, kinds):
             yield long_jobs_fill_all_instances, kind
     for kind in ["sqlite"] if blocks else kinds:
         yield outcomes_and_inbox, kind
+    if language != "python" and not blocks:  # The URLs of Python's drivers name no zone.
+        yield created_tables_get_the_drivers_zone, "mariadb"
     kind = KILLED_ON[language, variant]
-    for case in (messages_in_new_tables, kills):
+    for case in (messages_in_new_tables, drain_handles_what_is_due, kills):
         yield case, kind if kind in kinds else "mariadb"
 
 

@@ -35,7 +35,7 @@ class Service(contextlib.AbstractContextManager):
         command = [Path(__file__).parent / language / "run", "service", work, json.dumps(settings)]
         self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                                         env=os.environ | {"SERVICE_MARK": self.mark})
-        self.heard = {"ready": [], "error": [], "log": [], "event": [], "status": []}
+        self.heard = {"ready": [], "error": [], "log": [], "event": [], "status": [], "second": [], "drained": []}
         self.reports = threading.Semaphore(0)
         self.reader = threading.Thread(target=self.read, daemon=True)
         self.reader.start()

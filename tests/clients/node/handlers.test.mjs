@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { chmodSync, readFileSync, writeFileSync } from "node:fs";
-import { test } from "node:test";
+import { mock, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { context, trace } from "@opentelemetry/api";
 import { AsyncLocalStorageContextManager } from "@opentelemetry/context-async-hooks";
@@ -171,4 +171,12 @@ withEvents("an inbox name serves a type once, and one table", [], async ({ handl
     await withHandlers({ store: url, ...options },
       (other) => assert.rejects(other.on("C", inbox, () => {}).start(), /different tables/));
   }
+});
+
+withEvents("a drain needs no timers, and throws the handler's own error", [{}, {}], async ({ handlers, column }) => {
+  const error = new RejectedEventError("no address");
+  handlers.on("*", ({ no }) => no === "E0" && Promise.reject(error));
+  mock.timers?.enable();
+  await assert.rejects(handlers.drain().finally(() => mock.timers?.reset()), (thrown) => thrown === error);
+  assert.deepEqual(column("publish_status").map(Number), [3, 2]);
 });

@@ -87,6 +87,11 @@ try {
     store, program, table, match, concurrency, createTables: settings.create_tables, timeoutMs: settings.timeout_ms,
     relayArguments: settings.arguments, logger: { info: at("info"), warn: at("warning"), error: at("error") },
   }));
+  if (settings.second) handlers.on(types, ({ no }) => say({ second: no }));
+  if (settings.drain_ms) {
+    say({ drained: (await handlers.drain({ timeoutMs: settings.drain_ms })).map(({ no }) => no) });
+    await new Promise(() => exit(0));
+  }
   process.on("SIGTERM", () => handlers.stop().then(() => exit(0)));
   await handlers.start();
   say({ ready: true });

@@ -20,6 +20,7 @@ from opentelemetry import trace
 
 SETTINGS = json.loads(sys.argv[1])
 INBOX, DOES_NOTHING = SETTINGS.get("inbox"), SETTINGS.get("mode") == "nothing"
+DRAIN = timedelta(milliseconds=SETTINGS.get("drain_ms", 0))
 printing = threading.Lock()
 
 
@@ -91,6 +92,10 @@ async def handle_async(event: waybill.HandlerEvent, connection: Any = None) -> N
         obey(orders, event.attempt)
 
 
+async def second_async(event: waybill.HandlerEvent) -> None:
+    say(second=event.no)
+
+
 def options(is_async: bool) -> dict[str, Any]:
     names = ("store", "program", "table", "match", "create_tables", "concurrency", "arguments")
     chosen = {name: SETTINGS[name] for name in names if name in SETTINGS}
@@ -116,6 +121,10 @@ def serve() -> None:
     signal.signal(signal.SIGTERM, lambda number, _: signals.put(number))
     handlers = waybill.Handlers(**options(False))
     handlers.on(*SETTINGS["types"], inbox=INBOX)(handle)
+    if SETTINGS.get("second"):
+        handlers.on(*SETTINGS["types"])(lambda event: say(second=event.no))
+    if DRAIN:
+        return say(drained=[event.no for event in handlers.drain(timeout=DRAIN)])
     with handlers:
         announce(handlers.status)
         signals.get()
@@ -126,6 +135,10 @@ async def serve_async() -> None:
     loop.add_signal_handler(signal.SIGTERM, terminated.set)
     handlers = waybill.asyncio.Handlers(**chosen)
     handlers.on(*SETTINGS["types"], inbox=INBOX)(handle_async)
+    if SETTINGS.get("second"):
+        handlers.on(*SETTINGS["types"])(second_async)
+    if DRAIN:
+        return say(drained=[event.no for event in await handlers.drain(timeout=DRAIN)])
     async with handlers:
         announce(lambda: asyncio.run_coroutine_threadsafe(handlers.status(), loop).result())
         await terminated.wait()
@@ -137,6 +150,6 @@ logging.getLogger("waybill").addHandler(Log())
 logging.getLogger("waybill").setLevel(logging.INFO)
 try:
     asyncio.run(serve_async()) if SETTINGS.get("variant") == "async" else serve()
-except waybill.WaybillError as error:
+except Exception as error:
     say(error=str(error))
     sys.exit(1)

@@ -4,6 +4,7 @@ import asyncio
 import functools
 import json
 import unittest
+from datetime import timedelta
 from unittest import mock
 
 import django.conf
@@ -48,6 +49,10 @@ class Migration(unittest.TestCase):
         for alias in KINDS:
             self.assertEqual(json.loads(stores.waybill("init", URLS[alias], "--dry-run", "--json"))["changes"], [])
 
+    def test_only_new_tables_get_the_preset(self):
+        for alias in KINDS:
+            self.assertEqual("preset production" in stores.waybill("rules", URLS[alias]), alias != "mariadb", alias)
+
     def test_a_router_keeps_the_tables_out(self):
         with transaction.atomic("reports"):
             self.assertRaises(waybill.NoTablesError, outbox.append, connections["reports"], event())
@@ -60,10 +65,11 @@ class Migration(unittest.TestCase):
         call_command("migrate", database="partial", verbosity=0)
 
     def test_the_tables_are_there_without_migrations(self):
-        with django.test.override_settings(MIGRATION_MODULES={"waybill": None}):
+        with django.test.override_settings(MIGRATION_MODULES={"waybill": None}, WAYBILL_PRESET=None):
             for alias in ("bare", "bare", "reports"):
                 call_command("migrate", database=alias, run_syncdb=True, verbosity=0)
         self.assertEqual(waybill.testing.events(connections["bare"]), [])
+        self.assertNotIn("preset production", stores.waybill("rules", URLS["bare"]))
         self.assertRaises(waybill.NoTablesError, waybill.testing.events, connections["reports"])
 
     def test_going_back_and_flushing_by_hand_keep_the_events(self):
@@ -127,6 +133,51 @@ class Transactions(django.test.TransactionTestCase):
                 outbox.append(connections[alias], event())
 
     test_the_next_one_does_too = test_each_test_begins_with_empty_tables
+
+
+class Draining:
+    databases = set(KINDS)
+
+    def append(self, db, no, order=1, **options):
+        with transaction.atomic(db.alias):
+            outbox.append(db, waybill.Event(no, ("ORDER", order), "T", {"name": "订单"}, **options))
+
+    def test_a_drain_handles_what_is_due_and_what_follows_from_it(self) -> None:
+        def bill(event, db):
+            if event.no != "after-paid":
+                self.append(db, f"after-{event.no}")
+            if event.no == "bad":
+                raise waybill.Reject(event.data["name"])
+
+        for alias in KINDS:
+            db, handlers = connections[alias], waybill.Handlers(connections[alias], **handling.settings())
+            handlers.on("T", inbox="billing")(bill)
+            with self.subTest(alias):
+                self.append(db, "paid")
+                self.append(db, "delayed", 2, delay=timedelta(hours=1))
+                self.assertEqual([one.no for one in handlers.drain()], ["paid", "after-paid"])
+                self.assertEqual(handlers.drain(), [])
+                self.append(db, "bad")
+                self.assertRaisesRegex(waybill.Reject, "订单", handlers.drain)
+                self.assertNotIn("after-bad", [one.no for one in waybill.testing.events(db)])
+
+    async def test_asynchronous_handlers_see_the_tests_rows(self) -> None:
+        db, handlers = django.db.connection, waybill.asyncio.Handlers(django.db.connection, **handling.settings())
+
+        @handlers.on("T")
+        async def handle(_: waybill.HandlerEvent) -> None:
+            self.assertEqual(len(await sync_to_async(waybill.testing.events)(db)), 1)
+
+        await sync_to_async(self.append)(db, "paid")
+        self.assertEqual([one.no for one in await handlers.drain()], ["paid"])
+
+
+class DrainingInATransaction(Draining, django.test.TestCase):
+    pass
+
+
+class DrainingAfterCommits(Draining, django.test.TransactionTestCase):
+    test_the_next_test_can_too = Draining.test_a_drain_handles_what_is_due_and_what_follows_from_it
 
 
 class Handlers(django.test.TransactionTestCase):

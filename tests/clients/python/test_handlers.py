@@ -22,6 +22,7 @@ import waybill
 import waybill.asyncio
 from clients import alchemy_engine
 from handling import DEAD, SUCCEEDED, add, column, new_store, outcomes, settings
+from sqlalchemy.orm import sessionmaker
 from stores import PATIENCE, eventually
 from waybill import HandlerEvent, WaybillError
 
@@ -121,11 +122,31 @@ class Threads(WithStore):
         for number in ("E1", "E2"):
             with handlers:
                 self.assertRaisesRegex(WaybillError, "running already", handlers.start)
+                self.assertRaisesRegex(WaybillError, "running already", handlers.drain)
                 self.assertRaisesRegex(WaybillError, "before the start", handlers.on("U"), plain)
                 add(self.url, number)
                 self.assertTrue(eventually(self.relay_is_gone))
         self.assertEqual((outcomes(self.url), handlers.status().state), ([SUCCEEDED] * 2, "critical"))
         self.assertTrue(eventually(lambda: not any("waybill" in thread.name for thread in threading.enumerate())))
+
+    def test_a_drain_through_a_session_leaves_nothing_after_the_rollback(self) -> None:
+        for kind in ("sqlite", "postgres"):
+            url = new_store(self, kind)
+            engine = alchemy_engine(url)
+            self.addCleanup(engine.dispose)
+            sessions = sessionmaker(engine)
+            handlers = waybill.Handlers(sessions, **settings())
+            handlers.on("T", inbox="billing")(plain)
+            with engine.connect() as connection:
+                connection.begin()
+                sessions.configure(bind=connection, join_transaction_mode="create_savepoint")
+                with sessions() as session:
+                    waybill.Outbox().append(session, waybill.Event("E1", ("ORDER", 1), "T", {}))
+                    self.assertEqual([len(handlers.drain(session)) for _ in range(2)], [1, 0])
+                    self.assertFalse(waybill.consume_once(session, "billing", "E1"))
+                    jobs = self.handlers(plain, table="biz_message_event")
+                    self.assertRaisesRegex(WaybillError, "only the outbox", jobs.drain, session)
+            self.assertEqual(column(url, "event_no") + column(url, "event_no", "biz_event_inbox"), [])
 
     def test_a_frozen_relay_holds_up_neither_status_nor_stop(self) -> None:
         with self.handlers(plain, stop_timeout=BRIEF) as handlers:
@@ -214,6 +235,33 @@ class Processes(WithStore):
             handlers.on("T")(lambda event: begun.put(event) or event.cancellation.wait(0.3))
             handlers.start()
             begun.get()
+        """)
+        self.assertEqual(column(self.url, "publish_status"), [SUCCEEDED])
+
+    def test_at_exit_a_handler_can_still_use_a_pool(self) -> None:
+        add(self.url, "E1")
+        self.run_service("""
+            begun = queue.Queue()
+            @handlers.on("T")
+            def handle(event):
+                from concurrent.futures import ThreadPoolExecutor
+                pool.append(ThreadPoolExecutor())
+                begun.put(event)
+                event.cancellation.wait(0.5)
+                pool[0].submit(int).result()
+            pool = []
+            handlers.start()
+            begun.get()
+            pool[0].submit(int)  # The pool's thread is no daemon if the main thread starts it.
+        """)
+        self.assertEqual(column(self.url, "publish_status"), [SUCCEEDED])
+
+    def test_handlers_go_on_while_another_thread_keeps_the_service_alive(self) -> None:
+        self.run_service("""
+            import threading
+            handlers.on("T")(repr)
+            handlers.start()
+            threading.Thread(target=lambda: (threading.main_thread().join(), add(url, "E1"), outcomes(url))).start()
         """)
         self.assertEqual(column(self.url, "publish_status"), [SUCCEEDED])
 

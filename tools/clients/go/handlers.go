@@ -137,9 +137,8 @@ func (h *Handlers) current() *supervisor {
 	return h.latest
 }
 
-func (h *Handlers) supervise() (*supervisor, error) {
-	h.mutex.Lock()
-	defer h.mutex.Unlock()
+// prepare needs the mutex.
+func (h *Handlers) prepare(options HandlersOptions, outcomes *drainOutcomes) (*launch, error) {
 	if h.latest.isRunning() {
 		return nil, errors.New("waybill: the handlers are running already")
 	}
@@ -147,7 +146,13 @@ func (h *Handlers) supervise() (*supervisor, error) {
 	if err != nil {
 		return nil, err
 	}
-	l, err := newLaunch(h.options, byType)
+	return newLaunch(options, byType, outcomes)
+}
+
+func (h *Handlers) supervise() (*supervisor, error) {
+	h.mutex.Lock()
+	defer h.mutex.Unlock()
+	l, err := h.prepare(h.options, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -42,8 +42,8 @@ func (c *handlerCall) run(ctx context.Context, finish func(callAnswer)) {
 	defer func() {
 		// The value is nil after Goexit, and before Go 1.21 also after panic(nil).
 		if value := recover(); done.Kind == "" {
-			reason := fmt.Sprint("panic: ", value)
-			done = c.failed("retry", reason, reason+"\n"+string(debug.Stack()))
+			err := fmt.Errorf("panic: %v", value)
+			done = c.failed("retry", err, err.Error()+"\n"+string(debug.Stack()))
 		}
 		c.interrupt()
 		finish(done)
@@ -63,7 +63,7 @@ func (c *handlerCall) run(ctx context.Context, finish func(callAnswer)) {
 		failure = "down"
 	}
 	// Errors that carry a stack trace print it for %+v.
-	done = c.failed(failure, fmt.Sprint(err), fmt.Sprintf("%+v", err))
+	done = c.failed(failure, err, fmt.Sprintf("%+v", err))
 	var wait waitError
 	if errors.As(err, &wait) {
 		done.AfterMs = wait.after.Milliseconds()
@@ -80,6 +80,7 @@ func (c *handlerCall) handleAll(ctx context.Context) error {
 			return err
 		}
 		c.handled.Add(1)
+		c.launch.outcomes.succeed(&c.Events[i].HandlerEvent)
 	}
 	return nil
 }
@@ -95,21 +96,28 @@ func (c *handlerCall) handle(ctx context.Context, event *calledEvent) error {
 	if c.launch.Trace != nil && event.traceParent != "" {
 		ctx = c.launch.Trace(ctx, Carrier{traceParent: event.traceParent, traceState: event.Attributes()[traceState]})
 	}
+	var rejection error
 	for _, handler := range handlers {
-		if err := handler(ctx, event.HandlerEvent); err != nil {
+		err := handler(ctx, event.HandlerEvent)
+		if err != nil && !errors.Is(err, ErrRejected) {
 			return err
 		}
+		// No retry follows a rejection, so the other handlers would never get the event.
+		if rejection == nil {
+			rejection = err
+		}
 	}
-	return nil
+	return rejection
 }
 
-func (c *handlerCall) failed(failure, reason, details string) callAnswer {
+func (c *handlerCall) failed(failure string, err error, details string) callAnswer {
 	done := c.answer("done")
-	done.Failure, done.Reason = failure, fmt.Sprintf("%.1000s", reason)
+	done.Failure, done.Reason = failure, fmt.Sprintf("%.1000s", fmt.Sprint(err))
 	if failure == "later" {
 		return done // Nothing has gone wrong, so it is no warning.
 	}
 	event := &c.Events[done.Handled]
+	c.launch.outcomes.fail(event.No, err)
 	c.launch.Logger.Warn(fmt.Sprintf("event %q: the handler failed in attempt %d: %s", event.No, event.Attempt, details))
 	return done
 }

@@ -34,6 +34,7 @@ type startMessage struct {
 	CreateTables bool              `json:"create_tables,omitempty"`
 	Concurrency  int               `json:"concurrency,omitempty"`
 	TimeoutMs    int64             `json:"timeout_ms,omitempty"`
+	Drain        bool              `json:"drain,omitempty"`
 }
 
 // callAnswer is the message "done" or "progress".

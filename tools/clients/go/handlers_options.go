@@ -73,12 +73,13 @@ type launch struct {
 	environment     []string
 	start           []byte
 	byType          map[string][]Handler
+	outcomes        *drainOutcomes // nil unless the relay drains
 }
 
 // launchKey marks the context of a handler with its launch.
 type launchKey struct{}
 
-func newLaunch(o HandlersOptions, byType map[string][]Handler) (*launch, error) {
+func newLaunch(o HandlersOptions, byType map[string][]Handler, outcomes *drainOutcomes) (*launch, error) {
 	if o.Store == "" {
 		return nil, errors.New("waybill: Store must be a URL or a path")
 	}
@@ -91,7 +92,7 @@ func newLaunch(o HandlersOptions, byType map[string][]Handler) (*launch, error) 
 	}
 	start := startMessage{
 		Kind: "start", Protocol: 1, Store: store, User: o.User, Password: o.Password, Table: o.Table, Match: o.Match,
-		StoreOptions: o.StoreOptions, CreateTables: o.CreateTables, Concurrency: o.Concurrency,
+		StoreOptions: o.StoreOptions, CreateTables: o.CreateTables, Concurrency: o.Concurrency, Drain: outcomes != nil,
 	}
 	if o.Timeout > 0 {
 		start.TimeoutMs = (o.Timeout - 1).Milliseconds() + 1 // Rounding down could give 0, which is the default.
@@ -108,5 +109,5 @@ func newLaunch(o HandlersOptions, byType map[string][]Handler) (*launch, error) 
 		o.Logger = standardLogger{}
 	}
 	directory, _ := os.Getwd() // Without a name for the directory, the relay inherits it.
-	return &launch{o, directory, program.Environment(), lineOf(start), byType}, nil
+	return &launch{o, directory, program.Environment(), lineOf(start), byType, outcomes}, nil
 }

@@ -238,7 +238,7 @@ func (r *relayProcess) wait(stopping <-chan struct{}) error {
 		}
 		<-r.ended
 	}
-	if r.readyAt.IsZero() && r.lastErrors != nil {
+	if (r.readyAt.IsZero() || r.launch.outcomes != nil) && r.lastErrors != nil {
 		return fmt.Errorf("waybill relay ended with %v: %s", r.command.ProcessState, strings.Join(r.lastErrors, "; "))
 	}
 	return fmt.Errorf("waybill relay ended with %v", r.command.ProcessState)

@@ -29,6 +29,8 @@ var settings struct {
 	Concurrency                               int
 	CreateTables                              bool `json:"create_tables"`
 	TimeoutMs                                 int  `json:"timeout_ms"`
+	DrainMs                                   int  `json:"drain_ms"`
+	Second                                    bool
 }
 
 // say makes one Write, and an os.File lets those take turns.
@@ -145,6 +147,23 @@ func answerStatus(handlers *waybill.Handlers) {
 	}
 }
 
+func second(_ context.Context, e waybill.HandlerEvent) error {
+	say(object{"second": e.No})
+	return nil
+}
+
+func drain(ctx context.Context, handlers *waybill.Handlers) {
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(settings.DrainMs)*time.Millisecond)
+	defer cancel()
+	events, err := handlers.Drain(ctx)
+	check(err)
+	numbers := []string{}
+	for _, e := range events {
+		numbers = append(numbers, e.No)
+	}
+	say(object{"drained": numbers})
+}
+
 func main() {
 	ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer cancel()
@@ -165,6 +184,13 @@ func main() {
 	}
 	for _, eventType := range settings.Types {
 		add(eventType)
+		if settings.Second {
+			handlers.Handle(eventType, second)
+		}
+	}
+	if settings.DrainMs > 0 {
+		drain(ctx, handlers)
+		return
 	}
 	check(handlers.Start(ctx))
 	say(object{"ready": true})

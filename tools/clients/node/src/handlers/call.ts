@@ -52,6 +52,12 @@ class CalledEvent implements HandlerEvent {
   }
 }
 
+/** What a drain tells its test. */
+export interface Outcomes {
+  handled: HandlerEvent[];
+  failures: unknown[];
+}
+
 interface Failure {
   failure: "retry" | "reject" | "later" | "down";
   after_ms?: number;
@@ -76,7 +82,7 @@ export class Call {
   }
 
   /** Never rejects. */
-  async run(byType: HandlersByType, log: Log): Promise<Failure | undefined> {
+  async run(byType: HandlersByType, log: Log, outcomes?: Outcomes): Promise<Failure | undefined> {
     const end = performance.now() + this.message.slice_ms;
     let start = 0;
     try {
@@ -87,17 +93,27 @@ export class Call {
         start += attributesBytes + bodyBytes;
         const handlers = byType.get(event.type) ?? byType.get("*");
         if (!handlers) throw new Error(`the type '${event.type}' has no handler`);
+        let rejection: RejectedEventError | undefined;
         for (const handler of handlers) {
           if (this.#isCancelled) event.signal.throwIfAborted();
-          const result = inTrace(traceparent, () => event.attributes.tracestate, () => begun(handler(event)));
-          if (result) await (result as Promise<unknown>);
+          try {
+            const result = inTrace(traceparent, () => event.attributes.tracestate, () => begun(handler(event)));
+            if (result) await (result as Promise<unknown>);
+          } catch (error) {
+            if (!(error instanceof RejectedEventError)) throw error;
+            // No retry follows a rejection, so the other handlers would never get the event.
+            rejection ??= error;
+          }
         }
+        if (rejection) throw rejection;
         this.handled++;
+        outcomes?.handled.push(event);
       }
       return undefined;
     } catch (error) {
       const { details, ...failure } = describe(error);
       if (failure.failure === "later") return failure; // Nothing has gone wrong, so it is no warning.
+      outcomes?.failures.push(error);
       const what = failure.failure === "reject" ? "rejected it" : `failed in attempt ${this.#current?.attempt}`;
       log("warn", `${aboutEvent(this.#current?.no)}the handler ${what}: ${details}`);
       return failure;

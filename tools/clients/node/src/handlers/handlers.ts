@@ -1,10 +1,12 @@
+import { WaybillError } from "../errors";
 import { environment, findProgram, positiveInt32 } from "../program";
+import type { Outcomes } from "./call";
 import type { Handler, HandlerEvent } from "./event";
 import type { Inbox } from "./inbox";
 import { logTo } from "./log";
 import type { Report } from "./messages";
 import type { HandlersOptions, HandlersStatus } from "./options";
-import type { Launch } from "./relay";
+import { type Launch, Relay } from "./relay";
 import { storeOf, tableOf } from "./store";
 import { Supervisor } from "./supervisor";
 
@@ -60,6 +62,33 @@ export class Handlers {
   }
 
   /**
+   * Handles the events that are committed and due, one at a time, and returns them. Tests call it in place of `start`.
+   * @throws the first error of a handler other than a RetryLaterError, or else a WaybillError with the code `relay`.
+   */
+  async drain({ timeoutMs = 30_000 } = {}): Promise<HandlerEvent[]> {
+    positiveInt32("timeoutMs", timeoutMs);
+    this.checkStart();
+    const outcomes: Outcomes = { handled: [], failures: [] };
+    const relayArguments = [...this.options.relayArguments ?? [], "--drain"];
+    const options = { ...this.options, concurrency: 1, relayArguments };
+    const relay = new Relay(launchOf(options, this.byType, outcomes), new Set(), () => {});
+    let isLate = false;
+    const timer = setTimeout(() => {
+      isLate = true;
+      relay.stop(this.stopTimeoutMs);
+    }, timeoutMs);
+    const how = await relay.ended;
+    clearTimeout(timer);
+    if (isLate) {
+      throw new WaybillError("relay", "the drain did not end in time; commit the test's transaction first, " +
+        "since an open one can block the relay");
+    }
+    if (outcomes.failures.length > 0) throw outcomes.failures[0];
+    if (!relay.hasSucceeded) throw new WaybillError("relay", how);
+    return outcomes.handled;
+  }
+
+  /**
    * Waits up to `stopTimeoutMs` for the running handlers and the relay to end. It may be called at any time. A handler
    * must not await it, or it waits that long for itself.
    */
@@ -86,13 +115,17 @@ export class Handlers {
     this.typesByInbox.set(name, [...taken, ...types]);
   }
 
-  private supervise(): Supervisor {
+  private checkStart(): void {
     if (running.has(this)) throw new Error("the handlers are running already");
     if (this.byType.size === 0) throw new Error("there is no handler; add one with on()");
     for (const other of running) {
       const name = [...this.typesByInbox.keys()].find((own) => other.typesByInbox.has(own));
       if (name && tableOf(other.options) !== tableOf(this.options)) throw sharedInbox(name, "different tables");
     }
+  }
+
+  private supervise(): Supervisor {
+    this.checkStart();
     this.supervisor = new Supervisor(launchOf(this.options, this.byType), () => running.delete(this));
     running.add(this);
     return this.supervisor;
@@ -106,17 +139,17 @@ function sharedInbox(name: string, what: string): Error {
   return new Error(`two handlers of ${what} have the inbox name '${name}', so one would hide events from the other`);
 }
 
-function launchOf(options: HandlersOptions, handlers: Launch["handlers"]): Launch {
+function launchOf(options: HandlersOptions, handlers: Launch["handlers"], outcomes?: Outcomes): Launch {
   const { user, password, table, match, concurrency, relayArguments = [] } = options;
   const store = storeOf(options);
   const start = JSON.stringify({
     kind: "start", protocol: 1, store, types: [...handlers.keys()], user, password, table,
     match, concurrency, store_options: options.storeOptions, create_tables: options.createTables,
-    timeout_ms: options.timeoutMs,
+    timeout_ms: options.timeoutMs, drain: outcomes && true,
   });
   return {
     program: findProgram(options.program), relayArguments: [...relayArguments], cwd: process.cwd(), env: environment(),
-    start, handlers, log: logTo(options.logger),
+    start, handlers, log: logTo(options.logger), outcomes,
   };
 }
 

@@ -4,7 +4,7 @@ import type { Socket } from "node:net";
 import { createInterface } from "node:readline";
 import { setImmediate } from "node:timers/promises";
 import { cannotStart } from "../program";
-import { Call, type HandlersByType } from "./call";
+import { Call, type HandlersByType, type Outcomes } from "./call";
 import { type Log, logEntry } from "./log";
 import { type CallMessage, type Message, messageReader, type Report } from "./messages";
 
@@ -17,6 +17,8 @@ export interface Launch {
   start: string;
   handlers: HandlersByType;
   log: Log;
+  /** Only a drain has them. */
+  outcomes?: Outcomes | undefined;
 }
 
 const QUOTED_ERRORS = 10;
@@ -27,6 +29,7 @@ export class Relay {
   readonly ended: Promise<string>;
   /** When the relay became ready, by `performance.now()`. */
   readyAt: number | undefined;
+  hasSucceeded = false;
   #child: ChildProcessWithoutNullStreams | undefined;
   readonly #calls = new Map<number, Call>();
   readonly #errors: string[] = [];
@@ -51,14 +54,16 @@ export class Relay {
     this.#child = child;
     const pipes = [child.stdin, child.stdout, child.stderr] as Socket[];
     // A pipe breaks when the relay dies, and the exit tells more about that.
-    for (const pipe of pipes) pipe.on("error", () => {}).unref();
-    child.unref();
+    for (const pipe of pipes) pipe.on("error", () => {});
+    // A drain keeps the process alive by these, because its test may have replaced the timers.
+    if (!this.launch.outcomes) for (const handle of [child, ...pipes]) handle.unref();
     this.#listen(child);
     child.stdin.write(`${start}\n`);
 
     const closed = new Promise((resolve) => child.once("close", resolve));
     await new Promise((resolve) => child.once("exit", resolve));
     this.#child = undefined;
+    this.hasSucceeded = child.exitCode === 0;
     for (const call of this.#calls.values()) call.cancel();
     const how = `waybill relay ended with status ${child.exitCode ?? child.signalCode}`;
     for (const answer of this.#askers) answer({ state: "critical", summary: how });
@@ -66,7 +71,7 @@ export class Relay {
     const timer = setTimeout(() => pipes.forEach((pipe) => pipe.destroy()), LAST_OUTPUT_MS).unref();
     await closed;
     clearTimeout(timer);
-    return this.readyAt === undefined ? [how, ...this.#errors].join("\n") : how;
+    return this.readyAt === undefined || this.launch.outcomes ? [how, ...this.#errors].join("\n") : how;
   }
 
   #listen(child: ChildProcessWithoutNullStreams): void {
@@ -115,8 +120,8 @@ export class Relay {
     const call = new Call(message, bytes);
     this.#calls.set(message.call, call);
     // Messages that have already come, and the service's own input, get their turn before the handlers.
-    await setImmediate();
-    const failure = await call.run(this.launch.handlers, this.launch.log);
+    if (!this.launch.outcomes) await setImmediate();
+    const failure = await call.run(this.launch.handlers, this.launch.log, this.launch.outcomes);
     this.#calls.delete(message.call);
     this.#send({ kind: "done", call: message.call, handled: call.handled, ...failure });
   }

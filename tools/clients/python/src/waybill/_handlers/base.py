@@ -5,20 +5,28 @@ import os
 import threading
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Future
-from dataclasses import KW_ONLY, dataclass, field
+from contextlib import suppress
+from dataclasses import KW_ONLY, dataclass, field, replace
 from datetime import timedelta
+from queue import SimpleQueue
+from tempfile import TemporaryDirectory
+from time import monotonic
 from typing import Any, ClassVar, TypeVar
 from urllib.parse import parse_qsl
 
+from .._drivers import is_django
 from .._errors import WaybillError
 from .._program import find_program, program_environment
 from .._row import text
+from .._steps import Steps
 from .._store_url import store_url
+from .call import Call
+from .drain import Drain, copy_events, is_hidden_by_django, mark_delivered, read_pending
 from .handler import Handler
 from .inbox import check_database
 from .relay import Launch, start_thread
 from .supervisor import Supervisor, Workers, working_for
-from .values import HandlerStatus
+from .values import HandlerEvent, HandlerStatus, RetryLater
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -100,6 +108,15 @@ class BaseHandlers:
         """Returns when the future is done or the time is over."""
         raise NotImplementedError
 
+    async def _take(self, calls: SimpleQueue[Call | None]) -> Call | None:
+        raise NotImplementedError
+
+    async def _run_call(self, call: Call, handled: list[HandlerEvent]) -> None:
+        await call.run(self._routes, self.logger, handled)
+
+    async def _query(self, connection: Any, algorithm: Callable[..., Steps[Any]], *arguments: object) -> Any:
+        raise NotImplementedError
+
     def _supervisor(self) -> Supervisor | None:
         """A forked child has none of its parent's threads, and must leave the parent's relay alone."""
         return self._latest if self._latest and self._latest.pid == os.getpid() else None
@@ -108,10 +125,12 @@ class BaseHandlers:
         supervisor = self._supervisor()
         return supervisor if supervisor and not supervisor.ended.done() else None
 
-    def _launch(self) -> Launch:
+    def _launch(self, store: object) -> Launch:
+        if not self._routes:
+            raise WaybillError("no handler is registered; import the modules that have them before the start")
         command = [find_program(self.program), "relay", "--handlers", "--log-format", "json", *self.arguments]
         return Launch(command, os.getcwd(), program_environment(), {
-            "protocol": 1, "store": store_url(self.store, "service"), "types": list(self._routes), "table": self.table,
+            "protocol": 1, "store": store_url(store, "service"), "types": list(self._routes), "table": self.table,
             "store_options": dict(self.store_options), "match": self.match, "create_tables": self.create_tables,
             "concurrency": self.concurrency, "timeout_ms": self.timeout and self.timeout // timedelta(milliseconds=1)})
 
@@ -130,9 +149,7 @@ class BaseHandlers:
                                    "so an event would hide the other table's event of the same number")
 
     async def _start(self, workers: Workers) -> None:
-        if not self._routes:
-            raise WaybillError("no handler is registered; import the modules that have them before the start")
-        supervisor = Supervisor(self._launch(), workers, self.logger)
+        supervisor = Supervisor(self._launch(self.store), workers, self.logger)
         with _start_locks.setdefault(os.getpid(), threading.Lock()):
             if self._running():
                 raise WaybillError("the handlers are running already")
@@ -164,6 +181,67 @@ class BaseHandlers:
         finally:
             supervisor.kill()
         await self._wait(supervisor.ended, _KILL_TIME)
+
+    async def _drain(self, connection: object, timeout: timedelta) -> list[HandlerEvent]:
+        _check_duration("timeout", timeout)
+        if self._running():
+            raise WaybillError("the handlers are running already; a test that drains must not start them")
+        if connection is None and is_django(self.store) and await self._query(self.store, is_hidden_by_django):
+            connection = self.store
+        handled: list[HandlerEvent] = []
+        deadline = monotonic() + timeout.total_seconds()
+        if connection is None:
+            await self._drain_store(self._launch(self.store), deadline, handled)
+        else:
+            await self._drain_copy(connection, deadline, handled)
+        return handled
+
+    async def _drain_copy(self, connection: object, deadline: float, handled: list[HandlerEvent]) -> None:
+        """The relay sees neither into a transaction nor into this process's memory, so it gets a copy of the events."""
+        with TemporaryDirectory(prefix="waybill-drain.") as folder:
+            path = os.path.join(folder, "copy.db")
+            launch = self._launch(path)
+            named = {**launch.start_message, "store": self.store if isinstance(self.store, str) else ""}
+            if _database_and_table(replace(launch, start_message=named))[1] != "biz_outbox_event":
+                raise WaybillError("only the outbox table can be drained through the test's connection; "
+                                   "commit the events to a server or a file")
+            launch = replace(launch, start_message={**launch.start_message, "store_options": {}})
+            # Each round brings the events that the handlers of the last one have appended.
+            while copy_events(path, *await self._query(connection, read_pending)):
+                before = len(handled)
+                try:
+                    await self._drain_store(launch, deadline, handled)
+                except Exception:
+                    # The failure may have broken the transaction, whose error would hide it.
+                    with suppress(Exception):
+                        await self._query(connection, mark_delivered, [one.no for one in handled[before:]])
+                    raise
+                await self._query(connection, mark_delivered, [one.no for one in handled[before:]])
+
+    async def _drain_store(self, launch: Launch, deadline: float, handled: list[HandlerEvent]) -> None:
+        drain = Drain(launch, self.logger, deadline, self.stop_timeout)
+        failures: list[BaseException] = []
+        try:
+            while call := await self._take(drain.calls):
+                try:
+                    await self._run_call(call, handled)
+                except RetryLater:
+                    pass
+                except BaseException as error:
+                    failures.append(error)
+                    # After Ctrl-C or pytest.fail() the relay still ends in order, and leaves the next test no lease.
+                    if not isinstance(error, Exception):
+                        drain.supervisor.stop()
+                call.finish()
+        finally:
+            drain.supervisor.kill()
+        if interruption := next((one for one in failures if not isinstance(one, Exception)), None):
+            raise interruption
+        if drain.supervisor.stopping.is_set():
+            raise WaybillError("the drain did not end in time; commit the test's transaction first, or pass its "
+                               "connection, since an open one can block the relay") from next(iter(failures), None)
+        if failure := next(iter(failures), drain.ended.result()):
+            raise failure
 
     async def _status(self, timeout: timedelta) -> HandlerStatus:
         _check_duration("timeout", timeout)

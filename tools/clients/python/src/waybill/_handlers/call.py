@@ -31,10 +31,10 @@ class Call:
         self._is_trimmed = False
         self._failure: dict[str, str | float] = {}
 
-    async def run(self, routes: Routes, logger: logging.Logger) -> None:
-        """Logs and records a failure, and raises it again."""
+    async def run(self, routes: Routes, logger: logging.Logger, handled: list[HandlerEvent] | None = None) -> None:
+        """Logs and records a failure, and raises it again. A test's drain collects the successes in `handled`."""
         try:
-            await self._handle_events(routes)
+            await self._handle_events(routes, handled)
         except BaseException as error:
             self._failure = {**_meaning(error), "reason": _reason(error)}
             row = self._message["events"][self._handled]
@@ -44,7 +44,7 @@ class Call:
                 logger.exception("a handler failed on event %r of type %r, attempt %d", row[0], row[1], row[7])
             raise
 
-    async def _handle_events(self, routes: Routes) -> None:
+    async def _handle_events(self, routes: Routes, handled: list[HandlerEvent] | None) -> None:
         # This loop sets the highest rate of events, so it calls as few functions as it can.
         data, cancellation, traces = self._data, self._cancellation, uses_tracing()
         deadline, start = monotonic() + self._message["slice_ms"] / 1000, 0
@@ -61,18 +61,27 @@ class Call:
             event.cancellation = cancellation
             event.__class__ = HandlerEvent
             end_trace = traces and traceparent and continue_trace(traceparent, event.attributes.get("tracestate"))
+            rejection: Reject | None = None
             try:
                 for handler in routes.get(row[1]) or routes["*"]:
-                    if handler.inbox:
-                        await handle_once(handler, event)
-                        continue
-                    result = await handler.function(event) if handler.is_async else handler.function(event)
-                    if result is not None:
-                        handler.check_result(result)
+                    try:
+                        if handler.inbox:
+                            await handle_once(handler, event, is_in_test=handled is not None)
+                            continue
+                        result = await handler.function(event) if handler.is_async else handler.function(event)
+                        if result is not None:
+                            handler.check_result(result)
+                    except Reject as error:
+                        # No retry follows a rejection, so the other handlers would never get the event.
+                        rejection = rejection or error
+                if rejection is not None:
+                    raise rejection
             finally:
                 if end_trace:
                     end_trace()
             self._handled += 1
+            if handled is not None:
+                handled.append(event)
 
     def trim(self) -> None:
         with self._answering:

@@ -29,11 +29,11 @@ def check_database(handler: Handler) -> None:
         raise TypeError(f"{handler} and its database must both be for asyncio, or neither")
 
 
-async def handle_once(handler: Handler, event: HandlerEvent) -> None:
-    """Returns only if the handler's work is committed, now or by an earlier attempt."""
+async def handle_once(handler: Handler, event: HandlerEvent, is_in_test: bool) -> None:
+    """Returns only if the handler's work is committed, now or by an earlier attempt, or is in a test's transaction."""
     async with AsyncExitStack() as stack:
         connection = await _connect(handler, stack)
-        await stack.enter_async_context(_transaction(handler, connection))
+        await stack.enter_async_context(_transaction(handler, connection, is_in_test))
         if not await _run(handler, connection, consume_once, handler.inbox, event.no):
             return
         record = await _run(handler, connection, _read_record, handler.inbox, event.no)
@@ -64,11 +64,11 @@ async def _connect(handler: Handler, stack: AsyncExitStack) -> Any:
 
 
 @asynccontextmanager
-async def _transaction(handler: Handler, connection: Any) -> AsyncIterator[None]:
+async def _transaction(handler: Handler, connection: Any, is_in_test: bool) -> AsyncIterator[None]:
     if is_django(connection):
         from django.db import transaction
 
-        if not connection.get_autocommit():
+        if not (is_in_test or connection.get_autocommit()):
             raise WaybillError("Django's connection is not in autocommit mode, so atomic() would not commit")
         with transaction.atomic(connection.alias):
             yield

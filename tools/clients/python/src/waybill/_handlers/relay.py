@@ -103,6 +103,9 @@ class Relay:
             with suppress(OSError):
                 os.killpg(self._process.pid, signal.SIGKILL)
 
+    def has_succeeded(self) -> bool:
+        return bool(self._process.returncode == 0)
+
     def close(self) -> str:
         """Waits for the end of the process, and describes it."""
         self._outgoing.put(b"")

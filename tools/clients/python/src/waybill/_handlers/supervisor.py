@@ -96,6 +96,11 @@ class Supervisor:
                 self._interrupted.pop().finished.wait()
             self.idle.set_result(None)
 
+    def run_once(self) -> Exception | None:
+        """Takes the place of `run` for a relay that ends by itself. Returns why it has failed, if it has."""
+        end = self._run_relay()
+        return None if self._relay and self._relay.has_succeeded() else end
+
     def _restart_until_stopped(self, end: Exception) -> None:
         pause = _FIRST_PAUSE_SECONDS
         while not self.stopping.is_set():

@@ -1,18 +1,24 @@
 """Runs asynchronous handlers as tasks of the service's event loop."""
 
 import asyncio
+from collections.abc import Callable
 from concurrent.futures import Future
 from contextlib import nullcontext, suppress
 from contextvars import Context
 from datetime import timedelta
 from functools import partial
+from queue import SimpleQueue
 from typing import Any, Self
 
+from .._drivers import is_django
+from .._errors import WaybillError
+from .._run import run, run_async
+from .._steps import Steps
 from .base import BaseHandlers
 from .call import Call
 from .frameworks import own_connections
 from .supervisor import Supervisor, working_for
-from .values import HandlerStatus
+from .values import HandlerEvent, HandlerStatus
 
 
 class Handlers(BaseHandlers):
@@ -32,6 +38,15 @@ class Handlers(BaseHandlers):
         """Waits up to `stop_timeout` for the work under way, unless a handler calls it. Cancelling kills the relay."""
         await self._stop()
 
+    async def drain(self, connection: object = None, *,
+                    timeout: timedelta = timedelta(seconds=30)) -> list[HandlerEvent]:
+        """Handles the events that are due, on this loop, and returns them. A test calls it in place of `start`.
+
+        With `connection`, the events are read through it, so they need not be committed. Django's is used unasked where
+        that is needed. Raises the first exception of a handler other than RetryLater, or else WaybillError.
+        """
+        return await self._drain(connection, timeout)
+
     async def status(self, timeout: timedelta = timedelta(seconds=5)) -> HandlerStatus:
         """Asks the relay whether events arrive. The state is `unknown` if it does not answer in time."""
         return await self._status(timeout)
@@ -47,6 +62,26 @@ class Handlers(BaseHandlers):
         with suppress(TimeoutError):
             async with asyncio.timeout(None if timeout is None else timeout.total_seconds()):
                 await asyncio.wrap_future(future)
+
+    async def _take(self, calls: SimpleQueue[Call | None]) -> Call | None:
+        return await asyncio.to_thread(calls.get)
+
+    async def _run_call(self, call: Call, handled: list[HandlerEvent]) -> None:
+        task = asyncio.create_task(super()._run_call(call, handled))
+        call.interrupt = lambda: task.get_loop().call_soon_threadsafe(task.cancel)
+        try:
+            await task
+        except asyncio.CancelledError as error:
+            if (test := asyncio.current_task()) and test.cancelling():
+                raise
+            raise WaybillError("a handler was cancelled, as happens at its time limit") from error
+
+    async def _query(self, connection: Any, algorithm: Callable[..., Steps[Any]], *arguments: object) -> Any:
+        if not is_django(connection):
+            return await run_async(connection, algorithm, *arguments)
+        from asgiref.sync import sync_to_async
+
+        return await sync_to_async(run)(connection, algorithm, *arguments)
 
     def _begin(self, loop: asyncio.AbstractEventLoop, supervisor: Supervisor, call: Call) -> None:
         """Hands a call from the supervisor's thread to the loop."""

@@ -1,6 +1,5 @@
 """Runs plain handlers on threads."""
 
-import atexit
 from collections.abc import Callable, Coroutine, Iterator
 from concurrent.futures import Future
 from contextlib import contextmanager, suppress
@@ -8,12 +7,15 @@ from datetime import timedelta
 from queue import SimpleQueue
 from typing import Any, Self, TypeVar
 
+from .._run import run
+from .._steps import Steps
+from . import at_exit
 from .base import BaseHandlers
 from .call import Call
 from .frameworks import close_connections, close_old_connections
 from .relay import start_thread
 from .supervisor import Supervisor, working_for
-from .values import HandlerStatus
+from .values import HandlerEvent, HandlerStatus
 
 T = TypeVar("T")
 
@@ -40,13 +42,21 @@ class Handlers(BaseHandlers):
     def start(self) -> None:
         """Returns when the relay is ready, or raises WaybillError. A forked child needs a start of its own."""
         _complete(self._start(self._workers))
-        atexit.register(self.stop)
+        at_exit.register(self.stop)
 
     def stop(self) -> None:
         """Waits up to `stop_timeout` for the work under way, unless a handler calls it. It also runs at exit."""
         _complete(self._stop())
         if not self._running():
-            atexit.unregister(self.stop)
+            at_exit.unregister(self.stop)
+
+    def drain(self, connection: object = None, *, timeout: timedelta = timedelta(seconds=30)) -> list[HandlerEvent]:
+        """Handles the events that are due, on this thread, and returns them. A test calls it in place of `start`.
+
+        With `connection`, the events are read through it, so they need not be committed. Django's is used unasked where
+        that is needed. Raises the first exception of a handler other than RetryLater, or else WaybillError.
+        """
+        return _complete(self._drain(connection, timeout))
 
     def status(self, timeout: timedelta = timedelta(seconds=5)) -> HandlerStatus:
         """Asks the relay whether events arrive. The state is `unknown` if it does not answer in time."""
@@ -62,6 +72,12 @@ class Handlers(BaseHandlers):
     async def _wait(self, future: Future[Any], timeout: timedelta | None) -> None:
         with suppress(TimeoutError):
             future.result(None if timeout is None else timeout.total_seconds())
+
+    async def _take(self, calls: SimpleQueue[Call | None]) -> Call | None:
+        return calls.get()
+
+    async def _query(self, connection: Any, algorithm: Callable[..., Steps[Any]], *arguments: object) -> Any:
+        return run(connection, algorithm, *arguments)
 
     @contextmanager
     def _workers(self, supervisor: Supervisor, count: int) -> Iterator[Callable[[Call], None]]:

@@ -37,7 +37,17 @@ public final class HandlersBuilder {
     public HandlersBuilder handle(String type, EventHandler handler) {
         if (type.isEmpty()) throw new IllegalArgumentException("a handler's event type is empty");
         byType.merge(type, handler, (first, second) -> event -> {
-            first.handle(event);
+            try {
+                first.handle(event);
+            } catch (RejectedEventException rejection) {
+                // No retry follows a rejection, so the other handlers would never get the event.
+                try {
+                    second.handle(event);
+                } catch (RejectedEventException another) {
+                    if (another != rejection) rejection.addSuppressed(another);
+                }
+                throw rejection;
+            }
             second.handle(event);
         });
         return this;
@@ -145,14 +155,45 @@ public final class HandlersBuilder {
      */
     public Handlers start() {
         if (byType.isEmpty()) throw new IllegalStateException("there is no handler to start");
-        Map<String, EventHandler> handlers = new HashMap<>(byType);
+        return Handlers.start(setup(byType, false));
+    }
+
+    /** Is {@link #drain(Duration)} with a time limit of 30 seconds. */
+    public List<HandlerEvent> drain() {
+        return drain(Duration.ofSeconds(30));
+    }
+
+    /**
+     * Handles the events that are committed and due, one at a time, and returns them. A test calls it in place of
+     * {@link #start}. It throws the first exception of a handler other than a {@link RetryLaterException}.
+     *
+     * @throws IllegalStateException around a checked exception, or if the relay fails or does not end in time
+     */
+    public List<HandlerEvent> drain(Duration limit) {
+        if (byType.isEmpty()) throw new IllegalStateException("there is no handler to start");
+        if (limit.isNegative() || limit.isZero()) throw new IllegalArgumentException("the limit must be positive");
+        return new Drain(setup(byType, true)).run(limit);
+    }
+
+    /** Does now what {@link #createTables} has asked of the start, and handles no event. */
+    public HandlersBuilder prepareTables() {
+        if (Boolean.TRUE.equals(settings.get("create_tables"))) {
+            new Drain(setup(Map.of(), true)).run(Duration.ofMinutes(5));
+        }
+        return this;
+    }
+
+    private Handlers.Setup setup(Map<String, EventHandler> chosen, boolean drains) {
+        Map<String, EventHandler> handlers = new HashMap<>(chosen);
         EventHandler others = handlers.get("*");
         EventHandler all = event -> handlers.getOrDefault(event.eventType(), others).handle(event);
         Map<String, Object> given = new HashMap<>(settings);
-        given.putAll(Map.of("kind", "start", "protocol", 1, "types", List.copyOf(byType.keySet())));
-        return Handlers.start(new Handlers.Setup(command(program, unpackFolder, arguments), () -> startMessage(given),
+        given.putAll(Map.of("kind", "start", "protocol", 1, "types", List.copyOf(chosen.keySet())));
+        if (drains) given.putAll(Map.of("drain", true, "concurrency", 1));
+        List<String> words = drains ? Stream.concat(arguments.stream(), Stream.of("--drain")).toList() : arguments;
+        return new Handlers.Setup(command(program, unpackFolder, words), () -> startMessage(given),
                 TraceContext.hasOpenTelemetry() ? new TracedHandler(all) : all,
-                logger == null ? System.getLogger("waybill") : logger, stopTimeout));
+                logger == null ? System.getLogger("waybill") : logger, stopTimeout);
     }
 
     private static Supplier<ProcessBuilder> command(String chosen, Path folder, List<String> more) {

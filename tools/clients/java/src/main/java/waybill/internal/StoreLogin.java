@@ -21,6 +21,8 @@ public record StoreLogin(String url, String user, String password) {
     /** The properties that decide where or how safely a driver connects. The relay translates or refuses each. */
     private static final Pattern DECISIVE = Pattern.compile("(ssl|tls).*|.*(SSL|Ssl|TLS|Tls|Certificate).*"
             + "|(key|trust)Store.*|channelBinding|gssEncMode|currentSchema|options|socketFactory|localSocket");
+    /** On MySQL and MariaDB, tables that the relay creates get the driver's zone. */
+    private static final Pattern ZONE = Pattern.compile("serverTimezone|connectionTimeZone|timezone");
     private static final String ADVICE = "; name the database in waybill.handlers.store, or with store() of the"
             + " builder. In a test, waybill.handlers.enabled=false turns the handlers off";
 
@@ -53,7 +55,9 @@ public record StoreLogin(String url, String user, String password) {
             options.compute("password", (name, mask) -> optionsOf(settings.url()).get(name));
         }
         settings.properties().forEach((name, value) -> {
-            if (!"user".equals(name) && !"password".equals(name) && !DECISIVE.matcher(name).matches()) return;
+            boolean isLogin = "user".equals(name) || "password".equals(name);
+            boolean isZone = ZONE.matcher(name).matches() && !url.startsWith("jdbc:postgresql:");
+            if (!isLogin && !isZone && !DECISIVE.matcher(name).matches()) return;
             // MySQL's driver prefers a property to the URL's option. The other two prefer the URL.
             if (url.startsWith("jdbc:mysql:") || !options.containsKey(name)) options.put(name, value);
         });

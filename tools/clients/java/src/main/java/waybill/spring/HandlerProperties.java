@@ -16,7 +16,8 @@ import waybill.HandlersBuilder;
 @ConfigurationProperties("waybill.handlers")
 record HandlerProperties(@DefaultValue("true") boolean enabled, String store, String user, String password,
         Map<String, String> storeOptions, String match, boolean createTables, Integer concurrency, Duration timeout,
-        Duration stopTimeout, List<String> arguments, String program, String unpackFolder) {
+        Duration stopTimeout, List<String> arguments, String program, String unpackFolder,
+        @DefaultValue("true") boolean autoStartup) {
 
     HandlersBuilder builder(ObjectProvider<DataSource> dataSources) {
         HandlersBuilder builder = StringUtils.hasText(store) ? Handlers.on(store) : Handlers.on(primary(dataSources));

@@ -3,6 +3,7 @@ package waybill.spring;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.context.properties.EnableConfigurationProperties;
+import org.springframework.context.ApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Import;
 
@@ -15,5 +16,10 @@ public class WaybillHandlersAutoConfiguration {
     @Bean
     WaybillHandlers waybillHandlersLifecycle(ConfigurableListableBeanFactory beans, HandlerProperties properties) {
         return new WaybillHandlers(beans, properties);
+    }
+
+    @Bean
+    ContextEvents waybillContextEvents(ApplicationContext context, WaybillHandlers handlers) {
+        return new ContextEvents(context, handlers);
     }
 }

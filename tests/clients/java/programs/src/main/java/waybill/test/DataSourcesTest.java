@@ -50,6 +50,15 @@ class DataSourcesTest {
     }
 
     @Test
+    void createdTablesGetTheZoneOfThePool() throws Exception {
+        try (Database database = Database.lastMysql(false); HikariDataSource pool = Login.of(database).pool()) {
+            pool.addDataSourceProperty("connectionTimeZone", "GMT+3");
+            handlers(pool).createTables(true).prepareTables();
+            assertEquals("+03:00", database.sql("SELECT value FROM waybill_note WHERE name = 'time zone'"));
+        }
+    }
+
+    @Test
     void everyPoolAndWrapperTellsItsLoginAndTls() throws Exception {
         try (Database database = Database.lastMysql(); HikariDataSource hikari = Login.of(database).pool();
                 DruidDataSource druid = new DruidDataSource()) {

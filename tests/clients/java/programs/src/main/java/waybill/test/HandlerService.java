@@ -29,6 +29,7 @@ import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.boot.Banner;
 import org.springframework.boot.SpringApplication;
 import org.springframework.context.ConfigurableApplicationContext;
+import org.springframework.core.annotation.Order;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jdbc.datasource.DataSourceTransactionManager;
 import waybill.DependencyDownException;
@@ -58,7 +59,9 @@ public final class HandlerService {
         printLogs();
         WaybillHandlers handlers;
         try {
-            handlers = start(JSON.readTree(args[0])).getBean(WaybillHandlers.class);
+            JsonNode settings = JSON.readTree(args[0]);
+            handlers = start(settings).getBean(WaybillHandlers.class);
+            if (settings.has("drain_ms")) drain(handlers, Duration.ofMillis(settings.get("drain_ms").asLong()));
         } catch (RuntimeException failure) {
             print(Map.of("error", Objects.requireNonNullElse(failure.getCause(), failure).getMessage()));
             System.exit(1);
@@ -67,6 +70,23 @@ public final class HandlerService {
         print(Map.of("ready", true));
         new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8)).lines()
                 .forEach(line -> handlers.status().values().forEach(HandlerService::report));
+    }
+
+    private static void drain(WaybillHandlers handlers, Duration limit) {
+        try {
+            print(Map.of("drained", handlers.drain(limit).stream().map(HandlerEvent::eventNo).toList()));
+        } catch (RuntimeException failure) {
+            print(Map.of("error", failure.getMessage()));
+            System.exit(1);
+        }
+        System.exit(0);
+    }
+
+    static final class Second {
+        @WaybillHandler("${service.types}")
+        void handle(HandlerEvent event) {
+            print(Map.of("second", event.eventNo()));
+        }
     }
 
     private static ConfigurableApplicationContext start(JsonNode settings) {
@@ -79,6 +99,7 @@ public final class HandlerService {
         });
         properties.put("service.types",
                 settings.path("types").valueStream().map(JsonNode::asText).collect(Collectors.joining(",")));
+        if (settings.has("drain_ms")) properties.put("waybill.handlers.auto-startup", false);
         if (pool != null) properties.remove("waybill.handlers.store");
         SpringApplication application = new SpringApplication(WaybillHandlersAutoConfiguration.class);
         application.setBannerMode(Banner.Mode.OFF);
@@ -89,6 +110,7 @@ public final class HandlerService {
         application.addInitializers(context -> {
             ConfigurableListableBeanFactory beans = context.getBeanFactory();
             beans.registerSingleton("service", new HandlerService(settings.path("mode").asText(), pool));
+            if (settings.has("second")) beans.registerSingleton("second", new Second());
             if (pool == null) return;
             beans.registerSingleton("pool", pool);
             beans.registerSingleton("manager", new DataSourceTransactionManager(pool));
@@ -105,6 +127,7 @@ public final class HandlerService {
         return pool;
     }
 
+    @Order(1)
     @WaybillHandler(value = "${service.types}", table = "${waybill.handlers.table:}",
             inbox = "${waybill.handlers.inbox:}")
     void handle(HandlerEvent event) throws InterruptedException {
