@@ -37,8 +37,13 @@ def deploy(release, *flags, **values):
     return cluster.get(f"deployments/{release}-waybill")["spec"]
 
 
-def example(language):
-    return re.search(rf"```{language}.*\n([^`]*)```", MANUAL)[1]
+def example(first_key):
+    return re.search(rf"```yaml\n({first_key}:[^`]*)```", MANUAL)[1]
+
+
+def values_flag(text):
+    (place / "values.yaml").write_text(text)
+    return f"--values={place}/values.yaml"
 
 
 class Values(unittest.TestCase):
@@ -59,6 +64,13 @@ class Values(unittest.TestCase):
             ("MQTT client id", SERVER + 'to = "mqtt://broker/x?qos=1&client_id=a"', {"replicas": 2}),
             ("can't tell whether", 'store = "${STORE}"', {}),
             ("env has WAYBILL_STORE", SERVER, {"env": [{"name": "WAYBILL_STORE", "value": "memory:"}]}),
+            *(("both config and storeSecret", config, {"storeSecret": {"name": "db"}})
+              for config in (SERVER, "[relay]\n" + SERVER, '[[store]]\nurl = "mysql://db/a"')),
+            ("position_file outside", '[relay]\nfrom = "mysql://db/shop?position_file=/tmp/p"',
+             {"storeSecret": {"name": "db"}}),
+            *(("off its volume", f'store = "sqlite:a/e.db"\n{LOG}',
+               {"extraVolumeMounts": [{"name": "tmp", "mountPath": f"/var/lib/waybill/{path}"}]})
+              for path in ("", "a", "a/e.db")),
             ("grace period", SERVER + 'shutdown-deadline = "${TIME}"', {}),
             ("'enabled' not allowed", SQLITE + LOG, {"persistence": {"enabled": False}}),
             ("names no store", "", {}),
@@ -89,6 +101,18 @@ class Values(unittest.TestCase):
         self.assertEqual((pod["serviceAccountName"], pod["nodeSelector"]), ("mine", {"disk": "ssd"}))
         self.assertEqual(re.findall("(?m)^kind: (.*)", cluster.helm("get", "manifest", "own").stdout),
                          ["ConfigMap", "Deployment"])
+
+    def test_extra_containers_and_volumes_join_the_charts_own(self):
+        agent = {"name": "agent", "image": "registry.example.com/agent",
+                 "securityContext": {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}}}
+        for migrate, first in ((False, ["proxy"]), (True, ["proxy", "migrate"])):
+            template = deploy("extra", values_flag(example("extraInitContainers")), config=SQLITE + LOG,
+                              migrate=migrate, extraContainers=[agent])["template"]
+            pod = cluster.send("POST", "pods?dryRun=All", template | {"metadata": {"name": "extra"}})["spec"]
+            names = [[one["name"] for one in pod[key]] for key in ("initContainers", "containers", "volumes")]
+            self.assertEqual(names, [first, ["relay", "agent"], ["config", "tmp", "data", "sockets"]])
+            for container in [*pod["initContainers"], pod["containers"][0]]:
+                self.assertIn({"name": "sockets", "mountPath": "/sockets"}, container["volumeMounts"])
 
     def test_the_grace_period_outlasts_the_shutdown_deadline(self):
         default = re.search(r"told to stop; default: (\d+)s", run(program, "relay", "--help").stdout)[1]
@@ -145,9 +169,8 @@ class Relay(unittest.TestCase):
                      "CREATE DATABASE shop OWNER waybill")
         shop, secret = changed(postgres.url, database="shop"), {"metadata": {"name": "orders-logins"}}
         cluster.send("POST", "secrets", secret | {"stringData": {"db.password": "old"}})
-        values = example("yaml").replace("db.example.com", postgres.host)
-        (place / "values.yaml").write_text(values.replace("https://shop.example.com", self.receiver.url))
-        pod = self.start(deploy("orders", f"--values={place}/values.yaml"))
+        values = example("image").replace("db.example.com", postgres.host)
+        pod = self.start(deploy("orders", values_flag(values.replace("https://shop.example.com", self.receiver.url))))
         self.assertIn(pod.container["image"].partition(":")[2], pod.exec("--version"))
         sql(shop, Events().insert([1]))
         self.await_event(pod, "E1")
@@ -163,6 +186,16 @@ class Relay(unittest.TestCase):
         pod.await_probe("readiness", 200)
         self.await_event(pod, "E2")
         self.assertEqual(pod.stop(), 0)
+
+    def test_the_store_and_the_destination_come_from_secrets(self):
+        postgres.sql("CREATE DATABASE hidden")
+        store = changed(postgres.url, database="hidden")
+        for name, data in (("shop-database", {"uri": store}), ("shop-hooks", {"HOOK_URL": self.receiver.url})):
+            cluster.send("POST", "secrets", {"metadata": {"name": name}, "stringData": data})
+        pod = self.start(deploy("hidden", values_flag(example("storeSecret")), migrate=True, replicas=2))
+        sql(store, Events().insert([1]))
+        self.await_event(pod, "E1")
+        self.assertIn("E1", pod.exec("show", "E1"))
 
     def test_an_undelivered_event_outlives_the_pod_and_the_release(self):
         source, write = self.new_log("kept")

@@ -58,8 +58,17 @@ class Pod:
         folder.chmod(0o2755 if "projected" in volume else 0o2775)
         return folder
 
+    def _variables(self, container):
+        variables = {}
+        for source in container.get("envFrom", []):
+            variables |= self._files_of({kind.removesuffix("Ref"): named for kind, named in source.items()})
+        for one in container["env"]:
+            secret = one.get("valueFrom", {}).get("secretKeyRef")
+            variables[one["name"]] = self._files_of({"secret": secret})[secret["key"]] if secret else one["value"]
+        return [f"{name}={value}" for name, value in variables.items()]
+
     def _command(self, container):
-        return ["env", "-i", *(f"{one['name']}={one['value']}" for one in container["env"]), shutil.which("unshare"),
+        return ["env", "-i", *self._variables(container), shutil.which("unshare"),
                 f"--root={self.root}", f"--wd={container['workingDir']}", f"--setuid={self.user['runAsUser']}",
                 f"--setgid={self.user['runAsGroup']}", ENTRYPOINT]
 

@@ -18,6 +18,24 @@ secrets: []
 # Variables, as in a container's `env`. Waybill's own settings belong in `config`.
 env: []
 
+# Secrets and ConfigMaps whose keys become variables, as in a container's `envFrom`. `config` can use them as ${NAME}.
+envFrom: []
+
+# The store's URL from an existing Secret, in place of `store` in `config`. The chart can't read it, and gives it no
+# volume: it must be a URL of PostgreSQL, MySQL or MariaDB.
+storeSecret:
+  name: ""
+  key: url
+
+# Containers beside the relay.
+extraContainers: []
+# Containers that start before `waybill init` and the relay. A database's proxy belongs here, with
+# `restartPolicy: Always`, so that it also outlasts the relay.
+extraInitContainers: []
+# Volumes of the pod, and where Waybill's containers mount them. The names config, tmp and data are taken.
+extraVolumes: []
+extraVolumeMounts: []
+
 replicas: 1
 
 # Whether each new pod first runs `waybill init`, which creates or migrates the tables.

@@ -14,12 +14,17 @@ No message quotes a URL, since a URL may hold a secret.
 
   {{- range .Values.env }}
     {{- if regexMatch "^WAYBILL_(RELAY_)?(CONFIG|STORE|FROM|SOURCES|TO|SHUTDOWN_DEADLINE)$" .name }}
-      {{- fail (print "env has " .name ", which the chart can't check. Put that setting into config") }}
+      {{- fail (print "env has " .name ", which the chart can't check. Put that setting into config, "
+                      "or a store's URL into storeSecret") }}
     {{- end }}
   {{- end }}
 
   {{- $stores := $file.store }}
-  {{- if not (kindIs "slice" $stores) }}
+  {{- if (.Values.storeSecret).name }}
+    {{- if $relay.store }}{{ fail "both config and storeSecret name a store. Remove one of them" }}{{ end }}
+    {{- /* All stores on a server have the same needs. */}}
+    {{- $stores = list (dict "url" "postgres:") }}
+  {{- else if not (kindIs "slice" $stores) }}
     {{- $stores = list (dict "url" (required "config names no store. Use --set-file config=FILE" $relay.store)) }}
   {{- end }}
   {{- range $store := $stores }}
@@ -60,7 +65,7 @@ No message quotes a URL, since a URL may hold a secret.
   {{- $server := "(?i)^(mysql|mariadb|postgres|postgresql):" }}
   {{- if hasPrefix "sqlite:" .url }}
     {{- $path := regexReplaceAll `^sqlite:(//)?|\?.*` .url "" }}
-    {{- include "waybill.needsFile" (dict "what" "a SQLite store" "path" $path "needs" .needs) }}
+    {{- include "waybill.needsFile" (dict "what" "a SQLite store" "path" $path "needs" .needs "values" .values) }}
     {{- if not (or .sources .values.persistence.existingClaim) }}
       {{- fail (print "no event would reach a SQLite store in the relay's own volume. "
                       "Add a [[source]], or use your application's database as the store") }}
@@ -74,11 +79,13 @@ No message quotes a URL, since a URL may hold a secret.
     {{- end }}
   {{- else if not (regexMatch $server .url) }}
     {{- fail (print "the chart can't tell whether the store needs a volume. "
-                    "Begin its URL with postgres:, mysql:, sqlite: or memory:, and not with a variable") }}
+                    "Begin its URL with postgres:, mysql:, sqlite: or memory:, and not with a variable. "
+                    "For a URL in a Secret, use storeSecret") }}
   {{- end }}
   {{- range .sources }}
     {{- with regexFind "[?&]position_file=[^&]+" . }}
-      {{- include "waybill.needsFile" (dict "what" "a position_file" "path" (splitn "=" 2 .)._1 "needs" $.needs) }}
+      {{- $path := (splitn "=" 2 .)._1 }}
+      {{- include "waybill.needsFile" (dict "what" "a position_file" "path" $path "needs" $.needs "values" $.values) }}
     {{- end }}
   {{- end }}
 {{- end }}
@@ -89,6 +96,12 @@ No message quotes a URL, since a URL may hold a secret.
   {{- if not (regexMatch "^/var/lib/waybill/[^$%:]+$" $path) }}
     {{- fail (print .what " outside the volume /var/lib/waybill would be lost with the pod. "
                     "Use a plain file name, without a folder or a variable") }}
+  {{- end }}
+  {{- range .values.extraVolumeMounts }}
+    {{- $mount := print "/" .mountPath | clean }}
+    {{- if and (hasPrefix "/var/lib/waybill" $mount) (hasPrefix (print $mount "/") (print $path "/")) }}
+      {{- fail (print "the mount " .name " would take " $.what " off its volume. Use persistence.existingClaim") }}
+    {{- end }}
   {{- end }}
   {{- $_ := set .needs "volume" true }}
   {{- $_ := set .needs "alone" (print "pods on different nodes can't share " .what) }}

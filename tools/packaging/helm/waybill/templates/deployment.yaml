@@ -5,7 +5,15 @@ workingDir: /var/lib/waybill
 env:
   # As a variable, it also serves the commands that `kubectl exec` runs.
   - { name: WAYBILL_CONFIG, value: /etc/waybill/waybill.toml }
+  {{- with (.Values.storeSecret).name }}
+  - name: WAYBILL_STORE
+    valueFrom:
+      secretKeyRef: { name: {{ quote . }}, key: {{ $.Values.storeSecret.key | default "url" | quote }} }
+  {{- end }}
   {{- with .Values.env }}{{ toYaml . | nindent 2 }}{{ end }}
+{{- with .Values.envFrom }}
+envFrom: {{ toJson . }}
+{{- end }}
 resources: {{ toJson .Values.resources }}
 terminationMessagePolicy: FallbackToLogsOnError
 securityContext:
@@ -19,6 +27,7 @@ volumeMounts:
   {{- if (include "waybill.needs" . | fromJson).volume }}
   - { name: data, mountPath: /var/lib/waybill }
   {{- end }}
+  {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 2 }}{{ end }}
 {{- end }}
 
 {{- $needs := include "waybill.needs" . | fromJson -}}
@@ -55,8 +64,11 @@ spec:
       {{ $key }}: {{ toJson . }}
       {{- end }}
       {{- end }}
-      {{- if .Values.migrate }}
+      {{- if or .Values.migrate .Values.extraInitContainers }}
       initContainers:
+        {{- with .Values.extraInitContainers }}{{ toYaml . | nindent 8 }}{{ end }}
+      {{- end }}
+      {{- if .Values.migrate }}
         - name: migrate
           args: [init]
           {{- include "waybill.container" . | nindent 10 }}
@@ -78,6 +90,7 @@ spec:
           readinessProbe:
             httpGet: { path: /readyz, port: http }
             timeoutSeconds: 5
+        {{- with .Values.extraContainers }}{{ toYaml . | nindent 8 }}{{ end }}
       volumes:
         - name: config
           projected:
@@ -93,3 +106,4 @@ spec:
           persistentVolumeClaim:
             claimName: {{ .Values.persistence.existingClaim | default (include "waybill.name" .) | quote }}
         {{- end }}
+        {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
