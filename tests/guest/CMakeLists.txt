@@ -11,6 +11,16 @@ foreach(part IN ITEMS quick slow)
 endforeach()
 waybill_quick(guest.quick)
 
+if(WAYBILL_WITH_HANDLERS)
+  foreach(kind IN ITEMS postgres mariadb)
+    add_test(NAME guest.connections.${kind}
+      COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/connections_test.py ${kind})
+    set_tests_properties(guest.connections.${kind} PROPERTIES
+      ENVIRONMENT "WAYBILL_COMMAND=$<TARGET_FILE:waybill_command>" TIMEOUT 600)
+    waybill_quick(guest.connections.${kind})
+  endforeach()
+endif()
+
 waybill_python_packages(guest ${CMAKE_CURRENT_BINARY_DIR}/python)
 add_test(NAME guest.sqlite_file COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/sqlite_file_test.py)
 set_tests_properties(guest.sqlite_file PROPERTIES TIMEOUT 1200

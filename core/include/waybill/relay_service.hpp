@@ -202,6 +202,9 @@ class RelayService {
 
   /// `store` is a position in ServiceOptions::stores.
   [[nodiscard]] StoreStatus status(std::size_t store = 0) const;
+  /// Lends `read` a connection that the service has anyway, as for a health check. It must not keep the connection, and
+  /// should be quick. Deliveries do not wait for it. Throws StorageError, and what `read` throws.
+  void inspect(const std::function<void(IEventRepository&)>& read, std::size_t store = 0) const;
   /// After run(): whether the destructor would wait for a delivery or a store that hangs. A process that wants to end
   /// at once sets ServiceOptions::on_stuck, and calls std::quick_exit instead.
   [[nodiscard]] bool hangs() const;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "service/side_connection.hpp"
 #include "waybill/detail/wording.hpp"
 #include "waybill/owner.hpp"
 
@@ -54,14 +55,15 @@ void check_retention(const Retention& retention, const Store& store) try {
 
 BackgroundMaintenance::BackgroundMaintenance(const MaintenanceOptions& options, Store store, const StoreTraits& traits,
                                              LogSink log, bool draining, const StoreRules& rules,
-                                             std::vector<std::string> named)
+                                             std::vector<std::string> named, std::shared_ptr<SideConnection> connection)
     : store_(std::move(store)),
       log_(std::move(log)),
       own_(options),
       named_(std::move(named)),
       spares_flash_(traits.spares_flash),
       options_{retention_under(rules), unique_owner()},
-      draining_(draining) {
+      draining_(draining),
+      connection_(std::move(connection)) {
   options_.every = own_.every.value_or(maintenance_interval(options_.retention, spares_flash_));
   options_.retention_by_rules = [this](const StoreRules& now) { return retention_under(now); };
   check_retention(options_.retention, store_);
@@ -88,7 +90,7 @@ Retention BackgroundMaintenance::retention_under(const StoreRules& rules) const 
 // Cleaners take turns by their retention, so another retention needs another cleaner. Rules that are in doubt stop only
 // its removals, not its other work.
 void BackgroundMaintenance::follow_rules() {
-  const Retention now = retention_under(read_rules(*connection_));
+  const Retention now = retention_under(read_rules(connection_->get()));
   if (now.archive_after == options_.retention.archive_after && now.purge_after == options_.retention.purge_after)
     return;
   if (janitor_) janitor_->resign();
@@ -105,7 +107,10 @@ void BackgroundMaintenance::end() noexcept {
   stop();
   passes_.end();
   try {
-    if (janitor_ && complaint_.empty()) janitor_->resign();
+    if (janitor_ && complaint_.empty()) {
+      const std::lock_guard turn(*connection_);
+      janitor_->resign();
+    }
   } catch (const std::exception&) {
     complaint_.clear();  // Its turn then ends by itself.
   }
@@ -113,12 +118,21 @@ void BackgroundMaintenance::end() noexcept {
   connection_.reset();
 }
 
+// A pass may go on for hours. No transaction is open between its steps, so others get the connection then.
+bool BackgroundMaintenance::rest(Duration time) {
+  connection_->unlock();
+  const bool goes_on = stop_.sleep(time);
+  connection_->lock();
+  return goes_on;
+}
+
 void BackgroundMaintenance::pass() noexcept {
   if (stop_.is_stopped()) return;
   try {
-    if (!connection_) connection_ = store_.connect();
+    if (!connection_) connection_ = std::make_shared<SideConnection>(store_);
+    const std::lock_guard turn(*connection_);
     follow_rules();
-    if (!janitor_) janitor_.emplace(*connection_, options_, [this](Duration time) { return stop_.sleep(time); });
+    if (!janitor_) janitor_.emplace(connection_->get(), options_, [this](Duration time) { return rest(time); });
     const JanitorReport report = janitor_->pass();
     if (report.archived + report.purged != 0)
       log_(LogLevel::info, "maintenance: " + counted(report.archived, "event") + " archived, " +

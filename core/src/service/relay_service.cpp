@@ -72,7 +72,7 @@ class RelayService::Impl {
     stop_all(now);
   }
 
-  [[nodiscard]] StoreStatus status(std::size_t store) const { return supervisors_.at(store)->status(); }
+  [[nodiscard]] const StoreSupervisor& supervisor(std::size_t store) const { return *supervisors_.at(store); }
 
   [[nodiscard]] bool hangs() const {
     return begun_ &&
@@ -250,7 +250,11 @@ void RelayService::stop() { impl_->stop(false); }
 
 void RelayService::stop_now() { impl_->stop(true); }
 
-StoreStatus RelayService::status(std::size_t store) const { return impl_->status(store); }
+StoreStatus RelayService::status(std::size_t store) const { return impl_->supervisor(store).status(); }
+
+void RelayService::inspect(const std::function<void(IEventRepository&)>& read, std::size_t store) const {
+  impl_->supervisor(store).inspect(read);
+}
 
 bool RelayService::hangs() const { return impl_->hangs(); }
 

@@ -51,7 +51,7 @@ ListedRelay listed_relay(const StorePlan& plan, const std::string& owner, bool w
 
 StoreService::StoreService(const StorePlan& given, bool drain)
     : drain_(drain),
-      store_(given.served.store.connect()),
+      side_(std::make_shared<SideConnection>(given.served.store)),
       ruled_(given, *store_, drain),
       plan_(ruled_.plan()),
       traits_(store_->store_traits()),
@@ -74,28 +74,44 @@ StoreService::StoreService(const StorePlan& given, bool drain)
   if (plan_.options.write_once && runner_ && !write_once_)
     plan_.log(LogLevel::warning,
               "write-once works on Waybill's own table only; the events of this one are claimed as usual");
+  // Only a server's connections are scarce. On SQLite, maintenance keeps its connection while it makes way for writers.
+  const bool is_on_server = store_->care() != nullptr && store_->care()->can_doze();
+  const std::lock_guard turn(*side_);
   maintenance_.emplace(given.options.maintenance, plan_.served.store, traits_, plan_.log, drain, plan_.rules,
-                       given.options.named);
+                       given.options.named, is_on_server ? side_ : nullptr);
   // These two come last, so that a service that can't begin writes nothing.
   if (runner_) free_partitions_of_dead_relays(*store_, plan_.log);
   writer_.open(*store_);
   follows_write_once_ = may_write_once_ && finds_write_once_relays(*store_, registration_);
   reading_rules_.run_if_due([] {});  // They have just been read.
-  writing_.start([this](bool woken) {
-    const std::optional<Duration> wait = writer_.look(*store_, woken);
-    return sooner(wait, watch_rules(woken));
-  });
+  writing_.start([this](bool woken) { return look_after_status(woken); });
+}
+
+std::optional<Duration> StoreService::look_after_status(bool woken) noexcept {
+  std::optional<Duration> wait;
+  const auto look = [&](IEventRepository& store) {
+    wait = writer_.look(store, woken);
+    wait = sooner(wait, watch_rules(store, woken));
+  };
+  try {
+    side_->use(look);
+  } catch (const std::exception&) {
+    // The server gives no further connection, so the look has to wait for its turn.
+    const std::lock_guard turn(*side_);
+    look(*store_);
+  }
+  return wait;
 }
 
 // It needs no timer of its own: a commit to a SQLite file wakes the status writer, and on a server that renews the
 // relay's entry anyway.
-std::optional<Duration> StoreService::watch_rules(bool woken) noexcept {
+std::optional<Duration> StoreService::watch_rules(IEventRepository& store, bool woken) noexcept {
   if (drain_ || !runner_ || has_old_rules_) return std::nullopt;
   if (woken || registration_.must_renew()) reading_rules_.want();
   try {
     // This is no read_rules(), for which a right that is gone would mean that the rules are.
     reading_rules_.run_if_due(
-        [this] { has_old_rules_ = StoreRules::from_note(store_->note(notes::kRules).value_or("")) != plan_.rules; });
+        [&] { has_old_rules_ = StoreRules::from_note(store.note(notes::kRules).value_or("")) != plan_.rules; });
   } catch (const std::exception&) {
     return std::nullopt;  // The status writer tells what is wrong with the store.
   }
@@ -202,6 +218,7 @@ StoreReport StoreService::run() {
 std::optional<std::uint64_t> StoreService::close() {
   writing_.end();
   maintenance_->end();
+  const std::lock_guard turn(*side_);
   if (write_once_) end_write_once();
   if (runner_) outages_.last_look(*store_);
   writer_.close(*store_);

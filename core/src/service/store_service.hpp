@@ -7,6 +7,7 @@
 #include <optional>
 
 #include "service/route_share.hpp"
+#include "service/side_connection.hpp"
 #include "service/source_threads.hpp"
 #include "service/status_writer.hpp"
 #include "service/subscription_service.hpp"
@@ -38,6 +39,8 @@ class StoreService {
   /// After run(): whether it has ended because the store's rules have changed, so that a new service must go on.
   [[nodiscard]] bool has_old_rules() const { return has_old_rules_; }
 
+  [[nodiscard]] std::shared_ptr<SideConnection> side_connection() const { return side_; }
+
   void stop(bool now);
   /// Fills in all but the routes.
   void describe(StoreStatus& status) const;
@@ -46,7 +49,8 @@ class StoreService {
   [[nodiscard]] std::unique_ptr<RelayRunner> open_runner();
   [[nodiscard]] std::optional<WriteOnce> open_write_once();
   void warn_of_clock();
-  [[nodiscard]] std::optional<Duration> watch_rules(bool woken) noexcept;
+  [[nodiscard]] std::optional<Duration> look_after_status(bool woken) noexcept;
+  [[nodiscard]] std::optional<Duration> watch_rules(IEventRepository& store, bool woken) noexcept;
   void end_write_once();
   /// Returns whether the number of event types that wait for another relay has changed. Thread-safe.
   [[nodiscard]] bool has_news_of_types();
@@ -54,7 +58,8 @@ class StoreService {
   void stop_side_work(bool now);
 
   const bool drain_;
-  const std::unique_ptr<IEventRepository> store_;  ///< The connection of the status writer.
+  const std::shared_ptr<SideConnection> side_;
+  IEventRepository* const store_{&side_->get()};  ///< Once maintenance has begun, it needs the lock of `side_`.
   const RuledPlan ruled_;
   const StorePlan& plan_;
   const StoreTraits traits_;

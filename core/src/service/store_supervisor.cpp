@@ -58,6 +58,14 @@ StoreStatus StoreSupervisor::status() const {
   return status;
 }
 
+void StoreSupervisor::inspect(const std::function<void(IEventRepository&)>& read) const {
+  std::unique_lock lock(mutex_);
+  const std::shared_ptr<SideConnection> side = service_ ? service_->side_connection() : nullptr;
+  lock.unlock();
+  if (side) return side->use(read);
+  read(*plan_.served.store.connect());
+}
+
 void StoreSupervisor::enter(Phase phase) {
   std::unique_lock lock(mutex_);
   state_.phase = phase;

@@ -34,6 +34,8 @@ class StoreSupervisor {
   void stop(bool now);
   [[nodiscard]] State state() const;
   [[nodiscard]] StoreStatus status() const;
+  /// Implements RelayService::inspect().
+  void inspect(const std::function<void(IEventRepository&)>& read) const;
 
  private:
   /// These return false when the store is to be tried again.

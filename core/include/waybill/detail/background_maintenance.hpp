@@ -12,19 +12,23 @@
 
 namespace waybill {
 
+class SideConnection;
+
 /// Throws ConfigError when the ages contradict each other, or when the store's table does not allow them. It connects
 /// only when an age is set, and ignores a store that is away.
 void check_retention(const Retention& retention, const Store& store);
 void check_retention(const Retention& retention, IEventRepository& store);
 
-/// Runs a Janitor with a thread and a connection of its own, because its searches may take longer than a lease. It
-/// follows the store's rules as they change.
+/// Runs a Janitor on a thread of its own, because its searches may take longer than a lease. It follows the store's
+/// rules as they change.
 class BackgroundMaintenance {
  public:
   /// `options` and `named` are what the process itself asks for, and `rules` are those that the store has at first.
-  /// With `draining`, nothing is done before drained(). Throws as check_retention().
+  /// With `draining`, nothing is done before drained(). Without a `connection` to share, it opens one. Throws as
+  /// check_retention().
   BackgroundMaintenance(const MaintenanceOptions& options, Store store, const StoreTraits& traits, LogSink log,
-                        bool draining = false, const StoreRules& rules = {}, std::vector<std::string> named = {});
+                        bool draining = false, const StoreRules& rules = {}, std::vector<std::string> named = {},
+                        std::shared_ptr<SideConnection> connection = nullptr);
   ~BackgroundMaintenance() { end(); }
   BackgroundMaintenance(const BackgroundMaintenance&) = delete;
   BackgroundMaintenance& operator=(const BackgroundMaintenance&) = delete;
@@ -40,6 +44,7 @@ class BackgroundMaintenance {
   [[nodiscard]] bool is_asked_for() const;
   [[nodiscard]] Retention retention_under(const StoreRules& rules) const;
   void follow_rules();
+  [[nodiscard]] bool rest(Duration time);
   void pass() noexcept;
   void complain(const std::string& complaint);
 
@@ -50,7 +55,7 @@ class BackgroundMaintenance {
   const bool spares_flash_;
   JanitorOptions options_;
   const bool draining_;
-  std::unique_ptr<IEventRepository> connection_;
+  std::shared_ptr<SideConnection> connection_;
   std::optional<Janitor> janitor_;
   std::string complaint_;  ///< What went wrong in the last pass.
   StopFlag stop_;
