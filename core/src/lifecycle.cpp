@@ -92,9 +92,9 @@ bool apply(DeliveryState& state, const CommandInput& input) {
 
 bool reschedule(DeliveryState& state, Timestamp now) {
   if (state.publish_status == Status::in_progress) return false;
-  // Whatever it was, the event goes on as a failed one that is retried by hand.
+  // Whatever it was, the event goes on as a failed one that is retried by hand. Its published_time stays, since that
+  // gives the next message an id which a broker has not seen.
   state.publish_status = Status::failed;
-  state.published_time.reset();
   CommandInput retry;
   retry.command = Command::requeue;
   retry.now = now;

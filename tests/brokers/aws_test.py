@@ -155,11 +155,16 @@ class Sending:
         self.says("reset")
         self.amazon.loses_answers = False
         self.finish(relay)
-        self.stage.waybill("send", "--again", "E7")
-        self.stage.waybill("relay", "--drain", "--to", self.url())
         (message,) = self.audit()
         self.assertEqual(message.native["MessageGroupId"], "ORDER/7")
         self.assertRegex(message.native["MessageDeduplicationId"], "^E7~")
+
+    def test_an_event_that_is_sent_again_is_no_duplicate(self):
+        self.put([7])
+        for _ in range(2):
+            self.stage.waybill("relay", "--drain", "--to", self.url())
+            self.stage.waybill("send", "--again", "E7")
+        self.assertEqual(len(self.read()), 2)
 
     def test_a_missing_name_holds_up_no_other(self):
         late = "late-" + self.name

@@ -86,6 +86,13 @@ class Nats(Contract, Bounded, SourceContract, ConsumeContract, ServiceContract, 
                 store.execute("UPDATE biz_outbox_event SET publish_status = 0")
         self.assertEqual(len(self.peer.read(self.topic)), 2)
 
+    def test_an_event_that_is_sent_again_is_no_duplicate(self):
+        self.put([1])
+        for _ in range(3):
+            self.stage.waybill("relay", "--drain", "--to", self.peer.url("{topic}"))
+            self.stage.waybill("send", "--again", "E1")
+        self.assertEqual(len(self.peer.read(self.topic)), 3)
+
     def test_no_header_looks_like_a_status(self):
         self.put([1], event_headers={"Status": "paid", "DESCRIPTION": "in full", "Kept": "yes"})
         self.finish(self.relay())

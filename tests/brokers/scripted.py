@@ -98,6 +98,7 @@ class Redis(Scripted):
 @dataclass
 class Nats(Scripted):
     answer: str  # to every request
+    ids: list[bytes] = field(default_factory=list)  # of the messages that have come
 
     def talk(self, source: BinaryIO, sink: BinaryIO) -> None:
         sink.write(b'INFO {"server_id":"s","version":"2.9.0","proto":1,"headers":true,"max_payload":1000000}\r\n')
@@ -108,8 +109,9 @@ class Nats(Scripted):
             elif verb == "SUB":
                 subscription = words[-1]
             elif verb in ("PUB", "HPUB"):
-                source.read(int(words[-1]) + 2)
+                lines = source.read(int(words[-1]) + 2).splitlines()
                 answer = self.now("answer")
+                self.ids += [line for line in lines if line.startswith(b"Nats-Msg-Id:")]
                 sink.write(f"MSG {words[1]} {subscription} {len(answer)}\r\n{answer}\r\n".encode())
 
 

@@ -120,10 +120,11 @@ TEST_CASE_METHOD(ViewingOutbox, "a finished event goes out again only on request
   CHECK_THAT(send("done").refused.at(0).second, Catch::Matchers::Contains("--again"));
   CHECK(claim().empty());
 
+  const std::optional<Timestamp> delivered = get("done").published_time;
   CHECK(send("done", true).changed == 1);
-  CHECK(get("done").published_time == std::nullopt);
   REQUIRE(reject(claim_one("done")) == SettleStatus::applied);
   CHECK(send("done").changed == 1);
+  CHECK(get("done").published_time == delivered);  // The message's id has it.
   REQUIRE(succeed(claim_one("done")) == SettleStatus::applied);
   while (store->rollup(10).more) continue;
   std::map<Status, std::uint64_t> daily;

@@ -167,7 +167,9 @@ std::string to_json(const Event& event, bool with_payload) {
   line.text_or_null("locked_by", event.locked_by);
   line.raw("lock_until", time_text(event.lock_until));
   line.raw("last_publish_time", time_text(event.last_publish_time));
-  line.raw("published_time", time_text(event.published_time));
+  // Until the event has succeeded, this time only tells its delivery from earlier ones.
+  line.raw("published_time",
+           time_text(event.publish_status == Status::succeeded ? event.published_time : std::nullopt));
   line.text_or_null("fail_reason", event.fail_reason);
   line.text_or_null("trace_id", event.trace_id);
   line.text_or_null("remark", event.remark);

@@ -6,7 +6,7 @@ WHERE id IN ({list}) AND {from:requeue} AND deleted + 0 = 0
 
 -- name: reschedule_rows
 UPDATE biz_outbox_event
-SET publish_status = {pending}, retry_count = 0, next_retry_time = $now, published_time = NULL, update_time = $now
+SET publish_status = {pending}, retry_count = 0, next_retry_time = $now, update_time = $now
 WHERE publish_status + 0 = ? AND id IN ({list}) AND deleted + 0 = 0
 
 -- name: set_due_rows

@@ -9,7 +9,7 @@ WHERE id = ?1 AND {from:requeue} AND deleted = 0
 -- name: reschedule_row
 -- ?1 id, ?2 now. reschedule() of lifecycle.hpp.
 UPDATE biz_outbox_event
-SET publish_status = {pending}, retry_count = 0, next_retry_time = ?2, published_time = NULL, update_time = ?2
+SET publish_status = {pending}, retry_count = 0, next_retry_time = ?2, update_time = ?2
 WHERE id = ?1 AND publish_status <> {in_progress} AND deleted = 0
 
 -- name: set_due_row

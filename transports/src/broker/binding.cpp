@@ -104,19 +104,19 @@ bool MessageWriter::fields_say_all() const {
          !addresses_by("{delivery}");
 }
 
-Message MessageWriter::write(const Event& event, std::string_view origin) const {
-  Message message{.topic = topic_.fill(event, origin, needs_topic_),
-                  .routing_key = routing_key_.fill(event, origin),
-                  .key = key_.fill(event, origin),
-                  .id = id_.fill(event, origin),
+Message MessageWriter::write(const Event& event, const transports::StoreIdentity& store) const {
+  Message message{.topic = topic_.fill(event, store, needs_topic_),
+                  .routing_key = routing_key_.fill(event, store),
+                  .key = key_.fill(event, store),
+                  .id = id_.fill(event, store),
                   .type = event.event_type};
   if (message.topic.find('\0') != std::string::npos) throw InvalidEvent("topic", "its address holds a NUL character");
   if (mode_ == Mode::minimal) {
-    put_minimal(event, origin, message);
+    put_minimal(event, store.origin, message);
     return message;
   }
   if (mode_ == Mode::binary || mode_ == Mode::structured)
-    put_cloudevent(event, origin, message);
+    put_cloudevent(event, store.origin, message);
   else
     put_as_debezium(event, message);
   if (event.event_headers) put_own_headers(event, message);

@@ -17,8 +17,8 @@ class MessageWriter {
   /// Throws ConfigError.
   MessageWriter(const Broker& broker, const Settings& settings);
 
-  /// `origin` is that of the store, and may be empty. Throws InvalidEvent.
-  [[nodiscard]] Message write(const Event& event, std::string_view origin) const;
+  /// The store's origin may be empty. Throws InvalidEvent.
+  [[nodiscard]] Message write(const Event& event, const transports::StoreIdentity& store) const;
   /// Returns the fields of an event that choose its topic and routing key.
   [[nodiscard]] EndpointFields fields() const;
   /// Returns false if other fields take part too, so that events of one endpoint may go to different topics.

@@ -32,7 +32,7 @@ class BrokerTransport final : public ITransport, private ISender {
   BrokerTransport(const Broker& broker, const Url& url, const OpenContext& context)
       : connector_(broker, broker.producer, url),
         writer_(broker, connector_.settings()),
-        read_origin_(transports::origin_of_store(context)) {}
+        read_identity_(transports::identity_of_store(context)) {}
 
   [[nodiscard]] std::vector<Outcome> deliver(std::span<const Event> events, Duration budget) override {
     return deliver_batch(*this, events, budget, timeout_);
@@ -123,9 +123,9 @@ class BrokerTransport final : public ITransport, private ISender {
   void send(BegunEvent& delivery) {
     Message message;
     try {
-      if (read_origin_) origin_ = read_origin_();
-      read_origin_ = nullptr;
-      message = writer_.write(*delivery.event, origin_);
+      if (read_identity_) identity_ = read_identity_();
+      read_identity_ = nullptr;
+      message = writer_.write(*delivery.event, identity_);
     } catch (const InvalidEvent& error) {
       return window_->end(delivery, Outcome::rejected(error.what()));
     } catch (const TransportError& error) {
@@ -150,7 +150,7 @@ class BrokerTransport final : public ITransport, private ISender {
     if (next == nullptr) return nullptr;
     try {
       if (!is_suspect(*next) && (asks_first || client_agrees())) {
-        Message message = writer_.write(*next->event, origin_);
+        Message message = writer_.write(*next->event, identity_);
         if (message.topic == last.message.topic && message.key == last.message.key)
           return &hand_over(*next, std::move(message));
       }
@@ -357,8 +357,8 @@ class BrokerTransport final : public ITransport, private ISender {
   const MessageWriter writer_;
   const EndpointFields fields_{writer_.fields()};
   const Duration timeout_{connector_.settings().timeout};
-  std::function<std::string()> read_origin_;  ///< It is empty once the origin is known.
-  std::string origin_;
+  std::function<transports::StoreIdentity()> read_identity_;  ///< It is empty once that is known.
+  transports::StoreIdentity identity_;
 
   IWindow* window_{nullptr};
   Lanes lanes_;
@@ -390,7 +390,7 @@ void register_broker(TransportRegistry& registry, const Broker& broker) {
   const auto check_address = [&broker](const Url& url, const Event& event) {
     const MessageWriter writer(broker, settings_of(broker, Role::producer, url));
     // AMQP takes an empty exchange or an empty routing key, but no queue gets a message that has neither.
-    if (const Message message = writer.write(event, "origin");
+    if (const Message message = writer.write(event, {"origin"});
         message.topic.empty() && message.routing_key.empty() && writer.fields().any())
       throw InvalidEvent("", "its exchange and its routing key are both empty");
   };

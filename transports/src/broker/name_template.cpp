@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "waybill/detail/hash.hpp"
 #include "waybill/error.hpp"
 
 namespace waybill::brokers {
@@ -13,15 +14,29 @@ using PlaceholderTexts = std::array<std::string_view, 8>;
 constexpr PlaceholderTexts kPlaceholders{"{topic}",        "{routing_key}", "{event_type}", "{aggregate_type}",
                                          "{aggregate_id}", "{event_no}",    "{origin}",     "{delivery}"};
 
-/// The name is the same for all attempts at one delivery, and differs when the event is sent again on purpose. A
-/// subscription puts its id and the time of queueing into locked_by; a route's repetition has a published_time.
-std::string delivery_name(const Event& event) {
+std::string microseconds_of(Timestamp time) { return std::to_string(time.time_since_epoch().count()); }
+
+/// Tells the event from others that have had its number, by what a log says of it at each reading. The time alone
+/// won't do, since it may be in whole seconds.
+std::string name_in_log(const Event& event) {
+  const std::string content = event.aggregate_id + '\0' + event.event_type + '\0' + event.event_payload;
+  return microseconds_of(event.create_time) + '-' + detail::hex_digits(detail::fnv1a(content));
+}
+
+/// The name is the same for all attempts at one delivery, and differs when the event is sent again on purpose. So it
+/// has only what was recorded before the first attempt, and outlasts a crash:
+/// - for a route, the published_time, which no attempt changes but the one that succeeds;
+/// - for a subscription, its id and the time of queueing, which come as `subscription ID-TIME` in locked_by.
+/// A store that is refilled gives other row ids and times of queueing at each start, so those are left out.
+std::string delivery_name(const Event& event, bool is_refilled) {
   constexpr std::string_view kOfSubscription = "subscription ";
-  std::string name = std::to_string(event.id);
-  if (event.locked_by && event.locked_by->starts_with(kOfSubscription))
-    name.append("-").append(*event.locked_by, kOfSubscription.size());
-  else if (event.published_time)
-    name.append("-").append(std::to_string(event.published_time->time_since_epoch().count()));
+  std::string name = is_refilled ? name_in_log(event) : std::to_string(event.id);
+  if (event.locked_by && event.locked_by->starts_with(kOfSubscription)) {
+    const std::string_view queueing = std::string_view{*event.locked_by}.substr(kOfSubscription.size());
+    name.append("-").append(is_refilled ? queueing.substr(0, queueing.find('-')) : queueing);
+  } else if (event.published_time) {
+    name.append("-").append(microseconds_of(*event.published_time));
+  }
   return name;
 }
 
@@ -48,10 +63,10 @@ NameTemplate::NameTemplate(std::string_view text) {
   tail_ = text;
 }
 
-std::string NameTemplate::fill(const Event& event, std::string_view origin, bool whole) const {
+std::string NameTemplate::fill(const Event& event, const transports::StoreIdentity& store, bool whole) const {
   if (parts_.empty()) return tail_;
-  const std::string delivery = names("{delivery}") ? delivery_name(event) : "";
-  const PlaceholderTexts values = placeholder_values(event, origin, delivery);
+  const std::string delivery = names("{delivery}") ? delivery_name(event, store.is_refilled) : "";
+  const PlaceholderTexts values = placeholder_values(event, store.origin, delivery);
   std::string name;
   for (const Part& part : parts_) {
     if (whole && values[part.placeholder].empty())

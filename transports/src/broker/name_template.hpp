@@ -5,6 +5,7 @@
 #include <string_view>
 #include <vector>
 
+#include "common/store_origin.hpp"
 #include "waybill/event.hpp"
 
 namespace waybill::brokers {
@@ -16,7 +17,7 @@ class NameTemplate {
   explicit NameTemplate(std::string_view text);
 
   /// With `whole`, throws InvalidEvent when a value is empty.
-  [[nodiscard]] std::string fill(const Event& event, std::string_view origin, bool whole = false) const;
+  [[nodiscard]] std::string fill(const Event& event, const transports::StoreIdentity& store, bool whole = false) const;
   /// Returns whether the template has this placeholder, which is given with its braces.
   [[nodiscard]] bool names(std::string_view placeholder) const;
 

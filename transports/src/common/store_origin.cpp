@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "waybill/detail/hash.hpp"
+#include "waybill/detail/notes.hpp"
 #include "waybill/origin.hpp"
 #include "waybill/transports/store_origin.hpp"
 
@@ -30,11 +31,13 @@ std::string store_origin(IEventRepository& store) {
 
 namespace transports {
 
-std::function<std::string()> origin_of_store(const OpenContext& context) {
+std::function<StoreIdentity()> identity_of_store(const OpenContext& context) {
   if (!context.open_store) return {};
-  return [open = context.open_store, log = context.log, known = std::optional<std::string>{}]() mutable {
+  return [open = context.open_store, log = context.log, known = std::optional<StoreIdentity>{}]() mutable {
     try {
-      if (!known) known = store_origin(*open());
+      if (known) return *known;
+      const std::unique_ptr<IEventRepository> store = open();
+      known = {store_origin(*store), store->note(notes::kRefilled).has_value()};
     } catch (const StorageError& error) {
       const std::string why = std::string{"the store's origin can't be read or created: "} + error.what();
       // Waiting helps neither against a denial nor against a full store, where only delivery makes room.
@@ -44,6 +47,11 @@ std::function<std::string()> origin_of_store(const OpenContext& context) {
     }
     return *known;
   };
+}
+
+std::function<std::string()> origin_of_store(const OpenContext& context) {
+  if (!context.open_store) return {};
+  return [identity = identity_of_store(context)] { return identity().origin; };
 }
 
 }  // namespace transports

@@ -8,8 +8,15 @@
 
 namespace waybill::transports {
 
-/// Returns a function that gives the origin, or an empty one if the context has no store. A store gets its random
+struct StoreIdentity {
+  std::string origin{};
+  bool is_refilled{false};  ///< Each start fills the store anew from a log, under the same origin.
+};
+
+/// Returns a function that gives the identity, or an empty one if the context has no store. A store gets its random
 /// origin at the first call and not at `init`, because that file may be copied to many devices.
+[[nodiscard]] std::function<StoreIdentity()> identity_of_store(const OpenContext& context);
+/// The same, for the origin alone.
 [[nodiscard]] std::function<std::string()> origin_of_store(const OpenContext& context);
 
 }  // namespace waybill::transports

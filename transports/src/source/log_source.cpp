@@ -3,6 +3,7 @@
 #include "source/log_consumer.hpp"
 #include "source/log_rows.hpp"
 #include "waybill/detail/hash.hpp"
+#include "waybill/detail/notes.hpp"
 #include "waybill/detail/source_notes.hpp"
 #include "waybill/detail/wording.hpp"
 #include "waybill/origin.hpp"
@@ -74,7 +75,10 @@ Source log_source(std::shared_ptr<const IChangeLog> log, BrokerSourceOptions opt
     if (store->consuming() == nullptr && keeps_rows_a_while)
       throw ConfigError("delete_after: a store in memory forgets what it has delivered; write 0s, or use sqlite:FILE");
     // With a new origin at each start, a receiver would take the repetitions after a crash for new events.
-    if (store->consuming() == nullptr) (void)store->replace_note(kOriginNote, "", origin);
+    if (store->consuming() == nullptr) {
+      (void)store->replace_note(kOriginNote, "", origin);
+      (void)store->replace_note(notes::kRefilled, "", "yes");
+    }
     return open(context);
   };
   return MappedSource{open_in_store, fixed};

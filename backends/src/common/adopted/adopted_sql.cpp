@@ -16,12 +16,12 @@ using Values = std::vector<std::string>;
 constexpr std::string_view kRegistered =
     "event_no, aggregate_type, aggregate_id, event_type, event_version, event_source, publish_channel, topic, "
     "routing_key, publish_status, retry_count, max_retry_count, next_retry_time, locked_by, last_publish_time, "
-    "fail_reason, "
-    "trace_id, remark, version, create_time, update_time";
+    "published_time, fail_reason, trace_id, remark, version, create_time, update_time";
 /// What of it is read again when an event is retried by hand: its row may have been mended.
 constexpr std::string_view kRefreshed =
     "event_no, aggregate_type, aggregate_id, event_type, event_version, event_source, publish_channel, topic, "
     "routing_key, trace_id, remark";
+constexpr const char* kTimeOfSuccess = "(CASE WHEN d.publish_status = 2 THEN d.published_time END)";
 
 std::string index_stem(const TableModel& model) { return "idx_" + model.delivery_table; }
 
@@ -155,6 +155,7 @@ std::string AdoptedTable::state(std::string_view name) const {
   if (name == "update_time" && !has(name)) value = has("create_time") ? content("create_time") : "d.create_time";
   if (name == "create_time")
     return origin(name) != nullptr ? "COALESCE(" + value + ", d.create_time)" : "d.create_time";
+  if (name == "published_time" && !has(name)) return kTimeOfSuccess;
   if (!is_among(kDelivered, name)) return value;
   return "CASE WHEN d.id IS NULL THEN " + value + " ELSE d." + std::string(name) + " END";
 }
@@ -191,6 +192,9 @@ std::string AdoptedTable::registered(std::string_view name) const {
     return render("CASE WHEN {flaw} IS NULL THEN " + registered_status() + " ELSE {flawed} END");
   if (name == "next_retry_time") return registered_due();
   if (name == "locked_by") return render("CASE WHEN {left} THEN {other_sender} END");
+  // A message's id has this time, so that a row which is set back to pending gets a new one. A mapped column keeps its
+  // own value, because older relays write this one to the row, where it may mean "sent".
+  if (name == "published_time" && !has(name)) return now();
   // The remark is read from the row where it is needed, which leaves its column here free for what is_same_row() asks.
   // A row that must be mended has no fingerprint, since it has to change.
   if (name == "remark" && keeps_fingerprint()) return render("CASE WHEN {flaw} IS NULL THEN {fingerprint} END");
@@ -236,11 +240,14 @@ std::string AdoptedTable::assignments() const {
       value =
           "CASE WHEN d.publish_status = 3 AND d.next_retry_time IS NULL AND d.retry_count < d.max_retry_count THEN "
           "d.max_retry_count ELSE d.retry_count END";
+    // Only a success changes this time. A placeholder such as '-infinity' would not come back as it was read.
+    const bool is_of_success = name == "published_time";
+    if (is_of_success) value = kTimeOfSuccess;
     if (is_time(name)) value = times_->written(name, value);
     if (theirs.max_chars != 0) value = dialect_->fitting(theirs, value);
     if (is_number(name))
       value = dialect_->bounded(theirs, value);
-    else if (!theirs.nullable)
+    else if (!theirs.nullable || is_of_success)
       value = "COALESCE(" + value + ", " + (is_time(name) ? own(name) : "''") + ")";
     all.push_back(alias + dialect_->quoted(theirs.name) + " = " + value);
   }

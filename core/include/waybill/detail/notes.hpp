@@ -36,6 +36,9 @@ inline constexpr std::string_view kRules = "rules";
 inline constexpr std::string_view kOutages = "outages";
 /// The store's name, by `init` or the first relay that needs it. Lost: a receiver takes repetitions for new events.
 inline constexpr std::string_view kOrigin = kOriginNote;
+/// "yes", by a log's source, in a store that it fills anew at each start. Lost: a broker takes the repetitions after a
+/// restart for new messages.
+inline constexpr std::string_view kRefilled = "refilled";
 /// + SOURCE. JSON with a place in a broker's log, by its reader. Lost: a gap in that log may go unnoticed. A database's
 /// log has further ones, which source_notes.hpp names.
 inline constexpr std::string_view kSourcePlace = "waybill.source ";
