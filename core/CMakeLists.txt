@@ -15,7 +15,7 @@ waybill_sources_in(waybill_core src/relay batch_sender blame breaker death_runs 
 waybill_sources_in(waybill_core src/runner drain_rounds heartbeat idle_workers predecessors relay_runner runner_entry
   stop_on_signals subscription_runner)
 waybill_sources_in(waybill_core src/admin activity cause counts cures explain_event failure_groups health holdups losses
-  manual_change search)
+  manual_change search verdict)
 waybill_sources_in(waybill_core src/control json_note known_sources relay_list route_commands route_history route_state
   source_notes cancel_watch)
 waybill_sources_in(waybill_core src/rules rule_specs ruled_options store_rules)
@@ -38,7 +38,7 @@ if(CMAKE_SIZEOF_VOID_P EQUAL 4)
   target_compile_definitions(waybill_core PUBLIC _FILE_OFFSET_BITS=64 _TIME_BITS=64)
 endif()
 waybill_cold_sources(waybill_core control/ rules/ service/ activity counts cures explain_event health holdups inspection
-  losses manual_change delivery_policy janitor memory_budget options outage_ owner partition_lease product_layouts redaction retry_policy stop_on_signals table_model text_file
+  verdict losses manual_change delivery_policy janitor memory_budget options outage_ owner partition_lease product_layouts redaction retry_policy stop_on_signals table_model text_file
   runner_entry shared_library wording writer_findings /subscriptions.cpp subscription_runner driver_urls/
   /cause failure_groups /search drain_rounds heartbeat predecessors /expiry /url /notes /error /lease change_log
   shared_runs)

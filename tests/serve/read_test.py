@@ -118,6 +118,7 @@ class ReadTest(unittest.TestCase):
         self.world.serve()
         stats = self.world.get("stats")
         self.assertRegex(stats.pop("counted_at"), r"^\d{4}-.*Z$")
+        self.assertIn("delivery", stats.pop("verdict"))
         expected = self.world.lines("stats")[0]
         for one in (stats, expected):
             self.assertLess(one.pop("oldest_pending_age_s"), time.time() - begun + 1)

@@ -5,6 +5,7 @@
 #include "service/watched_store.hpp"
 #include "support/subscribers.hpp"
 #include "waybill/detail/source_notes.hpp"
+#include "waybill/verdict.hpp"
 
 namespace waybill::test {
 namespace {
@@ -162,6 +163,26 @@ TEST_CASE("the totals name the subscription that has waited longest, unless an e
   counts.backlog.oldest = kNow - 2h;
   CHECK(totals_of(counts).oldest == kNow - 2h);
   CHECK(totals_of(counts).oldest_of.empty());
+}
+
+TEST_CASE_METHOD(Checking, "an old event leaves a process ready, and its own trouble reaches both answers") {
+  const StoreStatus denied{.problem = "the store: denied"};
+  CHECK(judge_health(*store, {}).delivery == HealthLevel::ok);
+  CHECK(judge_health(*store, {}, denied).delivery == HealthLevel::warning);
+  CHECK_FALSE(judge_health(*store, {}, denied).is_ready());
+
+  append_each_minute(30);
+  const HealthVerdict verdict = judge_health(*store, {});
+  CHECK(verdict.delivery == HealthLevel::critical);
+  CHECK(verdict.summary().starts_with("oldest 30m"));
+  CHECK(verdict.is_ready());
+  CHECK(judge_health(*store, {}, {}, {.age = {}}).delivery == HealthLevel::ok);
+}
+
+TEST_CASE_METHOD(Checking, "without check=strict, a service's own outage warns only on request") {
+  const StoreStatus own{.routes = {{.name = "billing", .up = false}}};
+  CHECK(judge_health(*store, {}, own).delivery == HealthLevel::ok);
+  CHECK(judge_health(*store, {}, own, {.warns_of_own_routes = true}).summary() == "the route billing is down");
 }
 
 }  // namespace waybill::test

@@ -65,7 +65,7 @@ UNBOUNDED = [
     (["sqlite", "postgres"], ["scheduled", "retrying"], ["GET oldest waiting"],
      "no index has the events that wait for a time in the order of their ids"),
 ]
-# `check` also reads ClockWatch::kMostPerLook waits at most, to see whether the clock was set back.
+# The verdict also reads ClockWatch::kMostPerLook waits at most, to see whether the clock was set back.
 WAITS_READ = 20_000
 
 
@@ -177,7 +177,7 @@ def problems_of(command, kind, database, name):
         small, large = costs[0][view], costs[1][view]
         print(f"  {view:20} {small:7} {large:7}", flush=True)
         allowed = database.slack + (once if view in COUNTS else 0)
-        if view == "check" and store.shape.due != "NULL":
+        if view in ("check", "the count of serve") and store.shape.due != "NULL":
             allowed += once * (WAITS_READ - SIZES[0]) / (SIZES[1] - SIZES[0])
         if large - small > allowed + (once if view in exempt else 0):
             yield f"{name}: {view} reads {small} {database.unit} of {sizes[0]}, and {large} of {sizes[1]}"

@@ -93,6 +93,8 @@ struct Problem {
     failing,         ///< A destination can be reached, but takes no events.
     source_unread,   ///< Nobody has read a source of the store for a minute or more.
     overdue,         ///< A destination's backlog is five minutes old or more, and no other fault says why.
+    relay_failing,   ///< A relay runs, but its store keeps answering it with an error.
+    suspect,         ///< One or two events have failed for a minute or more, and no other has arrived there since.
     not_due,         ///< The event is scheduled, or waits for its next attempt.
     behind,          ///< An earlier event of its aggregate has to go first, and is due.
     in_progress,     ///< A relay is delivering the event.

@@ -31,8 +31,8 @@ struct RunnerOptions {
   /// events, and while they rest once in 5 seconds at least. True: a gate has changed, all workers look. Must be
   /// thread-safe; may throw StorageError.
   std::function<bool(IEventRepository&)> steer{};
-  /// Called by a worker when events have moved, the store has news or a gate was steered, so that work on the side
-  /// needs no timer. Must be thread-safe and quick, and must not throw.
+  /// Called by a worker when events have moved, the store has news or fails, or a gate was steered, so that work on
+  /// the side needs no timer. Must be thread-safe and quick, and must not throw.
   std::function<void()> on_activity{};
   /// Each worker's window holds two batches, and a transport without a window_sender() delivers on a second thread,
   /// while the worker settles and claims. See "What a crash repeats" in docs/concepts/delivery.md.
@@ -91,6 +91,8 @@ class RelayRunner {
   /// Why the relay does not do its work: it has not begun, its store is away, or a worker has ended no step for longer
   /// than a wait, a lease and its route's timeout take. Empty: it does, whatever its destinations do. Thread-safe.
   [[nodiscard]] std::string problem() const;
+  /// Returns the error of a worker's last step, or of the last renewal of partitions, if any. Thread-safe.
+  [[nodiscard]] std::string store_error() const;
   /// Begins no further event, records those that end within the deadline, and releases the untried. Thread-safe.
   void stop() noexcept;
   /// As stop(), but deliveries under way get a moment only, whatever is left of the deadline. Thread-safe.

@@ -26,6 +26,7 @@ struct SourceStatus {
   std::optional<std::uint64_t> lag_bytes{};   ///< The bytes of a database's log that it has not read yet.
   std::optional<std::uint64_t> held_bytes{};  ///< The bytes of log that PostgreSQL keeps for its slot.
   bool is_denied{false};                      ///< The trouble is that its database refuses the login or a privilege.
+  bool has_connected{true};                   ///< It is false until the source has once been able to read.
 };
 
 /// One run of a source. run() is called once; stop() and status() may be called from any thread at any time.

@@ -15,7 +15,8 @@ struct SubscriptionRunnerOptions {
   std::size_t most_threads{256};
   Duration poll{std::chrono::seconds{1}};  ///< The store is checked for work at least this often.
   Duration shutdown_deadline{std::chrono::seconds{10}};
-  Duration idle_poll{0};  ///< As RunnerOptions::idle_poll.
+  Duration idle_poll{0};             ///< As RunnerOptions::idle_poll.
+  std::function<void()> on_error{};  ///< Is called when a step has failed. It must be quick, and must not throw.
 };
 
 /// Only the thread in run() uses the store; all other methods are thread-safe. After a run that ended `stuck`, the
@@ -38,6 +39,8 @@ class SubscriptionRunner {
   /// Works like stop(), but gives the deliveries under way only a moment.
   void stop_now() noexcept;
   [[nodiscard]] StepResult total() const;
+  /// Returns the error with which the last step has ended, if any.
+  [[nodiscard]] std::string store_error() const;
 
  private:
   class Impl;

@@ -19,4 +19,5 @@
 #include "waybill/subscriptions.hpp"             // manage subscriptions
 #include "waybill/transports/connectors.hpp"     // the destinations of this build
 #include "waybill/transports/handler_relay.hpp"  // deliver to C++ functions
+#include "waybill/verdict.hpp"                   // whether the process can work, and events arrive
 #include "waybill/version.hpp"                   // WAYBILL_VERSION

@@ -64,6 +64,10 @@ class CureWriter {
         return "start `waybill relay`, unless one runs on a schedule";
       case relay_lost:
         return "see its log, and start it again";
+      case relay_failing:
+        return "see its log, and what `waybill doctor` says with that relay's own account; it keeps trying";
+      case suspect:
+        return for_suspect();
       case relay_conflict:
         return problem_.advice.empty() ? kCureForConflict : problem_.advice;
       case down:
@@ -131,6 +135,12 @@ class CureWriter {
     if (destination_.paused) return cure + "; a probe that gets through resumes it, and so does " + resume();
     return cure + "; a running relay keeps trying, at once after " +
            command("try", (destination_.is_subscription ? "subscription:" : "") + key_);
+  }
+
+  [[nodiscard]] std::string for_suspect() const {
+    const std::string whose = (destination_.is_subscription ? "--subscription " : "--route ") + key_;
+    return std::string{cure_for(problem_.reason)} + "; the events may be at fault instead, and " +
+           command("list", "--status failed " + whose) + " shows them";
   }
 
   [[nodiscard]] std::string for_dead() const {

@@ -7,6 +7,7 @@
 #include "admin/holdups.hpp"
 #include "control/known_sources.hpp"
 #include "queries.hpp"
+#include "relay/outage_note.hpp"
 #include "subscriptions/inspection.hpp"
 #include "waybill/detail/route_commands.hpp"
 #include "waybill/detail/with_subscriptions.hpp"
@@ -19,6 +20,7 @@ using DestinationStatus = DestinationHealth::Status;
 
 constexpr Duration kLossesTold = std::chrono::hours{24};
 constexpr Duration kOverdueAfter = std::chrono::minutes{5};  // `check` warns from this age, unless told otherwise.
+constexpr Duration kSuspectAfter = std::chrono::minutes{1};  // A receiver that restarts is usually back by then.
 
 /// Returns false if the whole backlog waits for a later time, so that a relay would leave it too.
 bool has_due_events(admin::Situation& situation) {
@@ -104,6 +106,38 @@ void add_holdups_of_subscriptions([[maybe_unused]] IEventRepository& store,
         if (one.name == condition.stats.subscription.name) situation.add_holdups(condition, one, health.problems);
 }
 
+/// With little traffic, no third event may come that would make a destination `failing`.
+void add_suspects(IEventRepository& store, Timestamp now, StoreHealth& health) {
+  std::optional<NotedOutages> noted;
+  for (const auto* list : {&health.routes, &health.subscriptions})
+    for (const DestinationHealth& one : *list) {
+      if (one.status != DestinationStatus::up || age_of(one.oldest.value_or(now), now) < kSuspectAfter) continue;
+      if (!noted) noted = edit_outages(store, [](NotedOutages& /*only read*/) {});
+      const std::string key = one.is_subscription ? Outage::key_of_subscription(one.key)
+                                                  : Outage::key_of_route(RoutePattern::parse(one.key));
+      Timestamp since = now;
+      for (const UnitRun& unit : noted_runs(*noted, key)) since = std::min(since, unit.run.since);
+      if (now - since < kSuspectAfter) continue;
+      Problem& problem = health.problems.emplace_back(Problem{Problem::Kind::suspect, one.name, one, since});
+      (one.is_subscription ? problem.deliveries : problem.events) = one.backlog;
+      problem.reason = one.state.last_error;
+      problem.detail = (one.is_subscription ? "subscription " : "") + one.name + " has failed at the same events for " +
+                       format_age(now - since) + (problem.reason.empty() ? "" : ": " + problem.reason);
+    }
+}
+
+void add_troubled_relays(const std::vector<ListedRelay>& relays, std::vector<Problem>& problems) {
+  for (const ListedRelay& relay : relays) {
+    if (relay.running && relay.store_error.empty()) continue;
+    Problem& problem = problems.emplace_back(Problem{Problem::Kind::relay_lost, relay.owner});
+    problem.detail = "a relay is gone without signing off: " + relay.owner;
+    if (!relay.running) continue;
+    problem.kind = Problem::Kind::relay_failing;
+    problem.reason = relay.store_error;
+    problem.detail = "the relay " + relay.owner + " can't use the store: " + relay.store_error;
+  }
+}
+
 /// A relay is named with the first one that it conflicts with, so that the list does not grow with the pairs.
 void add_conflicts(const std::vector<ListedRelay>& relays, std::vector<Problem>& problems) {
   for (auto late = relays.begin(); late != relays.end(); ++late)
@@ -125,11 +159,11 @@ std::string_view to_string(DestinationStatus status) noexcept {
 }
 
 std::string_view to_string(Problem::Kind kind) noexcept {
-  constexpr std::array kNames{"no_relay",       "relay_lost",     "down",           "paused",      "dead",
-                              "source_failing", "source_lagging", "relay_conflict", "blocked",     "stale_lease",
-                              "no_route",       "table",          "lost",           "failing",     "source_unread",
-                              "overdue",        "not_due",        "behind",         "in_progress", "partition",
-                              "rate",           "queued"};
+  constexpr std::array kNames{"no_relay",       "relay_lost",     "down",           "paused",  "dead",
+                              "source_failing", "source_lagging", "relay_conflict", "blocked", "stale_lease",
+                              "no_route",       "table",          "lost",           "failing", "source_unread",
+                              "overdue",        "relay_failing",  "suspect",        "not_due", "behind",
+                              "in_progress",    "partition",      "rate",           "queued"};
   static_assert(kNames.size() == static_cast<std::size_t>(Problem::Kind::queued) + 1);
   return kNames[static_cast<std::size_t>(kind)];
 }
@@ -222,11 +256,7 @@ StoreHealth read_health(IEventRepository& store, const StoreCounts& counts, std:
   for (const SubscriptionStats& one : counts.subscriptions) health.subscriptions.push_back(destination_of(one));
 
   find_unserved(situation, counts, health);
-  for (const ListedRelay& relay : situation.relays()) {
-    if (relay.running) continue;
-    health.problems.push_back({Problem::Kind::relay_lost, relay.owner});
-    health.problems.back().detail = "a relay is gone without signing off: " + relay.owner;
-  }
+  add_troubled_relays(situation.relays(), health.problems);
   add_conflicts(situation.relays(), health.problems);
   for (const auto* list : {&health.routes, &health.subscriptions})
     for (const DestinationHealth& one : *list) {
@@ -239,6 +269,7 @@ StoreHealth read_health(IEventRepository& store, const StoreCounts& counts, std:
     if (counts.backlog.oldest) find_oldest_events(situation, *counts.backlog.oldest, health);
   }
   add_holdups_of_subscriptions(store, situation, health);
+  add_suspects(store, now, health);
   for (Problem& problem : overdue_problems(health, kOverdueAfter, now)) health.problems.push_back(std::move(problem));
   if (health.unroutable > 0U)
     health.problems.push_back(

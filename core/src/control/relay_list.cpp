@@ -101,6 +101,7 @@ ListedRelay relay_in(const nlohmann::json& entry, const std::string& file, Times
                              time_at(source, "behind_since"), number("lag_bytes"), number("held_bytes")});
   }
   relay.serves_subscriptions = !entry.contains("routes_only");
+  relay.store_error = text_at(entry, "store_error");
   relay.write_once = entry.contains("write_once");
   const std::optional<Timestamp> renewed = time_at(entry, "renewed");
   relay.partition_group = text_at(entry, "partition_group");
@@ -124,6 +125,7 @@ nlohmann::json relay_entry(const ListedRelay& relay) {
                    {"lease", format_duration(relay.lease)},
                    {"partition_group", relay.partition_group},
                    {"partition_owner", relay.partition_owner},
+                   {"store_error", relay.store_error, !relay.store_error.empty()},
                    {"routes_only", true, !relay.serves_subscriptions},
                    {"write_once", true, relay.write_once},
                    {"order", relay.ordering == Ordering::aggregate ? "aggregate" : "none", relay.ordering.has_value()},
@@ -325,7 +327,8 @@ RelayRegistration::~RelayRegistration() {
   if (directory_ >= 0) ::close(directory_);
 }
 
-bool RelayRegistration::sign(IEventRepository& store, std::vector<ListedSource> sources) {
+bool RelayRegistration::sign(IEventRepository& store, std::vector<ListedSource> sources, std::string store_error) {
+  relay_.store_error = std::move(store_error);
   relay_.sources = std::move(sources);
   const Timestamp now = store.now();
   const bool joins = !relay_.running;

@@ -37,7 +37,7 @@ class RelayRegistration {
   RelayRegistration& operator=(const RelayRegistration&) = delete;
 
   /// Writes or renews the entry. Returns true when it was not listed before.
-  bool sign(IEventRepository& store, std::vector<ListedSource> sources);
+  bool sign(IEventRepository& store, std::vector<ListedSource> sources, std::string store_error = {});
   [[nodiscard]] bool must_renew() const noexcept { return directory_ < 0; }
   /// Returns whether the relay must sign before its first claim, even for a short drain.
   [[nodiscard]] bool must_be_listed() const noexcept { return may_have_rivals_ && (relay_.write_once || must_renew()); }

@@ -43,6 +43,7 @@ class RelayRunner::Impl {
   void join_threads();
   [[nodiscard]] Duration since_last_step() const;
   [[nodiscard]] std::string problem() const;
+  [[nodiscard]] std::string store_error() const;
   [[nodiscard]] bool lingers() const noexcept { return lingering_.joinable(); }
   [[nodiscard]] IdlePace pace() const noexcept { return idle_.pace(); }
   [[nodiscard]] StepResult total() const {
@@ -243,6 +244,7 @@ void RelayRunner::Impl::work(RelayWorker& worker) {
       telemetry_.count("store_errors_total", {}, 1);
       worker.status.note_step(error.what());
       idle_.note_error();
+      if (options_.on_activity) options_.on_activity();
       const auto* storage = dynamic_cast<const StorageError*>(&error);
       if (options_.drain && storage != nullptr && !waiting_helps(storage->code())) {
         const std::lock_guard lock(mutex_);
@@ -352,7 +354,7 @@ void RelayRunner::Impl::count(const StepResult& result) {
   if (summary_.finished.empty()) summary_.finished = result.finished;
 }
 
-// Once a worker runs, `workers_` changes no more, so these two need no lock.
+// Once a worker runs, `workers_` changes no more, so these three need no lock.
 Duration RelayRunner::Impl::since_last_step() const {
   Duration longest{0};
   if (!heartbeat_.is_any_worker_running()) return longest;
@@ -362,10 +364,16 @@ Duration RelayRunner::Impl::since_last_step() const {
   return longest;
 }
 
+std::string RelayRunner::Impl::store_error() const {
+  if (!heartbeat_.is_any_worker_running()) return {};
+  for (const auto& worker : workers_)
+    if (std::string own = worker->status.problem(); !worker->ended && !own.empty()) return own;
+  return sharing_ ? sharing_->problem() : std::string{};
+}
+
 std::string RelayRunner::Impl::problem() const {
   if (!heartbeat_.is_any_worker_running()) return "not running";
-  for (const auto& worker : workers_)
-    if (const std::string own = worker->status.problem(); !worker->ended && !own.empty()) return "the store: " + own;
+  if (const std::string error = store_error(); !error.empty()) return "the store: " + error;
   Duration timeout{0};
   for (const Route& route : workers_.front()->relay.routes()) timeout = std::max(timeout, route.timeout);
   const Duration idle = since_last_step();
@@ -388,6 +396,7 @@ void RelayRunner::open() { impl_->open(); }
 RunSummary RelayRunner::run() { return impl_->run(); }
 Duration RelayRunner::since_last_step() const { return impl_->since_last_step(); }
 std::string RelayRunner::problem() const { return impl_->problem(); }
+std::string RelayRunner::store_error() const { return impl_->store_error(); }
 void RelayRunner::stop() noexcept { impl_->stop(); }
 void RelayRunner::stop_now() noexcept { impl_->stop_within(kLastMoment); }
 void RelayRunner::stop_within(Duration deadline) noexcept { impl_->stop_within(deadline); }

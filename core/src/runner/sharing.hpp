@@ -6,6 +6,7 @@
 #include <mutex>
 #include <utility>
 
+#include "runner/relay_worker.hpp"
 #include "waybill/partition_lease.hpp"
 #include "waybill/relay_runner.hpp"
 
@@ -52,13 +53,17 @@ class Sharing {
 
   /// Renews and logs errors. Workers without a partition rarely use the store, so they would not notice its failure.
   void keep(IEventRepository& store) {
+    std::string problem;
     try {
       renew(store);
-      problem_.clear();
     } catch (const StorageError& error) {
-      if (std::exchange(problem_, error.what()) != error.what()) log_(LogLevel::error, "partitions: " + problem_);
+      problem = error.what();
+      if (problem != status_.problem()) log_(LogLevel::error, "partitions: " + problem);
     }
+    status_.note_step(std::move(problem));
   }
+  /// Returns the error of the last keep(), if it had one.
+  [[nodiscard]] std::string problem() const { return status_.problem(); }
 
   void resign(IEventRepository& store) {
     const std::lock_guard lock(mutex_);
@@ -84,7 +89,7 @@ class Sharing {
   LogSink log_;
   std::mutex mutex_;
   std::atomic<Duration> good_until_{};
-  std::string problem_;
+  WorkerStatus status_;
 };
 
 }  // namespace waybill

@@ -72,6 +72,10 @@ class SubscriptionRunner::Impl {
     const std::lock_guard lock(mutex_);
     return summary_.total;
   }
+  std::string store_error() const {
+    const std::lock_guard lock(mutex_);
+    return store_error_;
+  }
 
  private:
   SubscriptionRunnerOptions completed(SubscriptionRunnerOptions options) {
@@ -94,6 +98,8 @@ class SubscriptionRunner::Impl {
     telemetry_.count("store_errors_total", {}, 1);
     const auto* storage = dynamic_cast<const StorageError*>(&error);
     const std::lock_guard lock(mutex_);
+    store_error_ = error.what();
+    if (options_.on_error) options_.on_error();
     if (!draining_ || storage == nullptr || waiting_helps(storage->code())) return true;
     summary_.store_error = error.what();
     return false;
@@ -135,6 +141,7 @@ class SubscriptionRunner::Impl {
   void hand_out(SubscriptionRelay::Step& step) {
     const std::lock_guard lock(mutex_);
     add(summary_.total, step.result);
+    store_error_.clear();
     ++steps_;
     of_last_step_ = step.deliveries.size();
     for (std::function<void()>& delivery : step.deliveries) {
@@ -224,6 +231,7 @@ class SubscriptionRunner::Impl {
   bool closing_{false};
   StopDeadline stop_;
   RunSummary summary_;
+  std::string store_error_;
   std::vector<std::thread> threads_;
 };
 
@@ -238,5 +246,6 @@ void SubscriptionRunner::drain() noexcept { impl_->drain(); }
 void SubscriptionRunner::stop() noexcept { impl_->stop_within(std::nullopt); }
 void SubscriptionRunner::stop_now() noexcept { impl_->stop_within(kLastMoment); }
 StepResult SubscriptionRunner::total() const { return impl_->total(); }
+std::string SubscriptionRunner::store_error() const { return impl_->store_error(); }
 
 }  // namespace waybill

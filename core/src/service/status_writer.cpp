@@ -5,10 +5,14 @@
 
 #include "admin/holdups.hpp"
 #include "control/known_sources.hpp"
+#include "utf8.hpp"
 #include "waybill/write_once.hpp"
 
 namespace waybill {
 namespace {
+
+constexpr Duration kLastingError = std::chrono::seconds{2};
+constexpr std::size_t kLongestNotedError = 500;
 
 /// Returns `HTTP 503` or `refused`, without the details that differ from one probe to the next.
 std::string_view kind_of_error(std::string_view error) { return error.substr(0, error.find_first_of(":(")); }
@@ -46,6 +50,15 @@ void StatusWriter::open(IEventRepository& store) noexcept {
   warn_of_conflicts();
 }
 
+// A single deadlock or lost connection is no news. Only the beginning and the end of a lasting error cause a write.
+void StatusWriter::note_store_error(const std::string& error) {
+  const Duration now = steady_time();
+  failing_since_ = error.empty() ? std::nullopt : std::optional{failing_since_.value_or(now)};
+  const bool lasts = failing_since_ && now - *failing_since_ >= kLastingError;
+  if (lasts == lasting_error_.empty()) signing_.want_in(Duration{0});
+  lasting_error_ = lasts ? utf8::for_message(error, kLongestNotedError) : std::string{};
+}
+
 std::optional<Duration> StatusWriter::look(IEventRepository& store, bool woken) noexcept {
   if (woken)
     for (ThrottledTask* task : {&states_, &counting_, &unroutable_, &others_, &holdup_search_}) task->want();
@@ -60,7 +73,8 @@ std::optional<Duration> StatusWriter::look(IEventRepository& store, bool woken) 
     if (!parts_.registration.must_renew() && !parts_.routes.empty()) (void)parts_.registration.others(store);
   });
   warn_of_conflicts();
-  const std::optional<Duration> wait = sooner(sooner(states_.wait(), unroutable_.wait()), holdup_search_.wait());
+  std::optional<Duration> wait = sooner(sooner(states_.wait(), unroutable_.wait()), holdup_search_.wait());
+  if (failing_since_) wait = sooner(wait, kLastingError / 2);  // Nothing announces the end of an error.
   if (parts_.spares_flash) return wait;
   const std::optional<Duration> listing = sooner(sooner(signing_.wait(), others_.wait()), sources_.wait());
   return parts_.routes.empty() ? listing : sooner(sooner(wait, listing), sooner(counting_.wait(), history_.wait()));
@@ -96,7 +110,7 @@ void StatusWriter::sign(IEventRepository& store) noexcept {
   if (parts_.spares_flash && !parts_.registration.writes_once()) return;
   attempt(signing_, [&] {
     signed_ = parts_.sources.status();
-    if (parts_.registration.sign(store, listed_sources(signed_, store))) {
+    if (parts_.registration.sign(store, listed_sources(signed_, store), lasting_error_)) {
       noted_.clear();  // Other relays keep only the routes of those that are listed.
       states_.want();
     }

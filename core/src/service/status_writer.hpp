@@ -33,6 +33,8 @@ class StatusWriter {
 
   /// Must precede the first claim, because `stats` and `show` need the routes from the first event on.
   void open(IEventRepository& store) noexcept;
+  /// Takes the error at which deliveries fail now, or an empty text. Call it before each look().
+  void note_store_error(const std::string& error);
   /// Serves as a PeriodicTask::Task.
   [[nodiscard]] std::optional<Duration> look(IEventRepository& store, bool woken) noexcept;
   /// Takes a last look, and signs off.
@@ -56,6 +58,8 @@ class StatusWriter {
   std::vector<SourceStatus> signed_;    ///< The sources as last written.
   RouteSamples unwritten_;
   std::string last_warning_;
+  std::optional<Duration> failing_since_;  ///< Each look since this steady time has found an error of the store.
+  std::string lasting_error_;
   std::uint64_t unroutable_told_{0};
   std::vector<std::string> holdups_;  ///< Those that were logged, and have lasted since.
   ThrottledTask signing_{RelayRegistration::kRenewEvery};

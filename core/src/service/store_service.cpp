@@ -14,9 +14,10 @@
 namespace waybill {
 namespace {
 
-std::unique_ptr<SubscriptionService> subscriptions_of(const StorePlan& plan, ITelemetry& telemetry) {
+std::unique_ptr<SubscriptionService> subscriptions_of(const StorePlan& plan, ITelemetry& telemetry,
+                                                      PeriodicTask& writing) {
   if constexpr (kWithSubscriptions)
-    if (plan.connectors.open_subscription) return serve_subscriptions(plan, telemetry);
+    if (plan.connectors.open_subscription) return serve_subscriptions(plan, telemetry, [&writing] { writing.wake(); });
   return std::make_unique<SubscriptionService>();
 }
 
@@ -69,7 +70,7 @@ StoreService::StoreService(const StorePlan& given, bool drain)
       writer_({plan_, routes_, commands_, sampler_, registration_, sources_, traits_.spares_flash, drain}),
       runner_(open_runner()) {
   require_addresses(plan_, traits_.fixed_fields);
-  subscriptions_ = subscriptions_of(plan_, sampler_);
+  subscriptions_ = subscriptions_of(plan_, sampler_, writing_);
   warn_of_clock();
   if (plan_.options.write_once && runner_ && !write_once_)
     plan_.log(LogLevel::warning,
@@ -88,6 +89,7 @@ StoreService::StoreService(const StorePlan& given, bool drain)
 }
 
 std::optional<Duration> StoreService::look_after_status(bool woken) noexcept {
+  writer_.note_store_error(store_error());
   std::optional<Duration> wait;
   const auto look = [&](IEventRepository& store) {
     wait = writer_.look(store, woken);
@@ -243,21 +245,29 @@ void StoreService::stop(bool now) {
   if (runner_) now ? runner_->stop_now() : runner_->stop();
 }
 
+std::string StoreService::store_error() const {
+  const std::string error = runner_ ? runner_->store_error() : std::string{};
+  return error.empty() ? subscriptions_->store_error() : error;
+}
+
 void StoreService::describe(StoreStatus& status) const {
   status.sources = sources_.status();
   if (runner_) {
-    status.problem = runner_->problem();
-    const auto is_denied = [](const SourceStatus& source) { return source.is_denied; };
-    if (status.problem.empty() && !status.sources.empty() &&
-        std::all_of(status.sources.begin(), status.sources.end(), is_denied))
-      status.problem = status.sources[0].trouble;
+    const std::string error = store_error();
+    status.problem = error.empty() ? runner_->problem() : "the store: " + error;
     status.since_last_step = runner_->since_last_step();
     status.total = runner_->total();
     status.pace = runner_->pace();
-    return;
   }
-  const auto is_well = [](const SourceStatus& source) { return source.trouble.empty() || stands_by(source.trouble); };
-  if (std::none_of(status.sources.begin(), status.sources.end(), is_well)) status.problem = status.sources[0].trouble;
+  // A relay waits out the outage of a source that it has read. One that has never read it may have a wrong URL, and
+  // must not replace a relay that works.
+  const auto is_usable = [&](const SourceStatus& source) {
+    return source.trouble.empty() || stands_by(source.trouble) ||
+           (runner_ && source.has_connected && !source.is_denied);
+  };
+  if (status.problem.empty() && !status.sources.empty() &&
+      std::none_of(status.sources.begin(), status.sources.end(), is_usable))
+    status.problem = status.sources[0].trouble;
 }
 
 }  // namespace waybill

@@ -49,6 +49,8 @@ class StoreService {
   [[nodiscard]] std::unique_ptr<RelayRunner> open_runner();
   [[nodiscard]] std::optional<WriteOnce> open_write_once();
   void warn_of_clock();
+  /// Returns the error of the store at which the routes or the subscriptions fail now, if any. Thread-safe.
+  [[nodiscard]] std::string store_error() const;
   [[nodiscard]] std::optional<Duration> look_after_status(bool woken) noexcept;
   [[nodiscard]] std::optional<Duration> watch_rules(IEventRepository& store, bool woken) noexcept;
   void end_write_once();

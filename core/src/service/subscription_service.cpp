@@ -18,8 +18,11 @@ constexpr std::string_view kSubscriptionsRoute = "subscriptions:";
 
 class SubscriptionThread final : public SubscriptionService {
  public:
-  SubscriptionThread(const StorePlan& plan, ITelemetry& telemetry)
-      : plan_(plan), telemetry_(telemetry), runner_(plan.served.subscriptions.empty() ? nullptr : open_runner()) {}
+  SubscriptionThread(const StorePlan& plan, ITelemetry& telemetry, std::function<void()> on_error)
+      : plan_(plan),
+        telemetry_(telemetry),
+        on_error_(std::move(on_error)),
+        runner_(plan.served.subscriptions.empty() ? nullptr : open_runner()) {}
   ~SubscriptionThread() override {
     stop(true);
     if (thread_.joinable()) thread_.join();
@@ -64,6 +67,9 @@ class SubscriptionThread final : public SubscriptionService {
     if (runner_ != nullptr) now ? runner_->stop_now() : runner_->stop();
   }
 
+  // Once it has started, the runner is never replaced.
+  [[nodiscard]] std::string store_error() const override { return started_ ? runner_->store_error() : std::string{}; }
+
  private:
   /// The caller holds the mutex.
   void start() {
@@ -74,6 +80,7 @@ class SubscriptionThread final : public SubscriptionService {
 
   [[nodiscard]] std::unique_ptr<SubscriptionRunner> open_runner() const {
     SubscriptionRunnerOptions options;
+    options.on_error = on_error_;
     options.poll = plan_.options.poll;
     options.idle_poll = plan_.options.idle_poll;
     options.shutdown_deadline = plan_.options.shutdown_deadline;
@@ -91,6 +98,7 @@ class SubscriptionThread final : public SubscriptionService {
 
   const StorePlan& plan_;
   ITelemetry& telemetry_;
+  std::function<void()> on_error_;
   std::atomic<Duration> look_again_{Duration{0}};
   std::atomic<bool> started_{false};
   std::mutex mutex_;
@@ -102,8 +110,9 @@ class SubscriptionThread final : public SubscriptionService {
 
 }  // namespace
 
-std::unique_ptr<SubscriptionService> serve_subscriptions(const StorePlan& plan, ITelemetry& telemetry) {
-  return std::make_unique<SubscriptionThread>(plan, telemetry);
+std::unique_ptr<SubscriptionService> serve_subscriptions(const StorePlan& plan, ITelemetry& telemetry,
+                                                         std::function<void()> on_error) {
+  return std::make_unique<SubscriptionThread>(plan, telemetry, std::move(on_error));
 }
 
 std::vector<RouteOptions> route_for_subscriptions(const StorePlan& plan) {

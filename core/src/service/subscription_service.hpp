@@ -23,10 +23,13 @@ class SubscriptionService {
   virtual std::size_t end(RunSummary& /*summary*/, bool /*drain*/) { return 0; }
   /// Thread-safe.
   virtual void stop(bool /*now*/) {}
+  /// See SubscriptionRunner::store_error(). Thread-safe.
+  [[nodiscard]] virtual std::string store_error() const { return {}; }
 };
 
 /// Opens the configured subscriptions. The arguments must outlive the result. Throws as RelayRunner::open().
-[[nodiscard]] std::unique_ptr<SubscriptionService> serve_subscriptions(const StorePlan& plan, ITelemetry& telemetry);
+[[nodiscard]] std::unique_ptr<SubscriptionService> serve_subscriptions(const StorePlan& plan, ITelemetry& telemetry,
+                                                                       std::function<void()> on_error);
 
 /// For a store without routes, returns the route `subscriptions:`, or none when nothing speaks of subscriptions. Throws
 /// ConfigError when that route would finish events for which other relays have routes.

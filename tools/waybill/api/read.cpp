@@ -151,12 +151,25 @@ std::shared_ptr<const server::Figures> latest_figures(const Context& context) {
   return figures;
 }
 
+Json verdict_json(const HealthVerdict& verdict) {
+  Json object{{"delivery", to_string(verdict.delivery)}, {"summary", verdict.summary()}, {"causes", Json::array()}};
+  for (const HealthMeasure& one : verdict.measures)
+    if (one.level != HealthLevel::ok) object["causes"].push_back(one.name);
+  if (!verdict.is_ready()) object["obstacle"] = verdict.obstacle;
+  return object;
+}
+
 HttpResponse stats(const Context& context, const Call& call) {
   check_names(call.request.query, {});
   const auto figures = latest_figures(context);
-  const StoreCounts& counts = *figures;
-  const StoreHealth health = context.stores.use([&](IEventRepository& store) { return read_health(store, counts); });
-  Json object = stats_json(counts, health, figures->losses);
+  HealthFacts facts = static_cast<const HealthFacts&>(*figures);
+  // The counts may be minutes old, but the state of destinations is cheap to read anew.
+  facts.health = context.stores.use([&](IEventRepository& store) {
+    facts.read_at = store.now();
+    return read_health(store, facts, {}, context.figures.expected_sources());
+  });
+  Json object = stats_json(facts, facts.health, figures->losses);
+  object["verdict"] = verdict_json(context.figures.judge(facts));
   object["counted_at"] = format_time(figures->time);
   if (const std::string problem = context.figures.problem(); !problem.empty()) object["count_error"] = problem;
   return object_response(object);

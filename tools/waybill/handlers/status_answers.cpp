@@ -1,10 +1,10 @@
 #include "handlers/status_answers.hpp"
 
-#include <algorithm>
-#include <array>
+#include <future>
 #include <nlohmann/json.hpp>
 #include <utility>
 
+#include "config/source_list.hpp"
 #include "output/check_report.hpp"
 #include "output/json_text.hpp"
 #include "output/text.hpp"
@@ -13,36 +13,69 @@
 namespace waybill::cli {
 namespace {
 
-/// Returns what the relay itself knows against its work. The store learns of it some seconds later, and without the
-/// rule check=strict, `check` would not count it.
-std::string trouble_of_relay(const StoreStatus& status) {
-  for (const RouteStatus& route : status.routes) {
-    if (!route.up) return "the route " + route.name + " is down";
-    if (route.failing) return "the route " + route.name + " is failing";
-    if (route.endpoints_paused > 0) return "the route " + route.name + " can't deliver some of its events";
-  }
-  return status.problem;
-}
+/// Makes the verdicts for a service, whose probes go by them. Thread-confined.
+class ServiceVerdicts {
+  using Clock = std::chrono::steady_clock;
 
-std::string status_message(const RelayService& relay, server::StorePool& stores, const Session& session) {
-  constexpr std::array kStates{"ok", "warning", "critical"};
-  nlohmann::ordered_json message = json_object({{"kind", "status"}});
-  try {
-    CheckReport report = stores.use([&](IEventRepository& store) { return check_health(store, {}, session); });
-    if (const std::string trouble = trouble_of_relay(relay.status()); report.status == 0 && !trouble.empty()) {
-      report.status = 1;
-      report.summary = safe_text(trouble) + "; " + report.summary;
+ public:
+  ServiceVerdicts(const RelayService& relay, const Session& session)
+      : relay_(relay), session_(session), stores_([&session] { return session.open(OpenMode::read_only); }) {}
+
+  /// The packages wait 5 seconds, and take silence for a relay that can't work. A large backlog must not cause that, so
+  /// a slow count is left for the next answer.
+  [[nodiscard]] HealthVerdict next() {
+    const Clock::time_point deadline = Clock::now() + std::chrono::seconds{4};
+    const StoreStatus own = settled_status();
+    try {
+      if (!facts_.valid() || (Clock::now() > outdated_at_ && is_read_by(Clock::now()))) begin_reading();
+      if (!is_read_by(deadline)) return unknown_health("the store's events are still being counted", own);
+      return judge_health(facts_.get(), own, {.warns_of_own_routes = true});
+    } catch (const std::exception& error) {
+      return unknown_health(error.what(), own);
     }
-    set_members(message, {{"state", kStates.at(static_cast<std::size_t>(report.status))},
-                          {"summary", report.summary},
-                          {"backlog", report.values.at("backlog")},
-                          {"dead", report.values.at("dead")},
-                          {"oldest_seconds", report.values.at("oldest")}});
-  } catch (const std::exception& error) {
-    set_members(message, {{"state", "unknown"}, {"summary", safe_text(error.what())}});
   }
+
+ private:
+  [[nodiscard]] bool is_read_by(Clock::time_point time) const {
+    return facts_.wait_until(time) == std::future_status::ready;
+  }
+
+  void begin_reading() {
+    outdated_at_ = Clock::now() + std::chrono::minutes{2};
+    facts_ = std::async(std::launch::async, [this] {
+      return stores_.use([&](IEventRepository& store) { return read_health_facts(store, expected_sources(session_)); });
+    });
+  }
+
+  /// A start, a change of the store's rules or a single deadlock is over in a moment, and must not fail a probe.
+  [[nodiscard]] StoreStatus settled_status() const {
+    const Clock::time_point deadline = Clock::now() + std::chrono::milliseconds{500};
+    for (;; std::this_thread::sleep_for(std::chrono::milliseconds{20}))
+      if (StoreStatus status = relay_.status(); status.problem.empty() || Clock::now() >= deadline) return status;
+  }
+
+  const RelayService& relay_;
+  const Session& session_;
+  server::StorePool stores_;
+  Clock::time_point outdated_at_{};
+  std::future<HealthFacts> facts_;  ///< It comes last, because its destructor waits for the reading.
+};
+
+std::string status_message(const HealthVerdict& verdict, const RelayService& relay, const Session& session) {
+  const bool is_known = verdict.delivery != HealthLevel::unknown;
   const StepResult total = relay.status().total;
-  set_members(message, {{"delivered", total.delivered}, {"retried", total.retried}, {"rejected", total.rejected}});
+  nlohmann::ordered_json message =
+      json_object({{"kind", "status"},
+                   {"ready", verdict.is_ready()},
+                   {"state", to_string(verdict.delivery)},
+                   {"summary", is_known ? plugin_summary(verdict, session) : safe_text(verdict.summary())},
+                   {"delivered", total.delivered},
+                   {"retried", total.retried},
+                   {"rejected", total.rejected}});
+  for (const HealthMeasure& one : verdict.measures)
+    set_members(message, {{"backlog", one.value, one.name == "backlog"},
+                          {"dead", one.value, one.name == "dead"},
+                          {"oldest_seconds", one.value, one.name == "oldest"}});
   return json_text(message);
 }
 
@@ -62,9 +95,11 @@ std::size_t StatusAnswers::await_requests() {
 
 std::shared_ptr<void> StatusAnswers::serve(const RelayService& relay, const Session& session, Send send) {
   thread_ = std::thread([this, &relay, &session, send = std::move(send)] {
-    server::StorePool stores{[&] { return session.open(OpenMode::read_only); }};
-    while (std::size_t requests = await_requests())
-      for (const std::string message = status_message(relay, stores, session); requests > 0; --requests) send(message);
+    ServiceVerdicts verdicts(relay, session);
+    while (std::size_t requests = await_requests()) {
+      const std::string message = status_message(verdicts.next(), relay, session);
+      for (; requests > 0; --requests) send(message);
+    }
   });
   const auto end = [this](void* /*nothing*/) {
     std::unique_lock lock(mutex_);

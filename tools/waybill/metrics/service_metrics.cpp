@@ -33,7 +33,7 @@ std::vector<SourceState> all_sources(const std::vector<SourceStatus>& own, const
   sources.reserve(own.size());
   for (const SourceStatus& one : own) sources.push_back(state_of(one, now));
   if (figures == nullptr) return sources;
-  for (const SourceState& stored : figures->sources)
+  for (const SourceState& stored : figures->health.sources)
     if (std::none_of(own.begin(), own.end(), [&](const SourceStatus& one) { return one.name == stored.name; }))
       sources.push_back(stored);
   return sources;

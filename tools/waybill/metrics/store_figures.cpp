@@ -42,18 +42,25 @@ std::optional<double> number_in(const char* file, const std::string& key) {
   return std::nullopt;
 }
 
-/// An account for monitoring may have been granted the events alone.
-void read_services(IEventRepository& store, Figures& figures) {
+std::shared_ptr<Figures> read_figures(IEventRepository& store, std::span<const std::string> sources,
+                                      StoreCounts counts) {
+  auto figures = std::make_shared<Figures>(Figures{read_health_facts(store, sources, std::move(counts))});
+  figures->losses = read_losses(store);
   try {
-    figures.routes = saved_routes(store).value_or(std::vector<RouteState>{});
-    figures.relays = listed_relays(store);
-    StoreHealth health = read_health(store, figures, figures.routes);
-    figures.problems = std::move(health.problems);
-    figures.sources = std::move(health.sources);
-    figures.rules = std::move(health.rules);
+    figures->routes = saved_routes(store).value_or(std::vector<RouteState>{});
+    figures->relays = listed_relays(store);
   } catch (const StorageError& error) {
+    // An account for monitoring may have been granted the events alone.
     if (error.code() != ErrorCode::denied) throw;
   }
+  return figures;
+}
+
+void write_verdict(HealthLevel level, MetricsPage& page) {
+  page.metric("waybill_delivery_status", Type::gauge,
+              "It says whether events arrive, as `waybill check` does: 0 ok, 1 warning, 2 critical, 3 unknown.",
+              MetricsPage::Combine::most)
+      .sample(static_cast<int>(level));
 }
 
 /// A store has these metrics from its first drop by class, or its first salvage.
@@ -72,11 +79,13 @@ void write_file_losses(const Stats& stats, MetricsPage& page) {
 
 }  // namespace
 
-StoreFigures::StoreFigures(OpenRepository open, StoreFile file, LogSink log, Memory memory, Keep keep, Pace pace)
+StoreFigures::StoreFigures(OpenRepository open, StoreFile file, LogSink log, Memory memory, Keep keep,
+                           std::vector<std::string> expected_sources, OwnStatus own)
     : open_(std::move(open)),
       file_(std::move(file)),
       log_(std::move(log)),
-      pace_(std::move(pace)),
+      expected_sources_(std::move(expected_sources)),
+      own_(std::move(own)),
       memory_(memory),
       keep_(std::move(keep)) {
   (void)cost_.add(Duration{0});  // The first count may wait for a lock too.
@@ -96,7 +105,7 @@ Duration pause_after_count(Duration took) {
 }
 
 bool StoreFigures::puts_off_count() {
-  const IdlePace pace = pace_ ? pace_() : IdlePace{};
+  const IdlePace pace = own_status().pace;
   const Duration now = steady_time();
   const std::lock_guard lock(mutex_);
   if (!std::exchange(is_wanted_, false) && pace.is_slow() && problem_.empty() && now - counted_at_ < pace.count()) {
@@ -112,15 +121,13 @@ void StoreFigures::look() noexcept {
   try {
     if (store_ == nullptr) store_ = open_();
     if (memory_ == Memory::store && last_count() == nullptr) recall();
-    auto figures = std::make_shared<Figures>(Figures{count_store(*store_)});
+    StoreCounts counts = count_store(*store_);
     if (const auto now = std::chrono::steady_clock::now(); now >= find_again_) {
       findings_ = writer_findings(*store_);
       find_again_ = now + kFindEvery;
     }
-    figures->findings = findings_;
-    figures->losses = read_losses(*store_);
-    read_services(*store_, *figures);
-    publish(std::move(figures));
+    counts.findings = findings_;
+    publish(read_figures(*store_, expected_sources_, std::move(counts)));
     if (memory_ == Memory::store) remember();
   } catch (const std::exception& error) {
     problem = error.what();
@@ -147,11 +154,11 @@ void StoreFigures::publish(std::shared_ptr<const Figures> figures) {
 void StoreFigures::recall() {
   const Json note = Json::parse(store_->note(notes::kFigures).value_or(""), nullptr, false);
   if (!note.is_object()) return;
-  auto figures = std::make_shared<Figures>();
+  StoreCounts counts;
   std::vector<Timeline::Row> timeline;
   try {
-    Stats& stats = figures->stats;
-    figures->time = Timestamp{Duration{note.at("time").get<std::int64_t>()}};
+    Stats& stats = counts.stats;
+    counts.time = Timestamp{Duration{note.at("time").get<std::int64_t>()}};
     note.at("by_status").get_to(stats.by_status);
     note.at("dead").get_to(stats.dead);
     note.at("archived").get_to(stats.archived);
@@ -162,12 +169,12 @@ void StoreFigures::recall() {
     return;  // Another version has written the note.
   }
   if (Stats file; !file_.path.empty() && store_->care() != nullptr && store_->care()->read_counters(file)) {
-    figures->stats.dropped_by_class = std::move(file.dropped_by_class);
-    figures->stats.salvages = std::move(file.salvages);
+    counts.stats.dropped_by_class = std::move(file.dropped_by_class);
+    counts.stats.salvages = std::move(file.salvages);
   }
-  count_backlog(*store_, *figures);
-  figures->stats.oldest_pending = figures->backlog.oldest;
-  read_services(*store_, *figures);
+  count_backlog(*store_, counts);
+  counts.stats.oldest_pending = counts.backlog.oldest;
+  auto figures = read_figures(*store_, expected_sources_, std::move(counts));
   {
     const std::lock_guard lock(mutex_);
     timeline_.restore(timeline);
@@ -221,6 +228,11 @@ std::string StoreFigures::problem() const {
   return problem_;
 }
 
+HealthVerdict StoreFigures::judge(const HealthFacts& facts) const {
+  const std::string failure = problem();
+  return failure.empty() ? judge_health(facts, own_status()) : unknown_health(failure, own_status());
+}
+
 void StoreFigures::write_file(MetricsPage& page) const {
   if (file_.path.empty()) return;
   const auto gauge = [&page](std::string_view name, std::string_view help, double value) {
@@ -237,8 +249,9 @@ void StoreFigures::write_file(MetricsPage& page) const {
         .sample(static_cast<double>(file_.syncs()));
   const auto figures = last_count();
   const auto limit = [&](std::string_view name, std::uint64_t own) {
-    const bool is_ruled = figures && figures->rules.find(name) != nullptr && (own == 0 || figures->rules.binds(name));
-    return static_cast<double>(is_ruled ? parse_bytes(figures->rules.value(name)).value_or(0) : own);
+    const bool is_ruled =
+        figures && figures->health.rules.find(name) != nullptr && (own == 0 || figures->health.rules.binds(name));
+    return static_cast<double>(is_ruled ? parse_bytes(figures->health.rules.value(name)).value_or(0) : own);
   };
   if (const double events = limit("max_events", file_.max_events); events > 0)
     gauge("waybill_store_limit_events", "The store's max_events allows this many unfinished events.", events);
@@ -255,6 +268,7 @@ void StoreFigures::write(MetricsPage& page, const StoreStatus& own) const {
   write_file(page);
   const auto figures = last_count();
   write_services(own, figures.get(), page);
+  write_verdict(figures == nullptr ? HealthLevel::unknown : judge(*figures).delivery, page);
   if (figures == nullptr) return;
   const Stats& stats = figures->stats;
   page.metric("waybill_events", Type::gauge, "The table holds this many events with this status.");
@@ -299,7 +313,7 @@ void StoreFigures::write(MetricsPage& page, const StoreStatus& own) const {
               "leased to a relay that is gone, or have no route.");
   for (const Problem::Kind kind : {Problem::Kind::blocked, Problem::Kind::stale_lease, Problem::Kind::no_route}) {
     std::uint64_t held = 0;
-    for (const Problem& one : figures->problems) held += one.kind == kind ? one.events + one.deliveries : 0;
+    for (const Problem& one : figures->health.problems) held += one.kind == kind ? one.events + one.deliveries : 0;
     page.sample(static_cast<double>(held), {{"reason", to_string(kind)}});
   }
   page.metric("waybill_store_counted_timestamp_seconds", Type::gauge,

@@ -17,17 +17,14 @@
 #include "waybill/detail/route_state.hpp"
 #include "waybill/detail/source_notes.hpp"
 #include "waybill/event_repository.hpp"
-#include "waybill/health.hpp"
+#include "waybill/verdict.hpp"
 
 namespace waybill::server {
 
 /// The result of one count, which may take long in a large store. Its findings are renewed once a minute.
-struct Figures : StoreCounts {
+struct Figures : HealthFacts {
   std::vector<SourceLosses> losses{};
   std::vector<RouteState> routes{};
-  std::vector<Problem> problems{};
-  std::vector<SourceState> sources{};
-  StoreRules rules{};
   std::optional<std::vector<ListedRelay>> relays{};  ///< The list is not set for an account that may read only events.
 };
 
@@ -49,12 +46,14 @@ class StoreFigures {
   enum class Memory { none, store };
   /// Is called whenever the figures are saved, to save more. It may throw StorageError.
   using Keep = std::function<void(IEventRepository&, const Figures&)>;
-  /// Returns the pace of the process's relay. Counts slow down with it, unless somebody asks for latest().
-  using Pace = std::function<IdlePace()>;
+  /// Returns the status of the process's service. Counts slow down with its pace, unless somebody asks for latest().
+  using OwnStatus = std::function<StoreStatus()>;
   StoreFigures(OpenRepository open, StoreFile file, LogSink log, Memory memory = Memory::none, Keep keep = {},
-               Pace pace = {});
+               std::vector<std::string> expected_sources = {}, OwnStatus own = {});
 
   [[nodiscard]] const StoreFile& file() const noexcept { return file_; }
+  [[nodiscard]] const std::vector<std::string>& expected_sources() const noexcept { return expected_sources_; }
+  [[nodiscard]] StoreStatus own_status() const { return own_ ? own_() : StoreStatus{}; }
 
   /// Waits up to `patience` for the first count, and returns nullptr if there is none by then. If counts have slowed
   /// down, it waits a moment for a new one.
@@ -63,6 +62,8 @@ class StoreFigures {
   [[nodiscard]] std::vector<Activity> activity(std::chrono::minutes step, std::size_t count) const;
   /// Returns why the last count failed, or an empty text if it succeeded.
   [[nodiscard]] std::string problem() const;
+  /// Judges facts that rest on the last count. While counts fail, the level is unknown.
+  [[nodiscard]] HealthVerdict judge(const HealthFacts& facts) const;
   /// Writes all metrics of the store. `own` is the service that this process runs on it, if any.
   void write(MetricsPage& page, const StoreStatus& own = {}) const;
 
@@ -78,7 +79,8 @@ class StoreFigures {
   const OpenRepository open_;
   const StoreFile file_;
   const LogSink log_;
-  const Pace pace_;
+  const std::vector<std::string> expected_sources_;
+  const OwnStatus own_;
   // These belong to the thread that counts.
   Memory memory_;
   Keep keep_;

@@ -1,32 +1,15 @@
 #pragma once
-// The verdict of `waybill check` on a store, as a monitoring plug-in's line or as JSON. A relay's /check gives it too.
+// The library's verdict in the words of `waybill check`: a monitoring plug-in's line or JSON. A relay's /check gives it
+// too.
 
-#include <cstdint>
-#include <map>
 #include <string>
 
 #include "session.hpp"
+#include "waybill/verdict.hpp"
 
 namespace waybill::cli {
 
-template <class Value>
-struct Thresholds {
-  Value warn{};
-  Value crit{};
-
-  [[nodiscard]] bool is_reached(Value value) const {
-    return (warn > Value{} && value >= warn) || (crit > Value{} && value >= crit);
-  }
-};
-
-struct CheckOptions {
-  Thresholds<std::size_t> backlog{10000, 100000};
-  Thresholds<Duration> age{std::chrono::minutes{5}, std::chrono::minutes{30}};
-  Thresholds<std::size_t> dead{1, 100};
-  Thresholds<std::size_t> ahead{1, 0};
-  Thresholds<Duration> down{};
-  Thresholds<std::size_t> table{1, 1};
-  Duration lost_within{std::chrono::hours{24}};
+struct CheckOptions : HealthOptions {
   bool json{false};
   bool names_only{false};  ///< Errors and event numbers are left out, since anybody may be asking.
 
@@ -54,16 +37,17 @@ struct CheckOptions {
 };
 
 struct CheckReport {
-  int status{0};                                  ///< The plug-in's exit status: 0 ok, 1 warning, 2 critical.
-  std::string line{};                             ///< The line has no line break.
-  std::string summary{};                          ///< The part of a plug-in's line that is for people.
-  std::map<std::string, std::uint64_t> values{};  ///< The performance data of a plug-in's line.
+  int status{0};       ///< The plug-in's exit status: 0 ok, 1 warning, 2 critical.
+  std::string line{};  ///< The line has no line break.
 };
 
 /// The header in which /check answers with CheckReport::status.
 inline constexpr const char* kCheckStatusHeader = "Waybill-Check";
 
 /// The session spells the commands of the advice, and names the sources to expect. Throws StorageError.
-[[nodiscard]] CheckReport check_health(IEventRepository& store, const CheckOptions& options, const Session& session);
+[[nodiscard]] CheckReport check_health(IEventRepository& store, const CheckOptions& options, const Session& session,
+                                       const StoreStatus& own = {});
+/// Returns the part of a plug-in's line that is for people.
+[[nodiscard]] std::string plugin_summary(const HealthVerdict& verdict, const Session& session, bool names_only = false);
 
 }  // namespace waybill::cli

@@ -76,7 +76,8 @@ ordered_json problem_json(const Problem& problem) {
   if (const auto& one = problem.destination)
     set_members(object, {{one->is_subscription ? "subscription" : "pattern", one->key},
                          {"label", one->label, !one->label.empty()}});
-  const bool is_down = problem.kind == Problem::Kind::down || problem.kind == Problem::Kind::failing;
+  const bool is_down = problem.kind == Problem::Kind::down || problem.kind == Problem::Kind::failing ||
+                       problem.kind == Problem::Kind::suspect;
   const std::string cure = cure_for(problem);
   set_members(object, {{"until", problem.until, problem.until.has_value()},
                        {"event_no", problem.event_no, !problem.event_no.empty()},

@@ -13,6 +13,7 @@ server::Access access_to_dashboard(const RelayArguments& arguments) {
 
 RelayDashboard::RelayDashboard(const Session& store, server::StoreFigures& figures, const RelayArguments& arguments)
     : session_(store),
+      figures_(figures),
       is_local_(server::is_this_machine(server::ListenAddress::parse(arguments.listen).host)),
       access_(access_to_dashboard(arguments)),
       stores_([&store] { return store.open(OpenMode::read_only); }),
@@ -39,7 +40,9 @@ server::HttpResponse RelayDashboard::check(const server::HttpRequest& request) c
   try {
     CheckOptions options = check_options_in(request.query);
     options.names_only = !is_trusted;
-    const auto look = [&](IEventRepository& store) { return check_health(store, options, session_); };
+    const auto look = [&](IEventRepository& store) {
+      return check_health(store, options, session_, figures_.own_status());
+    };
     return check_response(stores_.use(look), options.json);
   } catch (const ConfigError& error) {
     return {400, std::string{error.what()} + "\n"};

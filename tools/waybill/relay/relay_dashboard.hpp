@@ -21,6 +21,7 @@ class RelayDashboard {
   [[nodiscard]] server::HttpResponse check(const server::HttpRequest& request) const;
 
   const Session& session_;
+  const server::StoreFigures& figures_;
   const bool is_local_;
   const server::Access access_;
   mutable server::StorePool stores_;

@@ -1,5 +1,6 @@
 #include "relay/relay_monitor.hpp"
 
+#include "config/source_list.hpp"
 #include "output/text.hpp"
 #include "store/store_file.hpp"
 
@@ -32,8 +33,8 @@ RelayMonitor::RelayMonitor(const WatchedService& watched, const RelayArguments& 
   for (const Session& store : watched.stores)
     figures_.push_back(std::make_unique<StoreFigures>(
         [&store] { return store.open(OpenMode::read_only); }, store_file(store.store_url()), store.log(),
-        StoreFigures::Memory::none, StoreFigures::Keep{},
-        [&service = watched.service, at = figures_.size()] { return service.status(at).pace; }));
+        StoreFigures::Memory::none, StoreFigures::Keep{}, expected_sources(store),
+        [&service = watched.service, at = figures_.size()] { return service.status(at); }));
   if (arguments.listen.empty()) return;
   if (watched.stores.size() == 1)
     dashboard_ = std::make_unique<RelayDashboard>(watched.stores[0], *figures_[0], arguments);

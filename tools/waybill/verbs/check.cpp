@@ -20,7 +20,8 @@ Zabbix and whatever else runs monitoring plug-ins. A destination that is down, f
 that is down or failing changes the exit status after --down-warn and --down-crit. The deliveries of subscriptions count
 as events do.
 These faults are reported without changing the exit status: a missing or crashed relay; relays with conflicting
-settings; events that wait behind an earlier one or match no route; a lease whose relay is gone. A source causes a
+settings; events that wait behind an earlier one or match no route; a lease whose relay is gone; a destination that has
+failed at one or two events for a minute. A relay causes a warning if it keeps getting store errors. A source causes a
 warning if it fails, or if no process has read it for --age-warn. A source's lag is compared with --age-warn and
 --age-crit. A scheduled event ages from its due time.
 With the rule check=strict, which both presets set, the faults that are otherwise only reported cause a warning too,

@@ -19,6 +19,7 @@
 #include "waybill/transports/broker.hpp"
 #include "waybill/transports/connectors.hpp"
 #include "waybill/transports/survey.hpp"
+#include "waybill/verdict.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -35,6 +36,7 @@ printed with the name of its check. The checks named destination, durability, se
 rules change the exit status only with --strict; their warnings are printed either way. The checks of a database's log
 (see --from) always affect the exit status. If no relay is running, `doctor` says so at once, but warns only when the
 oldest unfinished event is an hour old, because a relay may run on a schedule.
+With --strict, the check named verdict is that of `waybill check`: its WARNING is a warning, and its CRITICAL an error.
 
 Examples:
   waybill doctor --store sqlite:events.db
@@ -81,6 +83,13 @@ Finding ahead_finding(IEventRepository& store) {
 Finding failure(const char* name, const StorageError& error, const Session& session) {
   const bool init_helps = std::string_view(error.what()).find("`waybill init`") != std::string_view::npos;
   return {Level::error, name, error.what(), init_helps ? command_for(session, "init") : std::string{}};
+}
+
+Finding verdict_finding(IEventRepository& store, const Session& session) {
+  const HealthVerdict verdict = judge_health(store, expected_sources(session));
+  if (verdict.delivery == HealthLevel::ok) return {Level::ok, "verdict", "`waybill check` says OK", {}};
+  return {verdict.delivery == HealthLevel::warning ? Level::warning : Level::error, "verdict", verdict.summary(),
+          "see `" + command_for(session, "check") + "`"};
 }
 
 Finding with_way_to_preset(Finding finding, IEventRepository& store, const Session& session) {
@@ -164,8 +173,9 @@ class Examination {
     });
     guarded({"destination"}, strict, [&] {
       if (unread) std::rethrow_exception(unread);
-      add_problems(health.problems, "destination", {down, failing, paused}, "none is noted as down or paused", strict);
-      add_problems(health.problems, "relays", {no_relay, relay_lost, relay_conflict},
+      add_problems(health.problems, "destination", {down, failing, suspect, paused}, "none is noted as down or paused",
+                   strict);
+      add_problems(health.problems, "relays", {no_relay, relay_lost, relay_failing, relay_conflict},
                    counted(health.relays, "relay") + " listed as running", strict);
       add_problems(health.problems, "held-up", {blocked, stale_lease, overdue}, "", strict);
       add_problems(health.problems, "source", {source_failing, source_lagging, source_unread}, "", strict);
@@ -175,6 +185,8 @@ class Examination {
         if (unread) return;
         for (Finding& finding : broker_findings(store, session, arguments.to)) add(std::move(finding), strict);
       });
+    // A store in memory belongs to one process, so this one's says nothing about delivery.
+    if (strict && !store.store_traits().is_in_memory) add(verdict_finding(store, session), true);
   }
 
   std::vector<Finding> findings;
@@ -269,7 +281,7 @@ Action define_doctor(CLI::App& app, Session& session) {
   const auto arguments = std::make_shared<DoctorArguments>();
   app.add_flag("--strict", arguments->strict,
                "let the checks named destination, durability, security, relays, held-up, source and rules change the "
-               "exit status too");
+               "exit status too, and add the verdict of `waybill check`");
   if constexpr (kExaminesBrokers)
     add_list(app, "--to", arguments->to,
              "also ask this broker for settings that can lose events; by default the destinations of --config")

@@ -5,6 +5,7 @@
 #include "api/service.hpp"
 #include "config/arguments.hpp"
 #include "config/route_arguments.hpp"
+#include "config/source_list.hpp"
 #include "config/warnings.hpp"
 #include "daemon/daemon.hpp"
 #include "daemon/listen_check.hpp"
@@ -144,7 +145,8 @@ void serve(const ServeArguments& arguments, const Session& session, Daemon& daem
   Appender appender{std::move(appending), {.limits = traits.limits}};
   server::StorePool stores{open};
   const Url url = session.store_url();
-  server::StoreFigures figures{open, store_file(url), session.log(), server::StoreFigures::Memory::store, note_backlog};
+  server::StoreFigures figures(open, store_file(url), session.log(), server::StoreFigures::Memory::store, note_backlog,
+                               expected_sources(session));
   const auto write = [&](server::MetricsPage& page) {
     traffic.write(page);
     figures.write(page);

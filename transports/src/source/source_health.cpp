@@ -21,7 +21,7 @@ constexpr const char* kNotConnected = "it has not connected yet";
 SourceHealth::SourceHealth(std::string name, std::size_t in_flight, Duration longest_call)
     : in_flight_(in_flight),
       longest_call_(longest_call + kLeastLag),
-      status_{.name = std::move(name), .trouble = kNotConnected} {}
+      status_{.name = std::move(name), .trouble = kNotConnected, .has_connected = false} {}
 
 void SourceHealth::wait_for(const char* what) {
   const std::lock_guard lock(mutex_);
@@ -54,6 +54,8 @@ bool SourceHealth::report(const std::string& trouble, std::optional<std::uint64_
   const std::lock_guard lock(mutex_);
   status_.lag = lag;
   if (trouble.empty() || stands_by(trouble)) status_.is_denied = false;
+  // A source may have trouble with a part of its messages from the start, and read the others.
+  if (trouble.empty() || stands_by(trouble) || batches_[0] > 0) status_.has_connected = true;
   if (measured) std::tie(status_.lag_bytes, status_.held_bytes) = std::tie(measured->bytes, measured->held_bytes);
   const Clock::time_point now = Clock::now();
   if (stands_by(trouble) || (trouble.empty() && (measured ? !measured->is_behind : keeps_up(lag)))) {

@@ -49,6 +49,7 @@ struct ListedRelay {
   std::string partition_group{};
   std::string partition_owner{};
   std::optional<Ordering> ordering{};  ///< Relays of earlier releases don't record it.
+  std::string store_error{};           ///< The store keeps answering its rounds of delivery with this error.
 
   [[nodiscard]] std::uint64_t workers() const;
   /// Returns whether it runs and has routes. A process that only consumes is listed too, but delivers nothing.

@@ -1,0 +1,288 @@
+#include "waybill/verdict.hpp"
+
+#include <algorithm>
+#include <array>
+
+#include "admin/holdups.hpp"
+#include "waybill/detail/notes.hpp"
+#include "waybill/detail/with_subscriptions.hpp"
+#include "waybill/detail/wording.hpp"
+#include "waybill/wait.hpp"
+#include "waybill/writer_findings.hpp"
+
+namespace waybill {
+namespace {
+
+/// An event may be a day ahead, because producers may write their local time.
+std::string doubt_of_ages(IEventRepository& store) {
+  const Timestamp now = store.now();
+  if (now < kEarliestSetClock) return "the clock is not set: it says " + format_day(day_of(now));
+  constexpr std::size_t kNewestRead = 100;
+  for (const std::vector<Event>& events : {store.sample_backlog(1), store.query({}, {kNewestRead, true, {}, false})})
+    for (const Event& event : events)
+      if (event.publish_status == Status::pending && event.create_time > now + std::chrono::days{1})
+        return "an event is from the future: " + format_day(day_of(event.create_time));
+  return {};
+}
+
+/// Takes the measures of one verdict, in the order in which `check` prints them.
+class HealthJudge {
+  using Kind = Problem::Kind;
+
+ public:
+  HealthJudge(const HealthFacts& facts, const HealthOptions& options) : facts_(facts), options_(options) {}
+
+  HealthVerdict judge(const StoreStatus& own) && {
+    measure_counts();
+    measure_losses();
+    if (!facts_.unwatched.empty())
+      count("unwatched", facts_.unwatched + " not checked: this account may not read them", 1, {});
+    measure_table();
+    const std::vector<Problem> problems = problems_by_thresholds();
+    using enum Problem::Kind;
+    for (const Kind kind : {down, failing, suspect, paused, blocked, overdue, stale_lease, no_route, no_relay,
+                            relay_lost, relay_failing, relay_conflict, source_failing, source_lagging, source_unread})
+      measure_problems(problems, kind);
+    measure_own_service(own);
+    return {own.problem, worst_level(), std::move(measures_)};
+  }
+
+ private:
+  static std::uint64_t seconds_in(Duration time) { return static_cast<std::uint64_t>(time / std::chrono::seconds{1}); }
+
+  HealthMeasure& count(std::string_view name, std::string text, std::uint64_t value,
+                       HealthThreshold<std::size_t> limits) {
+    const HealthLevel level = limits.level_of(static_cast<std::size_t>(value));
+    return measures_.emplace_back(
+        HealthMeasure{std::string{name}, std::move(text), level, value, limits.warn, limits.crit});
+  }
+
+  HealthMeasure& time(std::string_view name, std::string text, Duration value, HealthThreshold<Duration> limits) {
+    return measures_.emplace_back(HealthMeasure{std::string{name}, std::move(text), limits.level_of(value),
+                                                seconds_in(value), seconds_in(limits.warn), seconds_in(limits.crit),
+                                                true});
+  }
+
+  [[nodiscard]] HealthLevel worst_level() const {
+    HealthLevel worst = HealthLevel::ok;
+    for (const HealthMeasure& one : measures_) worst = std::max(worst, one.level);
+    return worst;
+  }
+
+  [[nodiscard]] Duration age_since(std::optional<Timestamp> since) const {
+    return age_of(since.value_or(facts_.read_at), facts_.read_at);
+  }
+
+  void measure_counts() {
+    const StoreTotals totals = totals_of(facts_);
+    const Duration age = age_of(totals.oldest.value_or(facts_.time), facts_.time);
+    const std::string of = " of subscription ";
+    std::string dead = "dead " + std::to_string(totals.dead);
+    const auto most = std::max_element(facts_.subscriptions.begin(), facts_.subscriptions.end(),
+                                       [](const auto& a, const auto& b) { return a.dead < b.dead; });
+    if (totals.dead > facts_.stats.dead) dead += " with " + std::to_string(most->dead) + of + most->subscription.name;
+    count("backlog", "backlog " + std::to_string(totals.backlog), totals.backlog, options_.backlog);
+    time("oldest", "oldest " + format_age(age) + (totals.oldest_of.empty() ? "" : of + totals.oldest_of), age,
+         options_.age);
+    count("dead", dead, totals.dead, options_.dead);
+    if (facts_.waits_ahead > 0)
+      count("ahead", "clock set back: " + counted(facts_.waits_ahead, "event") + " leased or put off in the future",
+            facts_.waits_ahead, options_.ahead);
+    if (!facts_.clock_doubt.empty()) count("clock", facts_.clock_doubt, 1, options_.ahead);
+  }
+
+  /// A loss can't be mended, so it warns for a while only. A buffer that keeps dropping must not hide a salvage.
+  void measure_losses() {
+    std::vector<Problem> losses;
+    std::string text;
+    std::size_t untold = 0;
+    for (const Problem& one : facts_.past_losses) {
+      if (age_since(one.since) >= options_.lost_within) continue;
+      losses.push_back(one);
+      if (text.empty() || one.name == "salvage")
+        text += (text.empty() ? "" : "; ") + one.detail;
+      else
+        ++untold;
+    }
+    if (losses.empty()) return;
+    if (untold > 0) text += "; and " + counted(untold, "earlier case");
+    HealthMeasure& measure = count("lost", text, losses.size(), {1, 0});
+    measure.is_private = true;
+    measure.problems = std::move(losses);
+  }
+
+  /// All findings count towards a warning, and the errors among them towards critical. The first of the worst is named.
+  void measure_table() {
+    const std::vector<Finding>& findings = facts_.findings;
+    if (findings.empty()) return;
+    const Finding& worst = *std::max_element(findings.begin(), findings.end(),
+                                             [](const Finding& a, const Finding& b) { return a.level < b.level; });
+    std::string text = worst.detail + " -> " + worst.advice;
+    if (findings.size() > 1) text += "; `waybill doctor` has " + std::to_string(findings.size() - 1) + " more";
+    const auto errors = static_cast<std::size_t>(std::count_if(
+        findings.begin(), findings.end(), [](const Finding& one) { return one.level == Finding::Level::error; }));
+    const auto [warn, crit] = options_.table;
+    HealthMeasure& measure = count("table", text, findings.size(), {warn, errors >= crit ? crit : 0});
+    measure.is_private = true;
+    for (const Finding& one : findings) measure.problems.push_back(admin::table_problem(one));
+  }
+
+  /// The caller's threshold of age may differ from those by which read_health() calls a wait a fault.
+  [[nodiscard]] std::vector<Problem> problems_by_thresholds() const {
+    const Timestamp now = facts_.time;
+    const auto is_old = [&](std::optional<Timestamp> since) {
+      return since && options_.age.level_of(age_of(*since, now)) != HealthLevel::ok;
+    };
+    std::vector<Problem> problems;
+    for (Problem& one : overdue_problems(facts_.health, Duration{0}, now))
+      if (is_old(one.since)) problems.push_back(std::move(one));
+    for (const Problem& one : facts_.health.problems)
+      if (one.kind != Kind::overdue) problems.push_back(one);
+    for (const SourceState& one : facts_.health.sources)
+      if (!one.is_fault(now) && is_old(one.since)) problems.push_back(problem_of(one, now));
+    return problems;
+  }
+
+  /// The problem that has lasted longest stands for its kind.
+  void measure_problems(const std::vector<Problem>& all, Kind kind) {
+    const Timestamp unknown = kind == Kind::source_failing ? Timestamp::max() : Timestamp::min();
+    std::vector<Problem> problems;
+    std::size_t worst = 0;
+    std::uint64_t events = 0;
+    for (const Problem& one : all) {
+      if (one.kind != kind) continue;
+      problems.push_back(one);
+      if (one.since.value_or(unknown) < problems[worst].since.value_or(unknown)) worst = problems.size() - 1;
+      events += one.events + one.deliveries;
+    }
+    if (problems.empty()) return;
+    using enum Problem::Kind;
+    const bool counts_events = kind == blocked || kind == overdue || kind == stale_lease || kind == no_route;
+    HealthMeasure& measure = measure_kind(problems[worst], counts_events ? events : problems.size());
+    measure.level = std::max(measure.level, least_level(problems[worst]));
+    measure.is_private = true;
+    measure.problems = std::move(problems);
+    measure.worst = worst;
+  }
+
+  HealthMeasure& measure_kind(const Problem& worst, std::uint64_t number) {
+    const std::string_view name = to_string(worst.kind);
+    if (worst.kind == Kind::down || worst.kind == Kind::failing) {
+      HealthThreshold<Duration> limits = options_.down;
+      if (is_strict_ && limits.crit == Duration{0}) limits.crit = std::chrono::minutes{10};
+      return time(name, worst.detail, age_since(worst.since), limits);
+    }
+    if (worst.kind == Kind::paused || worst.kind == Kind::suspect)
+      return time(name, worst.detail, age_since(worst.since), {});
+    // A failing source has no `since` in its first two seconds, in which it may still be connecting.
+    const bool warns = worst.kind == Kind::relay_failing || (worst.kind == Kind::source_failing && worst.since);
+    return count(name, worst.detail, number, {warns ? 1U : 0U, 0});
+  }
+
+  /// Returns the level that a problem has apart from its measure's own thresholds.
+  [[nodiscard]] HealthLevel least_level(const Problem& problem) const {
+    const HealthLevel if_strict = is_strict_ ? HealthLevel::warning : HealthLevel::ok;
+    switch (problem.kind) {
+      case Kind::down:
+      case Kind::failing:
+        return options_.down.warn == Duration{0} ? if_strict : HealthLevel::ok;
+      case Kind::source_lagging:
+        return options_.age.level_of(age_since(problem.since));
+      case Kind::source_unread:  // Nobody knows whether anything waits for it, so it is never critical.
+        return std::min(options_.age.level_of(problem.since ? age_since(problem.since) : Duration::max()),
+                        HealthLevel::warning);
+      case Kind::paused:   // Somebody has asked for it.
+      case Kind::overdue:  // It only explains the measure `oldest`.
+      case Kind::source_failing:
+        return HealthLevel::ok;
+      default:
+        return if_strict;
+    }
+  }
+
+  /// Adds what the service knows and the store does not say: not yet, or because the service can't write to it.
+  void measure_own_service(const StoreStatus& own) {
+    const auto says_it = [&](const Problem& one) { return !one.reason.empty() && own.problem.ends_with(one.reason); };
+    const std::vector<Problem>& recorded = facts_.health.problems;
+    if (!own.problem.empty() && std::none_of(recorded.begin(), recorded.end(), says_it))
+      count("not_ready", "this process can't work: " + own.problem, 1, {1, 0}).is_private = true;
+    if (!options_.warns_of_own_routes) return;
+    for (const RouteStatus& route : own.routes) {
+      const bool is_well = route.up && !route.failing && route.endpoints_paused == 0;
+      if (is_well || route.paused || worst_level() != HealthLevel::ok) continue;
+      const char* trouble = route.failing ? " is failing" : " can't deliver some of its events";
+      count("own_route", "the route " + route.name + (route.up ? trouble : " is down"), 1, {1, 0});
+    }
+  }
+
+  const HealthFacts& facts_;
+  const HealthOptions& options_;
+  const bool is_strict_{facts_.health.rules.value("check") == "strict"};
+  std::vector<HealthMeasure> measures_;
+};
+
+}  // namespace
+
+std::string_view to_string(HealthLevel level) noexcept {
+  constexpr std::array kNames{"ok", "warning", "critical", "unknown"};
+  return kNames[static_cast<std::size_t>(level)];
+}
+
+std::string HealthVerdict::summary() const {
+  std::string text;
+  for (const HealthMeasure& one : measures)
+    if (one.level != HealthLevel::ok) text.append(text.empty() ? "" : "; ").append(one.text);
+  return text;
+}
+
+HealthFacts read_health_facts(IEventRepository& store, std::span<const std::string> sources, StoreCounts counts) {
+  HealthFacts facts{std::move(counts)};
+  facts.waits_ahead = store.waits_ahead();
+  facts.clock_doubt = doubt_of_ages(store);
+  facts.past_losses = recent_losses(store, facts, Duration::max());
+  try {
+    facts.health = read_health(store, facts, {}, sources);
+    if (kWithSubscriptions && facts.subscriptions.empty() && !store.note(notes::kSubscriptions).value_or("").empty())
+      facts.unwatched = "subscriptions";
+  } catch (const StorageError& error) {
+    // An account for monitoring may have been granted the events alone.
+    if (error.code() != ErrorCode::denied) throw;
+    facts.unwatched = "relays, routes and subscriptions";
+  }
+  facts.read_at = store.now();
+  return facts;
+}
+
+HealthFacts read_health_facts(IEventRepository& store, std::span<const std::string> sources) {
+  const std::vector<Finding> findings = writer_findings(store);
+  try {
+    StoreCounts counts = count_unfinished(store);
+    counts.findings = findings;
+    return read_health_facts(store, sources, std::move(counts));
+  } catch (const StorageError& error) {
+    // The level is unknown all the same, but a missing index or column has a cause worth telling.
+    if (findings.empty()) throw;
+    throw StorageError(error.code(), error.what() + ("; " + findings.front().detail));
+  }
+}
+
+HealthVerdict judge_health(const HealthFacts& facts, const StoreStatus& own, const HealthOptions& options) {
+  return HealthJudge(facts, options).judge(own);
+}
+
+HealthVerdict judge_health(IEventRepository& store, std::span<const std::string> sources, const StoreStatus& own,
+                           const HealthOptions& options) {
+  try {
+    return judge_health(read_health_facts(store, sources), own, options);
+  } catch (const StorageError& error) {
+    return unknown_health(error.what(), own);
+  }
+}
+
+HealthVerdict unknown_health(std::string why, const StoreStatus& own) {
+  HealthVerdict verdict{own.problem, HealthLevel::unknown};
+  verdict.measures.push_back({.name = "store", .text = std::move(why), .level = verdict.delivery, .is_private = true});
+  return verdict;
+}
+
+}  // namespace waybill
