@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { everyWayOfBeingStuck, writeOnce } from "./stuck.mjs";
 import { badMorning } from "./causes.mjs";
-import { flowOfEvents, oneAddressDown } from "./flow.mjs";
+import { cancelTooLate, flowOfEvents, oneAddressDown, oneAddressFailing } from "./flow.mjs";
 import { night, slowStore } from "./night.mjs";
 import { deadDelivery, receiverThatStaysDown, subscriptionLife } from "./subscriptions.mjs";
 import {
@@ -257,6 +257,10 @@ test("Now says each way of being stuck, with routes only and with subscriptions 
 
 test("the first page shows the flow of events and its broken links on one screen", flowOfEvents);
 test("a route in the flow says how many of its addresses are down", oneAddressDown);
+
+test("the verdict follows an address that fails, which is named and can be tried at once", oneAddressFailing);
+
+test("a cancel that comes too late says so, and so does the event's page", cancelTooLate);
 
 test("each reason for waiting is told with its cure, and the night's jobs are done", night);
 test("old counts tell their age, and a slow search is not repeated", slowStore);

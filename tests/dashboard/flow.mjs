@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
-import { once } from "node:events";
+import { EventEmitter, once } from "node:events";
 import { createServer } from "node:http";
 import { createInterface } from "node:readline";
 import { close, event, folder, inspect, open, run, see, Server } from "./world.mjs";
@@ -22,10 +22,10 @@ function putForEachRoute(count) {
 
 const routeForEachName = (receiver) => kRoutes.map((name) => `--to=${name}=${receiver}/${name}`);
 
-/** Starts a relay whose routes end at one receiver, which answers with `statuses[route]` or else 204. */
+/** Starts a relay whose routes end at one receiver, which answers with `await statuses[route]` or else 204. */
 async function startRelay(context, statuses, store = kStore, routesTo = routeForEachName) {
   const receiver = createServer((request, response) =>
-    request.resume().on("end", () => response.writeHead(statuses[request.url.slice(1)] ?? 204).end()),
+    request.resume().on("end", async () => response.writeHead((await statuses[request.url.slice(1)]) ?? 204).end()),
   );
   await once(receiver.listen(0, "127.0.0.1"), "listening");
   const routes = routesTo(`http://127.0.0.1:${receiver.address().port}`);
@@ -75,6 +75,55 @@ export async function oneAddressDown(context) {
   const page = await open("", { server: relay, token: null });
   await see(page, ".flow_destinations .stage.bad", /1 address is down/);
   await inspect(page, "flow-address-down");
+  await close(page);
+}
+
+/** Serves a new store with the preset production. `routesTo` also gets a function that runs commands on it. */
+async function startShop(context, store, statuses, routesTo) {
+  const command = (words, input) => run(process.env.WAYBILL_COMMAND, [...words, "--store", store], {}, input);
+  command(["init", "--preset", "production"]);
+  await startRelay(context, statuses, store, (receiver) => routesTo(receiver, command));
+  const server = new Server(store);
+  await server.start();
+  context.after(() => server.stop());
+  return { server, put: (events) => command(["put"], events.map((one) => JSON.stringify(one) + "\n").join("")) };
+}
+
+export async function oneAddressFailing(context) {
+  const statuses = { mail: 500 };
+  const { server, put } = await startShop(context, "sqlite:failing.db", statuses, (to) => [`--to=${to}/{topic}`]);
+  const page = await open("", { server });
+  await see(page, ".verdict", "Delivery: OK.");
+  put(["billing", "mail", "mail", "mail"].map((topic, at) => event(at, { topic })));
+  await see(page, ".verdict", "Delivery: warning. See the faults below.");
+  await see(page, "td.state", /failing.*topic=mail/);
+  put([event(4, { topic: "mail", create_time: new Date(Date.now() - 2_400_000) })]);
+  await see(page, ".verdict", "Delivery: critical. An event has waited too long.");
+  await inspect(page, "address-failing");
+  assert.equal(await page.locator(".waits li").count(), 0);
+  await page.getByRole("button", { name: /^Try/ }).click();
+  await see(page, "body", "The relays are asked to try * now.");
+  statuses.mail = 204;
+  await see(page, ".verdict", "Delivery: OK.");
+  await close(page);
+}
+
+/** The event has no route, so it stays pending while the subscription's receiver keeps its request open. */
+export async function cancelTooLate(context) {
+  const requests = new EventEmitter();
+  const statuses = { crm: { then: () => requests.emit("begun") } };
+  const { server, put } = await startShop(context, "sqlite:late.db", statuses, (to, command) => {
+    command(["subscriptions", "add", "crm", "--to", `${to}/crm?timeout=5m`]);
+    return [`--to=other=${to}/`, `--allow-destination=${to}/*`];
+  });
+  put([event(1)]);
+  await once(requests, "begun");
+  const page = await open("#/event/E1", { server });
+  await page.getByRole("button", { name: "Cancel event…" }).click();
+  await page.getByRole("button", { name: /^Cancel 1 event/ }).click();
+  await page.getByText("Too late for E1, which may arrive.", { exact: true }).waitFor();
+  await see(page, "main", "It was cancelled too late");
+  await inspect(page, "cancel-too-late");
   await close(page);
 }
 

@@ -2,6 +2,20 @@
 
 /** @type {Record<string, [english: string, chinese: string]>} */
 export const kReasonTexts = {
+  // The verdict
+  verdict_ok: ["Delivery: OK.", "投递状态：正常。"],
+  verdict_warning: ["Delivery: warning.", "投递状态：警告。"],
+  verdict_critical: ["Delivery: critical.", "投递状态：严重。"],
+  verdict_unknown: ["Delivery: unknown.", "投递状态：未知。"],
+  verdict_obstacle: ["This relay can't work: {reason}.", "此 relay 无法工作：{reason}。"],
+  verdict_of_backlog: ["The backlog is large.", "积压过多。"],
+  verdict_of_oldest: ["An event has waited too long.", "有事件等待过久。"],
+  verdict_of_ahead: ["The clock was set back.", "时钟曾被回拨。"],
+  verdict_of_clock: ["A clock seems to be wrong.", "时钟可能不准。"],
+  verdict_of_store: ["The store can't be read.", "无法读取存储。"],
+  verdict_see_below: ["See the faults below.", "请查看下方的问题。"],
+  verdict_despite: ["The faults below raise no alarm yet.", "下方的问题尚未触发告警。"],
+
   // Lists of reasons
   problems: ["Needs attention", "需要处理"],
   waits: ["Waiting without a fault", "正常等待"],
@@ -21,12 +35,14 @@ export const kReasonTexts = {
   // Each kind, said of a store or a destination
   problem_no_relay: ["No relay is seen at work", "未发现正在工作的 relay"],
   problem_relay_lost: ["The relay {name} is lost", "relay {name} 已失联"],
+  problem_relay_failing: ["The relay {name} can't use the store", "relay {name} 无法使用存储"],
   problem_relay_conflict: [
     "The relays {name} may deliver events twice or out of order",
     "relay {name} 可能重复或乱序投递事件",
   ],
   problem_down: ["{what} is down", "{what}中断"],
   problem_failing: ["{what} takes no events", "{what}无法接收任何事件"],
+  problem_suspect: ["{what} fails at the same events", "{what}在相同的事件上持续失败"],
   problem_paused: ["{what} is paused", "{what}已暂停"],
   problem_dead: ["{n} event is dead|{n} events are dead", "{n} 个事件已成为死信"],
   problem_dead_deliveries: ["{what} has {n} dead delivery|{what} has {n} dead deliveries", "{what}有 {n} 个死信投递"],
@@ -63,12 +79,14 @@ export const kReasonTexts = {
   cure: ["What to do: ", "处理方法："],
   cure_no_relay: ["{cure}", "请启动 `waybill relay`，除非已有定时运行的 relay。"],
   cure_relay_lost: ["{cure}", "它未正常退出。请查看其日志并重新启动。"],
+  cure_relay_failing: ["{cure}", "请查看其日志，并使用该 relay 的账号运行 `waybill doctor`。它会持续重试。"],
   cure_relay_conflict: [
     "{cure}",
     "处理相同事件的 relay 应使用相同的 --order（可用 `waybill rules order=aggregate` 统一），并且全部使用 --write-once 且路由模式及顺序相同，或者全部不使用。",
   ],
   cure_down: ["{cure}", "{advice}。运行中的 relay 会持续重试。{command}"],
   cure_failing: ["{cure}", "{advice}。修复后请重试失败的事件。{command}"],
+  cure_suspect: ["{cure}", "{advice}。也可能是事件本身有问题。{command}"],
   cure_paused: ["{cure}", "恢复之后才会投递。{command}"],
   cure_dead: ["{cure}", "问题修复后请重试，不再需要的请取消。{command}"],
   cure_source_failing: ["{cure}", "请按来源的提示处理，或检查其 URL 及消息代理或数据库。来源会持续重试。"],

@@ -26,6 +26,7 @@ const kPageOfKind = {
   dead: "#/dead",
   no_relay: "#/relays",
   relay_lost: "#/relays",
+  relay_failing: "#/relays",
   relay_conflict: "#/relays",
   source_failing: "#/relays",
   source_lagging: "#/relays",
@@ -110,7 +111,7 @@ function buttons(reason, { done, event }) {
   /** @type {(page: string) => unknown[]} */
   const byCause = (page) => [link(toAddress(page, whose), t(`${page}_by_cause`), kind)];
   if (kind === "dead" && !event_no) return byCause("dead");
-  if (kind === "failing") return byCause("failed");
+  if (kind === "failing" || kind === "suspect") return byCause("failed");
   if (kind === "overdue" && event_no)
     return [link(eventAddress(event_no), t("why_it_waits", { name: event_no }), `${kind} ${name}`)];
   if (kind === "paused" && subscription && may("manage"))

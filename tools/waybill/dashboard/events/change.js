@@ -96,7 +96,8 @@ export function confirmChange(verb, target, done, group) {
     const told = (n) => setText(question, t("changed_so_far", { n }));
     const answer = await change(verb, whole, most, told);
     const late = names(answer.refused.filter((one) => one.reason.startsWith("too late")).map((one) => one.event_no));
-    done(t(`${verb}_done`, counted(answer)) + (late && ` ${t("cancel_too_late", { names: late })}`));
+    const changed = (answer.changed > 0 || !late) && t(`${verb}_done`, counted(answer));
+    done([changed, late && t("cancel_too_late", { names: late })].filter(Boolean).join(" "));
   }
 
   async function prepare() {

@@ -46,13 +46,13 @@ function sourceStage({ source, status, since, lag, lag_bytes, held_bytes }, prob
 
 /** @type {(stats: Stats, rates: Rates) => Stage} */
 function storeStage({ backlog, problems = [], count_error, rules = {} }, { accepted }) {
-  const own = problems.filter(({ kind }) => ["no_relay", "no_route", "table"].includes(kind));
+  const own = problems.filter(({ kind }) => ["no_relay", "relay_failing", "no_route", "table"].includes(kind));
   const status = count_error ? "down" : (own.find(({ kind }) => kind === "no_relay")?.kind ?? "up");
   const facts = [
     has(accepted) && t("rate_in", { n: accepted }),
     t("backlog_of", { n: backlog }),
     rules.preset && t("preset_of", { name: rules.preset }),
-    ...own.filter(({ kind }) => kind !== "no_relay").map(({ kind }) => t(`problem_${kind}`)),
+    ...own.filter(({ kind }) => kind !== "no_relay").map(({ kind, name }) => t(`problem_${kind}`, { name })),
   ];
   return { name: session.store, status, tone: count_error ? "bad" : toneOf(own), facts };
 }
@@ -64,7 +64,7 @@ const outcomes = (status, percent, problems) => ({
   tone: status === "no_relay" ? "warning" : toneOf(problems),
   facts: [
     has(percent) && ["up", "failing"].includes(status) && t("succeeding", { n: percent }),
-    problems.some(({ kind }) => ["blocked", "stale_lease", "overdue"].includes(kind)) && t("held_up"),
+    problems.some(({ kind }) => ["blocked", "stale_lease", "overdue", "suspect"].includes(kind)) && t("held_up"),
   ],
 });
 

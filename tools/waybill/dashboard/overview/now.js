@@ -13,17 +13,26 @@ import { badge, kStatuses } from "./status.js";
 import { subscriptionsTable } from "./subscriptions.js";
 import { liveList, section } from "./table.js";
 import { amount, count, t } from "./texts.js";
+import { verdictLine } from "./verdict.js";
 
 const kTrend = 60_000; // ms that the backlog's trend is taken over
 const kMinutes = 10_000; // ms between two looks at the timeline
 const kDays = 60_000;
-const kStuck = ["no_relay", "down", "failing", "paused", "blocked", "stale_lease", "no_route"];
+const kStuck = ["no_relay", "relay_failing", "down", "failing", "paused", "blocked", "stale_lease", "no_route"];
 
 /** Adds up a number over all subscriptions. */
 const ofSubscriptions = ({ subscriptions = [] }, read) =>
   subscriptions.reduce((sum, { figures }) => sum + read(figures), 0);
 
 const waitingDeliveries = (stats) => ofSubscriptions(stats, (one) => one.waiting + one.retrying);
+
+/** The events of a route that fails wait for their next try too, but not without a fault. */
+const faultlessWaits = ({ waits = [], problems = [] }) =>
+  waits.filter(
+    ({ kind, pattern }) =>
+      kind !== "not_due" ||
+      !problems.some((one) => one.pattern === pattern && ["down", "failing", "suspect"].includes(one.kind)),
+  );
 
 /** What the backlog did in the last minute. */
 class Trend {
@@ -200,12 +209,14 @@ export function nowView({ range }, done) {
     minute = points.at(-2);
     delivered = new Map(history.routes.map((route) => [route.pattern, route.delivered.at(-2)]));
   });
+  const verdict = verdictLine();
   const way = flow();
   const trend = new Trend();
   const tiles = Object.values(figures).map((one) => one.element);
   const element = h(
     "div",
     {},
+    verdict.element,
     way.element,
     problems.element,
     age.element,
@@ -226,10 +237,11 @@ export function nowView({ range }, done) {
     async refresh(stats, signal) {
       const drawFlow = () => way.set(stats, { accepted: minute?.accepted, delivered });
       drawFlow();
+      verdict.set(stats);
       trend.add(stats);
       setFigures(figures, stats, trend);
       problems.set(withCountError(stats, stats.problems));
-      waits.set(stats.waits);
+      waits.set(faultlessWaits(stats));
       age.set(stats);
       routes.set(stats.routes);
       subscriptions.set(stats.subscriptions);
