@@ -94,6 +94,18 @@ def events_arrive_whole(world):
     service.stop()
 
 
+def only_its_own_trouble_makes_an_instance_unready(world):
+    world.init()
+    put(world.url, [event("old", event_type="SHIPPED", create_time="2020-01-01T00:00:00Z")])
+    service = world.start()
+    service.expect(lambda: {"state": "critical", "ready": True}.items() <= service.status().items(), "an old event")
+    world.sql("CREATE TRIGGER refusal BEFORE UPDATE ON biz_outbox_event BEGIN SELECT abs(-1 << 63); END")
+    put(world.url, [event("new")])
+    service.expect(lambda: not service.status()["ready"], "an error of the store")
+    world.sql("DROP TRIGGER refusal")
+    service.expect(lambda: service.status()["ready"], "the end of the error")
+
+
 def outcomes_and_inbox(world):
     world.init()
     world.sql("INSERT INTO biz_event_inbox (consumer, event_no) VALUES ('billing', 'known')")
@@ -392,6 +404,7 @@ def plan(language, variant, kinds):
     for case in (events_arrive_whole, other_events_wait, failed_starts, stop_finishes_what_has_begun,
                  relay_is_restarted, fatal_event_ends_dead, retry_later_costs_no_attempt, dependency_pauses_its_type,
                  rejection_spares_the_next_handler, drain_fails_beside_a_relay_or_when_late,
+                 only_its_own_trouble_makes_an_instance_unready,
                  *([late_success_of_a_silent_service] if blocks else [time_limit, long_job_holds_no_other])):
         yield case, "sqlite"
     if (language, variant) == ("python", "plain"):  # These try the relay, and not the package.

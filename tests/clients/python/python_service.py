@@ -110,7 +110,7 @@ def announce(status: Callable[[], waybill.HandlerStatus]) -> None:
     def answer() -> None:
         # A thread that waits on the buffered sys.stdin would abort the interpreter's exit.
         for _ in open(0, "rb", buffering=0):
-            say(status=pick(status(), "state summary delivered backlog dead restarts"))
+            say(status=pick(status(), "state summary delivered backlog dead restarts ready"))
 
     say(ready=True)
     threading.Thread(target=answer, daemon=True).start()

@@ -102,7 +102,7 @@ func (h *Handlers) Stop(ctx context.Context) error {
 	}
 }
 
-// HandlersStatus tells whether events arrive.
+// HandlersStatus tells whether events arrive, and whether this instance can work.
 type HandlersStatus struct {
 	// State is "ok", "warning" or "critical", as from `waybill check`. It is also "critical" while no relay runs, and
 	// "unknown" if the relay cannot tell in time. Summary is one line that says why.
@@ -115,6 +115,9 @@ type HandlersStatus struct {
 	Delivered, Retried, Rejected int64
 	// Restarts is the number of relays that have ended unasked since the start.
 	Restarts int
+	// Ready tells whether this instance's relay runs and can use its store. A probe should go by it alone, because
+	// all instances share the events that State describes.
+	Ready bool
 }
 
 // Status asks the relay. It waits until the context's deadline, or for 5 seconds if there is none.

@@ -67,6 +67,8 @@ type relayMessage struct {
 	State, Summary                              string
 	Delivered, Retried, Rejected, Backlog, Dead int64
 	OldestSeconds                               float64 `json:"oldest_seconds"`
+
+	Ready *bool // An older relay does not say.
 }
 
 // readMessage returns errProtocol, or the error of the pipe.

@@ -193,6 +193,10 @@ func (r *relayProcess) takeStatus(m *relayMessage) {
 		HasFigures: m.State != stateUnknown, Backlog: m.Backlog, Dead: m.Dead,
 		Oldest: time.Duration(m.OldestSeconds * float64(time.Second)),
 	}
+	r.lastStatus.Ready = m.State != stateUnknown
+	if m.Ready != nil {
+		r.lastStatus.Ready = *m.Ready
+	}
 	if r.answered != nil {
 		close(r.answered)
 		r.answered = nil

@@ -141,7 +141,7 @@ func answerStatus(handlers *waybill.Handlers) {
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		s := handlers.Status(context.Background())
 		say(object{"status": object{
-			"state": s.State, "summary": s.Summary, "delivered": s.Delivered, "restarts": s.Restarts,
+			"state": s.State, "summary": s.Summary, "delivered": s.Delivered, "restarts": s.Restarts, "ready": s.Ready,
 			"backlog": nullUnless(s.HasFigures, s.Backlog), "dead": nullUnless(s.HasFigures, s.Dead),
 		}})
 	}

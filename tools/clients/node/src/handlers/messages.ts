@@ -14,7 +14,7 @@ export interface CallMessage {
   bytes: number;
 }
 
-export type Report = Pick<HandlersStatus, "state" | "summary"> &
+export type Report = Pick<HandlersStatus, "state" | "summary"> & { ready?: boolean } &
   Partial<Record<"backlog" | "dead" | "oldest_seconds" | "delivered" | "retried" | "rejected", number>>;
 
 export type Message =

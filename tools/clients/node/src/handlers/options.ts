@@ -35,6 +35,8 @@ export interface HandlersOptions {
 }
 
 export interface HandlersStatus {
+  /** Whether this instance's relay runs and can use its store. A probe should go by this, and an alert by `state`. */
+  ready: boolean;
   /** As from `waybill check`. It is `critical` while no relay runs, and `unknown` if the relay can't tell in time. */
   state: "ok" | "warning" | "critical" | "unknown";
   /** One line that says why. */

@@ -165,7 +165,8 @@ class Supervisor:
     def _take_status(self, message: Mapping[str, Any]) -> None:
         self._counts = replace(self._counts, **{name: message[name] for name in ("delivered", "retried", "rejected")})
         oldest = message.get("oldest_seconds")
-        self._answer(replace(self._counts, state=message["state"], summary=message["summary"],
+        ready = message.get("ready", message["state"] != "unknown")  # An older relay does not say.
+        self._answer(replace(self._counts, state=message["state"], summary=message["summary"], ready=ready,
                              backlog=message.get("backlog"), dead=message.get("dead"),
                              oldest=None if oldest is None else timedelta(seconds=oldest)))
 

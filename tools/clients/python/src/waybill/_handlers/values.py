@@ -71,6 +71,8 @@ class HandlerStatus:
     rejected: int = 0
     restarts: int = 0
     """The number of relays that ended unasked."""
+    ready: bool = False
+    """Whether this process's relay runs and can use its store. A probe should go by this, and an alert by `state`."""
 
 
 @dataclass(frozen=True, kw_only=True)

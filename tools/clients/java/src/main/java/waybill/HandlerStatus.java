@@ -9,6 +9,7 @@ import java.util.stream.Stream;
 /**
  * How the handlers of one table are doing.
  *
+ * @param state whether events arrive. All instances share it, so it is for alerts and not for probes
  * @param summary one line that gives the reason for the state
  * @param backlog the number of events that wait, or null if the relay has not told
  * @param dead the number of events that are retried no more, or null likewise
@@ -17,9 +18,16 @@ import java.util.stream.Stream;
  * @param retried the failures since then that asked for a retry
  * @param rejected the rejections since then
  * @param restarts the number of relays that have ended unasked
+ * @param ready whether this instance's relay runs and can use its store, which is what a probe should ask
  */
 public record HandlerStatus(State state, String summary, Long backlog, Long dead, Duration oldest, long delivered,
-        long retried, long rejected, long restarts) {
+        long retried, long rejected, long restarts, boolean ready) {
+
+    /** Makes a status that is ready unless its state is unknown. */
+    public HandlerStatus(State state, String summary, Long backlog, Long dead, Duration oldest, long delivered,
+            long retried, long rejected, long restarts) {
+        this(state, summary, backlog, dead, oldest, delivered, retried, rejected, restarts, state != State.UNKNOWN);
+    }
 
     /** The verdicts of {@code waybill check}. */
     public enum State { OK, WARNING, CRITICAL, UNKNOWN }
@@ -32,13 +40,15 @@ public record HandlerStatus(State state, String summary, Long backlog, Long dead
         Duration oldest = message.get("oldest_seconds") instanceof Number seconds
                 ? Duration.ofMillis(Math.round(seconds.doubleValue() * 1000)) : null;
         ToLongFunction<String> count = name -> message.get(name) instanceof Long number ? number : 0;
+        // An older relay does not say whether it is ready.
+        boolean ready = message.get("ready") instanceof Boolean told ? told : state != State.UNKNOWN;
         return new HandlerStatus(state, Objects.toString(message.get("summary"), ""), (Long) message.get("backlog"),
                 (Long) message.get("dead"), oldest, count.applyAsLong("delivered"), count.applyAsLong("retried"),
-                count.applyAsLong("rejected"), restarts);
+                count.applyAsLong("rejected"), restarts, ready);
     }
 
     /** Returns a status for a relay that gives no answer, with the counts of this one. */
     HandlerStatus unanswered(State verdict, String why) {
-        return new HandlerStatus(verdict, why, null, null, null, delivered, retried, rejected, restarts);
+        return new HandlerStatus(verdict, why, null, null, null, delivered, retried, rejected, restarts, false);
     }
 }

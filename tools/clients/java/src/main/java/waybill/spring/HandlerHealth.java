@@ -20,13 +20,14 @@ final class HandlerHealth {
     private HandlerHealth() {
     }
 
-    /** Actuator ignores a status that it does not know when it sums up, so WARNING leaves the service UP. */
+    /**
+     * Only an instance that can't work is DOWN, since all instances share the events. When Actuator sums up, it ignores
+     * WARNING and CRITICAL, which it does not know, and ranks UNKNOWN behind UP.
+     */
     private static String code(Map<String, HandlerStatus> tables) {
-        return switch (Collections.max(tables.values().stream().map(HandlerStatus::state).toList())) {
-            case OK -> "UP";
-            case WARNING -> "WARNING";
-            case CRITICAL, UNKNOWN -> "DOWN";
-        };
+        if (!tables.values().stream().allMatch(HandlerStatus::ready)) return "DOWN";
+        HandlerStatus.State worst = Collections.max(tables.values().stream().map(HandlerStatus::state).toList());
+        return worst == HandlerStatus.State.OK ? "UP" : worst.name();
     }
 
     private static Map<String, String> details(Map<String, HandlerStatus> tables) {

@@ -173,7 +173,7 @@ public final class HandlerService {
     private static void report(HandlerStatus status) {
         print(Map.of("status", JSON.createObjectNode().put("state", status.state().name().toLowerCase(Locale.ROOT))
                 .put("summary", status.summary()).put("delivered", status.delivered()).put("backlog", status.backlog())
-                .put("dead", status.dead()).put("restarts", status.restarts())));
+                .put("dead", status.dead()).put("restarts", status.restarts()).put("ready", status.ready())));
     }
 
     private static void printLogs() {

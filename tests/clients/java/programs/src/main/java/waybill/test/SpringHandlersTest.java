@@ -142,6 +142,10 @@ class SpringHandlersTest {
                         database.sql("SELECT string_agg(note, ';') FROM handled"));
                 awaitHealth(context, "WARNING", 200);
                 awaitMeter(context, 1, "events", "outcome", "rejected");
+                database.sql("INSERT INTO biz_outbox_event (event_no, event_type, aggregate_type, aggregate_id,"
+                        + " event_source, publish_channel, event_payload, create_time) VALUES"
+                        + " ('OLD', 'UNHANDLED', 'ORDER', 'old', 'shop', 'MQ', '{}', '2020-01-01')");
+                awaitHealth(context, "CRITICAL", 200);
 
                 Files.delete(program);
                 ProcessHandle.current().children().forEach(ProcessHandle::destroyForcibly);
