@@ -8,7 +8,6 @@
 #include "output/check_report.hpp"
 #include "output/json_text.hpp"
 #include "output/text.hpp"
-#include "server/store_pool.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -18,8 +17,7 @@ class ServiceVerdicts {
   using Clock = std::chrono::steady_clock;
 
  public:
-  ServiceVerdicts(const RelayService& relay, const Session& session)
-      : relay_(relay), session_(session), stores_([&session] { return session.open(OpenMode::read_only); }) {}
+  ServiceVerdicts(const RelayService& relay, const Session& session) : relay_(relay), session_(session) {}
 
   /// The packages wait 5 seconds, and take silence for a relay that can't work. A large backlog must not cause that, so
   /// a slow count is left for the next answer.
@@ -43,7 +41,9 @@ class ServiceVerdicts {
   void begin_reading() {
     outdated_at_ = Clock::now() + std::chrono::minutes{2};
     facts_ = std::async(std::launch::async, [this] {
-      return stores_.use([&](IEventRepository& store) { return read_health_facts(store, expected_sources(session_)); });
+      HealthFacts facts;
+      relay_.inspect([&](IEventRepository& store) { facts = read_health_facts(store, expected_sources(session_)); });
+      return facts;
     });
   }
 
@@ -56,7 +56,6 @@ class ServiceVerdicts {
 
   const RelayService& relay_;
   const Session& session_;
-  server::StorePool stores_;
   Clock::time_point outdated_at_{};
   std::future<HealthFacts> facts_;  ///< It comes last, because its destructor waits for the reading.
 };
