@@ -31,7 +31,7 @@ if(WAYBILL_WITH_SUBSCRIPTIONS)
 endif()
 add_subdirectory(src/source)
 if(WAYBILL_BUILD_COMMAND AND WAYBILL_WITH_HANDLERS)
-  add_subdirectory(src/service)
+  add_subdirectory(src/handler_pipe)
 endif()
 # A program can replace the list of brokers, as tests/sources does, only if that is an object of its own.
 set_source_files_properties(src/broker/catalog.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

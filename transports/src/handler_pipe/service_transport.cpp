@@ -1,11 +1,11 @@
-#include "service/service_transport.hpp"
+#include "handler_pipe/service_transport.hpp"
 
 #include <algorithm>
 #include <list>
 #include <utility>
 
-#include "service/call_message.hpp"
-#include "service/sent_call.hpp"
+#include "handler_pipe/call_message.hpp"
+#include "handler_pipe/sent_call.hpp"
 #include "waybill/quoting.hpp"
 #include "waybill/sender.hpp"
 

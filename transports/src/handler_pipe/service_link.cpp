@@ -8,7 +8,7 @@
 #include <thread>
 
 #include "common/handler_outcomes.hpp"
-#include "service/service_transport.hpp"
+#include "handler_pipe/service_transport.hpp"
 #include "waybill/detail/text.hpp"
 #include "waybill/json.hpp"
 #include "waybill/quoting.hpp"

@@ -2,8 +2,8 @@
 
 #include <memory>
 
-#include "service/open_calls.hpp"
-#include "service/parent_pipes.hpp"
+#include "handler_pipe/open_calls.hpp"
+#include "handler_pipe/parent_pipes.hpp"
 
 namespace waybill::transports {
 

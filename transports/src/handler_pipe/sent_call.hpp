@@ -5,7 +5,7 @@
 #include <deque>
 #include <optional>
 
-#include "service/service_transport.hpp"
+#include "handler_pipe/service_transport.hpp"
 #include "waybill/sender.hpp"
 
 namespace waybill::transports {

@@ -1,4 +1,4 @@
-#include "service/call_message.hpp"
+#include "handler_pipe/call_message.hpp"
 
 #include <algorithm>
 #include <nlohmann/json.hpp>

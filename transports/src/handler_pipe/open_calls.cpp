@@ -1,4 +1,4 @@
-#include "service/open_calls.hpp"
+#include "handler_pipe/open_calls.hpp"
 
 #include <algorithm>
 #include <utility>

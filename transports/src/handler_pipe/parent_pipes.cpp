@@ -1,4 +1,4 @@
-#include "service/parent_pipes.hpp"
+#include "handler_pipe/parent_pipes.hpp"
 
 #include <fcntl.h>
 #include <poll.h>

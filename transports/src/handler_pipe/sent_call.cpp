@@ -1,10 +1,10 @@
-#include "service/sent_call.hpp"
+#include "handler_pipe/sent_call.hpp"
 
 #include <algorithm>
 #include <utility>
 
 #include "common/handler_outcomes.hpp"
-#include "service/call_message.hpp"
+#include "handler_pipe/call_message.hpp"
 
 namespace waybill::transports {
 namespace {
