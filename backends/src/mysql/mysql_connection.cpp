@@ -39,6 +39,10 @@ unsigned whole_seconds(Duration duration) {
 Connection::Connection(const MysqlOptions& options)
     : remote::Connection(options.clock), handle_(log_in(on_primary(options))), statements_(driver_of(handle_.get())) {
   set_session(options);
+  read_zone(options);
+}
+
+void Connection::read_zone(const MysqlOptions& options) {
   statements_ =
       Statements(driver_in_zone(handle_.get(), options.time_zone, clock() ? clock()->now() : SystemClock{}.now()));
 }
@@ -67,7 +71,11 @@ MysqlOptions on_primary(MysqlOptions options) {
 
 void Connection::set_session(const MysqlOptions& options) {
   const std::string lock_wait = std::to_string(std::clamp(whole_seconds(options.timeout) / 2, 1U, kLockWait));
-  if (!attempt(backends::render_sql(texts::set_session, {{"lock_wait", lock_wait}})))
+  // The server must end a wait behind LOCK TABLES or DDL before we give up on its answer. Otherwise the lock looks like
+  // a lost server, and each try leaves a session behind that still waits.
+  const std::string table_wait =
+      std::to_string(whole_seconds(std::chrono::floor<std::chrono::seconds>(options.timeout / 5 * 4)));
+  if (!attempt(backends::render_sql(texts::set_session, {{"lock_wait", lock_wait}, {"table_wait", table_wait}})))
     throw_last_error(handle_.get(), "begin a session (the server ends it here if its init_connect fails)");
   execute(kIsolation);
   if (is_mariadb(handle())) {

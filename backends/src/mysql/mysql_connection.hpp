@@ -47,6 +47,8 @@ class Connection final : public remote::Connection {
   void require_room(const NewEvent& event) override { facts().require_room(event); }
   std::vector<Finding> outbox_findings() override;
   std::vector<Finding> writer_findings(Statements& table) override;
+  /// Prepares the statements anew, for the time zone that the store has now.
+  void read_zone(const MysqlOptions& options);
 
  private:
   struct Close {

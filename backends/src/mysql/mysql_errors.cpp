@@ -14,13 +14,15 @@ struct Row {
   const char* advice;
 };
 
+constexpr unsigned kServerLost = 2013;
 constexpr const char* kExpired = "the password has expired; give the user a new one: ALTER USER … IDENTIFIED BY";
 constexpr const char* kLockedOut = "the account is locked; ALTER USER … ACCOUNT UNLOCK";
 
 constexpr Row kRows[] = {
     {1020, ErrorCode::busy,
      "changed since this transaction's snapshot (innodb_snapshot_isolation): the server rolled it back; try again"},
-    {1205, ErrorCode::busy, "another session holds the lock; try again"},
+    {1205, ErrorCode::busy,
+     "another session holds the lock; try again, or look for a long transaction, LOCK TABLES or a dump"},
     {1213, ErrorCode::busy, "deadlock: the server rolled the transaction back; try again"},
     {3101, ErrorCode::busy, "the cluster rolled the transaction back; try again"},
     {3572, ErrorCode::busy, "another session holds the lock; try again"},
@@ -47,7 +49,7 @@ constexpr Row kRows[] = {
     {2003, ErrorCode::unavailable, "no server answers there; check that it runs, and host and port"},
     {2005, ErrorCode::unavailable, "the host is unknown; check its name"},
     {2006, ErrorCode::unavailable, "the connection is gone"},
-    {2013, ErrorCode::unavailable, "the connection was lost"},
+    {kServerLost, ErrorCode::unavailable, "the connection was lost, or the server did not answer in time"},
     {kTlsError, ErrorCode::unavailable, "TLS failed; check tls= and tls_ca=, and that the server runs"},
     {1045, ErrorCode::denied,
      "check user and password, and whether the user or the server demands TLS or a client certificate"},
@@ -144,6 +146,13 @@ bool leaves_outcome_open(unsigned number) noexcept {
          number == kDuringCommit;
 }
 
+/// Connector/C calls each failed read or write of an encrypted connection an error of TLS, even a timeout. After the
+/// login no option of TLS is at fault.
+[[noreturn]] void throw_in_session(unsigned number, const std::string& doing, const std::string& message) {
+  if (number == kTlsError) throw_error(kServerLost, doing, "Lost connection to server during query");
+  throw_error(number, doing, message);
+}
+
 }  // namespace
 
 std::string advice_of(unsigned number) { return row_of(number).advice; }
@@ -166,13 +175,17 @@ void throw_error(unsigned number, const std::string& doing, const std::string& m
 }
 
 void throw_last_error(MYSQL* mysql, const std::string& doing) {
+  throw_in_session(mysql_errno(mysql), doing, mysql_error(mysql));
+}
+
+void throw_login_error(MYSQL* mysql, const std::string& doing) {
   throw_error(number_within(mysql_errno(mysql), mysql_error(mysql)), doing, mysql_error(mysql));
 }
 
 void throw_last_error(MYSQL_STMT* statement, const std::string& doing) {
   // An error in the midst of streamed rows MariaDB's library notes on the connection only.
   if (mysql_stmt_errno(statement) == 0 && statement->mysql != nullptr) throw_last_error(statement->mysql, doing);
-  throw_error(mysql_stmt_errno(statement), doing, mysql_stmt_error(statement));
+  throw_in_session(mysql_stmt_errno(statement), doing, mysql_stmt_error(statement));
 }
 
 }  // namespace waybill::mysql

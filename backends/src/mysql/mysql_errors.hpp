@@ -31,6 +31,7 @@ class ServerError : public remote::ServerError {
 [[nodiscard]] std::string advice_of(unsigned number);
 
 [[noreturn]] void throw_error(unsigned number, const std::string& doing, const std::string& message);
+[[noreturn]] void throw_login_error(MYSQL* mysql, const std::string& doing);
 [[noreturn]] void throw_last_error(MYSQL* mysql, const std::string& doing);
 [[noreturn]] void throw_last_error(MYSQL_STMT* statement, const std::string& doing);
 

@@ -80,7 +80,7 @@ MYSQL* log_in(MysqlOptions options) {
     if (offers_no_tls && options.tls == MysqlTls::preferred && mysql_errno(mysql.get()) == kTlsError)
       options.tls = MysqlTls::off;  // Oracle's library checks an authority only in a mode that requires TLS.
     else if (races++ == kMostPlugins || !reason.ends_with("it is already loaded"))
-      throw_last_error(mysql.get(), doing);
+      throw_login_error(mysql.get(), doing);
   }
 }
 

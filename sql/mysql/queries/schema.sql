@@ -49,6 +49,7 @@ GROUP BY index_name
 -- All that our statements rely on, whatever the server's defaults and its init_connect say. sql_mode: dates and ids
 -- that other sessions could write must be copied as they are, to the archive or to a delivery table.
 SET time_zone = '+00:00', autocommit = 1, completion_type = 'NO_CHAIN', innodb_lock_wait_timeout = {lock_wait},
+    lock_wait_timeout = CAST(LEAST(@@lock_wait_timeout, {table_wait}) AS UNSIGNED),
     sql_mode =
     'STRICT_TRANS_TABLES,NO_ENGINE_SUBSTITUTION,ERROR_FOR_DIVISION_BY_ZERO,ALLOW_INVALID_DATES,NO_AUTO_VALUE_ON_ZERO',
     sql_safe_updates = 0, sql_select_limit = 18446744073709551615, sql_big_selects = 1, sql_auto_is_null = 0,
