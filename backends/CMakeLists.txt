@@ -51,8 +51,8 @@ endif()
 
 if(WAYBILL_WITH_MYSQL OR WAYBILL_WITH_POSTGRES)
   waybill_sources_in(waybill_backends src/remote remote_candidates remote_claim remote_clock remote_connection
-    remote_delivery remote_dump remote_list remote_locks remote_order remote_queries remote_rollup remote_sessions
-    remote_store remote_table remote_upkeep remote_watch remote_write_once remote_writer)
+    remote_delivery remote_dump remote_list remote_locks remote_order remote_queries remote_rights remote_rollup
+    remote_sessions remote_store remote_table remote_upkeep remote_watch remote_write_once remote_writer)
 endif()
 
 if(WAYBILL_WITH_MYSQL)
@@ -60,8 +60,8 @@ if(WAYBILL_WITH_MYSQL)
   find_package(PkgConfig REQUIRED)
   pkg_search_module(WAYBILL_MYSQL REQUIRED IMPORTED_TARGET mysqlclient libmariadb)
   waybill_sources_in(waybill_backends src/mysql mysql_application_table mysql_backup mysql_cluster mysql_connection
-    mysql_diagnose mysql_dialect mysql_digits mysql_errors mysql_list mysql_options mysql_outbox mysql_schema
-    mysql_setup mysql_shape mysql_statement mysql_store mysql_times mysql_tls mysql_writer mysql_zone)
+    mysql_diagnose mysql_dialect mysql_digits mysql_errors mysql_init_lease mysql_list mysql_options mysql_outbox
+    mysql_schema mysql_setup mysql_shape mysql_statement mysql_store mysql_times mysql_tls mysql_writer mysql_zone)
   target_compile_definitions(waybill_backends PRIVATE WAYBILL_WITH_MYSQL=1)
   # PUBLIC: mysql_outbox.hpp takes the caller's MYSQL*.
   target_link_libraries(waybill_backends PUBLIC PkgConfig::WAYBILL_MYSQL PRIVATE $<BUILD_INTERFACE:waybill::sql>)
@@ -129,7 +129,7 @@ waybill_cold_sources(waybill_backends survey/ binlog_columns binlog_history binl
   mysql_cluster mysql_setup mysql_tls mysql_zone sqlite_losses sqlite_time_forms sqlite_types sqlite_units
   _clock _upkeep /ages /queries adopted_copies adopted_delivery_key adopted_registration clock_watch mysql_store
   postgres_access postgres_sequences postgres_store remote_dump remote_locks remote_queries remote_sessions remote_table
-  sqlite_drop_order stored_ages archive_columns mysql_application_table table_maker)
+  sqlite_drop_order stored_ages archive_columns mysql_application_table table_maker mysql_init_lease remote_rights)
 if(WAYBILL_WITH_MYSQL)
   waybill_feature_sources(waybill_backends mysql_login src/mysql/mysql_certificate.cpp src/mysql/mysql_login.cpp)
 endif()

@@ -182,7 +182,7 @@ TEST_CASE_METHOD(Patient, "doctor: a long transaction is told from a young one w
   const Finding found = finding_of(*store, "transactions");
   CHECK(found.level == Level::warning);
   CHECK_THAT(found.detail, Contains("the oldest 12"));  // seconds
-  CHECK_THAT(found.advice, Catch::Matchers::EndsWith("KILL " + old.value("SELECT CONNECTION_ID()")));
+  CHECK_THAT(found.advice, Catch::Matchers::EndsWith("connection " + old.value("SELECT CONNECTION_ID()")));
 }
 
 }  // namespace

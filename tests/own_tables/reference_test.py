@@ -142,7 +142,7 @@ class ToABroker(OnReference):
         self.assertEqual(json.loads(self.waybill("stats", "--json", query=query).stdout)["by_status"]["succeeded"], 500)
         self.waybill("check", query=query)
         self.waybill("init", query=query)
-        self.assertEqual(self.complaints(query), {})
+        self.assertEqual(list(self.complaints(query)), ["order-index"] if table == "biz_outbox_event" else [])
         self.assertEqual(self.definition(table), before)
 
     def test_biz_outbox_event(self):

@@ -80,6 +80,13 @@ class Table {
 
   // The rest matters only for a table whose events are not stored in rows() alone.
 
+  /// The table that the application writes, if it is none of Waybill's two.
+  struct Existing {
+    std::string name;
+    std::string column;  ///< The column of the status, or without a status any column.
+    bool is_copied;      ///< It has no status, so upkeep() is on copies of its rows.
+  };
+  [[nodiscard]] virtual std::optional<Existing> existing() const { return std::nullopt; }
   /// Is called once when a store is opened for writing. Throws StorageError `schema`.
   virtual void check_at_start(const LogSink& /*log*/) {}
   /// Returns whether a claim also writes to rows outside of rows().

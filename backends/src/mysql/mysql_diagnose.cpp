@@ -10,6 +10,8 @@
 #include "mysql/mysql_setup.hpp"
 #include "mysql/mysql_shape.hpp"
 #include "mysql/mysql_store.hpp"
+#include "waybill/detail/notes.hpp"
+#include "waybill/rules.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {
@@ -22,17 +24,30 @@ using backends::index_finding;
 
 constexpr std::string_view kNoStatus = "never delivered, because their publish_status is none of 0 to 4: ";
 
-/// Ordered claims of biz_outbox_event; the seed's own index will do, slowly.
+/// Returns the statement that gives a key of the outbox these columns. The application may rely on its old key, which
+/// therefore stays under another name unless the new one does all that it did.
+std::string key_change_sql(const std::optional<backends::TableShape>& theirs, const std::string& name,
+                           const std::string& columns) {
+  const backends::KeyShape* old = theirs ? theirs->key(name) : nullptr;
+  const bool stays = old != nullptr && (old->unique || !columns.starts_with(backends::list_of(old->columns) + ","));
+  return "ALTER TABLE biz_outbox_event " +
+         (stays ? "RENAME KEY " + name + " TO " + name + "_old" : "DROP KEY " + name) + ", ADD KEY " + name + " (" +
+         columns + ")";
+}
+
+/// Without the status in this index, each ordered claim reads the whole history of its aggregates.
 Finding order_finding(Statements& statements) {
   const auto indexes = indexes_of(statements, "biz_outbox_event");
   const auto found = indexes.find("idx_aggregate");
   if (found == indexes.end() || found->second.find("publish_status") != std::string::npos)
     return {Level::ok, "order-index", found == indexes.end() ? "see indexes" : "there", {}};
-  const bool is_theirs = applications_table(statements, backends::kOutboxName).has_value();
-  return {is_theirs ? Level::ok : Level::warning, "order-index",
-          "idx_aggregate has no publish_status: ordered claims read finished events too",
-          "ALTER TABLE biz_outbox_event DROP KEY idx_aggregate, ADD KEY idx_aggregate (aggregate_type, aggregate_id, "
-          "publish_status)"};
+  const auto theirs = applications_table(statements, backends::kOutboxName);
+  const auto rules = backends::if_visible([&] { return statements.note(notes::kRules); });
+  const bool keeps_order = StoreRules::from_note(rules.value_or("")).value("order") == "aggregate";
+  return {theirs && !keeps_order ? Level::ok : Level::warning, "order-index",
+          "idx_aggregate has no publish_status: a relay that keeps order reads all finished events of an aggregate for "
+          "each new one",
+          key_change_sql(theirs, "idx_aggregate", "aggregate_type, aggregate_id, publish_status")};
 }
 
 Finding replay_finding(Statements& statements) {
@@ -64,7 +79,7 @@ Finding session_finding(Statements& statements) {
   if (mode.find("STRICT_TRANS_TABLES") != std::string::npos || mode.find("STRICT_ALL_TABLES") != std::string::npos)
     return {Level::ok, "session", seen, {}};
   return {Level::warning, "session", seen + ": plain SQL of other programs is cut to fit, silently",
-          "SET GLOBAL sql_mode = CONCAT(@@sql_mode, ',STRICT_TRANS_TABLES')"};
+          "SET GLOBAL sql_mode = CONCAT(@@global.sql_mode, ',STRICT_TRANS_TABLES')"};
 }
 
 // A snapshot that stays open keeps what was settled since from being purged, and every scan walks it.
@@ -75,7 +90,9 @@ Finding transaction_finding(Statements& statements) {
     return {Level::warning, "transactions",
             std::to_string(row->integer(0)) + " older than a minute, the oldest " + std::to_string(row->integer(1)) +
                 " s: they hold back purge, and claims become slow",
-            "see information_schema.innodb_trx; end them, or KILL " + std::to_string(row->integer(2))};
+            "see in information_schema.innodb_trx whose they are, and have those programs end them; the oldest is of "
+            "connection " +
+                std::to_string(row->integer(2))};
   } catch (const ServerError& error) {
     // MySQL lists the statements of all transactions as utf8mb3, and fails while one that runs has an emoji in it.
     if (error.number() == kCannotConvertString)
@@ -85,14 +102,23 @@ Finding transaction_finding(Statements& statements) {
   }
 }
 
-Finding charset_finding(Statements& statements, const std::string& table) {
+// A plain CONVERT TO would make Waybill's exact columns ignore letter case, and fail at the numbers E1 and e1.
+std::string charset_advice(Connection& connection, const std::string& table) {
+  const std::string convert = "ALTER TABLE " + table + " CONVERT TO CHARACTER SET utf8mb4";
+  if (applications_table(connection.statements(), table)) return convert;
+  // `init` repairs the columns of the outbox, but of a delivery table only the key.
+  return (table == backends::kOutboxName
+              ? "ALTER TABLE " + table + " DEFAULT CHARACTER SET utf8mb4"
+              : convert + without_comments(render(" COLLATE {exact}", {}), is_mariadb(connection.handle()))) +
+         "; then run `waybill init`";
+}
+
+Finding charset_finding(Connection& connection, const std::string& table) {
+  Statements& statements = connection.statements();
   const Query row(statements.get(texts::table_collation).add(table));
   const std::string collation = row->next() ? std::string(row->text(0)) : std::string{};
   if (collation.rfind("utf8mb4", 0) == 0) return {Level::ok, "charset", collation, {}};
-  return {Level::error, "charset", collation + " can't hold every character",
-          "ALTER TABLE " + table +
-              " CONVERT TO CHARACTER SET utf8mb4; then MODIFY its columns to be as `waybill init "
-              "--print-sql` shows them: event numbers compare exactly"};
+  return {Level::error, "charset", collation + " can't hold every character", charset_advice(connection, table)};
 }
 
 Finding row_finding(Statements& statements) {
@@ -100,14 +126,14 @@ Finding row_finding(Statements& statements) {
   (void)row->next();
   if (row->integer(1) != 0)
     return {Level::warning, "rows", std::string(kNoStatus) + std::to_string(row->integer(1)),
-            "UPDATE biz_outbox_event SET publish_status = 0 WHERE publish_status NOT BETWEEN 0 AND 4"};
+            "UPDATE biz_outbox_event SET publish_status = 0 WHERE publish_status NOT BETWEEN 0 AND 4 AND deleted = 0"};
   if (row->integer(0) >= 0) return {Level::ok, "rows", "ids are below 2^63, each status is known", {}};
   return {Level::warning, "rows",
           "ids have reached " + std::to_string(static_cast<std::uint64_t>(row->integer(0))) +
               ", which is 2^63 or more: they are delivered, but a signed 64-bit number can't hold them, and they end "
               "at 2^64",
-          "let writers leave the id to the server; once those rows are delivered and purged: ALTER TABLE "
-          "biz_outbox_event AUTO_INCREMENT = N, above all ids of the table and its archive"};
+          "find the writer that gives such ids, and let it leave them to the server; the table's AUTO_INCREMENT can be "
+          "lowered once those rows are delivered and purged"};
 }
 
 // The claim must walk its index in order: a sort would lock every candidate, a scan would read every finished row.
@@ -128,10 +154,22 @@ Finding plan_finding(Statements& statements, const std::string& table, bool seed
   const std::string seen = "key " + key + ", rows " + rows + (extra.empty() ? "" : ", " + extra);
   if (key == "idx_status_retry_time" && extra.find("filesort") == std::string::npos)
     return {Level::ok, "claim-plan", seen, {}};
+  const auto theirs = applications_table(statements, table);
+  if (!theirs) return {Level::error, "claim-plan", seen, "run `waybill init`, then ANALYZE TABLE " + table};
   // The finding `keys` says what the application's table lacks.
-  if (const auto theirs = applications_table(statements, table); theirs && !theirs->key("idx_status_retry_time"))
-    return {Level::ok, "claim-plan", seen + "; see keys", {}};
-  return {Level::error, "claim-plan", seen, "run `waybill init`, then ANALYZE TABLE " + table};
+  if (!theirs->key("idx_status_retry_time")) return {Level::ok, "claim-plan", seen + "; see keys", {}};
+  return {Level::error, "claim-plan", seen,
+          key_change_sql(theirs, "idx_status_retry_time", "publish_status, next_retry_time")};
+}
+
+/// The server can't be asked whether an account has the privilege TRIGGER, so a trigger that it does not see gets the
+/// GRANT with its advice.
+Finding with_trigger_grant(Finding finding, Store& store) {
+  Statements& plain = store.connection().statements();
+  const auto existing = store.table().existing();
+  if (!existing || finding.advice != plain.driver().dialect->traits().trigger_advice) return finding;
+  finding.advice += ": " + grant_sql(plain, "TRIGGER", existing->name);
+  return finding;
 }
 
 }  // namespace
@@ -177,12 +215,12 @@ std::vector<Finding> findings_of(Store& store) {
       schema_finding(all),
       checked("indexes", [&] { return index_finding(missing_parts(store.table())); }),
       checked("claim-plan", [&] { return plan_finding(all, table, seed_index); }),
-      checked("charset", [&] { return charset_finding(all, table); }),
+      checked("charset", [&] { return charset_finding(store.connection(), table); }),
       checked("session", [&] { return session_finding(all); }),
       checked("clock", [&] { return backends::server_clock_finding(store.connection().now()); }),
       checked("transactions", [&] { return transaction_finding(all); }),
       checked("leases", [&] { return lease_finding(all, all.get(texts::count_expired)); })};
-  for (Finding& finding : store.table().findings()) findings.push_back(std::move(finding));
+  for (Finding& finding : store.table().findings()) findings.push_back(with_trigger_grant(std::move(finding), store));
   for (Finding& finding : setup_findings(store.connection(), store.table())) findings.push_back(std::move(finding));
   for (Finding& finding : cluster_findings(store.connection())) findings.push_back(std::move(finding));
   add_restore_finding(all, store.now(), findings);

@@ -4,6 +4,7 @@
 #include "common/schema/table_maker.hpp"
 #include "common/text_lists.hpp"
 #include "mysql/mysql_application_table.hpp"
+#include "mysql/mysql_init_lease.hpp"
 #include "mysql/mysql_shape.hpp"
 #include "mysql/mysql_store.hpp"
 #include "mysql/mysql_times.hpp"
@@ -39,8 +40,7 @@ std::vector<std::string> statements_of(std::string_view script) {
 class InitLock {
  public:
   explicit InitLock(Connection& connection) : connection_(connection) {
-    if (connection_.statements().integer(kLock) != 1)
-      throw StorageError(ErrorCode::busy, "another `waybill init` is at work on this database; try again");
+    if (connection_.statements().integer(kLock) != 1) refuse_second_init();
   }
   ~InitLock() {
     try {
@@ -128,6 +128,12 @@ Zone first_zone(Statements& statements, const MysqlOptions& options) {
   return zone->is_utc() ? nullptr : zone;
 }
 
+void create_note_table(Statements& statements, const MysqlOptions& options) {
+  for (const std::string& statement : statements_of(current_schema(options)))
+    if (statement.starts_with("CREATE TABLE IF NOT EXISTS waybill_note "))
+      make_parts(statements, missing_of(statements, statement), {});
+}
+
 /// Records what can't be told later: which tables the application has made, and the zone of their times. Returns
 /// whether the store has got a zone by that.
 bool note_applications_tables(backends::InitRun& run, Connection& connection, const MysqlOptions& options,
@@ -136,9 +142,7 @@ bool note_applications_tables(backends::InitRun& run, Connection& connection, co
   const std::optional<backends::TableShape> outbox = applications_table(statements, backends::kOutboxName);
   if (!outbox && (found != 0 || !has_applications_jobs(statements))) return false;
   if (outbox && !options.table && !options.convert) require_usable(*outbox);
-  std::vector<MissingPart> notes = missing_of(statements, current_schema(options));
-  std::erase_if(notes, [](const MissingPart& part) { return part.table != "waybill_note"; });
-  make_parts(statements, notes, {});
+  create_note_table(statements, options);
   note_makers(statements, shape_rules({}));
   const Zone zone = noted_zone(statements) == "" ? first_zone(statements, options) : nullptr;
   if (!zone) return false;
@@ -153,7 +157,9 @@ bool note_applications_tables(backends::InitRun& run, Connection& connection, co
 }
 
 void run_migrations(Connection& connection, const MysqlOptions& options, std::size_t found) {
-  connection.statements().driver().execute(std::string(texts::create_version_table), "");
+  // In a cluster even DDL that changes nothing aborts the table's readers, on all nodes.
+  if (found == 0 || !connection.has_other_primaries())
+    connection.statements().driver().execute(std::string(texts::create_version_table), "");
   for (std::size_t done = found; done < texts::kSchema.size(); ++done) {
     const auto& step = texts::kSchema[done];
     for (const std::string& statement : statements_of(render(step.text, options))) {
@@ -193,6 +199,23 @@ bool run_init(Connection& connection, const MysqlOptions& options, std::vector<s
                                .mend = [&](const backends::TableDrift& drift) { mend_table(statements, drift); }});
   create_delivery_tables(statements, options.table, run.log(), missing, [](const auto& work) { work(); });
   return has_new_zone;
+}
+
+void init_in_turn(const MysqlOptions& options) {
+  Connection connection(remote::patient(options, std::chrono::hours{24}));  // An index may take long to build.
+  const InitLock lock(connection);
+  // An ALTER TABLE that waits for a long transaction holds up everybody behind it.
+  connection.execute("SET lock_wait_timeout = 30");
+  std::optional<InitLease> lease;
+  if (connection.has_other_primaries()) {
+    create_note_table(connection.statements(), options);
+    lease.emplace(remote::patient(options, std::chrono::hours{24}));
+    // The last holder may have given the store its time zone, which a connection reads when it is opened.
+    connection.read_zone(options);
+  }
+  if (!run_init(connection, options, nullptr)) return;
+  Connection in_zone(options);
+  set_time_defaults(in_zone, in_zone.now());
 }
 
 std::string printed_schema(const MysqlOptions& options) {
@@ -244,13 +267,15 @@ std::string beside_applications_tables(std::string script, Connection& connectio
 // Runs the migrations that are missing, makes what the database has lost of the others, and mends what tools have
 // altered. DDL commits by itself, so every step may be repeated; two processes take turns.
 void Store::migrate() {
-  Connection connection(remote::patient(options_, std::chrono::hours{24}));  // An index may take long to build.
-  const InitLock lock(connection);
-  // An ALTER TABLE that waits for a long transaction holds up everybody behind it.
-  connection.execute("SET lock_wait_timeout = 30");
-  if (!run_init(connection, options_, nullptr)) return;
-  Connection in_zone(options_);
-  set_time_defaults(in_zone, in_zone.now());
+  constexpr int kMostRuns = 10;
+  for (int runs = 1;; ++runs) {
+    try {
+      return init_in_turn(options_);
+    } catch (const ServerError& error) {
+      // The table of the lease is created without it, and Galera lets that abort the statements of other nodes.
+      if (error.number() != kDeadlock || runs == kMostRuns) throw;
+    }
+  }
 }
 
 // No migration makes these tables.

@@ -5,6 +5,7 @@
 #include "common/findings.hpp"
 #include "mysql/mysql_digits.hpp"
 #include "mysql/mysql_store.hpp"
+#include "remote/remote_rights.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {
@@ -12,29 +13,20 @@ namespace {
 
 namespace queries = sql::mysql;
 using Level = Finding::Level;
+using remote::NeededRights;
 
-struct NeededRights {
-  std::string table;
-  std::string_view rights;
-  std::string updated_column{};
+/// The database and the account, quoted for a GRANT.
+struct GrantNames {
+  explicit GrantNames(Statements& plain) {
+    const Query names(plain.get(queries::grant_names));
+    (void)names->next();
+    database = names->text(0);
+    account = names->text(1);
+  }
+
+  std::string database;
+  std::string account;
 };
-
-std::vector<NeededRights> needed_rights(backends::Table& table) {
-  constexpr std::string_view kAll = "SELECT, INSERT, UPDATE, DELETE";
-  std::vector<NeededRights> needed{{table.rows().texts().table, kAll, "publish_status"},
-                                   {"waybill_note", "SELECT, INSERT, UPDATE", "value"},
-                                   {"waybill_counter", "SELECT, INSERT, UPDATE", "value"},
-                                   {"waybill_attempt", "SELECT, INSERT, DELETE"}};
-  const backends::TableTexts& source = table.upkeep().texts();
-  // The owner of an adopted table may well withhold INSERT and DELETE.
-  if (source.table != needed.front().table)
-    needed.push_back({source.table, "SELECT, UPDATE", source.name_of("publish_status")});
-  if (!table.traits().archive) return needed;
-  for (const std::string_view beside : {"biz_outbox_event_archive", "biz_event_stat", "waybill_stat_day"})
-    needed.push_back(
-        {source.name_of(beside), beside.ends_with("_archive") ? "SELECT, INSERT, DELETE" : kAll, "stat_date"});
-  return needed;
-}
 
 /// Prepares statements without running them, because the catalogue does not reflect roles and wildcards.
 std::string lacking_rights(Statements& plain, const NeededRights& needed) {
@@ -45,7 +37,7 @@ std::string lacking_rights(Statements& plain, const NeededRights& needed) {
     const std::string_view right = text.substr(0, text.find(' '));
     if (needed.rights.find(right) == std::string_view::npos) continue;
     try {
-      (void)plain.prepare(text, {{"table", needed.table}, {"column", needed.updated_column}});
+      (void)plain.prepare(text, {{"table", needed.table}, {"column", needed.column}});
     } catch (const ServerError& error) {
       if (error.traits().leaves_outcome_open) throw;
       // A missing table and a read-only server have findings of their own.
@@ -53,27 +45,6 @@ std::string lacking_rights(Statements& plain, const NeededRights& needed) {
     }
   }
   return lacking;
-}
-
-Finding rights_finding(Statements& plain, backends::Table& table) {
-  const Query names(plain.get(queries::grant_names));
-  (void)names->next();
-  const std::string database(names->text(0));
-  const std::string account(names->text(1));
-  Finding finding{Level::warning, "rights", account + " lacks ", {}};
-  bool only_reads = true;
-  for (const NeededRights& needed : needed_rights(table)) {
-    const std::string lacking = lacking_rights(plain, needed);
-    only_reads = only_reads && needed.rights == "SELECT, " + lacking;
-    if (lacking.empty()) continue;
-    const std::string between = finding.advice.empty() ? "" : "; ";
-    finding.detail += between + lacking + " on " + needed.table;
-    finding.advice += between + "GRANT " + lacking + " ON " + database + ".`" + needed.table + "` TO " + account;
-  }
-  // Read-only privileges are right for a monitor's account.
-  if (only_reads)
-    return {Level::ok, "rights", account + " may only read, which is not enough for a relay", finding.advice};
-  return finding.advice.empty() ? Finding{Level::ok, "rights", account + " has what delivery needs", {}} : finding;
 }
 
 Finding engine_finding(Statements& plain, const std::string& table) {
@@ -101,12 +72,9 @@ Finding writes_finding(Connection& connection) {
 }
 
 Finding rights_before_init(Statements& plain, const std::string& table, const std::string& status) {
-  const Query names(plain.get(queries::grant_names));
-  (void)names->next();
-  const std::string database(names->text(0));
-  const std::string account(names->text(1));
-  std::string lacking = lacking_rights(plain, {"waybill_note", "SELECT, INSERT, UPDATE, DELETE, CREATE", "value"});
-  if (lacking.empty()) lacking = lacking_rights(plain, {table, status.empty() ? "SELECT" : "SELECT, UPDATE", status});
+  const auto [database, account] = GrantNames(plain);
+  std::string lacking = lacking_rights(plain, {"waybill_note", "value", "SELECT, INSERT, UPDATE, DELETE, CREATE"});
+  if (lacking.empty()) lacking = lacking_rights(plain, {table, status, status.empty() ? "SELECT" : "SELECT, UPDATE"});
   if (lacking.empty())
     return {Level::ok,
             "rights",
@@ -118,15 +86,26 @@ Finding rights_before_init(Statements& plain, const std::string& table, const st
               (status.empty() ? ", TRIGGER" : "") + " ON " + database + ".* TO " + account};
 }
 
+std::string grant_sql(Statements& plain, const std::string& rights, const std::string& table) {
+  const GrantNames names(plain);
+  return "GRANT " + rights + " ON " + names.database + ".`" + table + "` TO " + names.account;
+}
+
 std::vector<Finding> setup_findings(Connection& connection, backends::Table& table) {
   using backends::checked;
   Statements& plain = connection.statements();
-  return {checked("writes", [&] { return writes_finding(connection); }),
-          checked("rights", [&] { return rights_finding(plain, table); }),
-          checked("engine", [&] { return engine_finding(plain, table.upkeep().texts().table); }),
-          checked("payload", [&] {
-            return Finding{Level::ok, "payload", rounding_of(table.upkeep()).value_or("kept as written"), {}};
-          })};
+  const auto account = [&] { return GrantNames(plain).account; };
+  const auto lacking_of = [&](const NeededRights& needed) {
+    const std::string rights = lacking_rights(plain, needed);
+    return remote::LackingRights{rights, rights.empty() ? "" : grant_sql(plain, rights, needed.table)};
+  };
+  std::vector<Finding> findings = remote::rights_findings(table, account, lacking_of);
+  findings.insert(findings.begin(), checked("writes", [&] { return writes_finding(connection); }));
+  findings.push_back(checked("engine", [&] { return engine_finding(plain, table.upkeep().texts().table); }));
+  findings.push_back(checked("payload", [&] {
+    return Finding{Level::ok, "payload", rounding_of(table.upkeep()).value_or("kept as written"), {}};
+  }));
+  return findings;
 }
 
 }  // namespace waybill::mysql

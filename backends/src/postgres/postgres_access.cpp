@@ -1,5 +1,6 @@
 #include "postgres/postgres_access.hpp"
 
+#include "remote/remote_rights.hpp"
 #include "waybill_sql_postgres.hpp"
 
 namespace waybill::postgres {
@@ -35,15 +36,8 @@ std::string search_path_sql(const PostgresOptions& options, bool is_local) {
 }
 
 std::vector<std::string> tables_in_use(backends::Table& table) {
-  std::vector<std::string> tables{"waybill_note", "waybill_counter", "waybill_attempt"};
-  for (const char* part : {"", "_mark", "_queue", "_held"})
-    tables.push_back(std::string("waybill_subscription") + part);
-  const backends::TableTexts& upkeep = table.upkeep().texts();
-  tables.push_back(table.rows().texts().table);
-  tables.push_back(unquoted(upkeep.table));
-  if (table.traits().archive)
-    for (const char* name : {"biz_outbox_event_archive", "biz_event_stat", "waybill_stat_day"})
-      tables.push_back(upkeep.name_of(name));
+  std::vector<std::string> tables{unquoted(table.upkeep().texts().table)};
+  for (const remote::NeededRights& one : remote::tables_of_relay(table)) tables.push_back(unquoted(one.table));
   return tables;
 }
 

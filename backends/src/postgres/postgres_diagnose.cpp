@@ -7,6 +7,7 @@
 #include "postgres/postgres_access.hpp"
 #include "postgres/postgres_shape.hpp"
 #include "postgres/postgres_store.hpp"
+#include "remote/remote_rights.hpp"
 #include "waybill_sql_postgres.hpp"
 
 namespace waybill::postgres {
@@ -28,6 +29,18 @@ Finding wakeup_finding(Store& store) {
           : notifies                     ? "a commit wakes a sleeping relay"
                      : "relays poll: writers to this table do not notify, or the server allows two-phase commits",
           {}};
+}
+
+std::vector<Finding> role_findings(Store& store) {
+  Statements& plain = store.connection().statements();
+  const auto role = [&] { return first_text(plain.get(sql::postgres::role_name)).value_or(""); };
+  const auto lacking_of = [&](const remote::NeededRights& needed) -> remote::LackingRights {
+    const std::string table = plain.driver().dialect->quoted_table(unquoted(needed.table));
+    const Query row(plain.get(sql::postgres::lacking_rights).add(table, needed.rights));
+    if (!row->next()) return {};
+    return {std::string(row->text(0)), std::string(row->text(1))};
+  };
+  return remote::rights_findings(store.table(), role, lacking_of);
 }
 
 }  // namespace
@@ -69,9 +82,9 @@ std::vector<Finding> findings_of(Store& store) {
       checked_by_server(plain, "slots"),
       checked_by_server(plain, "bloat", rows.texts().table),
       checked_by_server(plain, "writes"),
-      checked_by_server(plain, "rights", rows.texts().table),
       checked("row-security", [&] { return row_security_finding(plain, tables_in_use(store.table())); }),
       checked("wakeup", [&] { return wakeup_finding(store); })};
+  for (Finding& finding : role_findings(store)) findings.push_back(std::move(finding));
   for (Finding& finding : store.table().findings()) findings.push_back(std::move(finding));
   add_sequence_findings(plain, findings);
   add_restore_finding(rows, store.now(), findings);

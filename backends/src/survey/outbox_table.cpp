@@ -1,5 +1,6 @@
 #include "survey/outbox_table.hpp"
 
+#include "common/adopted/adopted_columns.hpp"
 #include "common/adopted/adopted_store.hpp"
 #include "common/schema/schema.hpp"
 #include "waybill/detail/notes.hpp"
@@ -35,6 +36,17 @@ FoundOutbox own_outbox(Statements& statements) {
   const bool is_there = sees_table(statements, kOwnOutbox);
   return {.is_there = is_there,
           .is_applications = is_there && backends::tolerating({ErrorCode::denied}, is_applications)};
+}
+
+/// The name follows from the table's, so that the next survey finds the state of its deliveries again.
+std::optional<TableModel> as_second_table(Statements& statements, const TableModel& chosen, const std::string& table) {
+  if (chosen.delivery_table != TableModel{}.delivery_table) return std::nullopt;
+  TableModel second = chosen;
+  second.delivery_table += "_" + backends::tag_of(table);
+  const auto is_taken = [&] { return backends::is_delivery_table_taken(statements, chosen); };
+  if (sees_table(statements, second.delivery_table) || backends::tolerating({ErrorCode::denied}, is_taken))
+    return second;
+  return std::nullopt;
 }
 
 /// Without a `table`, it tries the name that the layout's table usually has.
@@ -84,16 +96,18 @@ FoundOutbox named_outbox(Statements& statements, const std::string& name, const 
   const bool is_described = chosen == described;
   const auto status =
       model.columns.find(model.columns.contains("publish_status") ? "publish_status" : "published_time");
+  const std::optional<TableModel> second = as_second_table(statements, *chosen, facts.name);
   return {.name = facts.name,
           .is_there = true,
           .layout = is_described || !layout.empty() ? chosen->layout : name,
           .described = is_described ? described : std::nullopt,
           .is_users = true,
-          .is_served = sees_table(statements, model.delivery_table),
+          .is_served = sees_table(statements, second.value_or(model).delivery_table),
           .status = status == model.columns.end() ? "" : status->second,
           .has_topic =
               model.columns.contains("topic") || model.constants.contains("topic") || model.paths.contains("topic"),
-          .filter = model.filter};
+          .filter = model.filter,
+          .as_second = second};
 }
 
 FoundOutbox search_outbox(ISurveyed& database) {

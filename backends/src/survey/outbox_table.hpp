@@ -18,6 +18,8 @@ struct FoundOutbox {
   bool has_topic{true};
   std::string filter{};
   bool is_applications{true};  ///< The application has made it, whatever its name.
+  /// The model for polling, if the table needs a delivery table of its own because another has the usual one.
+  std::optional<TableModel> as_second{};
 };
 
 /// Returns the table that `table=NAME`, `layout=LAYOUT` and a description mean. Throws StorageError `schema` if it does

@@ -15,7 +15,7 @@ constexpr std::string_view kPostgresOutboxes = R"(/* report */
     FROM pg_class WHERE relkind IN ('r', 'p') AND NOT relispartition AND relname ILIKE '%outbox%'
       AND (pg_table_is_visible(oid) OR has_table_privilege(oid, 'SELECT')) ORDER BY 1)";
 /// Takes the store's schema, a table, and the rights that are needed on it. Returns the role, and for each thing that
-/// it lacks those words of a GRANT.
+/// it lacks those words of a GRANT: on the schema, on the table, and on the tables that another role's `init` has made.
 constexpr std::string_view kPostgresLacks = R"(/* report */
     SELECT quote_ident(current_user),
         CASE WHEN place IS NULL THEN CASE WHEN has_database_privilege(current_database(), 'CREATE') THEN ''
@@ -23,7 +23,14 @@ constexpr std::string_view kPostgresLacks = R"(/* report */
              WHEN has_schema_privilege(place, 'CREATE') AND has_schema_privilege(place, 'USAGE') THEN ''
              ELSE 'USAGE, CREATE ON SCHEMA ' || place::regnamespace END,
         COALESCE((SELECT string_agg(needed, ', ') FROM string_to_table(rights, ', ') AS needed
-                  WHERE NOT has_table_privilege(outbox, needed)) || ' ON ' || outbox::regclass, '')
+                  WHERE NOT has_table_privilege(outbox, needed)) || ' ON '
+                 || (pg_identify_object('pg_class'::regclass, outbox, 0)).identity, ''),
+        COALESCE((SELECT 'SELECT, INSERT, UPDATE, DELETE ON '
+                         || string_agg(DISTINCT format('%s.%I', place::regnamespace, relname), ', ')
+                  FROM pg_class, unnest(ARRAY['SELECT', 'INSERT', 'UPDATE', 'DELETE']) AS needed
+                  WHERE relnamespace = place AND relkind IN ('r', 'p') AND NOT has_table_privilege(oid, needed)
+                    AND (starts_with(relname, 'waybill_') OR relname IN ('biz_outbox_event', 'biz_outbox_event_archive',
+                         'biz_event_stat', 'biz_message_event', 'biz_message_event_archive'))), '')
     FROM (SELECT to_regnamespace(quote_ident(COALESCE(NULLIF(?::text, ''), current_schema(), 'public')))::oid AS place,
                  to_regclass(?::text)::oid AS outbox, ?::text AS rights) AS asked)";
 
@@ -54,7 +61,7 @@ class SurveyedPostgres final : public ISurveyed {
     (void)row->next();
     const std::string role(row->text(0));
     Finding finding{Finding::Level::warning, "rights", role + " lacks ", {}};
-    for (const std::string_view lacking : {row->text(1), row->text(2)}) {
+    for (const std::string_view lacking : {row->text(1), row->text(2), row->text(3)}) {
       if (lacking.empty()) continue;
       const char* between = finding.advice.empty() ? "" : "; ";
       finding.detail.append(between).append(lacking);

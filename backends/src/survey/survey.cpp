@@ -88,6 +88,7 @@ class Survey {
       std::erase_if(result_.findings, [](const Finding& one) { return one.name == "writes"; });
       for (const Finding& finding : log.findings) add(finding);
     } else {
+      if (outbox_.as_second) result_.table = context_.table = outbox_.as_second;
       add_rights();
     }
     choose_zone();

@@ -29,7 +29,7 @@ SELECT COALESCE(since < now() - INTERVAL '1 minute' OR age(xmin) > 100000, false
        'vacuum can remove nothing newer, so the tables grow; ' || remedy
 FROM (SELECT) AS one LEFT JOIN (
     SELECT COALESCE(backend_xmin, backend_xid) AS xmin, xact_start AS since, 'process ' || pid AS holder,
-           'end its transaction, or SELECT pg_terminate_backend(' || pid || ')' AS remedy
+           'see in pg_stat_activity whose it is, and have that program end its transaction' AS remedy
     FROM pg_stat_activity WHERE pid <> pg_backend_pid() AND COALESCE(datname, current_database()) = current_database()
     UNION ALL
     SELECT xmin, NULL, 'the replication slot ' || slot_name, 'let its standby catch up, or drop the slot'
@@ -74,16 +74,23 @@ SELECT seqcache > 1, format('%s has CACHE %s', seqrelid::regclass, seqcache),
 FROM pg_sequence JOIN pg_depend ON objid = seqrelid AND classid = 'pg_class'::regclass
 WHERE refobjid = to_regclass(quote_ident(?)) ORDER BY seqcache DESC LIMIT 1
 
--- name: check_rights
--- A role that may only read is right for a monitor.
-SELECT bool_or(NOT granted) AND bool_or(granted AND privilege <> 'SELECT'),
-       current_user || COALESCE(' lacks rights that a relay needs, on '
-           || string_agg(DISTINCT name, ', ') FILTER (WHERE NOT granted), ' has what delivery needs'),
-       format('GRANT SELECT, INSERT, UPDATE, DELETE ON %s TO %I',
-              string_agg(DISTINCT quote_ident(name), ', ') FILTER (WHERE NOT granted), current_user)
-FROM unnest(ARRAY[?::text, 'waybill_note', 'waybill_counter', 'waybill_attempt']) AS name,
-     unnest(ARRAY['SELECT', 'INSERT', 'UPDATE', 'DELETE']) AS privilege,
-     has_table_privilege(quote_ident(name), privilege) AS granted
+-- name: role_name
+SELECT current_user::text
+
+-- name: lacking_rights
+-- $1 a quoted table, $2 privileges, with commas. Those that this role lacks, and the statements that grant them. An
+-- INSERT also needs the sequence of a serial column, though not that of an identity column.
+SELECT string_agg(privilege, ', ' ORDER BY place),
+       format('GRANT %s ON %s TO %I', string_agg(privilege, ', ' ORDER BY place),
+              (pg_identify_object('pg_class'::regclass, relation, 0)).identity, current_user)
+       || COALESCE(min(serials) FILTER (WHERE privilege = 'INSERT'), '')
+FROM to_regclass($1::text) AS relation,
+     string_to_table($2::text, ', ') WITH ORDINALITY AS asked (privilege, place),
+     LATERAL (SELECT string_agg(format('; GRANT USAGE ON SEQUENCE %s TO %I',
+                  (pg_identify_object(classid, objid, 0)).identity, current_user), '') AS serials
+              FROM pg_depend JOIN pg_sequence ON seqrelid = objid
+              WHERE classid = 'pg_class'::regclass AND refobjid = relation AND deptype = 'a') AS owned
+WHERE NOT has_table_privilege(relation, privilege) GROUP BY relation
 
 -- name: shape_columns
 -- ? table. A domain counts as its base type. Only a collation that takes different texts for equal is named. The last

@@ -22,6 +22,7 @@ class RowCopies {
   RowCopies(Statements& statements, TableModel model, TableFacts original);
 
   [[nodiscard]] const std::string& table() const noexcept { return table_; }
+  [[nodiscard]] const TableFacts& original() const noexcept { return original_; }
   /// Describes the table of copies, which has no columns if it is not there.
   [[nodiscard]] const TableFacts& facts() const noexcept { return facts_; }
   /// Returns the key columns of the user's table, which the copies also have.

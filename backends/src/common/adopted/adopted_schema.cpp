@@ -24,10 +24,11 @@ std::optional<std::string> served_table(Statements& statements, const TableModel
   return statements.note(served_note(statements.driver(), model.delivery_table));
 }
 
-[[noreturn]] void refuse_taken(const TableModel& model, const std::string& owner) {
+/// It names `init` only where that helps, since the command turns such a mention into its advice.
+[[noreturn]] void refuse_taken(const TableModel& model, const std::string& owner, bool may_be_renamed = false) {
   refuse_table(model, model.delivery_table + " belongs to table '" + owner +
-                          "'; give this one a delivery_table of another name, or run `waybill init` if it is that "
-                          "table under a new name");
+                          "'; give this one a delivery_table of another name in the [table] section of a file" +
+                          (may_be_renamed ? ", or run `waybill init` if it is that table under a new name" : ""));
 }
 
 /// Returns the note with the present name of a table that was renamed.
@@ -35,9 +36,15 @@ std::string renamed_note(const Driver& driver, const TableModel& model) {
   return served_note(driver, model.delivery_table + " now");
 }
 
-/// A table's state stays under the name that it had at the first `init`. No catalogue records a rename, so `init` takes
-/// a table for renamed if the one that the delivery table serves is gone. Copies would hide the rows of an unrelated
-/// table that have the same keys, so there the trigger must have moved along.
+/// No catalogue records a rename, so a table is taken for renamed if the one that the delivery table serves is gone.
+/// Copies would hide the rows of an unrelated table that have the same keys, so there the trigger must have moved
+/// along.
+bool seems_renamed(Statements& statements, const Described& found, const std::string& owner) {
+  return tolerating({ErrorCode::denied}, [&] { return read_facts(statements, owner).columns.empty(); }) &&
+         (!RowCopies::are_needed(found.model) || RowCopies(statements, found.model, found.facts).has_any_trigger());
+}
+
+/// A table's state stays under the name that it had at the first `init`.
 void follow_rename(Statements& statements, Described& found, bool is_init) {
   TableModel& model = found.model;
   if (is_message_table(model) || (is_init && !has_table(statements, "waybill_note"))) return;
@@ -45,9 +52,8 @@ void follow_rename(Statements& statements, Described& found, bool is_init) {
   if (!first) return;
   const std::string owner = statements.note(renamed_note(statements.driver(), model)).value_or(*first);
   if (owner != model.table) {
-    if (!is_init || !read_facts(statements, owner).columns.empty() ||
-        (RowCopies::are_needed(model) && !RowCopies(statements, model, found.facts).has_any_trigger()))
-      refuse_taken(model, owner);
+    const bool is_renamed = seems_renamed(statements, found, owner);
+    if (!is_init || !is_renamed) refuse_taken(model, owner, is_renamed);
     found.new_name = model.table;
   }
   model.table = *first;
@@ -178,6 +184,15 @@ ServedTable read_served_table(Statements& statements, const TableModel& given) {
 std::pair<TableModel, TableFacts> read_fitting_model(Statements& statements, const TableModel& model) {
   Described found = describe(statements, model);
   return {std::move(found.model), std::move(found.facts)};
+}
+
+bool is_delivery_table_taken(Statements& statements, const TableModel& model) {
+  const Described found = describe(statements, model);
+  if (!has_table(statements, "waybill_note")) return false;
+  const std::optional<std::string> first = served_table(statements, found.model);
+  if (!first) return false;
+  const std::string owner = statements.note(renamed_note(statements.driver(), found.model)).value_or(*first);
+  return owner != found.model.table && !seems_renamed(statements, found, owner);
 }
 
 std::vector<std::string> tables_of(Statements& statements, const TableModel& given) {

@@ -73,6 +73,13 @@ Statements& AdoptedStore::view(View which) {
   return views_.at(which);
 }
 
+std::optional<Table::Existing> AdoptedStore::existing() const {
+  if (table_.has_archive()) return std::nullopt;
+  if (copies_) return Existing{copies_->original().name, copies_->key().front(), true};
+  const char* status = table_.has("publish_status") ? "publish_status" : "published_time";
+  return Existing{table_.facts().name, table_.model().columns.at(status), false};
+}
+
 Statements& AdoptedStore::require(Use use) {
   table_.require(use);
   return upkeep_;

@@ -25,6 +25,8 @@ struct ServedTable {
 /// Returns the model with its layout resolved and its names spelt as in the table, and that table. It needs nothing of
 /// `waybill init`. Throws StorageError `schema` if the two do not fit.
 [[nodiscard]] std::pair<TableModel, TableFacts> read_fitting_model(Statements& statements, const TableModel& model);
+/// Returns whether `init` would refuse the model, because its delivery table serves another table.
+[[nodiscard]] bool is_delivery_table_taken(Statements& statements, const TableModel& model);
 
 /// One connection's view of an adopted table; rows() is its delivery table. A dialect adds how it inserts and locks.
 ///
@@ -59,6 +61,7 @@ class AdoptedStore : public Table {
   std::vector<std::int64_t> to_change(EventFilter filter, Command command, std::size_t limit, const Ask& ask) final;
   /// Those of the table, and the rows that can't be delivered.
   std::vector<Finding> findings() final;
+  std::optional<Existing> existing() const final;
   /// Only once, because it walks an index: a row whose status means nothing would never be delivered. Tells `log`, if
   /// it is there, what findings() warns of.
   void check_at_start(const LogSink& log) final;

@@ -77,8 +77,12 @@ void add_hindrances(const TableDrift& table, std::vector<Finding>& findings) {
   std::vector<std::string> short_ones;
   for (const ColumnDrift& column : table.columns) {
     const bool is_written = column.mended.name == "locked_by" || column.mended.name == "fail_reason";
-    if (is_written && column.real && column.real->type != column.mended.type)
-      short_ones.push_back("MODIFY " + column.mended.name + " " + column.mended.type);
+    if (!is_written || !column.real || column.real->type == column.mended.type) continue;
+    // MODIFY drops whatever it does not repeat, such as the column's comment.
+    std::string definition = column.real->text;
+    const std::size_t type = in_small_letters(definition).find(" " + column.real->type);
+    if (type == std::string::npos) continue;
+    short_ones.push_back("MODIFY " + definition.replace(type + 1, column.real->type.size(), column.mended.type));
   }
   if (!short_ones.empty())
     findings.push_back({Finding::Level::warning, "columns",

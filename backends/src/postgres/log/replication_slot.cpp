@@ -27,7 +27,11 @@ SELECT name, pubinsert AND CASE WHEN NOT puballtables
 FROM unnest(string_to_array(?, chr(10))) AS name LEFT JOIN pg_class AS own ON own.oid = to_regclass(name)
 LEFT JOIN pg_publication AS publication ON pubname = ?
 LEFT JOIN pg_publication_rel AS entry ON prpubid = publication.oid AND prrelid = own.oid)";
-constexpr std::string_view kPublicationKind = "SELECT pubinsert, puballtables FROM pg_publication WHERE pubname = ?";
+// The last column keeps what the publication's other subscribers get.
+constexpr std::string_view kPublicationKind = R"(
+SELECT pubinsert, puballtables,
+    concat_ws(', ', 'insert', CASE WHEN pubupdate THEN 'update' END, CASE WHEN pubdelete THEN 'delete' END, 'truncate')
+FROM pg_publication WHERE pubname = ?)";
 constexpr std::string_view kPublishedAs = R"(
 SELECT /* report */ pubname::text, to_jsonb(published) ->> 'rowfilter',
     (SELECT string_agg(name, chr(10)) FROM jsonb_array_elements_text(
@@ -122,7 +126,8 @@ std::string ReplicationSlot::publishing_sql(const Coverage& coverage, bool has_p
     return "CREATE PUBLICATION " + name + " FOR TABLE " + tables +
            " WITH (publish = 'insert, truncate', publish_via_partition_root = true)";
   for (const Query row(statements_.get(kPublicationKind).add(publication_)); row->next();) {
-    if (row->integer(0) == 0) return "ALTER PUBLICATION " + name + " SET (publish = 'insert, truncate')";
+    if (row->integer(0) == 0)
+      return "ALTER PUBLICATION " + name + " SET (publish = '" + std::string(row->text(2)) + "')";
     if (row->integer(1) != 0) return "ALTER PUBLICATION " + name + " SET (publish_via_partition_root = true)";
   }
   return "ALTER PUBLICATION " + name + " ADD TABLE " + tables;

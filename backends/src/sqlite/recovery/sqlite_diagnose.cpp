@@ -82,8 +82,7 @@ Finding plan_finding(Statements& statements) {
     const std::string index = statements.texts().render(part.index);
     if (seen.find("SEARCH") == std::string::npos || seen.find(index) == std::string::npos ||
         seen.find("TEMP B-TREE") != std::string::npos)
-      return {Level::error, "claim-plan", seen,
-              "run `waybill init`; if that does not help, DROP INDEX " + index + " first"};
+      return {Level::error, "claim-plan", seen, "DROP INDEX IF EXISTS " + index + "; then run `waybill init`"};
   }
   return {
       Level::ok, "claim-plan", statements.texts().render("searches idx_outbox_failed and idx_outbox_new, no sort"), {}};

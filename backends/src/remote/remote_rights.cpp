@@ -1,0 +1,92 @@
+#include "remote/remote_rights.hpp"
+
+#include "common/counters.hpp"
+#include "common/findings.hpp"
+#include "common/schema/drift.hpp"
+#include "waybill/detail/notes.hpp"
+#include "waybill/rules.hpp"
+
+namespace waybill::remote {
+namespace {
+
+struct RightsOfRelay {
+  std::vector<NeededRights> needed;
+  std::optional<NeededRights> optional{};
+};
+
+bool purges_by_rule(backends::Table& table) {
+  const auto note = backends::if_visible([&] { return table.rows().note(note_name(table, notes::kRules)); });
+  return parse_duration(StoreRules::from_note(note.value_or("")).value("purge-after")).has_value();
+}
+
+// The owner of an existing table may well withhold what delivery does not need.
+RightsOfRelay rights_of_relay(backends::Table& table) {
+  RightsOfRelay all{tables_of_relay(table)};
+  const std::optional<backends::Table::Existing> existing = table.existing();
+  if (!existing) return all;
+  const auto& [name, column, is_copied] = *existing;
+  // A purge locks its rows first, for which PostgreSQL asks for UPDATE.
+  const char* rights = purges_by_rule(table) ? "SELECT, UPDATE, DELETE" : is_copied ? "SELECT" : "SELECT, UPDATE";
+  if (is_copied) all.needed.insert(all.needed.begin(), {table.upkeep().texts().table, "waybill_status"});
+  all.needed.insert(all.needed.begin(), {name, column, rights});
+  all.optional = NeededRights{name, column, is_copied ? "UPDATE, DELETE" : "INSERT, DELETE"};
+  return all;
+}
+
+Finding needed_rights_finding(const std::vector<NeededRights>& all, const std::string& account,
+                              const std::function<LackingRights(const NeededRights&)>& lacking_of) {
+  using Level = Finding::Level;
+  Finding finding{Level::warning, "rights", account + " lacks ", {}};
+  bool only_reads = true;
+  for (const NeededRights& needed : all) {
+    const LackingRights lacking = lacking_of(needed);
+    only_reads = only_reads && needed.rights == (lacking.rights.empty() ? "SELECT" : "SELECT, " + lacking.rights);
+    if (lacking.rights.empty()) continue;
+    const char* between = finding.advice.empty() ? "" : "; ";
+    finding.detail.append(between).append(lacking.rights).append(" on ").append(needed.table);
+    finding.advice.append(between).append(lacking.grant);
+  }
+  // Read-only privileges are right for a monitor's account.
+  if (only_reads)
+    return {Level::ok, "rights", account + " may only read, which is not enough for a relay", finding.advice};
+  return finding.advice.empty() ? Finding{Level::ok, "rights", account + " has what delivery needs", {}} : finding;
+}
+
+}  // namespace
+
+std::vector<NeededRights> tables_of_relay(backends::Table& table) {
+  std::vector<NeededRights> tables{{table.rows().texts().table, "publish_status"},
+                                   {"waybill_note", "value"},
+                                   {"waybill_counter", "value"},
+                                   {"waybill_attempt", "event_table"}};
+  if (table.traits().archive) {
+    const backends::TableTexts& source = table.upkeep().texts();
+    if (source.table != tables.front().table) tables.push_back({source.table, source.name_of("publish_status")});
+    tables.push_back({source.name_of("biz_outbox_event_archive"), "update_time"});
+    for (const char* name : {"biz_event_stat", "waybill_stat_day"})
+      tables.push_back({source.name_of(name), "stat_date"});
+  }
+  // These come last, since a store of an early release lacks them until `init` has run, and MySQL refuses their GRANT.
+  tables.push_back({"waybill_subscription", "event_table"});
+  for (const char* part : {"mark", "queue", "held"})
+    tables.push_back({std::string("waybill_subscription_") + part, "event_id"});
+  return tables;
+}
+
+std::vector<Finding> rights_findings(backends::Table& table, const std::function<std::string()>& account,
+                                     const std::function<LackingRights(const NeededRights&)>& lacking_of) {
+  LackingRights more;
+  std::vector<Finding> findings{backends::checked("rights", [&] {
+    const RightsOfRelay rights = rights_of_relay(table);
+    if (rights.optional) more = lacking_of(*rights.optional);
+    return needed_rights_finding(rights.needed, account(), lacking_of);
+  })};
+  if (!more.rights.empty())
+    findings.push_back({Finding::Level::ok,
+                        "more-rights",
+                        "needed only if waybill is to purge your table, or to write events to it: " + more.grant,
+                        {}});
+  return findings;
+}
+
+}  // namespace waybill::remote

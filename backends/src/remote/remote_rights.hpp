@@ -1,0 +1,28 @@
+#pragma once
+// The privileges that a relay needs on a database server, and the findings of `doctor` about them.
+
+#include "common/table.hpp"
+
+namespace waybill::remote {
+
+struct NeededRights {
+  std::string table;
+  std::string column{};  ///< A column that a relay may update, for servers that can only be asked with a statement.
+  std::string rights{"SELECT, INSERT, UPDATE, DELETE"};
+};
+
+struct LackingRights {
+  std::string rights;  ///< They are in the order in which they were asked for. Empty if the account has them all.
+  std::string grant;   ///< The statements that give them.
+};
+
+/// Returns all of Waybill's tables that delivery, counts and upkeep of this table use. A relay needs the same four
+/// privileges on each, so that no new statement makes the list wrong.
+[[nodiscard]] std::vector<NeededRights> tables_of_relay(backends::Table& table);
+
+/// Returns the finding `rights`, and `more-rights` for what only some uses need on a table of the application's.
+/// A check that fails is a finding too.
+[[nodiscard]] std::vector<Finding> rights_findings(backends::Table& table, const std::function<std::string()>& account,
+                                                   const std::function<LackingRights(const NeededRights&)>& lacking_of);
+
+}  // namespace waybill::remote
