@@ -5,9 +5,10 @@ import json
 import os
 import signal
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 from clusters import Galera, Replicated, is_installed, store_of, wait_until
-from testkit import LOG_OPTIONS, WAYBILL, Events, changed, new_folder, run, waybill
+from testkit import LOG_OPTIONS, WAYBILL, Events, changed, new_folder, run, steps_of, unique_name, waybill
 from trial import EVENTS, Trial, parse, start_relays
 
 SEED = os.environ.get("WAYBILL_TEST_SEED")
@@ -41,6 +42,11 @@ class OnCluster(unittest.TestCase):
         finding = findings(node)[name]
         self.assertEqual(finding["level"], level, finding)
         self.assertIn(words, f"{finding['detail']} {finding['advice']}")
+
+    def follow(self, node, name):
+        node.sql(*steps_of(findings(node)[name]["advice"]))
+        finding = findings(node)[name]
+        self.assertEqual((finding["level"], finding["advice"]), ("ok", ""))
 
     def trial(self, arguments):
         trial = Trial(self.cluster, self.folder, parse([*arguments.split(), *(["--seed", SEED] if SEED else [])]))
@@ -103,20 +109,52 @@ class GaleraNodes(OnCluster):
             self.assertEqual((relays.delivered(), relays.judge.repeated), (2, 0))
         self.assertNotIn(" error ", relays.logged())
 
+    def init_everywhere(self, *statements, **options):
+        """Runs the first `init` of a new database twice on each node, all at once. Returns a URL of the store."""
+        name = unique_name()
+        self.here.sql(f"CREATE DATABASE {name}", f"USE {name}", *statements)
+        self.cluster.ask("SELECT 1 FROM biz_outbox_event")
+        urls = [changed(node.socket_url, database=name, **options) for node in self.cluster.nodes] * 2
+        with ThreadPoolExecutor(len(urls)) as pool:
+            list(pool.map(lambda url: waybill("init", url), urls))
+        self.assertEqual(waybill("init", urls[0], "--dry-run").stdout, "")
+        return urls[0]
+
+    def test_first_runs_of_init_on_all_nodes_at_once_succeed(self):
+        for options in ({}, {"preset": "production", "time_zone": "Europe/Berlin"}):
+            url = self.init_everywhere(**options)
+            EVENTS.put(url, range(3))
+            self.assertEqual(waybill("relay", url, "--to", "stdout:", "--drain").stdout.count("\n"), 3)
+
+    def test_first_runs_of_init_at_once_copy_each_existing_row_once(self):
+        url = self.init_everywhere(
+            "CREATE TABLE outboxevent (id VARCHAR(36) PRIMARY KEY, aggregatetype TEXT, aggregateid TEXT, type TEXT, "
+            "payload TEXT)", "INSERT INTO outboxevent SELECT seq, 'ORDER', seq, 'PAID', '{}' FROM seq_1_to_500",
+            table="debezium", preset="production")
+        self.assertEqual(waybill("relay", url, "--to", "stdout:", "--drain").stdout.count("\n"), 500)
+
+    def test_init_takes_over_from_one_that_was_killed(self):
+        self.here.sql("REPLACE INTO waybill_note (name, value) VALUES ('init lease', '17')")
+        waybill("init", store_of(self.there))
+        self.assertEqual(self.there.sql("SELECT value FROM waybill_note WHERE name = 'init lease'"), [("",)])
+
     def test_doctor_knows_the_cluster_and_says_what_to_set(self):
         node = self.here
         self.assert_finding(node, "cluster", "ok", "of size 3; this node is Synced")
         self.assert_finding(node, "cluster-conflicts", "ok", "rolled back for other nodes")
         self.assert_finding(node, "cluster-order", "warning", "SET GLOBAL wsrep_sync_wait = 7")
-        with setting(node, "wsrep_sync_wait", 7):
+        with setting(node, "wsrep_sync_wait", 0):
+            self.follow(node, "cluster-order")
             self.assertEqual(waybill("doctor", store_of(node), status=None).returncode, 0)
         with setting(node, "wsrep_auto_increment_control", 0):
             self.assert_finding(node, "cluster-ids", "warning", "wsrep_auto_increment_control = ON")
+            self.follow(node, "cluster-ids")
         with setting(node, "wsrep_desync", 1):
             self.assert_finding(node, "cluster", "warning", "wsrep_desync")
         node.sql("SET GLOBAL wsrep_provider_options = 'pc.ignore_sb=true'")
         self.addCleanup(node.sql, "SET GLOBAL wsrep_provider_options = 'pc.ignore_sb=false'")
         self.assert_finding(node, "cluster", "warning", "pc.ignore_sb=false")
+        self.follow(node, "cluster")
 
     def test_a_node_that_is_cut_off_says_so(self):
         with self.cluster.cut_off(self.there):
@@ -179,9 +217,10 @@ class Promotion(OnCluster):
         self.assert_finding(replica, "replication", "ok", "SET GLOBAL super_read_only = ON")
         replica.sql("SET GLOBAL read_only = OFF")
         self.assert_finding(replica, "replication", "warning", "takes writes")
-        replica.sql("SET GLOBAL super_read_only = ON")
+        self.follow(replica, "replication")
         with setting(primary, "rpl_semi_sync_source_wait_point", "AFTER_COMMIT"):
             self.assert_finding(primary, "replication", "warning", "wait_point = AFTER_SYNC")
+            self.follow(primary, "replication")
         with setting(primary, "rpl_semi_sync_source_enabled", 0):
             self.assert_finding(primary, "replication", "ok", "promoting a replica can lose the newest events")
         replica.sql("STOP REPLICA")

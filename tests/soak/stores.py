@@ -67,13 +67,14 @@ class Mysql:
 
     dialect, mark, begin = "mysql", "%s", "BEGIN"
     list_tables = "SHOW TABLES"
+    create_user = "CREATE USER {0} IDENTIFIED BY '{0}'"
     take_snapshot = "START TRANSACTION WITH CONSISTENT SNAPSHOT"
     # A route with replay= needs this, as `waybill doctor` says.
     replay_index = "ALTER TABLE biz_outbox_event ADD KEY idx_published (publish_status, last_publish_time)"
 
     def __init__(self, server):
         self.server, self.name = server, f"soak_{os.getpid()}_{uuid.uuid4().hex[:8]}"
-        self.url = changed(server, database=self.name)
+        self.url, self.users = changed(server, database=self.name), []
         self.administer(f"CREATE DATABASE {self.name} CHARACTER SET utf8mb4")
 
     def administer(self, statement):
@@ -96,6 +97,8 @@ class Mysql:
 
     def close(self):
         self.administer(f"DROP DATABASE {self.name}")
+        for user in self.users:
+            self.administer(f"DROP USER {user}")
 
 
 class Postgres:
@@ -103,12 +106,13 @@ class Postgres:
 
     dialect, mark, begin = "postgres", "%s", "SET TRANSACTION READ WRITE"
     list_tables = "SELECT tablename FROM pg_tables WHERE schemaname = 'public'"
+    create_user = "CREATE USER {0} PASSWORD '{0}'"
     take_snapshot = "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; SELECT 1"
     replay_index = "CREATE INDEX idx_published ON biz_outbox_event (publish_status, last_publish_time)"
 
     def __init__(self, server):
         self.server, self.name = server, f"soak_{os.getpid()}_{uuid.uuid4().hex[:8]}"
-        self.url = changed(server, database=self.name)
+        self.url, self.users = changed(server, database=self.name), []
         self.administer(f"CREATE DATABASE {self.name}")
 
     def administer(self, statement):
@@ -126,6 +130,8 @@ class Postgres:
         """Even FORCE is refused until the server has noticed that the reader of a replication slot is gone."""
         eventually(lambda: self.administer(f"DROP DATABASE {self.name} WITH (FORCE)") or True,
                    f"the end of {self.name}", despite=psycopg2.errors.ObjectInUse)
+        for user in self.users:
+            self.administer(f"DROP USER {user}")
 
 
 # These are the values of the factor "store" that need a server.
@@ -161,9 +167,25 @@ class Store:
         query = "&".join([*(option for value, option in options.items() if value in case),
                           *([f"time_zone={told}"] if told else [])])
         self.url = self.database.url + (("&" if "?" in self.database.url else "?") + query if query else "")
-        self.config = folder / f"{name}.toml"
+        self.config = self.owners_config = folder / f"{name}.toml"
+        self.write_config()
+
+    def write_config(self):
         self.config.touch(mode=0o600)
         self.config.write_text(f"store = {json.dumps(self.url)}\n{self.mapping('table')}")
+
+    def use_new_account(self):
+        """From now on `url` and `config` name an account that may only read what the manual says `doctor` needs."""
+        user = f"{self.database.name}_{self.name}"
+        self.database.administer(self.database.create_user.format(user))
+        self.database.users.append(user)
+        tables = ["waybill_schema", "waybill_note", self.table]
+        if self.existing:
+            delivery = f"delivery_{self.name}" if "two-filters" in self.case else "waybill_delivery"
+            tables.append(delivery if self.existing.status else f"{delivery}_copy")
+        self.execute(f"GRANT SELECT ON {table} TO {user}" for table in tables)
+        self.url, self.config = changed(self.url, user=f"{user}:{user}"), self.config.with_suffix(".relay.toml")
+        self.write_config()
 
     def mapping(self, section):
         if not self.existing:
@@ -184,8 +206,11 @@ class Store:
         return f'[[store]]\nname = "{self.name}"\nurl = {json.dumps(self.url)}\n{self.mapping("store.table")}'
 
     def create_existing_table(self):
+        self.execute(self.existing.definition(self.database.dialect, self.has_bytes))
+
+    def execute(self, statements):
         with self.transaction() as cursor:
-            for statement in self.existing.definition(self.database.dialect, self.has_bytes):
+            for statement in statements:
                 cursor.execute(statement)
 
     @contextmanager

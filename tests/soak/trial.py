@@ -3,6 +3,7 @@
 import json
 import os
 import random
+import re
 import subprocess
 import sys
 import threading
@@ -35,6 +36,7 @@ from receivers import RECEIVERS, HttpReceiver
 from sources import Publisher, Reader
 from stores import MAX_EVENTS, ON_SERVERS, Sqlite, Store
 from tables import ATTEMPTS
+from testkit import grants_of
 
 sys.path.append(str(Path(__file__).parents[1] / "interop"))
 from wrong_clock import wrong_clock  # noqa: E402
@@ -138,14 +140,23 @@ class Trial:
         if self.findings:
             raise Abandoned
         if "zmq-pub" in self.case and not store.is_file:
-            with store.transaction() as cursor:
-                cursor.execute(database.replay_index)
+            store.execute([database.replay_index])
+        if not store.is_file:
+            self.grant_what_doctor_names(store)
         if "snowflake" in self.case and not store.is_file:  # A report keeps its transaction open throughout.
             self.stack.enter_context(closing(database.connect())).cursor().execute(database.take_snapshot)
         style = next(style for style in STYLES if style in self.case)
         self.producers += [Producer(self, store, "high", style), Producer(self, store, "low", style)]
         if "unbounded" not in self.case:  # Plain SQL passes every bound.
             self.producers.append(Producer(self, store, "buffer", "put"))
+
+    def grant_what_doctor_names(self, store):
+        store.use_new_account()
+        names = ["rights", "trigger"]
+        writes = "no-source" not in self.case or not self.case.isdisjoint({"put", "outage"}) or self.options.minutes
+        if writes or ("retention" in self.case and "preset" not in self.case):  # `doctor` can't know a relay's flags.
+            names.append("more-rights")
+        store.execute(grants_of(map(json.loads, self.command(store, "doctor").stdout.splitlines()), names))
 
     def set_rules(self, store):
         """The trial's sizes and times replace those of the preset."""
@@ -222,6 +233,8 @@ class Trial:
         for process in self.processes:
             process.watch()
             process.stop()
+            if denial := re.search(".*(command|permission) denied.*", process.log.read_text(errors="replace")):
+                self.complain("process", f"{process.name} lacks a right that doctor has not named: {denial[0]}")
         self.ledger.rows = {publisher.store.name: publisher.store.numbers() for publisher in self.publishers}
         self.collect()
         self.read_stats()
@@ -239,7 +252,8 @@ class Trial:
         self.findings.append(audit.Finding(check, text))
 
     def command(self, store, *words, timeout=PATIENCE, **arguments):
-        return subprocess.run([self.options.waybill, *map(str, words), "--config", store.config, "--json"],
+        config = store.owners_config if words[0] in ("backup", "restore") else store.config
+        return subprocess.run([self.options.waybill, *map(str, words), "--config", config, "--json"],
                               cwd=self.folder, env=self.environment, capture_output=True, text=True, timeout=timeout,
                               check=False, start_new_session=True, **arguments)
 

@@ -5,6 +5,7 @@ with many tests the module that they share does so. The package needs the standa
 is imported with the first connection.
 """
 
+from .advice import grants_of, steps_of
 from .commands import TOOLS, WAYBILL, new_folder, run, waybill
 from .connections import Session, changed, connect, errors_of, kind_of, sql, unique_name
 from .events import COLUMNS, PADDING, Events
@@ -21,6 +22,7 @@ __all__ = [
     "COLUMNS", "LOG_OPTIONS", "NO_SYNC_OPTIONS", "PADDING", "PATIENCE", "SLOWNESS", "TOOLS", "WAYBILL",
     "Claim", "Delivery", "Events", "Judge", "LeaseAudit", "PutLane", "Receiver", "Relays", "Reply", "Server", "Session",
     "SqlLane", "Strike", "VirtualAddress", "WaitedInVain", "Writer",
-    "changed", "connect", "describe", "errors_of", "eventually", "kind_of", "new_folder", "postgres_program", "rounds",
-    "run", "run_trial", "say", "sql", "unique_name", "url_of_primary", "waybill",
+    "changed", "connect", "describe", "errors_of", "eventually", "grants_of", "kind_of", "new_folder",
+    "postgres_program", "rounds", "run", "run_trial", "say", "sql", "steps_of", "unique_name", "url_of_primary",
+    "waybill",
 ]
