@@ -13,18 +13,21 @@ constexpr Duration kLookDuringProbe = std::chrono::milliseconds{250};
 constexpr Duration kLongestPostponement = std::chrono::seconds{30};
 constexpr Duration kShortestPostponement = kLongestPostponement / 64;
 
-/// Returns Queue::Turn::postponement. It grows with the trouble, so that a long one costs few writes. It ends at a
-/// round time, so that the postponed deliveries share their next transactions.
-std::optional<Duration> postponement(Worker& worker, const RouteRule& rule, Timestamp now) {
-  if (!rule.endpoints && (!rule.retries || rule.retries->most.empty())) {
-    worker.limited_since.reset();
-    return std::nullopt;
-  }
-  const Timestamp since = std::min(now, worker.limited_since.value_or(now));
-  worker.limited_since = since;
-  Duration step = kLongestPostponement;
-  while (step > kShortestPostponement && step > (now - since) / 10) step /= 2;
-  return step - now.time_since_epoch() % step;
+// A postponement grows with the trouble, so that a long one costs few writes. It ends at a round time, so that the
+// postponed deliveries share their next transactions.
+Queue::Postponement postponement(const Gate& gate, const RouteRule& rule, Timestamp now) {
+  if (!rule.endpoints && (!rule.retries || rule.retries->most.empty())) return nullptr;
+  Outcome at_endpoint;
+  at_endpoint.endpoint = rule.endpoints ? rule.endpoints->fields : rule.retries->fields;
+  return [&gate, at_endpoint, now](const Event& event) -> std::optional<Timestamp> {
+    const Breaker breaker = gate.breaker_for(event, at_endpoint);
+    // The deliveries to an endpoint that is only slow, or ramps up, make room by arriving.
+    if (breaker.condition() == DestinationCondition::up) return std::nullopt;
+    Duration step = kLongestPostponement;
+    if (const Duration pause = breaker.proportional_pause(now); pause < step)
+      while (step > kShortestPostponement && step > pause / 2) step /= 2;
+    return now + step - now.time_since_epoch() % step;
+  };
 }
 
 void erase_settled(Claim& claim, const std::unordered_set<Id>& settled) {
@@ -137,7 +140,7 @@ void Leases::claim(Id id, Worker& worker, const std::shared_ptr<OpenLease>& open
   ClaimRequest request = dispatcher->options().claim;
   Dispatcher::Passes passes = dispatcher->admit(request, txn_.now);
   if (request.limit == 0) return;
-  const Queue::Turn turn{worker.turn++, request.limit, postponement(worker, request.routes.front(), txn_.now)};
+  const Queue::Turn turn{worker.turn++, request.limit, postponement(worker.gate(), request.routes.front(), txn_.now)};
   // A window that takes few events would otherwise need a transaction for each few that must wait.
   if (worker.looks_far) request.limit = dispatcher->options().claim.limit;
   if (const std::int32_t attempts = dispatcher->routes().front().retry.attempts();

@@ -130,7 +130,7 @@ std::unordered_map<Id, Id> Queue::blockers(const ClaimRequest& request, const st
 /// Returns the held deliveries that are due, without those that exceed the gate's limits. These stay due, so that the
 /// end of the trouble releases them without a write.
 std::vector<Held> Queue::first_due(const ClaimRequest& request, const UnderWay& under_way, std::size_t most,
-                                   std::optional<Duration> postponement, Claim& claim) {
+                                   const Postponement& postponement, Claim& claim) {
   EndpointQuota quota(request.routes);
   if (!quota.limits()) return under_way.first_due(tables_, id_, txn_.now, most);
   std::vector<Held> rows = under_way.first_due(tables_, id_, Held::kNever, most + 2 * kMostPassed);
@@ -148,8 +148,11 @@ std::vector<Held> Queue::first_due(const ClaimRequest& request, const UnderWay& 
     Held& row = rows[at];
     if (admit(quota, row, events[at] != nullptr ? *events[at] : any)) {
       due.push_back(std::move(row));
-    } else if (++claim.passed > kMostPassed && postponement) {
-      row.due = txn_.now + *postponement;
+      continue;
+    }
+    if (++claim.passed <= kMostPassed || events[at] == nullptr) continue;
+    if (const std::optional<Timestamp> until = postponement(*events[at])) {
+      row.due = *until;
       row.changed = txn_.now;
       postponed.push_back(std::move(row));
     }

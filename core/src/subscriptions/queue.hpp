@@ -55,11 +55,12 @@ class Queue {
  public:
   Queue(Transaction& txn, Id subscription) : txn_(txn), tables_(txn.tables), id_(subscription) {}
 
+  /// Says until when a delivery is postponed, if at all, where too many wait for their endpoints.
+  using Postponement = std::function<std::optional<Timestamp>(const Event&)>;
   struct Turn {
     std::uint64_t number{0};
-    std::size_t most{0};  ///< A claim looks at `limit` deliveries, and takes so many of them at most.
-    /// It is set while single endpoints have limits. Where too many deliveries wait for them, some are postponed by it.
-    std::optional<Duration> postponement{};
+    std::size_t most{0};          ///< A claim looks at `limit` deliveries, and takes so many of them at most.
+    Postponement postponement{};  ///< It is set while single endpoints have limits.
   };
 
   /// Obeys `limit`, `max_bytes`, `ordering`, `dead_head`, `retry_percent` and the limits in `routes`. The caller takes
@@ -94,7 +95,7 @@ class Queue {
                                                EventCache& cache);
   [[nodiscard]] std::unordered_set<Id> still_claimed(const Claim& claim);
   [[nodiscard]] std::vector<Held> first_due(const ClaimRequest& request, const UnderWay& under_way, std::size_t most,
-                                            std::optional<Duration> postponement, Claim& claim);
+                                            const Postponement& postponement, Claim& claim);
   [[nodiscard]] std::int32_t attempts_of_policy();
   Ids take_out(const Ids& queued, const std::vector<Held>& held);
   void adopt_terms(const ClaimRequest& request);

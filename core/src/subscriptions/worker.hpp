@@ -47,8 +47,7 @@ class Worker {
   Timestamp work_at{};  ///< A claim before this time would find nothing.
   std::uint64_t turn{0};
   KnownAggregates aggregates{};
-  bool looks_far{false};                     ///< The last claim had Claim::has_put_aside.
-  std::optional<Timestamp> limited_since{};  ///< Since then, all claims have had limits for endpoints.
+  bool looks_far{false};  ///< The last claim had Claim::has_put_aside.
 
  private:
   [[nodiscard]] RetryPolicy retry_policy() const;
