@@ -112,11 +112,11 @@ void bring_up_to_date(backends::InitRun& run, Connection& connection, const Post
   if (options.schema.empty()) (void)first_text(connection.statements().get(sql::postgres::create_beside_store));
   // The statements need waybill's own types, indexes and trigger. A dump of the schema alone has waybill_schema too.
   if (!options.convert && has_table(statements, backends::kOutboxName) && !has_table(statements, "waybill_schema"))
-    throw StorageError(
-        ErrorCode::schema,
-        "the table biz_outbox_event that is there was not made by waybill; nothing was changed. Keep "
-        "waybill's tables apart with schema=waybill&layout=biz_outbox_event&table=SCHEMA.biz_outbox_event "
-        "in the store's URL, or let `waybill init` alter it with convert=true");
+    throw StorageError(ErrorCode::schema,
+                       "the table biz_outbox_event that is there was not made by waybill, or waybill_schema is lost; "
+                       "nothing was changed. If the table is your own, keep waybill's tables apart with "
+                       "schema=waybill&layout=biz_outbox_event&table=SCHEMA.biz_outbox_event in the store's URL. "
+                       "If waybill made it or may alter it, run `waybill init` with convert=true in the store's URL");
   const auto missing = [&] { return missing_of(statements, whole_script(options.full_indexes)); };
   const auto migrate = [&](std::size_t found) {
     if (found == sql::postgres::kSchema.size()) return;

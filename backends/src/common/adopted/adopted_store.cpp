@@ -227,7 +227,7 @@ Finding AdoptedStore::row_finding(std::int64_t among) {
   const std::string told = list_of(rows_of(named("adopted_bad_rows").add(among), read_bad_rows), "; ");
   if (told.empty()) return {Finding::Level::ok, "rows", "each unfinished row can be an event", {}};
   return {Finding::Level::warning, "rows", table_.name() + " has rows that can't be delivered: " + told,
-          "mend them, then `waybill retry` those that are dead"};
+          "mend them; then `waybill retry --status dead` gives all dead events a fresh start"};
 }
 
 std::vector<AppendResult> AdoptedStore::append(Batch& batch) {

@@ -179,8 +179,10 @@ std::vector<Finding> BinlogServer::advice() {
   if (!has_gtids())
     findings.push_back({Finding::Level::warning, "log-gtids",
                         "gtid_mode is " + variable("gtid_mode") + ", so the position holds for this server only",
-                        "while the source runs, SET PERSIST enforce_gtid_consistency = ON, and then gtid_mode = "
-                        "OFF_PERMISSIVE, ON_PERMISSIVE and ON in turn"});
+                        "see MySQL's manual, 'Enabling GTID Transactions Online', for what to check at each step; "
+                        "then, while the source runs: SET PERSIST enforce_gtid_consistency = ON; "
+                        "SET PERSIST gtid_mode = OFF_PERMISSIVE; SET PERSIST gtid_mode = ON_PERMISSIVE; "
+                        "SET PERSIST gtid_mode = ON"});
   std::uint64_t bytes = 0;
   for (const File& file : files()) bytes += file.size;
   const std::chrono::seconds kept{

@@ -51,7 +51,7 @@ std::vector<MissingPart> missing_with_free_names(Statements& statements, const s
   for (const MissingPart& part : missing)
     if (const auto other = there.find(part.index); other != there.end())
       throw StorageError(ErrorCode::schema, part.name() + " can't be created, because table " + other->second +
-                                                " has an index of that name; drop that index or table, and run "
+                                                " has an index of that name; drop that index, and run "
                                                 "`waybill init` again");
   return missing;
 }
@@ -78,8 +78,10 @@ void migrate(backends::InitRun& run, const SqliteOptions& options) {
   // Its times would be in a form of its own, and so would its writers'.
   if (found == 0 && has_table(statements, backends::kOutboxName) && !has_table(statements, "waybill_schema"))
     throw StorageError(ErrorCode::schema,
-                       "the table biz_outbox_event that is there was not made by waybill; nothing was changed. Drop "
-                       "it, or rename it and describe it in a [table] section");
+                       "the table biz_outbox_event that is there was not made by waybill, or waybill_schema is lost; "
+                       "nothing was changed. If the table is your own, rename it and describe it in a [table] section. "
+                       "If waybill made it: CREATE TABLE waybill_schema (version INTEGER PRIMARY KEY, "
+                       "name TEXT NOT NULL, applied INTEGER NOT NULL); then run `waybill init`");
   const std::string script = current_schema() + std::string(texts::create_subscription_tables) +
                              std::string(options.full_indexes ? texts::full_indexes : "");
   if (lacks_inbox_default(statements))
