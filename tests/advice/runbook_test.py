@@ -2,22 +2,18 @@
 
 import json
 import re
-import subprocess
 import unittest
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 
-from shop import TESTS, Shop, add_tests
-from testkit import WAYBILL, Receiver, Reply, eventually, steps_of
+from shop import PAGES, Shop, add_tests
+from testkit import Receiver, Reply, eventually, sql, steps_of
 
-PAGES = " ".join(" ".join((TESTS.parent / f"docs/operating/{page}.md").read_text().split())
-                 for page in ("alerts", "stuck"))
 COMMANDS = set(re.findall(r"`waybill ([^`…]*)`", PAGES))
 ONLY_READS = re.compile(r"(check|doctor|list|show|stats|who)\b(?! --(at|from))|relay --check|init --dry-run")
 # The pages only mention these, or other tests follow them (README.md).
 NOT_HERE = {"relay", "serve", "consume", "put", "subscribe", "keygen", "reconcile", "try", "retry", "cancel", "show",
-            "init", "consume --forget NAME", "check --at ADDRESS",
-            "doctor --from URL", "consume URL --store STORE --adopt"}
+            "consume --forget NAME", "check --at ADDRESS", "doctor --from URL", "consume URL --store STORE --adopt"}
 CHECK = "waybill check --age-warn 1us --down-warn 1us"
 
 
@@ -58,18 +54,10 @@ class Operator(Shop):
 
     def start(self):
         if not self.relay:
-            self.relay = self.stack.enter_context(
-                subprocess.Popen([WAYBILL, "relay"], env=self.variables, stderr=subprocess.DEVNULL))
-            self.stack.callback(self.relay.kill)
+            self.relay = self.spawn("relay")
 
-    def said(self, command):
-        return self.shell(command, status=None).stdout
-
-    def see(self, words, command="waybill stats --json"):
-        eventually(lambda: words in self.said(command), lambda: f"'{words}' in {self.said(command)}")
-
-    def filled(self, command):
-        return "waybill " + re.sub(r"\b[A-Z_]{3,}\b", lambda word: self.values.get(word[0], word[0]), command)
+    def command(self, words):
+        return self.filled(f"waybill {words}")
 
     # --- the faults
 
@@ -140,7 +128,33 @@ class Operator(Shop):
         self.route()
         self.put(status=1)
 
+    def altered(self):
+        self.do(Operator.put, "ALTER TABLE biz_outbox_event DROP COLUMN remark")
+        self.see("biz_outbox_event was altered", "waybill doctor")
+
+    def suspect(self):
+        """The failures are dated back, so that the test need not wait for a minute."""
+        since = f"{datetime.now(UTC) - timedelta(minutes=2):%FT%TZ}"
+        self.put(create_time=since)
+        self.refusals[1] = 500
+        self.shell("waybill rules retry=10ms,1h")  # The relay notes a suspect when a retry has failed too.
+        relay = self.spawn("relay")
+        eventually(lambda: self.sql("SELECT 1 FROM waybill_note WHERE value LIKE '%suspect%'"), "the relay's note")
+        relay.terminate()
+        relay.wait()
+        for name, value in self.sql("SELECT name, value FROM waybill_note"):
+            older = re.sub(r'"first":"[^"]*"', f'"first":"{since}"', value)
+            sql(self.url, "UPDATE waybill_note SET value = ? WHERE name = ?", older, name)
+        self.start()
+
     # --- the tests
+
+    def test_doctor_leads_to_check_and_check_to_a_suspect_event(self):
+        self.suspect()
+        self.see('"kind":"suspect"')
+        check, = steps_of(*(one["advice"] for one in self.doctor("--strict") if one["name"] == "verdict"))
+        listing, *_ = steps_of(self.said(f"env -u WAYBILL_CONFIG {check}").partition("at fault instead")[2])
+        self.see("E1", f"env -u WAYBILL_CONFIG {listing}")
 
     def await_recovery(self, case):
         for line in self.held_back:
@@ -154,7 +168,7 @@ class Operator(Shop):
     def the_runbooks_cure(self, case):
         self.do(*(getattr(Operator, name) for name in case.fault.split()))
         self.refusals.clear()
-        self.do(*map(self.filled, case.cure.split("; ")))
+        self.do(*map(self.command, case.cure.split("; ")))
         self.await_recovery(case)
 
     def check_cures(self, case):
@@ -169,7 +183,7 @@ class Operator(Shop):
         self.dead()
         reading = set(filter(ONLY_READS.match, COMMANDS - NOT_HERE))
         for command in reading:
-            done = self.shell(self.filled(command), status=None)
+            done = self.shell(self.command(command), status=None)
             self.assertTrue(done.returncode == 0 or done.stdout, done)
         followed = {command for case in RUNBOOKS for command in case.cure.split("; ")}
         self.assertEqual(COMMANDS - NOT_HERE - reading, followed)
@@ -205,6 +219,7 @@ RUNBOOKS = [
     Case("too_many", "rules max_events=NUMBER"),
     Case("too_large", "rules max_bytes=SIZE"),
     Case("too_large caught_up", "purge --older-than AGE"),
+    Case("altered", "init"),
     Case("no_file", "init --store sqlite:x.db --preset production"),
 ]
 OF_CHECK = [Case("scheduled", "send"), Case("paused", "resume"), Case("subscribe paused", "subscriptions"),

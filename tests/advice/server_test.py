@@ -1,14 +1,17 @@
 """server_test.py mariadb|mysql9|postgres: what `doctor` advises about a server's settings and its log works."""
 
 import json
+import re
+import shlex
 import sys
 import unittest
 from contextlib import ExitStack
 
-from shop import Shop, add_tests
-from testkit import LOG_OPTIONS, Server, changed, eventually
+from shop import PAGES, Shop, add_tests
+from testkit import LOG_OPTIONS, Server, changed, eventually, steps_of
 
 PUBLISH = "CREATE PUBLICATION theirs FOR TABLE outboxevent"
+RELAY = "waybill relay --to stdout:?format=payload --sources"
 
 
 def restart(shop):
@@ -29,6 +32,11 @@ def hide_the_rows(shop):
     shop.sql(f"ALTER ROLE {shop.name} REPLICATION", "ALTER TABLE outboxevent ENABLE ROW LEVEL SECURITY")
 
 
+def retire_another_source(shop):
+    shop.values["URL"] = url = shlex.quote(changed(shop.url, table="debezium", slot="retired"))
+    shop.do("waybill init --store sqlite:retired.db", f"waybill consume {url} --store sqlite:retired.db --drain")
+
+
 # For each fault: the finding, and the steps that bring it about. Findings that begin with "log-" are about a source.
 OF_MYSQL = {
     "a log of statements": ("writes", ["SET GLOBAL binlog_format = STATEMENT"]),
@@ -45,6 +53,7 @@ OF_POSTGRES = {
     "a low level": ("log-level", ["ALTER SYSTEM SET wal_level = replica", restart]),
     "no free slot": ("log-slots", ["ALTER SYSTEM SET max_replication_slots = 0", restart]),
     "a forgotten slot": ("log-other-slot", ["SELECT pg_create_logical_replication_slot('old', 'pgoutput')"]),
+    "the slot of a retired source": ("log-other-slot", [retire_another_source]),
     "an unlogged table": ("log-table", ["ALTER TABLE outboxevent SET UNLOGGED"]),
     "a policy": ("log-row-security", [hide_the_rows, PUBLISH, use_their_publication]),
     "a publication without the table": ("log-publication", ["CREATE PUBLICATION theirs", use_their_publication]),
@@ -69,6 +78,20 @@ class OwnServer(Shop):
         self.login, self.option = f"sqlite:{self.folder}/events.db", ""
         self.configure(f"[[source]]\nurl = {json.dumps(source)}")
 
+    def open_log(self):
+        self.create("no-status")
+        self.follow_log()
+        self.shell("waybill init --preset production")
+
+    def read_some_log(self):
+        self.open_log()
+        self.stack.callback(self.shell, "waybill consume --remove")
+        self.assert_events_arrive()
+
+    def assert_events_arrive(self):
+        self.write()
+        self.assertEqual(self.drain(RELAY), self.written[-2:])
+
     def advice(self, name):
         """A finding that is "ok" may have a command in its detail."""
         return [one["advice"] or one["detail"] for one in self.doctor()
@@ -77,9 +100,7 @@ class OwnServer(Shop):
     def doctor_cures(self, fault):
         name, steps = fault
         if is_of_log := name.startswith("log-"):
-            self.create("no-status")
-            self.follow_log()
-            self.shell("waybill init --preset production")
+            self.open_log()
         else:
             self.open()
         self.do(Shop.write, *steps)
@@ -95,8 +116,76 @@ class OwnServer(Shop):
         if is_of_log:
             self.shell("waybill consume --remove")
 
+    def a_retired_source_is_forgotten(self, advice_of):
+        self.read_some_log()
+        self.stack.callback(self.follow_log)
+        self.configure()
+        self.values["NAME"] = json.loads(self.said("waybill stats --json"))["sources"][0]["source"]
+        said = self.see("is not read", "waybill check --age-warn 1us --down-warn 1us")
+        self.shell(self.filled(next(one for one in steps_of(advice_of(said)) if one.startswith("waybill consume")
+                                    and "--forget" in one)))
+        self.shell("waybill check --age-warn 1us --down-warn 1us")
+
+    def test_a_new_store_adopts_the_log(self):
+        self.read_some_log()
+        self.do("DELETE FROM outboxevent", "rm events.db*", "waybill init --preset production", Shop.write)
+        self.values = {"URL": shlex.quote(changed(self.url, table="debezium")), "STORE": self.store()}
+        command, = steps_of(self.shell(f"{RELAY} --drain", status=None).stderr)
+        self.assertIn(f"`{command}`", PAGES)
+        self.shell(self.filled(command))
+        self.assertEqual(self.drain(RELAY), self.written[-2:])
+        self.assert_events_arrive()
+
+    def write_and_await_source(self):
+        self.write()
+        self.see(f"E{self.written[-1]}", "waybill list")
+
+    def gtids_are_turned_on(self, modes):
+        self.do(*(f"SET GLOBAL gtid_mode = {mode}" for mode in modes), "SET GLOBAL enforce_gtid_consistency = OFF")
+        self.open_log()
+        source = self.spawn("consume")
+        self.write_and_await_source()
+        self.follow(*self.advice("log-gtids"))
+        self.assertEqual(self.advice("log-gtids"), [])
+        self.write_and_await_source()
+        source.terminate()
+        source.wait()
+        self.write()
+        self.assertEqual(self.drain(RELAY), self.written)
+
+    def the_log_of_a_replica_is_read(self, options):
+        primary = Server.of(self.stack, self.kind, *options).start()
+        replica = Server.of(self.stack, self.kind, *options, "--server-id=77", "--log-slave-updates=OFF").start()
+        replica.follow(primary).sql("SET GLOBAL read_only = ON")
+        self.url, self.login = primary.url, replica.url
+        self.open_log()
+        eventually(lambda: replica.sql("SHOW TABLES LIKE 'outboxevent'"), "the replica to get the table")
+        setting = re.match(r"put (\w+) into its configuration and restart it", self.advice("log-replica")[0])[1]
+        replica.stop()
+        replica.start(f"--{setting}")
+        eventually(lambda: not self.advice("log-replica"), self.doctor)
+        self.spawn("consume")
+        for is_promoted in False, True:
+            self.write_and_await_source()
+            self.write_and_await_source()  # The first events may have come from the table.
+            replica.sql("STOP REPLICA")
+            said = self.see("replication has stopped", "waybill stats --json")
+            start, reset = steps_of(re.search(r'replication has stopped[^"]*', said)[0])
+            replica.sql(reset if is_promoted else start)
+            eventually(lambda: "has stopped" not in self.said("waybill stats --json"), "the source to be up")
+        self.url = replica.url
+        self.write_and_await_source()
+        self.configure()  # The source is still being read.
+        self.assertEqual(self.drain(), self.written)
+
 
 if __name__ == "__main__":
     OwnServer.kind = sys.argv.pop(1)
     add_tests(OwnServer, OwnServer.doctor_cures, OF_POSTGRES if OwnServer.kind == "postgres" else OF_MYSQL)
+    add_tests(OwnServer, OwnServer.a_retired_source_is_forgotten,
+              {"by check": lambda said: said, "by the runbook": lambda _: PAGES})
+    if OwnServer.kind != "postgres":
+        add_tests(OwnServer, OwnServer.the_log_of_a_replica_is_read, {OwnServer.kind: LOG_OPTIONS[OwnServer.kind]})
+    if OwnServer.kind == "mysql9":
+        add_tests(OwnServer, OwnServer.gtids_are_turned_on, {"online": ("ON_PERMISSIVE", "OFF_PERMISSIVE", "OFF")})
     unittest.main()

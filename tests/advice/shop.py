@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import subprocess
 import sys
 import unittest
 from contextlib import ExitStack
@@ -10,10 +11,12 @@ from pathlib import Path
 
 TESTS = Path(__file__).resolve().parents[1]
 sys.path.append(str(TESTS / "support"))
-from testkit import WAYBILL, Session, changed, new_folder, run, sql, steps_of, unique_name  # noqa: E402
+from testkit import WAYBILL, Session, changed, eventually, new_folder, run, sql, steps_of, unique_name  # noqa: E402
 
 REFERENCE = dict(re.findall(r'string_view k(\w+) = R"\((.*?)\)";', (TESTS / "mysql/seed_statements.hpp").read_text(),
                             re.DOTALL))
+PAGES = " ".join(" ".join((TESTS.parent / f"docs/operating/{page}.md").read_text().split())
+                 for page in ("alerts", "stuck"))
 _EVENT = ("INSERT INTO biz_outbox_event (id, event_no, aggregate_type, aggregate_id, event_type, event_source, "
           "publish_channel, topic, event_payload) VALUES ({n}, 'E{n}', 'ORDER', '1', 'PAID', 'shop', 'MQ', 'a', '{n}')")
 # For each kind of table: its name, the option of the store's URL, its definition, and the INSERT of event n.
@@ -47,6 +50,7 @@ class Shop(unittest.TestCase):
     def setUp(self):
         self.stack = self.enterContext(ExitStack())
         self.folder, self.name, self.written = new_folder(self.stack), unique_name(), []
+        self.values = {}
         self.url = self.login = f"sqlite:{self.folder}/shop.db"
         if self.server:
             self.stack.callback(sql, self.server, f"DROP USER IF EXISTS {self.name}")
@@ -63,6 +67,20 @@ class Shop(unittest.TestCase):
     def shell(self, command, **how):
         return run("sh", "-c", command, cwd=self.folder, env=self.variables, **how)
 
+    def said(self, command):
+        return self.shell(command, status=None).stdout
+
+    def see(self, words, command="waybill stats --json"):
+        """Waits for the command to print these words, and returns all that it prints then."""
+        return eventually(lambda: words in (said := self.said(command)) and said,
+                          lambda: f"'{words}' in {self.said(command)}")
+
+    def spawn(self, *words):
+        process = self.stack.enter_context(
+            subprocess.Popen([WAYBILL, *words], env=self.variables, stderr=subprocess.DEVNULL))
+        self.stack.callback(process.kill)
+        return process
+
     def do(self, *steps):
         """A step is a function of the shop, a statement for the database's administrator, or a command."""
         for step in steps:
@@ -73,7 +91,17 @@ class Shop(unittest.TestCase):
 
     def follow(self, advice):
         self.assertTrue(steps_of(advice), advice)
-        self.do(*steps_of(advice))
+        if option := re.search(r"` with (\S+) in the store's URL", advice):
+            self.use_option(option[1])
+        self.do(*map(self.filled, steps_of(advice)))
+
+    def filled(self, step):
+        """Replaces the placeholders, such as URL, that have `values`."""
+        return re.sub(r"\b[A-Z_]{3,}\b", lambda word: self.values.get(word[0], word[0]), step)
+
+    def use_option(self, option):
+        self.option = option
+        self.configure()
 
     def create(self, table):
         self.table, self.option, definition, self.insert = TABLES[table]
@@ -105,8 +133,8 @@ class Shop(unittest.TestCase):
         self.sql("BEGIN", *(self.insert.format(n=number) for number in numbers), "COMMIT")
         self.written += numbers
 
-    def doctor(self):
-        lines = self.shell("waybill doctor --json", status=None).stdout.splitlines()
+    def doctor(self, flags=""):
+        lines = self.shell(f"waybill doctor --json {flags}", status=None).stdout.splitlines()
         self.assertTrue(lines)
         return [json.loads(line) for line in lines]
 

@@ -2,8 +2,10 @@
 
 import json
 import shlex
+import sqlite3
 import sys
 import unittest
+from contextlib import closing
 from dataclasses import dataclass
 
 from shop import TESTS, Shop, add_tests
@@ -25,6 +27,7 @@ class Fault:
     table: str = "own"
     kept: str = ""  # This part of the table's definition must outlast the cure.
     is_hint: bool = False  # The finding is "ok", and has its statement in its detail.
+    by_hand: tuple = ()  # These steps do what the advice asks for in words, before its commands.
 
 
 def drop_trigger(shop):
@@ -35,8 +38,12 @@ def drop_trigger(shop):
     shop.sql(f"DROP TRIGGER {name}")
 
 
+def deliver(shop):
+    shop.arrived += map(int, shop.said("waybill relay --to stdout:?format=payload --drain").split())
+
+
 def truncate_after_archiving(shop):
-    shop.arrived += shop.drain()
+    deliver(shop)
     shop.do("waybill archive --before 2200-01-01T00:00:00Z",
             "TRUNCATE biz_outbox_event" + (" RESTART IDENTITY" if shop.kind == "postgres" else ""))
 
@@ -47,12 +54,23 @@ def hide_rows_from_changes(shop):
              "CREATE POLICY reading ON biz_outbox_event FOR SELECT USING (true)")
 
 
-def spoil_an_index(shop):
+def spoil_a_page(shop, of="idx_inbox_consume_time"):
     (start, size), = shop.sql("PRAGMA wal_checkpoint(TRUNCATE)", "SELECT (rootpage - 1) * page_size, page_size FROM "
-                              "sqlite_master, pragma_page_size WHERE name = 'idx_inbox_consume_time'")
+                              f"sqlite_master, pragma_page_size WHERE name = '{of}'")
     with (shop.folder / "shop.db").open("r+b") as file:
         file.seek(start)
         file.write(bytes(size))
+
+
+def spoil_a_table_of_the_application(shop):
+    """Only the application has the collation that it takes to rebuild this table."""
+    with closing(sqlite3.connect(shop.folder / "shop.db")) as connection:
+        connection.create_collation("theirs", lambda a, b: (a > b) - (a < b))
+        connection.executescript("CREATE TABLE t (name COLLATE theirs UNIQUE); INSERT INTO t VALUES ('a')")
+    shop.shell("cp shop.db copy.db")
+    spoil_a_page(shop, "t")
+    shop.use_option("recover=salvage")
+    shop.shell("waybill init")
 
 
 def add_rule_of_a_later_release(shop):
@@ -61,8 +79,7 @@ def add_rule_of_a_later_release(shop):
 
 
 def lose_the_zone_of_a_default(shop):
-    shop.option = "time_zone=%2B08:00"
-    shop.configure()
+    shop.use_option("time_zone=%2B08:00")
     shop.do("waybill init", f"{OUTBOX} ALTER create_time SET DEFAULT (UTC_TIMESTAMP(6))")
 
 
@@ -70,6 +87,18 @@ def change_the_filter(shop):
     shop.configure('[table]\nlayout = "outbox"\nfilter = "t.id > 0"')
     shop.do("waybill init")
     shop.configure('[table]\nlayout = "outbox"\nfilter = "t.id >= 0"')
+
+
+def use_deliveries(shop, table, condition=None):
+    shop.configure(f'[table]\nlayout = "outbox"\ndelivery_table = "{table}"\n' +
+                   (f'filter = "{condition}"' if condition else ""))
+
+
+def split_by_filters(shop):
+    """A delivery table that was there before its filter keeps the state of the whole table."""
+    for settings in ("low",), ("low", "t.id < 0"), ("high",), ("high", "t.id > 0"):
+        use_deliveries(shop, *settings)
+        shop.do("waybill init")
 
 
 FAULTS = {
@@ -80,9 +109,17 @@ FAULTS = {
     "rows past the trigger": Fault("trigger", ALL, ["DELETE FROM waybill_delivery_copy"], "no-status"),
     "an unknown rule": Fault("rules", SQLITE, [add_rule_of_a_later_release]),
     "an unknown filter": Fault("filter", SQLITE, [change_the_filter], "status"),
+    "filters with one state": Fault("filter", ALL, [split_by_filters], "status", by_hand=(
+        deliver, lambda shop: use_deliveries(shop, "anew", "t.id > 0"))),
+    "a row that is no event": Fault("rows", ALL, ["UPDATE outbox SET message_type = NULL WHERE id = 2", deliver],
+                                    "status", by_hand=("UPDATE outbox SET message_type = 'PAID'",)),
     "a rollback journal": Fault("journal-mode", SQLITE, ["PRAGMA journal_mode = DELETE"]),
     "no auto-vacuum": Fault("auto-vacuum", SQLITE, [], "status"),
-    "a broken page": Fault("integrity", SQLITE, [spoil_an_index]),
+    "a broken page": Fault("integrity", SQLITE, [spoil_a_page]),
+    # An append leaves that file, as gateway/damage_test.cpp shows.
+    "damage that an append has met": Fault("damage", SQLITE, [spoil_a_page, "touch shop.db-suspect"]),
+    "damage beyond salvage": Fault("damage", SQLITE, [spoil_a_table_of_the_application],
+                                   by_hand=("cp copy.db shop.db",)),
     "another index for claims": Fault("claim-plan", SQLITE, [
         "DROP INDEX idx_outbox_new", "CREATE INDEX idx_outbox_new ON biz_outbox_event (topic)"]),
     "ids that begin again": Fault("ids", MYSQL, [truncate_after_archiving]),
@@ -128,6 +165,7 @@ class Store(Shop):
         self.do(Shop.write, *fault.steps)
         complaints = self.complaints(fault)
         self.assertTrue(complaints, self.doctor())
+        self.do(*fault.by_hand)
         self.follow(complaints[0])
         self.assertEqual(self.complaints(fault), [])
         self.assertEqual([one for one in self.doctor() if one["level"] == "error"], [])
@@ -135,6 +173,30 @@ class Store(Shop):
         self.assertEqual(self.arrived + self.drain(), self.written)
         if fault.kept:
             self.assertIn(fault.kept, self.sql("SHOW CREATE TABLE biz_outbox_event")[0][1])
+
+    def the_refusal_of_init_cures_a_lost_version(self, table):
+        self.open(table)
+        self.write()
+        arrived, rules = self.drain(), self.said("waybill rules")
+        self.do(Shop.write, "DROP TABLE waybill_schema")
+        init, = (one["advice"] for one in self.doctor() if one["name"] == "open")
+        self.follow(self.shell(init, status=1).stderr)
+        self.assertEqual([one for one in self.doctor() if one["level"] == "error"], [])
+        self.write()
+        self.assertEqual((arrived + self.drain(), self.said("waybill rules")), (self.written, rules))
+
+    def check_leads_to_the_grant_that_a_running_relay_lacks(self, right):
+        self.open()
+        self.use_new_account("waybill_schema", "waybill_note", self.table)
+        self.do(*grants_of(self.doctor()), Shop.write)
+        receiver = self.stack.enter_context(Receiver())
+        self.spawn("relay", "--to", receiver.url)
+        self.see("OK - backlog 0", "waybill check")
+        self.do(f"REVOKE {right} ON {self.table} FROM {self.name}", Shop.write)
+        doctor, *_ = steps_of(self.see("can't use the store", "waybill check").partition("see its log")[2])
+        self.do(*grants_of(map(json.loads, self.said(f"{doctor} --json").splitlines())))
+        self.see("OK - backlog 0", "waybill check")
+        self.assertEqual([int(one.headers["ce-id"][1:]) for one in receiver.requests], self.written)
 
     def the_grants_of_doctor_suffice(self, table):
         self.open(table)
@@ -219,9 +281,12 @@ def add_tests_of(kind):
     add_tests(Store, Store.doctor_cures, {name: fault for name, fault in FAULTS.items() if kind in fault.kinds})
     pairs = [("status", "text-key"), ("text-key", "no-status"), ("no-status", "status")]
     add_tests(Store, Store.setup_serves_a_second_table, {pair[1]: pair for pair in pairs})
+    if kind not in MYSQL:
+        add_tests(Store, Store.the_refusal_of_init_cures_a_lost_version, {"own": "own"})
     if kind == "sqlite":
         add_tests(Store, Store.a_variable_is_unset, {"store": "WAYBILL_STORE"})
         return
+    add_tests(Store, Store.check_leads_to_the_grant_that_a_running_relay_lacks, {"update": "UPDATE"})
     add_tests(Store, Store.the_grants_of_doctor_suffice, {one: one for one in ("own", "jobs", "status", "no-status")})
     add_tests(Store, Store.the_grants_of_setup_suffice_beside_anothers_store, {"status": "status"})
     add_tests(Store, Store.a_locked_table_is_called_a_lock,

@@ -2,7 +2,7 @@
 
 import re
 
-_STATEMENT = r"\b(?:GRANT|ALTER|ANALYZE|CREATE|DROP|UPDATE|VACUUM|SELECT|SET|START|RESET) .*?(?=; |, and |, on |$)"
+_STATEMENT = r"\b(?:GRANT|ALTER|ANALYZE|CREATE|DROP|UPDATE|VACUUM|SELECT|SET|START|RESET) .*?(?=; |, and |, o[nr] |$)"
 _STEP = re.compile(rf"`(waybill [^`]*)`|((?:^|(?<=: ))(?:waybill \w+ --|sqlite3 ).*|{_STATEMENT})")
 
 
