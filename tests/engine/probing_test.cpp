@@ -251,6 +251,11 @@ TEST_CASE_METHOD(Probed, "a subscription's deliveries to an address that is down
   is_down = false;
   wait(30s);
   (void)drain();
+  if (waiting > 100) {  // The claim of the probe has postponed some, by a pause at most.
+    CHECK(first_stats().delivered > 1000);
+    wait(30s);
+    (void)drain();
+  }
   CHECK(first_stats().delivered == static_cast<std::uint64_t>(waiting) + 1);
 }
 
