@@ -204,6 +204,7 @@ class Store(Shop):
         self.use_new_account("waybill_schema", "waybill_note", self.table, *beside)
         self.do(*grants_of(self.doctor()))
         self.assertEqual([one for one in self.doctor() if one["level"] == "error" or grants_of([one])], [])
+        self.assertNotIn("no trigger", str(self.doctor()))
         receiver = self.stack.enter_context(Receiver())
         self.shell(f"waybill subscriptions add audit --to {receiver.url}")
         self.write(400 if table == "own" else 3)  # After a burst, a write-once relay has notes to delete.

@@ -152,7 +152,7 @@ class Trial:
 
     def grant_what_doctor_names(self, store):
         store.use_new_account()
-        names = ["rights", "trigger"]
+        names = ["rights", "trigger-rights"]
         writes = "no-source" not in self.case or not self.case.isdisjoint({"put", "outage"}) or self.options.minutes
         if writes or ("retention" in self.case and "preset" not in self.case):  # `doctor` can't know a relay's flags.
             names.append("more-rights")

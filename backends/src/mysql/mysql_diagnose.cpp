@@ -162,14 +162,18 @@ Finding plan_finding(Statements& statements, const std::string& table, bool seed
           key_change_sql(theirs, "idx_status_retry_time", "publish_status, next_retry_time")};
 }
 
-/// The server can't be asked whether an account has the privilege TRIGGER, so a trigger that it does not see gets the
-/// GRANT with its advice.
-Finding with_trigger_grant(Finding finding, Store& store) {
+/// An account without the privilege TRIGGER can't tell a hidden trigger from a missing one, so both get the GRANT.
+void add_trigger_grant(Store& store, std::vector<Finding>& findings) {
   Statements& plain = store.connection().statements();
   const auto existing = store.table().existing();
-  if (!existing || finding.advice != plain.driver().dialect->traits().trigger_advice) return finding;
-  finding.advice += ": " + grant_sql(plain, "TRIGGER", existing->name);
-  return finding;
+  if (!existing || !existing->is_copied) return;
+  for (const Finding& one : backends::if_visible([&] { return store.table().writer_findings(); }))
+    if (one.advice == plain.driver().dialect->traits().trigger_advice)
+      findings.push_back(
+          {Finding::Level::ok,
+           "trigger-rights",
+           "if the trigger exists, the account needs this to see it: " + grant_sql(plain, "TRIGGER", existing->name),
+           {}});
 }
 
 }  // namespace
@@ -220,7 +224,8 @@ std::vector<Finding> findings_of(Store& store) {
       checked("clock", [&] { return backends::server_clock_finding(store.connection().now()); }),
       checked("transactions", [&] { return transaction_finding(all); }),
       checked("leases", [&] { return lease_finding(all, all.get(texts::count_expired)); })};
-  for (Finding& finding : store.table().findings()) findings.push_back(with_trigger_grant(std::move(finding), store));
+  for (Finding& finding : store.table().findings()) findings.push_back(std::move(finding));
+  add_trigger_grant(store, findings);
   for (Finding& finding : setup_findings(store.connection(), store.table())) findings.push_back(std::move(finding));
   for (Finding& finding : cluster_findings(store.connection())) findings.push_back(std::move(finding));
   add_restore_finding(all, store.now(), findings);

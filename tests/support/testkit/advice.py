@@ -11,7 +11,7 @@ def steps_of(advice):
     return [quoted or bare for quoted, bare in _STEP.findall(advice)]
 
 
-def grants_of(findings, names=("rights", "trigger")):
+def grants_of(findings, names=("rights", "trigger-rights")):
     """Returns the GRANTs of those findings of `doctor --json` that have one of these names."""
     return [step for one in findings if one["name"] in names for step in steps_of(one["advice"] or one["detail"])
             if step.startswith("GRANT")]
