@@ -16,10 +16,11 @@ constexpr PlaceholderTexts kPlaceholders{"{topic}",        "{routing_key}", "{ev
 
 std::string microseconds_of(Timestamp time) { return std::to_string(time.time_since_epoch().count()); }
 
-/// Tells the event from others that have had its number, by what a log says of it at each reading. The time alone
+/// Tells the event from all others, even with its number, by what a log says of it at each reading. The time alone
 /// won't do, since it may be in whole seconds.
 std::string name_in_log(const Event& event) {
-  const std::string content = event.aggregate_id + '\0' + event.event_type + '\0' + event.event_payload;
+  const std::string content =
+      event.event_no + '\0' + event.aggregate_id + '\0' + event.event_type + '\0' + event.event_payload;
   return microseconds_of(event.create_time) + '-' + detail::hex_digits(detail::fnv1a(content));
 }
 
