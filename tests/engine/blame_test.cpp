@@ -284,6 +284,33 @@ TEST_CASE_METHOD(Blaming, "an event steps back more and more rarely, since that 
   CHECK(probes_before == std::vector<std::size_t>{3, 9, 21});
 }
 
+TEST_CASE_METHOD(Blaming, "a few bad events cost a good one a few probes each, however many workers take turns") {
+  options.probes_in_proportion = GENERATE(false, true);
+  const int workers = GENERATE(1, 4);
+  CAPTURE(options.probes_in_proportion, workers);
+  options.claim.limit = 1;
+  const auto gate = std::make_shared<Gate>(BreakerOptions::parse("1s"));
+  std::deque<Relay> relays;
+  for (int count = 0; count < workers; ++count) {
+    std::vector<Route> routes;
+    routes.push_back(make_route("*", destination));
+    routes.back().gate = gate;
+    options.claim.owner = "worker-" + std::to_string(count);
+    relays.emplace_back(
+        *store, std::move(routes), options, [] { return 0.5; }, telemetry, LogSink{});
+  }
+  append({"a", "b", "c", "d", "good"});
+  refuse({"a", "b", "c", "d"});
+  for (std::size_t turn = 0; turn < 1000 && destination->delivered.empty(); ++turn) {
+    (void)relays[turn % relays.size()].step();
+    (void)relays[turn % relays.size()].finish();
+    clock->advance(1s);
+  }
+  CHECK(destination->delivered == Names{"good"});
+  // Claims take turns among new, delayed and failed events, so every third probe at least is a new event.
+  CHECK(destination->calls <= 3 * (4 * (options.probes_in_proportion ? 1U : 3U) + 1));
+}
+
 TEST_CASE_METHOD(Blaming, "on a slow link batches stay at a size that passes, and grow when it gets faster") {
   append_many(1500);
   carry(30ms);

@@ -15,7 +15,7 @@ namespace waybill {
 struct BreakerOptions {
   Duration first_pause{std::chrono::seconds{1}};  ///< after the first failure; doubles with each failed probe
   Duration max_pause{std::chrono::seconds{30}};
-  bool always_doubles{false};  ///< Probing::in_proportion does not apply while it is down. parse() sets this.
+  bool always_doubles{false};  ///< The pauses of an outage double despite Probing::in_proportion. parse() sets this.
 
   /// `1s,30s`: first and longest pause. Throws ConfigError.
   [[nodiscard]] static BreakerOptions parse(std::string_view text);

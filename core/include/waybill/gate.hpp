@@ -20,6 +20,8 @@
 
 namespace waybill {
 
+class DoubtfulFailures;
+
 /// Lets so many events through to a destination as its breaker and its rate allow. All workers of a route share one:
 /// the rate is the route's, and after an outage one worker tries the destination for all. Thread-safe.
 class Gate {
@@ -131,6 +133,8 @@ class Gate {
   void for_each_run(const std::function<void(const FailureUnit&, const Breaker&)>& visit) const;
   void adopt_run(const FailureUnit& unit, const FailureRun& run);
   void end_run(const FailureUnit& unit);
+  /// Returns what the workers have learnt of single events. Like a pause, it holds for this gate alone.
+  [[nodiscard]] DoubtfulFailures& doubts() const noexcept { return *doubts_; }
 
   // As in EndpointBreakers.
   [[nodiscard]] std::vector<std::size_t> screen(std::span<const Event> events, Timestamp now);
@@ -158,6 +162,7 @@ class Gate {
 
   struct Shared;
   std::shared_ptr<Shared> shared_;
+  std::shared_ptr<DoubtfulFailures> doubts_;
   Probing probing_;  ///< The shared mutex guards it.
   std::atomic<bool> paused_{false};
   std::atomic<bool> slow_{false};

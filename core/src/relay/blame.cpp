@@ -8,6 +8,8 @@ namespace {
 
 constexpr std::size_t kMostRemembered = 10'000;
 constexpr int kMostPatience = 1000;
+/// So many events may fail in a row by their own fault. More speak of an outage, in which stepping back is in vain.
+constexpr int kFewBadEvents = 5;
 /// A batch that fails sooner was refused, whatever its size.
 constexpr Duration kSlowFailure = std::chrono::milliseconds{200};
 /// An event that takes so long to fail steps back at once, because as a probe it would keep all others waiting.
@@ -52,6 +54,7 @@ std::optional<Duration> DoubtfulFailures::put_off(const Event& event, const Outc
 std::vector<DoubtfulFailures::StepBack> DoubtfulFailures::judge(std::span<const Event> events,
                                                                 std::span<Outcome> outcomes, Duration took) {
   std::vector<StepBack> stepping_back;
+  const std::lock_guard lock(mutex_);
   for (std::size_t at = 0; at < events.size(); ++at) {
     Outcome& outcome = outcomes[at];
     if (outcome.kind == Outcome::Kind::delivered && !endpoints_.empty()) note_delivery(events[at], outcome);
@@ -61,7 +64,10 @@ std::vector<DoubtfulFailures::StepBack> DoubtfulFailures::judge(std::span<const 
       stepping_back.push_back({at, wait});
     }
     if (!outcome.in_doubt) continue;
-    if (remembered_ == kMostRemembered) *this = {};
+    if (remembered_ == kMostRemembered) {
+      endpoints_.clear();
+      remembered_ = 0;
+    }
     AtEndpoint& endpoint = endpoints_[Endpoint::of(outcome.endpoint, events[at])];
     const auto [failure, is_first] = endpoint.failed.try_emplace(events[at].id, Failure{endpoint.deliveries});
     if (is_first) ++remembered_;
@@ -73,7 +79,7 @@ std::vector<DoubtfulFailures::StepBack> DoubtfulFailures::judge(std::span<const 
       outcome.maybe_all = false;
     } else if (++own.count >= (own.has_stepped_back ? endpoint.patience : endpoint.first_patience) || took >= kHang) {
       own.count = 0;
-      if (!std::exchange(own.has_stepped_back, true))
+      if (!std::exchange(own.has_stepped_back, true) && ++endpoint.stepped_back > kFewBadEvents)
         endpoint.first_patience = std::min(2 * endpoint.first_patience, kMostPatience);
       endpoint.patience = std::min(2 * endpoint.patience, kMostPatience);
       stepping_back.push_back({at});

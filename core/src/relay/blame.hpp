@@ -4,6 +4,7 @@
 
 #include <limits>
 #include <map>
+#include <mutex>
 #include <optional>
 #include <span>
 #include <vector>
@@ -19,7 +20,7 @@ inline constexpr std::string_view kLeaseExpired = "lease expired";
 /// to suspect a whole batch, unless the next would make its events dead.
 [[nodiscard]] bool is_suspect(const Event& event) noexcept;
 
-/// Judges the events that have failed alone in a way that an outage would explain as well. Thread-compatible.
+/// Judges the events that have failed alone in a way that an outage would explain as well. Thread-safe.
 ///
 /// Such an event is charged if its endpoint has taken another one since it last failed so, or is put off if the failure
 /// never counts. Otherwise it steps back now and then, so that the next probe is another event.
@@ -52,12 +53,14 @@ class DoubtfulFailures {
     int patience{kFirstPatience};
     /// The same for an event's first step back, which the repeated ones of another event must not keep putting off.
     int first_patience{kFirstPatience};
+    int stepped_back{0};  ///< So many different events have.
   };
 
   /// Returns for how long to put off an event that was refused before, if its endpoint has taken another one since.
   [[nodiscard]] std::optional<Duration> put_off(const Event& event, const Outcome& outcome);
   void note_delivery(const Event& event, const Outcome& outcome);
 
+  std::mutex mutex_;
   std::map<Endpoint, AtEndpoint> endpoints_;
   std::size_t remembered_{0};  ///< No more events than this are in them.
 };

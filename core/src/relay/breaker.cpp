@@ -87,7 +87,7 @@ void Breaker::refused(Timestamp now, Duration wish, Probing probing, bool in_dou
   if (run_) run_->joined = std::max(run_->joined, down_since_);
   signal(DestinationSignal::unavailable);
   const bool in_proportion = probing.in_proportion && !options_.always_doubles;
-  in_doubt_ = in_proportion && in_doubt;
+  in_doubt_ = probing.in_proportion && in_doubt;
   if (in_proportion) pause = in_doubt_ ? options_.first_pause : proportional_pause(now);
   if (in_doubt_ && (now >= next_round_ || next_round_ - now > proportional_pause(now))) rest_from_probes(now);
   pause_ = std::max(pause, std::min(wish, kLongestWish));

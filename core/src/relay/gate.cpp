@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <bitset>
 
+#include "relay/blame.hpp"
 #include "relay/failure.hpp"
 #include "relay/type_filter.hpp"
 
@@ -45,7 +46,8 @@ struct Gate::Shared {
   std::optional<Timestamp> tried_in_vain;  ///< From then a probe interval counts.
 };
 
-Gate::Gate(BreakerOptions breaker, RateLimit rate) : shared_(std::make_shared<Shared>(breaker, rate)) {}
+Gate::Gate(BreakerOptions breaker, RateLimit rate)
+    : shared_(std::make_shared<Shared>(breaker, rate)), doubts_(std::make_shared<DoubtfulFailures>()) {}
 
 std::shared_ptr<Gate> Gate::with_own_pause() const {
   auto gate = std::make_shared<Gate>();

@@ -93,7 +93,7 @@ Duration Judge::judge(EndedEvents& ended, Timestamp zero, bool is_batch, Outcome
   Duration longest{0};
   for (const EndedEvents::Times& times : ended.times) longest = std::max(longest, length_of(times));
   const Timestamp now = zero + all.ended;
-  const auto stepping_back = doubts_.judge(events, ended.outcomes, longest);
+  const auto stepping_back = route_.gate->doubts().judge(events, ended.outcomes, longest);
   Gate::Pass& pass = *ended.terms.pass;
   const std::vector<FailureWeight> weights = weigh(ended);
   log_report(route_.gate->report(pass, events, ended.outcomes, weights, now));

@@ -75,7 +75,6 @@ class Judge {
   Probing probing_;
   Charges charges_{route_.retry, probing_};
   ConsecutiveDeadLetters deaths_;
-  DoubtfulFailures doubts_;
 };
 
 }  // namespace waybill
