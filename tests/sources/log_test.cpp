@@ -2,16 +2,20 @@
 
 #include <atomic>
 #include <mutex>
+#include <numeric>
 #include <random>
 #include <set>
 #include <thread>
 
+#include "source/buffered_events.hpp"
+#include "source/reader_lease.hpp"
 #include "support/catch.hpp"
 #include "support/patience.hpp"
 #include "support/seed.hpp"
 #include "support/temp_dir.hpp"
 #include "waybill/backends/open.hpp"
 #include "waybill/forwarding_repository.hpp"
+#include "waybill/subscriptions.hpp"
 #include "waybill/transports/connectors.hpp"
 #include "waybill/transports/sources.hpp"
 
@@ -25,6 +29,8 @@ class ListLog final : public IChangeLog {
   std::function<void(std::size_t)> on_confirm{[](std::size_t) {}};
   std::function<bool()> breaks{[] { return false; }};
   mutable std::atomic<std::size_t> confirmed{0};
+  std::atomic<bool> has_rival{false};
+  std::atomic<bool> is_down{false};
 
   void add(const std::string& aggregate, std::string headers = "{}") {
     const std::string number = std::to_string(rows.size());
@@ -40,12 +46,18 @@ class ListLog final : public IChangeLog {
 
   [[nodiscard]] const Settings& settings() const noexcept override { return settings_; }
   [[nodiscard]] std::unique_ptr<ILogReader> connect(PositionKeeper /*keeper*/) const override {
+    require_access();
     return std::make_unique<Reader>(*this);
   }
   [[nodiscard]] std::vector<Finding> diagnose() const override { return {}; }
   [[nodiscard]] std::vector<std::string> remove() const override { return {}; }
 
  private:
+  void require_access() const {
+    if (has_rival) throw LogInUse("another relay follows this log", {.reader = "rival"});
+    if (is_down) throw StorageError(ErrorCode::unavailable, "no connection");
+  }
+
   class Reader final : public ILogReader {
    public:
     explicit Reader(const ListLog& log) : log_(log) {}
@@ -53,6 +65,7 @@ class ListLog final : public IChangeLog {
       at_ = position.empty() ? log_.confirmed.load() : std::stoul(position);
     }
     LogBatch read(Duration /*wait*/, std::size_t /*most_bytes*/) override {
+      log_.require_access();
       if (log_.breaks()) throw StorageError(ErrorCode::unavailable, "the connection was lost");
       LogBatch batch{.is_milestone = true};
       while (at_ < log_.rows.size() && batch.rows.size() < log_.settings_.in_flight)
@@ -62,6 +75,7 @@ class ListLog final : public IChangeLog {
       batch.has_caught_up = at_ == log_.rows.size();
       return batch;
     }
+    void renew() override { log_.require_access(); }
     void confirm(const std::string& position) override {
       log_.on_confirm(std::stoul(position));
       log_.confirmed = std::stoul(position);
@@ -84,7 +98,117 @@ RelayService log_relay(const std::shared_ptr<ListLog>& log, const Store& store, 
   return {options, builtin_connectors({}, handlers)};
 }
 
+NewEvent numbered_event(const std::string& number) {
+  NewEvent event;
+  event.event_no = event.aggregate_id = number;
+  event.aggregate_type = event.event_type = "OWN";
+  event.event_payload = "{}";
+  return event;
+}
+
+/// A relay that goes straight through, and whose handler takes no event of the log at first.
+class WithFullBuffer {
+ protected:
+  WithFullBuffer() {
+    for (int count = 0; count < 60; ++count) log->add("1");
+  }
+
+  RelayService new_relay() {
+    return log_relay(log, store, [this](const Event& event) {
+      if (event.event_type == "OWN") return;
+      if (!takes) throw TransportError("not now");
+      const std::lock_guard lock(mutex);
+      arrived.push_back(std::stoul(event.event_no));
+    });
+  }
+  [[nodiscard]] std::size_t held() const { return store.connect()->query({}, {}).size(); }
+  void expect_the_rest_from(std::size_t first) {
+    REQUIRE(eventually([&] { return log->confirmed == log->rows.size(); }));
+    std::vector<std::size_t> rest(log->rows.size() - first);
+    std::iota(rest.begin(), rest.end(), first);
+    const std::lock_guard lock(mutex);
+    CHECK(arrived == rest);
+  }
+
+  const std::shared_ptr<ListLog> log{std::make_shared<ListLog>()};
+  const Store store{init_store("memory:")};
+  std::atomic<bool> takes{false};
+  std::mutex mutex;
+  std::vector<std::size_t> arrived;
+};
+
 }  // namespace
+
+TEST_CASE_METHOD(WithFullBuffer,
+                 "a reader that was replaced drops its events, and later goes on where the other ended") {
+  RelayService relay = new_relay();
+  relay.start();
+  REQUIRE(eventually([&] { return held() > 20; }));
+  log->has_rival = true;
+  REQUIRE(eventually([&] { return held() == 0; }));
+  CHECK(log->confirmed == 0);
+  log->confirmed = 10;
+  takes = true;
+  log->has_rival = false;
+  expect_the_rest_from(10);
+}
+
+TEST_CASE_METHOD(WithFullBuffer, "events that a reload leaves in memory do not follow those of another relay") {
+  {
+    RelayService relay = new_relay();
+    relay.start();
+    REQUIRE(eventually([&] { return held() > 20; }));
+  }
+  log->confirmed = 10;
+  takes = true;
+  RelayService relay = new_relay();
+  relay.start();
+  expect_the_rest_from(10);
+}
+
+TEST_CASE_METHOD(WithFullBuffer, "a log that can't be reached holds back its own events, and no others") {
+  RelayService relay = new_relay();
+  relay.start();
+  REQUIRE(eventually([&] { return held() > 20; }));
+  log->is_down = true;
+  std::this_thread::sleep_for(input::ReaderLease::kLength + std::chrono::seconds{1});
+  CHECK(held() > 20);
+  takes = true;
+  (void)store.connect()->append(std::array{numbered_event("own")});
+  REQUIRE(eventually([&] { return store.connect()->backlog().depth() == 0; }));
+  CHECK(log->confirmed == 0);
+  log->is_down = false;
+  expect_the_rest_from(0);
+}
+
+TEST_CASE("a source drops only its own events, also those that a subscription is owed") {
+  const std::unique_ptr<IEventRepository> store = init_store("memory:").connect();
+  REQUIRE(Subscriptions(*store).add({.name = "one", .to = "stdout:"}));
+  input::BufferedEvents buffered(*store, "log");
+  const auto stored = store->append(std::array{numbered_event("a"), numbered_event("other"), numbered_event("b")});
+  buffered.add(stored[0].id);
+  buffered.add(stored[2].id);
+  ClaimRequest request;
+  request.owner = "route";
+  request.limit = 1;
+  const Event under_way = store->claim(request).events.at(0);
+  CHECK_FALSE(buffered.drop());
+  (void)store->settle(std::array{Settlement{token_of(under_way), Command::succeed, {}, {}, false}});
+  CHECK(buffered.drop());
+  CHECK(store->query({}, {}).size() == 1);
+  CHECK(store->find("other").value_or(Event{}).id == stored[1].id);
+}
+
+TEST_CASE("a standby reads only when the lease of the reader before it has run out") {
+  using std::chrono::milliseconds;
+  input::ReaderLease first;
+  input::ReaderLease second;
+  first.note_confirmed(milliseconds{1000}, milliseconds{2500});
+  second.note_other_reader();
+  second.note_confirmed(milliseconds{100}, milliseconds{1000});
+  for (Duration now = milliseconds{1000}; now < milliseconds{6000}; now += milliseconds{50})
+    CHECK(first.is_valid(now) != second.may_read(now));
+}
 
 TEST_CASE("a log's position never passes an event that is neither delivered nor durably stored") {
   const bool is_durable = GENERATE(false, true);

@@ -29,7 +29,7 @@ std::size_t bytes_of(const LogEvent& row) {
 
 }  // namespace
 
-LogReader::LogReader(std::unique_ptr<remote::Connection> connection, LogOptions options, PositionKeeper keeper,
+LogReader::LogReader(std::shared_ptr<remote::Connection> connection, LogOptions options, PositionKeeper keeper,
                      Server server)
     : connection_(std::move(connection)),
       options_(std::move(options)),
@@ -42,6 +42,7 @@ LogReader::LogReader(std::unique_ptr<remote::Connection> connection, LogOptions 
 void LogReader::start(const std::string& position) {
   if (feed_.reader.empty()) feed_.reader = unique_owner();
   choose_position(position);
+  was_replaced_ = is_from_record_ && !position.empty();
   follow_other_table();
   if (!feed_.seek.empty()) {
     position_.reads_existing = feed_.seek == "table";
@@ -388,8 +389,20 @@ void LogReader::refuse_other_server(const std::string& why) const {
                          "reads what is missing from the table; otherwise correct the URL, or give it another slot=");
 }
 
-void LogReader::refuse_rival() const {
-  throw StorageError(ErrorCode::busy, kAnotherReader + (" with slot=" + options_.slot));
+void LogReader::refuse_rival() {
+  const LogPosition rival = record_.read().value_or(LogPosition{});
+  throw LogInUse(kAnotherReader + (" with slot=" + options_.slot) + (rival.reader.empty() ? "" : ": " + rival.reader),
+                 {rival.reader, rival.store, rival.store_file});
+}
+
+// Any answer on the connection proves the lock. Behind a pooler, and among several primaries, only the record tells.
+void LogReader::renew() {
+  if (!record_.is_in_database()) (void)connection_->is_read_only();
+  std::optional<LogPosition> now = record_.read();
+  if (!now) return;
+  if (now->reader != feed_.reader) refuse_rival();
+  recorded_ = std::move(now);
+  keeps_record_ = true;
 }
 
 void require_no_error(const std::vector<Finding>& findings) {

@@ -17,7 +17,7 @@ class LogReader : public ILogReader {
     PositionRecord::Sql record;
   };
 
-  LogReader(std::unique_ptr<remote::Connection> connection, LogOptions options, PositionKeeper keeper, Server server);
+  LogReader(std::shared_ptr<remote::Connection> connection, LogOptions options, PositionKeeper keeper, Server server);
   LogReader(const LogReader&) = delete;
   LogReader& operator=(const LogReader&) = delete;
 
@@ -30,6 +30,8 @@ class LogReader : public ILogReader {
   std::string sign_off(const std::string& position, const std::string& delivered) final;
   std::vector<std::optional<RowState>> look_up(std::span<const std::string> references) override;
   void erase(std::span<const std::string> references) final;
+  [[nodiscard]] bool was_replaced() const final { return was_replaced_; }
+  void renew() override;
 
  protected:
   /// Finds position_ on this server, calls claim(), and then read_table() if the position says so.
@@ -81,9 +83,9 @@ class LogReader : public ILogReader {
   /// Reports a gap in the log, which is then filled from the table as far as the rows are still there.
   void begin_again(std::string reason);
   [[noreturn]] void refuse_other_server(const std::string& why) const;
-  [[noreturn]] void refuse_rival() const;
+  [[noreturn]] void refuse_rival();
 
-  const std::unique_ptr<remote::Connection> connection_;
+  const std::shared_ptr<remote::Connection> connection_;  ///< It has the lock, and reopen() passes it on.
   const LogOptions options_;
   const PositionKeeper keeper_;
   LogFeed feed_;
@@ -123,6 +125,7 @@ class LogReader : public ILogReader {
   Timestamp server_time_{};            ///< and what it returned.
   bool has_unchecked_rows_{false};
   bool is_streaming_{false};
+  bool was_replaced_{false};
   bool has_warned_of_zone_{false};
   bool has_warned_of_order_{false};
 };

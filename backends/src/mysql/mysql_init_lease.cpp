@@ -2,11 +2,12 @@
 
 #include <random>
 
+#include "waybill/detail/notes.hpp"
+
 namespace waybill::mysql {
 namespace {
 
 /// The note has a random number while an `init` is at work, and is empty otherwise.
-constexpr std::string_view kInitLeaseNote = "init lease";
 constexpr Duration kRenewInitLeaseEvery = std::chrono::seconds{1};
 // Looks are counted, not seconds, because DDL stops the whole cluster, and the holder's renewals with it.
 constexpr Duration kBetweenLooks = std::chrono::milliseconds{100};
@@ -55,9 +56,9 @@ void InitLease::acquire() {
 
 bool InitLease::replace_by(const std::string& value) try {
   remote::Transaction transaction(connection_);
-  connection_.statements().add_note(kInitLeaseNote, "");  // This locks the note, even a new one.
+  connection_.statements().add_note(notes::kInitLease, "");  // This locks the note, even a new one.
   if (read() != seen_) return false;
-  connection_.statements().set_note(kInitLeaseNote, value);
+  connection_.statements().set_note(notes::kInitLease, value);
   transaction.commit_or_fail();
   seen_ = value;
   return true;
@@ -66,6 +67,6 @@ bool InitLease::replace_by(const std::string& value) try {
   return false;
 }
 
-std::string InitLease::read() { return connection_.statements().note(kInitLeaseNote).value_or(""); }
+std::string InitLease::read() { return connection_.statements().note(notes::kInitLease).value_or(""); }
 
 }  // namespace waybill::mysql

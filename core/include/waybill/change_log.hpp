@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "waybill/error.hpp"
 #include "waybill/event.hpp"
 #include "waybill/finding.hpp"
 #include "waybill/store_traits.hpp"
@@ -76,6 +77,18 @@ struct LogFeed {
   std::string seek{};    ///< If it is not empty, go on from this place; seek_log() lists the forms.
 };
 
+/// The log has a reader already.
+class LogInUse : public StorageError {
+ public:
+  LogInUse(const std::string& what, LogFeed recorded)
+      : StorageError(ErrorCode::busy, what), recorded_(std::move(recorded)) {}
+  /// Returns who that is by the log's record. Without a record, the texts are empty.
+  [[nodiscard]] const LogFeed& recorded() const noexcept { return recorded_; }
+
+ private:
+  LogFeed recorded_;
+};
+
 /// What the table says of a delayed event now.
 struct RowState {
   bool is_wanted{true};            ///< The row is still there, and is neither cancelled nor finished.
@@ -115,6 +128,14 @@ class ILogReader {
   }
   /// Deletes these rows from the table, unless they have changed since they were read.
   virtual void erase(std::span<const std::string> /*references*/) {}
+
+  /// Returns whether start() has ignored the given position, because another reader has had a turn since.
+  [[nodiscard]] virtual bool was_replaced() const { return false; }
+  /// Asks the server whether this is still the log's reader, and throws if not. It may be called before start().
+  virtual void renew() {}
+  /// Returns a reader that is not started and keeps others out in this one's place, or nullptr. Destroying this one
+  /// then ends its stream and its snapshot, which would hinder the server while nothing is read.
+  [[nodiscard]] virtual std::unique_ptr<ILogReader> reopen() { return nullptr; }
 };
 
 /// Who remembers a reader's position from one run to the next.

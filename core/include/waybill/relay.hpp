@@ -70,6 +70,8 @@ struct RelayOptions {
   bool probes_in_proportion{false};
   /// The run ends when nothing is due, so it tries each new event at once even if the destination is failing.
   bool drains{false};
+  /// While it returns false, nothing is claimed and no delivery begins. Must be quick and thread-safe.
+  std::function<bool()> may_deliver{};
 };
 
 /// Tokens between claim and settle, for the heartbeat. Thread-safe.

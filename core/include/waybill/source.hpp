@@ -42,6 +42,8 @@ class IEventSource {
   [[nodiscard]] virtual SourceStatus status() const = 0;
   /// Is called once when both run() and the service's deliveries have ended, for a last note of how far all has come.
   virtual void finish() noexcept {}
+  /// While this is false, the service begins no delivery from the source's store. Must be quick and thread-safe.
+  [[nodiscard]] virtual bool allows_delivery() const noexcept { return true; }
 };
 
 /// Adds something to a connection, such as tracing. It may be empty.

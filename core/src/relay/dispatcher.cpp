@@ -4,6 +4,8 @@
 #include <map>
 #include <utility>
 
+#include "relay/running.hpp"
+
 namespace waybill {
 namespace {
 
@@ -42,6 +44,7 @@ Dispatcher::Dispatcher(std::vector<Route> routes, RelayOptions options, std::fun
   if (options_.claim.max_bytes == 0) options_.claim.max_bytes = kRelayClaimBytes;
   require(!options_.on_work || (options_.stopwatch && options_.on_outcomes),
           "a relay that delivers beside its steps needs a stopwatch and on_outcomes");
+  stop_.may_deliver = options_.may_deliver;
   const auto has_transport = [](const Route& route) { return route.transport != nullptr; };
   const auto own = std::find_if(routes_.begin(), routes_.end(), has_transport);
   const bool is_of_subscription = !store_clock_;
@@ -67,6 +70,7 @@ Dispatcher::Dispatcher(std::vector<Route> routes, RelayOptions options, std::fun
 }
 
 void Dispatcher::set_next_due(StepResult& result, Timestamp now) {
+  if (was_held_) result.next_due = earlier(result.next_due, now + kAskToDeliverEvery);
   for (const Route& route : routes_) {
     if (!route.transport) continue;
     if (result.finished.empty() && !is_delivering()) result.finished = route.transport->finished();
@@ -84,9 +88,11 @@ Dispatcher::Passes Dispatcher::admit(ClaimRequest& request, Timestamp now) {
   if (credit_ < static_cast<double>(request.limit)) request.limit = static_cast<std::size_t>(credit_);
   request.routes.clear();
   request.probe = true;
+  was_held_ = stop_.is_held();
   for (std::size_t at = 0; at < routes_.size(); ++at) {
     const Route& route = routes_[at];
-    const RouteWindow::Room room = route.transport && !is_stopping() ? windows_[at].room() : RouteWindow::Room{};
+    const RouteWindow::Room room =
+        route.transport && !is_stopping() && !was_held_ ? windows_[at].room() : RouteWindow::Room{};
     if (room.events > 0) passes[at] = route.gate->admit(std::min(request.limit, room.events), now);
     if (passes[at].is_single()) request.limit = 1;
     const bool takes = passes[at].events() > 0;

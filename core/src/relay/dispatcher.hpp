@@ -72,6 +72,7 @@ class Dispatcher {
   Clock store_clock_;
   std::vector<std::int32_t> default_attempts_;  ///< See StoreTraits.
   StopRequest stop_;
+  bool was_held_{false};             ///< RelayOptions::may_deliver has forbidden the last claim.
   std::deque<Judge> judges_;         ///< There is one for each route.
   std::deque<RouteWindow> windows_;  ///< There is one for each route.
   std::optional<std::size_t> beside_;

@@ -18,7 +18,8 @@ constexpr Duration kSlowIsRemembered = std::chrono::seconds{5};
 
 bool is_delivery_paused() {
   const Delivering* now = Delivering::current;
-  return now != nullptr && (now->stop.begins_nothing || (now->gate != nullptr && now->gate->is_paused()));
+  return now != nullptr &&
+         (now->stop.begins_nothing || now->stop.is_held() || (now->gate != nullptr && now->gate->is_paused()));
 }
 
 bool is_delivery_interrupted() { return Delivering::current != nullptr && Delivering::current->stop.interrupts; }

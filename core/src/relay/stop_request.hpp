@@ -1,6 +1,7 @@
 #pragma once
 
 #include <atomic>
+#include <functional>
 #include <utility>
 
 #include "waybill/gate.hpp"
@@ -11,6 +12,9 @@ namespace waybill {
 struct StopRequest {
   std::atomic<bool> begins_nothing{false};
   std::atomic<bool> interrupts{false};
+  std::function<bool()> may_deliver;  ///< See RelayOptions. It is set before the first delivery.
+
+  [[nodiscard]] bool is_held() const { return may_deliver && !may_deliver(); }
 };
 
 /// What is_delivery_paused() and is_delivery_interrupted() tell on this thread, while it lives. That is no argument of

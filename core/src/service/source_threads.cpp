@@ -1,5 +1,7 @@
 #include "service/source_threads.hpp"
 
+#include <algorithm>
+
 namespace waybill {
 
 SourceThreads::SourceThreads(const StorePlan& plan, bool drain) : log_(plan.log), drain_(drain) {
@@ -59,6 +61,13 @@ std::exception_ptr SourceThreads::wait() {
 
 void SourceThreads::finish() noexcept {
   for (const auto& source : sources_) source->finish();
+}
+
+std::function<bool()> SourceThreads::may_deliver() const {
+  if (sources_.empty()) return {};
+  return [this] {
+    return std::all_of(sources_.begin(), sources_.end(), [](const auto& one) { return one->allows_delivery(); });
+  };
 }
 
 std::vector<SourceStatus> SourceThreads::status() const {

@@ -31,6 +31,8 @@ class SourceThreads {
   void finish() noexcept;
   [[nodiscard]] bool is_any_running() const noexcept { return running_ > 0; }
   [[nodiscard]] std::vector<SourceStatus> status() const;
+  /// Returns RelayOptions::may_deliver, which must not be called after the end of this object.
+  [[nodiscard]] std::function<bool()> may_deliver() const;
 
  private:
   [[nodiscard]] bool is_failure(const std::exception_ptr& error) const;

@@ -15,9 +15,11 @@ namespace waybill {
 namespace {
 
 std::unique_ptr<SubscriptionService> subscriptions_of(const StorePlan& plan, ITelemetry& telemetry,
-                                                      PeriodicTask& writing) {
+                                                      PeriodicTask& writing, const SourceThreads& sources) {
   if constexpr (kWithSubscriptions)
-    if (plan.connectors.open_subscription) return serve_subscriptions(plan, telemetry, [&writing] { writing.wake(); });
+    if (plan.connectors.open_subscription)
+      return serve_subscriptions(
+          plan, telemetry, [&writing] { writing.wake(); }, sources.may_deliver());
   return std::make_unique<SubscriptionService>();
 }
 
@@ -70,7 +72,7 @@ StoreService::StoreService(const StorePlan& given, bool drain)
       writer_({plan_, routes_, commands_, sampler_, registration_, sources_, traits_.spares_flash, drain}),
       runner_(open_runner()) {
   require_addresses(plan_, traits_.fixed_fields);
-  subscriptions_ = subscriptions_of(plan_, sampler_, writing_);
+  subscriptions_ = subscriptions_of(plan_, sampler_, writing_, sources_);
   warn_of_clock();
   if (plan_.options.write_once && runner_ && !write_once_)
     plan_.log(LogLevel::warning,
@@ -145,6 +147,7 @@ std::unique_ptr<RelayRunner> StoreService::open_runner() {
   RunnerOptions options = options_;
   options.drain = drain_;
   options.lists_itself = false;
+  options.relay.may_deliver = sources_.may_deliver();
   options.expects_events = [this] { return sources_.is_any_running(); };
   if (!write_once_) options.partition_group = listed_.partition_group;
   options.partition_owner = listed_.partition_owner;

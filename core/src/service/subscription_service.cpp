@@ -18,10 +18,12 @@ constexpr std::string_view kSubscriptionsRoute = "subscriptions:";
 
 class SubscriptionThread final : public SubscriptionService {
  public:
-  SubscriptionThread(const StorePlan& plan, ITelemetry& telemetry, std::function<void()> on_error)
+  SubscriptionThread(const StorePlan& plan, ITelemetry& telemetry, std::function<void()> on_error,
+                     std::function<bool()> may_deliver)
       : plan_(plan),
         telemetry_(telemetry),
         on_error_(std::move(on_error)),
+        may_deliver_(std::move(may_deliver)),
         runner_(plan.served.subscriptions.empty() ? nullptr : open_runner()) {}
   ~SubscriptionThread() override {
     stop(true);
@@ -93,12 +95,14 @@ class SubscriptionThread final : public SubscriptionService {
     };
     options.subscriptions = {plan_.runner_options().relay, plan_.options.retry, plan_.served.subscriptions, open,
                              plan_.connectors.timeout_of};
+    options.subscriptions.relay.may_deliver = may_deliver_;
     return std::make_unique<SubscriptionRunner>(plan_.served.store.connect(), options, telemetry_, plan_.log);
   }
 
   const StorePlan& plan_;
   ITelemetry& telemetry_;
   std::function<void()> on_error_;
+  std::function<bool()> may_deliver_;
   std::atomic<Duration> look_again_{Duration{0}};
   std::atomic<bool> started_{false};
   std::mutex mutex_;
@@ -111,8 +115,9 @@ class SubscriptionThread final : public SubscriptionService {
 }  // namespace
 
 std::unique_ptr<SubscriptionService> serve_subscriptions(const StorePlan& plan, ITelemetry& telemetry,
-                                                         std::function<void()> on_error) {
-  return std::make_unique<SubscriptionThread>(plan, telemetry, std::move(on_error));
+                                                         std::function<void()> on_error,
+                                                         std::function<bool()> may_deliver) {
+  return std::make_unique<SubscriptionThread>(plan, telemetry, std::move(on_error), std::move(may_deliver));
 }
 
 std::vector<RouteOptions> route_for_subscriptions(const StorePlan& plan) {

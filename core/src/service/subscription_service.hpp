@@ -29,7 +29,8 @@ class SubscriptionService {
 
 /// Opens the configured subscriptions. The arguments must outlive the result. Throws as RelayRunner::open().
 [[nodiscard]] std::unique_ptr<SubscriptionService> serve_subscriptions(const StorePlan& plan, ITelemetry& telemetry,
-                                                                       std::function<void()> on_error);
+                                                                       std::function<void()> on_error,
+                                                                       std::function<bool()> may_deliver);
 
 /// For a store without routes, returns the route `subscriptions:`, or none when nothing speaks of subscriptions. Throws
 /// ConfigError when that route would finish events for which other relays have routes.

@@ -261,6 +261,9 @@ SubscriptionRelay::Step SubscriptionRelay::Impl::step(std::size_t room, bool wor
     run_periodic_tasks();
     scan();
   }
+  const std::function<bool()>& may_deliver = context_.options.relay.may_deliver;
+  const bool is_held = may_deliver && !may_deliver();
+  if (is_held) room = 0;
   Step step;
   if (has_outcomes || (works && (more_events_ || !found_.empty() || look(room)))) {
     (void)collect_due(true);  // Those that are not due yet share the commit.
@@ -275,6 +278,8 @@ SubscriptionRelay::Step SubscriptionRelay::Impl::step(std::size_t room, bool wor
     found_.clear();
   }
   if (works && has_any_) set_next_due(step, room - step.deliveries.size());
+  if (is_held && step.result.next_due)
+    step.result.next_due = std::min(*step.result.next_due, store_.now() + kAskToDeliverEvery);
   return step;
 }
 

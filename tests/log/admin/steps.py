@@ -1,6 +1,7 @@
 """What an administrator does to a database. Each step begins beside a writer and two relays that keep up."""
 
 import shutil
+import signal
 from dataclasses import dataclass
 from urllib.parse import urlsplit
 
@@ -59,6 +60,39 @@ def two_relays(shop):
     shop.begin_writing()
     shop.primary.stop()
     shop.primary.start()
+    assert_order_across_relays(shop)
+
+
+def assert_order_across_relays(shop):
+    shop.write()
+    shop.await_events()
+    for way in shop.ways:
+        assert not (stale := way.relays.judge.stale()), f"{way.name}: {stale} came after newer events"
+
+
+@step()
+def former_reader(shop):
+    """A relay is frozen with events in memory, and wakes when another has delivered those and newer ones."""
+    way = shop.memory
+    way.stop()
+    shop.write()
+    before = way.relays.delivered()
+    config = shutil.copy(way.config, way.folder / "slow.toml")
+    config.write_text(config.read_text() + '[[route]]\nto = "stdout:?format=payload"\nrate = "1/s"\n')
+    way.relays.start(way.store, "--config", config, "--sources", to=None)
+    way.relays.await_count(before + 1)
+    way.start(log="second.log")
+    way.await_log("another relay follows")
+    slow = way.relays.processes[0]
+    # It is frozen between two deliveries, since one that has begun can't be called back.
+    way.relays.await_count(way.relays.delivered() + 1)
+    slow.send_signal(signal.SIGSTOP)
+    shop.primary.kill()
+    shop.primary.start()
+    assert_order_across_relays(shop)
+    slow.send_signal(signal.SIGCONT)
+    way.await_log("dropped here")
+    assert_order_across_relays(shop)
 
 
 @step()

@@ -31,7 +31,7 @@ class Judge:
         self.overtaken = {}  # Each of these events first arrived behind that later one of its aggregate.
         self.repetitions = []  # Each has the event, its claim at the arrival before, and its claim now.
         self.by_relay = Counter()
-        self._newest, self._claims = {}, {}
+        self._newest, self._last, self._claims, self._left_stale = {}, {}, {}, []
         for delivery in deliveries:
             self.add(delivery)
 
@@ -46,7 +46,10 @@ class Judge:
         elif delivery.place < (newest := self._newest.get(delivery.aggregate, delivery)).place:
             self.overtaken[event] = newest.event
         else:
+            if self._last.get(delivery.aggregate, event) != newest.event:
+                self._left_stale.append(self._last[delivery.aggregate])
             self._newest[delivery.aggregate] = delivery
+        self._last[delivery.aggregate] = event
         self.seen.add(event)
         if delivery.claim:
             self._claims[event] = delivery.claim
@@ -55,6 +58,10 @@ class Judge:
     @property
     def repeated(self):
         return len(self.repetitions)
+
+    def stale(self):
+        """Old events that came again without the newer ones of their aggregate behind them, as from a second relay."""
+        return self._left_stale + [event for key, event in self._last.items() if event != self._newest[key].event]
 
     def lost(self, written):
         return [event for event in written if event not in self.seen]

@@ -29,7 +29,8 @@ class Relays:
         stack.callback(self.kill_all)
 
     def start(self, store, *flags, order="aggregate", to="stdout:?format=payload", log="relays.log"):
-        self._launch([WAYBILL, "relay", "--store", store, "--to", to, "--order", order, *flags], self.folder / log)
+        route = ("--to", to) if to else ()
+        self._launch([WAYBILL, "relay", "--store", store, *route, "--order", order, *flags], self.folder / log)
 
     def _launch(self, words, log, **environment):
         with log.open("ab") as errors:

@@ -14,6 +14,7 @@ endif()
 
 waybill_library(sources SOURCES
   broker_source.cpp
+  buffered_events.cpp
   delayed_events.cpp
   delivered_rows.cpp
   durable_log_consumer.cpp
@@ -30,6 +31,9 @@ waybill_library(sources SOURCES
   unreadable.cpp)
 waybill_sources_in(waybill_sources ../input byte_source calendar compression encoding event_reader input_file
   json_framing read_ahead spelling table_framing table_rows)
+if(WAYBILL_WITH_SUBSCRIPTIONS)
+  target_compile_definitions(waybill_sources PRIVATE WAYBILL_WITH_SUBSCRIPTIONS=1)
+endif()
 target_include_directories(waybill_sources PRIVATE ..)
 target_include_directories(waybill_sources SYSTEM PRIVATE "${WAYBILL_CSV_INCLUDE_DIR}")
 target_link_libraries(waybill_sources PUBLIC waybill::transports PRIVATE

@@ -1,6 +1,7 @@
 // Takes a consumer's messages into a store or through its inbox, and acknowledges them only after the commit.
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <utility>
 
@@ -54,6 +55,12 @@ class BrokerSource final : public IEventSource {
 
   [[nodiscard]] SourceStatus status() const override { return health_.status(); }
 
+  // A source that ends by itself renews no lease, and yet what it has read must go out.
+  [[nodiscard]] bool allows_delivery() const noexcept override {
+    if (kind_.allows_delivery == nullptr || sink_.is_durable() || drain_ || options_.count != 0) return true;
+    return is_open_ && kind_.allows_delivery(*consumer_);
+  }
+
  private:
   using Clock = std::chrono::steady_clock;
   static constexpr Duration kWait = std::chrono::seconds{1};
@@ -78,6 +85,7 @@ class BrokerSource final : public IEventSource {
     use_notes([&] { place_ = read_source_place(sink_.plain_store(), sink_.source()); });
     wanted_bytes_ = place_.wanted_bytes;
     consumer_ = kind_.open(sink_, context_, std::move(reader), place_.checkpoint);
+    is_open_ = true;
     update_room();
   }
 
@@ -222,7 +230,8 @@ class BrokerSource final : public IEventSource {
   const LogSink& log_{context_.log};
   MessageSink sink_;
   std::unique_ptr<brokers::IConsumer> consumer_;
-  SourcePlace place_;  ///< The place as it is stored.
+  std::atomic<bool> is_open_{false};  ///< Other threads may now read `consumer_`.
+  SourcePlace place_;                 ///< The place as it is stored.
   std::size_t wanted_bytes_{0};
   std::size_t room_{SIZE_MAX};
   bool notes_denied_{false};

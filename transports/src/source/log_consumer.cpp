@@ -56,10 +56,11 @@ std::vector<LogEvent> LogConsumer::receive_rows(Duration wait) {
   // Until the next batch tells more, nothing is known of what the log has got meanwhile.
   if (lag_) lag_ = {true, {}, lag_->bytes, lag_->held_bytes};
 
-  disconnect_if_unread();
+  rest_if_unread();
   if (!trouble_.empty() && has_caught_up_ && steady_time() - connected_at_ >= kLookElsewhere) reader_.reset();
   if (!reader_ && (room > 0 || delayed_->is_in_use())) connect();
-  if (!reader_) return {};
+  if (needs_lease()) renew_lease();
+  if (!tend_buffer() || !reader_) return {};
 
   save_if_due();
   follow_delayed_events();
@@ -70,10 +71,11 @@ std::vector<LogEvent> LogConsumer::receive_rows(Duration wait) {
       erased_at_ = steady_time();
   }
 
-  if (room == 0) return {};
+  if (room == 0 || !tend_buffer() || !reader_) return {};
   LogBatch batch;
   with_log([&] { batch = reader_->read_events(wait, std::min({room, kMostBatchBytes, settings().buffer / 4})); });
   read_at_ = steady_time();
+  if (!batch.events.empty() && purges_events()) renew_lease();
   return take(std::move(batch));
 }
 
@@ -94,7 +96,16 @@ std::vector<LogEvent> LogConsumer::take(LogBatch batch) {
 void LogConsumer::keep_alive() {
   if (is_receiving_) return;
   const Raised receiving(is_receiving_);
-  disconnect_if_unread();
+  (void)tend_buffer();
+  rest_if_unread();
+  if (needs_lease()) {
+    const bool has_failed = failure_.has_value();
+    try {
+      renew_lease();
+    } catch (const TransportError&) {
+      if (!has_failed) throw;  // Otherwise it would be logged once a second.
+    }
+  }
   if (!delayed_->is_in_use()) return;
   if (!reader_ && !failure_) connect();
   follow_delayed_events();
@@ -108,7 +119,7 @@ std::string LogConsumer::trouble() const {
 void LogConsumer::finish() {
   const Raised receiving(is_receiving_);
   if (context().drain && !trouble_.empty()) context().log(LogLevel::warning, trouble_);
-  disconnect_if_unread();
+  if (steady_time() - read_at_ >= kLongestUnread) reader_.reset();
   save_last();
   const LogProgress& safe = positions().safe();
   if (reader_ && !safe.position.empty()) {
@@ -120,6 +131,7 @@ void LogConsumer::finish() {
     if (last != safe.position) write_position(last);
   }
   reader_.reset();
+  resting_.reset();
 }
 
 void LogConsumer::with_reader(const std::function<void(ILogReader&)>& call) {
@@ -134,7 +146,9 @@ void LogConsumer::with_log(const std::function<void()>& call) try {
   const auto* of_storage = dynamic_cast<const StorageError*>(&error);
   failure_ = of_storage != nullptr ? of_storage->code() : ErrorCode::invalid;
   reader_.reset();
+  resting_.reset();
   has_caught_up_ = false;
+  if (const auto* in_use = dynamic_cast<const LogInUse*>(&error)) note_rival(in_use->recorded());
   if (failure_ == ErrorCode::denied) throw SourceDenied(sink().source() + ": " + error.what());
   throw TransportError(sink().source() + ": " + error.what());
 }
@@ -146,17 +160,47 @@ void LogConsumer::beside_events(const std::function<void()>& call) try { call();
 
 // The reader is kept only once it has started, so an error in between leaves none behind.
 void LogConsumer::connect() {
-  std::unique_ptr<ILogReader> reader;
-  with_log([&] { reader = setting_.log->connect(keeper_); });
+  const Duration asked = steady_time();
+  std::unique_ptr<ILogReader> reader = std::move(resting_);
+  if (!reader) with_log([&] { reader = setting_.log->connect(keeper_); });
   read_at_ = connected_at_ = steady_time();
   take_over(*delayed_);
   reader->introduce(feed_);
   with_log([&] { reader->start(positions().returned().position); });
+  if (reader->was_replaced()) note_rival({});
+  lease_.note_confirmed(asked, steady_time());
   reader_ = std::move(reader);
 }
 
-void LogConsumer::disconnect_if_unread() {
-  if (steady_time() - read_at_ >= kLongestUnread) reader_.reset();
+/// Throws unless that is a relay for which this one can stand by.
+void LogConsumer::note_rival(const LogFeed& rival) {
+  if (rival.reader == feed_.reader)
+    throw TransportError(sink().source() + ": the log is still locked, probably by this relay's earlier connection");
+  lease_.note_other_reader();
+  note_replaced();
+  if (rival.reader.empty() || rival.store.empty() || rival.store == feed_.store) return;
+  failure_ = ErrorCode::schema;
+  throw TransportError(
+      sink().source() + ": the log feeds another store, " + rival.store +
+      (rival.file.empty() ? "" : " in " + rival.file) + ", through the relay " + rival.reader +
+      ". If this store is to take its place, stop that relay and run `waybill consume URL --store STORE "
+      "--adopt`; if both are to get the events, give this source another slot=");
+}
+
+void LogConsumer::renew_lease() {
+  if (!is_connected()) connect();
+  const Duration asked = steady_time();
+  if (!lease_.is_renewal_due(asked)) return;
+  with_log([&] { (reader_ ? reader_ : resting_)->renew(); });
+  lease_.note_confirmed(asked, steady_time());
+}
+
+// With a durable store, another relay may as well take over.
+void LogConsumer::rest_if_unread() {
+  if (!reader_ || steady_time() - read_at_ < kLongestUnread) return;
+  if (needs_lease()) with_log([&] { resting_ = reader_->reopen(); });
+  if (resting_) resting_->introduce(feed_);
+  reader_.reset();
 }
 
 void LogConsumer::save() {

@@ -8,6 +8,7 @@
 #include "source/delivered_rows.hpp"
 #include "source/log_positions.hpp"
 #include "source/message_sink.hpp"
+#include "source/reader_lease.hpp"
 
 namespace waybill::input {
 
@@ -29,6 +30,8 @@ class LogConsumer : public brokers::IConsumer {
   [[nodiscard]] std::string trouble() const override;
   [[nodiscard]] std::vector<brokers::Loss> take_losses() final { return std::exchange(losses_, {}); }
   [[nodiscard]] std::optional<LogLag> measured_lag() const { return lag_; }
+  /// Implements IEventSource::allows_delivery(), so it is for any thread.
+  [[nodiscard]] virtual bool allows_delivery() const noexcept { return true; }
   /// Saves the position for the last time, and disconnects.
   void finish();
 
@@ -47,6 +50,8 @@ class LogConsumer : public brokers::IConsumer {
   void beside_events(const std::function<void()>& call);
   /// Throws StorageError if the rows can't be deleted, so that this holds no event back.
   void erase_rows(std::span<const std::string> references);
+  [[nodiscard]] const ReaderLease& lease() const noexcept { return lease_; }
+  [[nodiscard]] bool is_connected() const noexcept { return reader_ || resting_; }
   void save();
   /// Writes the position to where the next run finds it. Here that is the log's server.
   virtual void write_position(const std::string& position);
@@ -56,6 +61,12 @@ class LogConsumer : public brokers::IConsumer {
   // caller records a batch's losses first.
 
   [[nodiscard]] virtual LogPositions& positions() noexcept = 0;
+  /// Returns whether the store has events that only the log's reader may deliver.
+  [[nodiscard]] virtual bool needs_lease() const { return false; }
+  /// It is called when another relay reads the log, or has done so meanwhile. That may be in the midst of any work.
+  virtual void note_replaced() {}
+  /// Looks after the events that this relay may no longer deliver. Returns whether more may be read now.
+  virtual bool tend_buffer() { return true; }
   /// Returns how many bytes of events the store may get now.
   [[nodiscard]] virtual std::size_t wait_for_room(Duration wait) = 0;
   /// It is called when this relay has become the log's reader, before it starts to read.
@@ -69,7 +80,9 @@ class LogConsumer : public brokers::IConsumer {
 
   void with_log(const std::function<void()>& call);
   void connect();
-  void disconnect_if_unread();
+  void note_rival(const LogFeed& rival);
+  void renew_lease();
+  void rest_if_unread();
   [[nodiscard]] std::vector<LogEvent> take(LogBatch batch);
   void follow_delayed_events();
   [[nodiscard]] bool erase_delivered_rows();
@@ -85,6 +98,8 @@ class LogConsumer : public brokers::IConsumer {
 
   // The connection.
   std::unique_ptr<ILogReader> reader_;
+  std::unique_ptr<ILogReader> resting_;  ///< It takes the place of `reader_` while nothing is read, and is not started.
+  ReaderLease lease_;
   Duration connected_at_{};
   Duration read_at_{};
   std::optional<ErrorCode> failure_;  ///< That of the last call of the log, if it has failed.

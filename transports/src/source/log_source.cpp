@@ -37,6 +37,9 @@ SourceKind kind_of_log(std::shared_ptr<const IChangeLog> log) {
   kind.measured_lag = [](const brokers::IConsumer& consumer) {
     return static_cast<const LogConsumer&>(consumer).measured_lag();
   };
+  kind.allows_delivery = [](const brokers::IConsumer& consumer) {
+    return static_cast<const LogConsumer&>(consumer).allows_delivery();
+  };
   return kind;
 }
 

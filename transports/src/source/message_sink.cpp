@@ -122,6 +122,7 @@ void MessageSink::append(std::size_t first, std::size_t count) {
     refusals_[message_of_[first]] = error.what();
   }
   for (const AppendResult& result : results) {
+    if (on_inserted_ && result.status == AppendStatus::inserted) on_inserted_(result.id);
     if (result.status == AppendStatus::conflict && !differs_only_by_travel(first))
       refusals_[message_of_[first]] =
           result.difference + " differs from the event that is stored as " + shown_number(events_[first].event_no);

@@ -45,6 +45,8 @@ class MessageSink {
   [[nodiscard]] SourceStatus& counts() noexcept { return counts_; }
   /// Returns the size of payload and headers of the last event that found no room, or 0.
   [[nodiscard]] std::size_t refused_bytes() const noexcept { return refused_bytes_; }
+  /// From now on, `note` is called with the id of each new event.
+  void on_inserted(std::function<void(std::int64_t)> note) { on_inserted_ = std::move(note); }
 
  private:
   /// Says how some events are written, whole or in parts.
@@ -76,6 +78,7 @@ class MessageSink {
   IConsumingStore* const consuming_;  ///< It is that of plain_store_, or null.
   const Limits limits_;
   SourceStatus counts_;
+  std::function<void(std::int64_t)> on_inserted_;
   std::string run_;  ///< The run's random name, with a count, names a message that has no position.
   std::uint64_t earlier_messages_{0};
   std::size_t refused_bytes_{0};

@@ -36,6 +36,8 @@ struct SourceKind {
   void (*finish)(brokers::IConsumer&){nullptr};
   /// Returns the lag that the consumer has measured. Where the function is null, the sizes of batches have to tell.
   std::optional<LogLag> (*measured_lag)(const brokers::IConsumer&){nullptr};
+  /// Implements IEventSource::allows_delivery(). The function may be null.
+  bool (*allows_delivery)(const brokers::IConsumer&){nullptr};
 };
 
 /// Leaves `in_flight` and `longest_call` unset: reading them would load the broker's client library, which reread()

@@ -1,8 +1,12 @@
 // Follows a log straight through. The store is only a buffer, so the position waits for deliveries.
+//
+// The buffer is delivered only under the reader's lease. If another relay has read meanwhile, this one drops its buffer
+// and begins anew, as a new process would.
 
 #include <algorithm>
 #include <thread>
 
+#include "source/buffered_events.hpp"
 #include "source/log_consumer.hpp"
 #include "source/undelivered.hpp"
 #include "waybill/detail/wording.hpp"
@@ -14,12 +18,26 @@ class StraightLogConsumer final : public LogConsumer {
  public:
   explicit StraightLogConsumer(Setting setting) : LogConsumer(std::move(setting), PositionKeeper::log) {
     if (deletes_rows()) purged_rows_.emplace(sink().plain_store(), settings().buffer);
+    if (!purges_events()) return;
+    BufferedEvents& buffered = buffered_.emplace(sink().plain_store(), sink().source());
+    sink().on_inserted([&buffered](std::int64_t id) { buffered.add(id); });
+    // Between two runs, another relay may have had a turn.
+    if (buffered.has_any()) buffer_ = Buffer::dropping;
+  }
+
+  [[nodiscard]] bool allows_delivery() const noexcept override {
+    const Buffer buffer = buffer_;
+    return buffer == Buffer::empty || (buffer == Buffer::filled && lease().is_valid(steady_time()));
   }
 
   void acknowledge() override {
     const std::uint64_t refused_before = std::exchange(refused_, sink().counts().dead);
+    is_storing_ = false;
+    if (is_giving_up()) return;
+    if (buffered_) buffered_->tidy();
     if (purged_rows_) purged_rows_->note_stored(refused_ != refused_before);
-    if (!has_refused_row()) positions_.note_stored();
+    has_refused_row_ = has_refused_row_ || refused_ != refused_before;
+    if (!has_refused_row_) positions_.note_stored();
     undelivered_.add(positions_.stored(), batch_bytes_);
     positions_.note_delivered(undelivered_.delivered());
   }
@@ -33,12 +51,54 @@ class StraightLogConsumer final : public LogConsumer {
   }
 
  private:
+  /// What the store has of this source.
+  enum class Buffer {
+    empty,
+    filled,
+    outdated,  ///< Another relay has read the log.
+    dropping,  ///< All positions are forgotten, and nothing is read until the events are gone.
+  };
+
   LogPositions& positions() noexcept override { return positions_; }
+
+  [[nodiscard]] bool needs_lease() const override { return buffer_ == Buffer::filled; }
+  [[nodiscard]] bool is_giving_up() const { return buffer_ == Buffer::outdated || buffer_ == Buffer::dropping; }
+
+  void note_replaced() override {
+    if (buffered_ && !positions_.returned().position.empty()) buffer_ = Buffer::outdated;
+  }
+
+  bool tend_buffer() override {
+    if (!buffered_) return true;
+    if (buffer_ == Buffer::filled && !is_storing_ && undelivered_.is_empty()) buffer_ = Buffer::empty;
+    if (buffer_ == Buffer::outdated) give_up(*buffered_, "another relay has taken over the log");
+    if (buffer_ == Buffer::filled && !is_connected() && !lease().is_valid(steady_time())) {
+      (void)undelivered_.has_any_left();  // It purges what was delivered.
+      if (!is_storing_ && !buffered_->has_any())
+        buffer_ = Buffer::empty;
+      else if (buffered_->has_foreign())
+        give_up(*buffered_, "the log can't be reached, and the store's other events must not wait for it");
+    }
+    if (buffer_ == Buffer::dropping && buffered_->drop() && !is_storing_) buffer_ = Buffer::empty;
+    return !is_giving_up() && lease().may_read(steady_time());
+  }
+
+  // An event that leaves the store counts as delivered, so all that watches the events must forget them first.
+  void give_up(BufferedEvents& buffered, const std::string& why) {
+    if (undelivered_.has_any_left() && buffered.has_any())
+      warn(sink().source() + ": " + why +
+           "; the events in memory are dropped here, and will be read from the log again");
+    buffer_ = Buffer::dropping;
+    positions_ = StraightPositions{deletes_rows()};
+    undelivered_.clear();
+    if (purged_rows_) purged_rows_.emplace(sink().plain_store(), settings().buffer);
+    has_refused_row_ = false;
+  }
 
   std::size_t wait_for_room(Duration wait) override {
     const Duration until = steady_time() + wait;
     for (Duration pause = std::chrono::milliseconds{2};; pause = std::min(pause + pause / 2, wait / 4)) {
-      const std::size_t room = undelivered_.look();
+      const std::size_t room = tend_buffer() ? undelivered_.look() : 0;
       positions_.note_delivered(undelivered_.delivered());
       has_room_ = room > 0;
       if (has_room_ || steady_time() >= until) return room;
@@ -56,11 +116,14 @@ class StraightLogConsumer final : public LogConsumer {
 
   void note_rows(std::span<const LogEvent> rows) override {
     if (purged_rows_) purged_rows_->add(rows);
+    is_storing_ = true;
+    if (buffered_ && !rows.empty()) buffer_ = Buffer::filled;
     batch_bytes_ = 0;
     for (const LogEvent& row : rows) batch_bytes_ += row.event.event_payload.size() + Undelivered::kBytesAroundEvent;
   }
 
   void save_last() override {
+    if (buffered_ && (!context().drain || is_giving_up())) buffered_->hand_over();
     if (undelivered_.has_any_left() && context().drain)
       warn("the next run reads the log again from the first event that was not delivered");
     positions_.note_delivered(undelivered_.delivered());
@@ -73,11 +136,9 @@ class StraightLogConsumer final : public LogConsumer {
   std::string last_delivered() override { return positions_.safe().position; }
 
   [[nodiscard]] bool deletes_rows() const { return settings().delete_after && purges_events(); }
-  /// Only the log keeps such a row, so the position must never pass it.
-  [[nodiscard]] bool has_refused_row() const { return sink().counts().dead > 0; }
 
   [[nodiscard]] std::string holdup() const {
-    if (has_refused_row()) return "a row has given no event";
+    if (has_refused_row_) return "a row has given no event";
     // A drain ends with what is left to do now, and save_last() tells of the rest.
     if (context().drain && !undelivered_.is_stuck()) return {};
     return undelivered_.holdup();
@@ -97,9 +158,13 @@ class StraightLogConsumer final : public LogConsumer {
   Undelivered undelivered_{sink().plain_store(), settings().buffer};  ///< It has each batch.
   std::optional<PurgedRows> purged_rows_;
   Duration deleted_at_{};
-  std::size_t batch_bytes_{0};  ///< The events of the last batch take so much of the buffer.
-  std::uint64_t refused_{0};    ///< So many rows had given no event at the last acknowledge().
+  std::size_t batch_bytes_{0};   ///< The events of the last batch take so much of the buffer.
+  std::uint64_t refused_{0};     ///< So many rows had given no event at the last acknowledge().
+  bool has_refused_row_{false};  ///< Only the log keeps such a row, so the position must never pass it.
   bool has_room_{true};
+  bool is_storing_{false};                  ///< The last batch is not acknowledged yet.
+  std::optional<BufferedEvents> buffered_;  ///< It is set if purges_events().
+  std::atomic<Buffer> buffer_{Buffer::empty};
 };
 
 }  // namespace

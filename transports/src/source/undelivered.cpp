@@ -76,6 +76,13 @@ bool Undelivered::has_any_left() {
   return !batches_.empty();
 }
 
+void Undelivered::clear() {
+  batches_.clear();
+  delivered_ = {};
+  bytes_ = 0;
+  is_stuck_ = false;
+}
+
 // Without this, one event that waits for its retry would stop all others once the batches behind it fill the buffer.
 void Undelivered::recount() {
   for (Batch& batch : batches_) batch.bytes = 0;

@@ -26,9 +26,12 @@ class Undelivered {
   [[nodiscard]] std::size_t look();
   /// Looks, and returns whether an event is left.
   [[nodiscard]] bool has_any_left();
+  /// Forgets all batches, and what was delivered.
+  void clear();
 
   /// The rest answer as of the last look().
   [[nodiscard]] const LogProgress& delivered() const noexcept { return delivered_; }
+  [[nodiscard]] bool is_empty() const noexcept { return batches_.empty(); }
   /// Returns whether the store is full, and nothing has been delivered or tried for a while.
   [[nodiscard]] bool is_stuck() const noexcept { return is_stuck_; }
   /// Names the event that holds the position if it is dead or has done so for long, and is empty otherwise.

@@ -26,8 +26,13 @@ class Recoder {
 class MysqlReader final : public logs::LogReader, BinlogParser::Handler {
  public:
   /// The login has one host, so that all connections go to one server.
-  MysqlReader(MysqlOptions login, const logs::LogOptions& options, PositionKeeper keeper);
+  MysqlReader(MysqlOptions login, const logs::LogOptions& options, PositionKeeper keeper,
+              const std::shared_ptr<remote::Connection>& locked = nullptr);
 
+  void renew() override;
+  std::unique_ptr<ILogReader> reopen() override {
+    return std::make_unique<MysqlReader>(login_, options_, keeper_, connection_);
+  }
   std::vector<std::optional<RowState>> look_up(std::span<const std::string> references) override;
 
  private:
@@ -45,7 +50,8 @@ class MysqlReader final : public logs::LogReader, BinlogParser::Handler {
   void leave_other_history(const BinlogHistory::Fit& fit);
   void begin_at_end();
   void forget_order_of_columns();
-  void require_no_rival_elsewhere() const;
+  void require_no_rival_elsewhere();
+  void renew_record();
   void open_snapshot(std::unique_ptr<Connection> rows = nullptr);
   void note_trouble();
   void check() override;

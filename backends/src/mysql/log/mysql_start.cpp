@@ -13,8 +13,9 @@ constexpr const char* kFormerPrimary =
 
 }  // namespace
 
-MysqlReader::MysqlReader(MysqlOptions login, const logs::LogOptions& options, PositionKeeper keeper)
-    : LogReader(std::make_unique<Connection>(login), options, keeper, log_server()),
+MysqlReader::MysqlReader(MysqlOptions login, const logs::LogOptions& options, PositionKeeper keeper,
+                         const std::shared_ptr<remote::Connection>& locked)
+    : LogReader(locked ? locked : std::make_shared<Connection>(login), options, keeper, log_server()),
       login_(std::move(login)),
       server_(static_cast<Connection&>(*connection_), options_),
       was_read_only_(server_.is_read_only()) {
@@ -46,7 +47,7 @@ void MysqlReader::locate() {
   if (position_.reads_existing) open_snapshot();
 }
 
-void MysqlReader::require_no_rival_elsewhere() const {
+void MysqlReader::require_no_rival_elsewhere() {
   if (server_.has_other_primaries() && recorded_ && !recorded_->reader.empty() && recorded_->reader != feed_.reader &&
       SystemClock{}.now() - recorded_->written < kLongestSilence)
     refuse_rival();
@@ -145,6 +146,15 @@ void MysqlReader::check() {
                        std::string("the server has ") + (was_read_only_ ? "been promoted" : "become read-only"));
   note_trouble();
   if (is_behind_) is_behind_ = !server_.lacking(start_.place.gtids).empty();
+  renew_record();
+}
+
+void MysqlReader::renew() {
+  LogReader::renew();
+  renew_record();
+}
+
+void MysqlReader::renew_record() {
   if (!server_.has_other_primaries() || !recorded_ || steady_time() - recorded_at_ < kRenewEvery) return;
   keep_record(*recorded_);
   recorded_at_ = steady_time();

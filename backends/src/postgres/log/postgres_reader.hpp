@@ -11,7 +11,13 @@ namespace waybill::postgres {
 
 class PostgresReader final : public logs::LogReader {
  public:
-  PostgresReader(PostgresOptions login, const logs::LogOptions& options, PositionKeeper keeper);
+  PostgresReader(PostgresOptions login, const logs::LogOptions& options, PositionKeeper keeper,
+                 const std::shared_ptr<remote::Connection>& locked = nullptr);
+
+  std::unique_ptr<ILogReader> reopen() override {
+    stream_.reset();  // The server may have no second connection for replication.
+    return std::make_unique<PostgresReader>(login_, options_, keeper_, connection_);
+  }
 
  private:
   /// A table as the log has last described it.

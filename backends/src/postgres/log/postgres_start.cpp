@@ -37,8 +37,9 @@ void connect_for_log(std::optional<ReplicationConnection>& stream, const Postgre
 }
 
 // The record's commit waits for no standby: one that lacks it only repeats a little.
-PostgresReader::PostgresReader(PostgresOptions login, const logs::LogOptions& options, PositionKeeper keeper)
-    : LogReader(std::make_unique<Connection>(login), options, keeper, log_server()),
+PostgresReader::PostgresReader(PostgresOptions login, const logs::LogOptions& options, PositionKeeper keeper,
+                               const std::shared_ptr<remote::Connection>& locked)
+    : LogReader(locked ? locked : std::make_shared<Connection>(login), options, keeper, log_server()),
       login_(std::move(login)),
       slot_(connection_->statements(), options_) {
   Statements& statements = connection_->statements();

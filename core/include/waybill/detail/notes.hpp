@@ -39,6 +39,11 @@ inline constexpr std::string_view kOrigin = kOriginNote;
 /// "yes", by a log's source, in a store that it fills anew at each start. Lost: a broker takes the repetitions after a
 /// restart for new messages.
 inline constexpr std::string_view kRefilled = "refilled";
+/// + SOURCE. `FIRST LAST` for each range of ids that a log's source has left in a store in memory, when it stops. Lost:
+/// after a reload, those events may follow newer ones that another relay has delivered.
+inline constexpr std::string_view kBuffered = "buffered ";
+/// The turn of one `init` on a Galera cluster (mysql_init_lease.cpp). Lost: two runs may register a row twice.
+inline constexpr std::string_view kInitLease = "init lease";
 /// + SOURCE. JSON with a place in a broker's log, by its reader. Lost: a gap in that log may go unnoticed. A database's
 /// log has further ones, which source_notes.hpp names.
 inline constexpr std::string_view kSourcePlace = "waybill.source ";

@@ -1,0 +1,75 @@
+#include "source/buffered_events.hpp"
+
+#include <sstream>
+
+#include "waybill/detail/notes.hpp"
+#include "waybill/detail/with_subscriptions.hpp"
+#include "waybill/subscriptions.hpp"
+
+namespace waybill::input {
+
+BufferedEvents::BufferedEvents(IEventRepository& store, const std::string& source)
+    : store_(store), note_(notes::named(notes::kBuffered, source)) {
+  std::istringstream left(store_.note(note_).value_or(""));
+  for (Range range{}; left >> range.first >> range.last;) ranges_.push_back(range);
+}
+
+void BufferedEvents::add(std::int64_t id) {
+  if (!ranges_.empty() && ranges_.back().last + 1 == id)
+    ranges_.back().last = id;
+  else
+    ranges_.push_back({id, id});
+}
+
+BufferedEvents::Census BufferedEvents::count() {
+  Census census;
+  auto range = ranges_.begin();
+  for (Page page{.limit = 500, .after_id = {}, .payloads = false};;) {
+    const std::vector<Event> events = store_.query({}, page);
+    if (events.empty()) break;
+    page.after_id = events.back().id;
+    for (const Event& event : events) {
+      while (range != ranges_.end() && range->last < event.id) ++range;
+      if (range != ranges_.end() && range->first <= event.id)
+        census.own.push_back(event.id);
+      else
+        census.has_foreign = true;
+    }
+  }
+  ranges_.clear();
+  for (const std::int64_t id : census.own) add(id);
+  counted_ranges_ = ranges_.size();
+  return census;
+}
+
+bool BufferedEvents::has_any() { return !ranges_.empty() && !count().own.empty(); }
+
+bool BufferedEvents::has_foreign() { return count().has_foreign; }
+
+bool BufferedEvents::drop() {
+  constexpr std::string_view kReason = "it will be read from the log again";
+  if (const Census census = count(); !census.own.empty()) {
+    EventFilter filter;
+    filter.ids = census.own;
+    (void)store_.cancel(filter, kReason, SIZE_MAX);
+    if constexpr (kWithSubscriptions)
+      if (Subscriptions subscriptions(store_); subscriptions.any()) {
+        subscriptions.update();
+        for (const Subscription& one : subscriptions.all()) subscriptions.cancel(one.name, filter, kReason);
+      }
+  }
+  (void)store_.purge(store_.now() + std::chrono::years{100}, SIZE_MAX);
+  return !has_any();
+}
+
+void BufferedEvents::hand_over() {
+  std::string text;
+  for (const Range& range : ranges_) text += std::to_string(range.first) + ' ' + std::to_string(range.last) + ' ';
+  store_.set_note(note_, text);
+}
+
+void BufferedEvents::tidy() {
+  if (ranges_.size() > 2 * counted_ranges_ + 4096) (void)count();
+}
+
+}  // namespace waybill::input
