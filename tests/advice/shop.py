@@ -15,8 +15,8 @@ from testkit import WAYBILL, Session, changed, eventually, new_folder, run, sql,
 
 REFERENCE = dict(re.findall(r'string_view k(\w+) = R"\((.*?)\)";', (TESTS / "mysql/seed_statements.hpp").read_text(),
                             re.DOTALL))
-PAGES = " ".join(" ".join((TESTS.parent / f"docs/operating/{page}.md").read_text().split())
-                 for page in ("alerts", "stuck"))
+PAGES = " ".join(" ".join((TESTS.parent / f"docs/{page}.md").read_text().split())
+                 for page in ("operating/alerts", "operating/stuck", "reference/errors"))
 _EVENT = ("INSERT INTO biz_outbox_event (id, event_no, aggregate_type, aggregate_id, event_type, event_source, "
           "publish_channel, topic, event_payload) VALUES ({n}, 'E{n}', 'ORDER', '1', 'PAID', 'shop', 'MQ', 'a', '{n}')")
 # For each kind of table: its name, the option of the store's URL, its definition, and the INSERT of event n.
