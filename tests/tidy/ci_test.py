@@ -26,7 +26,7 @@ class Ci(unittest.TestCase):
             (self.root / name).parent.mkdir()
             shutil.copy(ROOT / name, self.root / name)
         (self.root / "tools").mkdir()
-        for name in ("test", "lint", "device"):
+        for name in ("test", "lint", "site", "device"):
             (self.root / "tools" / name).write_text(TOOL)
             (self.root / "tools" / name).chmod(0o755)
         self.call("git", "init", "--quiet").check_returncode()
@@ -56,7 +56,7 @@ class Ci(unittest.TestCase):
                 self.now = begun + delay
                 self.commit()
             runs.append(self.calls())
-            self.assertEqual(runs[-1][:2], ["tools/test", "tools/lint"])
+            self.assertEqual(runs[-1][:3], ["tools/test", "tools/lint", "tools/site"])
             self.assertLess(set(runs[-1]), everything)
         for first, second, third in zip(runs, runs[1:], runs[2:], strict=False):
             self.assertEqual({*first, *second, *third}, everything)
