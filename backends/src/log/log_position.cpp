@@ -17,7 +17,8 @@ void for_each_line(Position& position, Visit visit) {
   visit("outlasted", position.has_outlasted), visit("committed", position.committed);
   visit("not_before", position.not_before), visit("gap", position.fills_gap), visit("after", position.after);
   visit("seen", position.seen), visit("horizon", position.horizon), visit("table", position.table);
-  visit("table_oid", position.table_oid);
+  visit("table_oid", position.table_oid), visit("floors", position.floors), visit("members", position.members);
+  visit("unread", position.unread), visit("single", position.single);
 }
 constexpr std::size_t kFirstLines = 5;
 
@@ -29,6 +30,18 @@ std::pair<std::string, bool> line_rest(const SeenRows& seen) { return {' ' + see
 std::pair<std::string, bool> line_rest(Timestamp time) {
   return line_rest(static_cast<std::uint64_t>(time.time_since_epoch().count()));
 }
+std::pair<std::string, bool> line_rest(const std::set<std::string>& names) {
+  std::string words;
+  for (const std::string& name : names) words += ' ' + word_of(name);
+  return {words, !names.empty()};
+}
+std::pair<std::string, bool> line_rest(const std::map<std::string, std::uint64_t>& numbers) {
+  std::string words;
+  for (const auto& [name, number] : numbers) words += ' ' + word_of(name) + ' ' + std::to_string(number);
+  return {words, !numbers.empty()};
+}
+
+std::string cut_table_name(std::string_view& words) { return value_of_word(detail::cut_word(words)).value_or(""); }
 
 void read_rest(std::string_view rest, std::string& text) { text = rest; }
 void read_rest(std::string_view rest, std::uint64_t& number) {
@@ -38,6 +51,15 @@ void read_rest(std::string_view /*rest*/, bool& is_set) { is_set = true; }
 void read_rest(std::string_view rest, SeenRows& seen) { seen = SeenRows::parse(rest); }
 void read_rest(std::string_view rest, Timestamp& time) {
   time = Timestamp{Duration{std::max<std::int64_t>(0, detail::parse_number<std::int64_t>(rest).value_or(0))}};
+}
+void read_rest(std::string_view rest, std::set<std::string>& names) {
+  while (!rest.empty()) names.insert(cut_table_name(rest));
+}
+void read_rest(std::string_view rest, std::map<std::string, std::uint64_t>& numbers) {
+  while (!rest.empty()) {
+    std::uint64_t& number = numbers[cut_table_name(rest)];
+    read_rest(detail::cut_word(rest), number);
+  }
 }
 
 std::string lines_of_shape(const TableShape& shape) {
@@ -103,7 +125,7 @@ LogPosition LogPosition::parse(std::string_view lines) {
       if (name == key) read_rest(rest, member);
     });
     if (key == "tables")
-      for (names.clear(); !rest.empty();) names.push_back(value_of_word(detail::cut_word(rest)).value_or(""));
+      for (names.clear(); !rest.empty();) names.push_back(cut_table_name(rest));
     if (key == "column" || key == "altered" || key == "extended")
       for (const std::string& name : names) read_shape_line(key, rest, position.shapes[name]);
   }

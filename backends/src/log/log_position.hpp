@@ -4,6 +4,7 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -24,6 +25,9 @@ struct TableShape {
   bool may_be_altered{false};  ///< A statement may have changed their types since, or appended others.
   bool may_be_moved{false};    ///< A statement may have changed their order too.
 };
+
+/// No row tells yet where a table's history ends.
+inline constexpr std::uint64_t kUnknownFloor = UINT64_MAX;
 
 struct LogPosition {
   // Who reads, and for whom.
@@ -60,7 +64,13 @@ struct LogPosition {
   std::string table{};         ///< Its name, or the pattern of several.
   std::uint64_t table_oid{0};  ///< PostgreSQL: the relation that has last had that name.
   std::string generation{};    ///< The suffix of event numbers that are made of keys, since those may have come again.
-  std::map<std::string, TableShape> shapes{};  ///< By the names that LogTables has.
+  std::map<std::string, TableShape> shapes{};  ///< By the names that LogTables has, as the next three are.
+  /// Rows with a lower MappedRow::serial were there before the source began, and fill no gap.
+  std::map<std::string, std::uint64_t> floors{};
+  /// PostgreSQL: the tables of a pattern that `publication` speaks of, with their OIDs.
+  std::map<std::string, std::uint64_t> members{};
+  std::set<std::string> unread{};  ///< These tables have joined later, and the rows that they had are still owed.
+  std::string single{};            ///< The table that was followed alone before there was a pattern.
 
   [[nodiscard]] std::string text() const;
   /// Returns whether the text begins as text() has begun in every release.

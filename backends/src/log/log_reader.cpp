@@ -49,9 +49,16 @@ void LogReader::start(const std::string& position) {
     position_.fills_gap = false;
     position_.after.clear();
     position_.not_before = parse_time(feed_.seek).value_or(Timestamp{});
-    if (position_.reads_existing) position_.seen = {};
+    position_.seen = {};
+    position_.floors.clear();
+    position_.members.clear();
+    position_.unread.clear();
   }
+  const bool is_first = position_.at.empty();
   locate();
+  const bool skips_existing = is_first && !position_.reads_existing && !has_gap_ahead();
+  if (feed_.seek.empty() ? skips_existing : feed_.seek != "table")
+    for (const std::string& name : tables_.names()) record_floor(name);
 }
 
 void LogReader::choose_position(const std::string& given) {
@@ -77,32 +84,6 @@ void LogReader::choose_position(const std::string& given) {
   if (is_from_record_) position_ = *recorded_;
   if (is_from_record_ && !position_.store.empty() && position_.at.empty() && is_others)
     report_loss("the store that was fed before has not recorded what it had delivered");
-}
-
-// The default name of a slot has the table's, so a changed mapping would otherwise begin anew and leave the old slot.
-void LogReader::require_no_earlier_slot() {
-  if (options_.given.given("slot")) return;
-  for (const auto& [slot, other] : record_.others()) {
-    if (!slot.starts_with("waybill_") || other.store != feed_.store || other.table.empty()) continue;
-    const bool is_same = other.table == tables_.label();
-    if (!is_same && tables_.exists(other.table)) continue;
-    const std::string seen = "the table " + other.table + (is_same ? " is" : ", which is gone, was") +
-                             " followed with slot=" + slot + ". Put that into the URL to go on from there";
-    // Relays without a disk need not have anything to do with each other.
-    if (is_same || !feed_.store.empty())
-      throw StorageError(ErrorCode::schema, seen + ", or slot=" + options_.slot + " to begin another source");
-    warn(seen + ", or to drop it with `waybill consume URL --remove`");
-  }
-}
-
-// The rows of a table that was renamed are in the log under its former name. A table that is still there is another.
-void LogReader::follow_other_table() {
-  const std::string label = tables_.label();
-  if (position_.table == label) return;
-  if (!position_.table.empty() && tables_.pattern().empty() && !tables_.exists(position_.table)) return;
-  if (!position_.table.empty()) position_.shapes.clear();
-  position_.table = label;
-  position_.table_oid = 0;
 }
 
 std::string LogReader::claim(std::string refusal) {
@@ -164,7 +145,7 @@ void LogReader::note_delivered(const std::string& position) {
 // has the result. Each is itself in the log, and pg_upgrade refuses a slot that has not passed it.
 std::string LogReader::sign_off(const std::string& position, const std::string& delivered) {
   if (LogPosition::parse(position).turn != position_.turn || !recorded_) return position;
-  bool reads_on = position == returned_ && is_streaming_ && !position_.reads_existing;
+  bool reads_on = position == returned_ && is_streaming_ && !table_read_;
   if (reads_on) check();
   std::string last = position;
   for (int round = 0; round < 2 && (round == 0 || reads_on); ++round) {
@@ -265,12 +246,16 @@ void LogReader::read_table_row() {
     if (table_read_->step(take)) return;
   } catch (const StorageError& error) {
     // A source that skips the existing rows needs no right to read them.
-    if (error.code() != ErrorCode::denied || options_.reads_existing || !position_.fills_gap) throw;
+    if (error.code() != ErrorCode::denied || options_.reads_existing ||
+        (position_.reads_existing && !position_.fills_gap))
+      throw;
     warn(std::string("the gap can't be filled from the table: ") + error.what());
   }
   if (const std::string doubt = table_read_->doubt(); !doubt.empty() && !std::exchange(has_warned_of_order_, true))
     warn(doubt);
+  for (const std::string& name : table_read_->names()) position_.unread.erase(name);
   table_read_.reset();
+  if (is_streaming_) (void)aim_at_end();  // Up to there, the log may have these rows too.
   std::sort(read_from_table_.begin(), read_from_table_.end());
   position_.reads_existing = position_.fills_gap = false;
   position_.after.clear();
@@ -305,6 +290,8 @@ bool LogReader::add_row(LogTable& table, std::span<const Value> values, std::str
 /// Moves the row into the batch, and returns whether it is delayed.
 bool LogReader::push(LogTable& table, std::span<const Value> values, MappedRow& row, Timestamp written) {
   position_.seen.add(row.mark);
+  if (const auto floor = position_.floors.find(table.name()); floor != position_.floors.end())
+    floor->second = std::min(floor->second, row.serial);
   const bool is_delayed = table.has_status() && row.due && *row.due > written + kLeastDelay;
   if (is_delayed || options_.settings.delete_after)
     row.row.reference = reference_to(options_.settings.name, is_delayed, table, values, row.mark);
@@ -364,22 +351,14 @@ void LogReader::note_divergence() {
 void LogReader::note_truncation(Timestamp time) {
   renumber(time);
   read_from_table_.clear();
-  if (tables_.pattern().empty()) position_.seen = {};
+  if (!tables_.pattern().empty()) return;
+  position_.seen = {};
+  for (auto& [name, floor] : position_.floors) floor = 0;
 }
 
 void LogReader::report_loss(std::string reason) {
   batch_.losses.push_back(std::move(reason));
   batch_.is_milestone = true;
-}
-
-void LogReader::begin_again(std::string reason) {
-  const bool can_tell = position_.horizon != 0 || (!position_.seen.empty() && tables_.any().has_rising_ranks());
-  position_.reads_existing = position_.fills_gap = options_.reads_existing || can_tell;
-  report_loss(std::move(reason) + (position_.fills_gap ? "; the rows that are still in the table are read" : ""));
-  position_.after.clear();
-  position_.transaction.clear();
-  read_from_table_.clear();
-  is_streaming_ = false;
 }
 
 void LogReader::refuse_other_server(const std::string& why) const {

@@ -58,6 +58,8 @@ class LogReader : public ILogReader {
   virtual bool aim_at_end() = 0;
   /// Returns when the rows of the transactions that were read can be seen in the table.
   virtual void await_commits() {}
+  /// Returns whether locate() has found a gap that the stream has yet to reach.
+  [[nodiscard]] virtual bool has_gap_ahead() const { return false; }
 
   /// Records that this reader has taken over. It follows all checks of the server, so that none that is refused gets a
   /// record. Returns why no record can be kept, or nothing. The caller may know such a reason already.
@@ -67,6 +69,9 @@ class LogReader : public ILogReader {
   [[noreturn]] void refuse_without_record(const std::string& why) const;
   /// Returns whether a server with another history has this source's database all the same.
   [[nodiscard]] bool is_same_database() const;
+  /// Returns whether the position asks for read_table().
+  [[nodiscard]] bool owes_table_rows();
+  [[nodiscard]] bool is_reading_table() const noexcept { return table_read_.has_value(); }
   void read_table(TableRead::Snapshot snapshot, std::string gap_condition = {});
   /// Says to which transaction the following rows belong. It may be repeated.
   void begin_rows(const std::string& transaction, Timestamp committed);
@@ -80,7 +85,8 @@ class LogReader : public ILogReader {
   void note_truncation(Timestamp time);
   void warn(std::string text) { batch_.warnings.push_back(std::move(text)); }
   void report_loss(std::string reason);
-  /// Reports a gap in the log, which is then filled from the table as far as the rows are still there.
+  /// Reports a gap in the log, which is then filled from the table as far as the rows are still there. Throws if
+  /// they can't be told from those that the source was to leave out.
   void begin_again(std::string reason);
   [[noreturn]] void refuse_other_server(const std::string& why) const;
   [[noreturn]] void refuse_rival();
@@ -102,6 +108,8 @@ class LogReader : public ILogReader {
   void choose_position(const std::string& given);
   void require_no_earlier_slot();
   void follow_other_table();
+  void follow_other_pattern(const std::string& former);
+  void record_floor(const std::string& name);
   void read_table_row();
   [[nodiscard]] LogLag measure_lag();
   bool push(LogTable& table, std::span<const Value> values, MappedRow& row, Timestamp written);

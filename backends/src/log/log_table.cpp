@@ -67,6 +67,23 @@ std::string LogTable::rank_column() const {
 
 bool LogTable::has_rising_ranks() const { return rises(*facts_.column(rank_column())); }
 
+bool LogTable::is_ordered_by_key() const {
+  return key_.size() == 1 && backends::holds_integers(*facts_.column(key_[0])) &&
+         (model_.order.empty() || model_.order == key_[0]);
+}
+
+// Any other column may lack an index, so that its highest value would cost a scan.
+std::uint64_t LogTable::next_serial() const {
+  const backends::Driver& driver = statements_.driver();
+  const std::string key = "t." + driver.dialect->quoted(key_[0]);
+  const std::string from = " FROM " + quoted_name() + " AS t";
+  const std::string sql =
+      is_ordered_by_key() ? driver.dialect->text_of(key) + from + " ORDER BY " + key + " DESC" : "'some'" + from;
+  const auto last = backends::first_text(*driver.prepare("SELECT /* report */ " + sql + " LIMIT 1"));
+  if (!last) return 0;
+  return std::min(detail::parse_number<std::uint64_t>(*last).value_or(kUnknownFloor), kUnknownFloor - 1) + 1;
+}
+
 LogTable::Order LogTable::order() const {
   const backends::Dialect& dialect = *statements_.driver().dialect;
   const auto term = [&](const std::string& name) {
@@ -168,6 +185,7 @@ void LogTable::bind(std::vector<Column> columns) {
   key_places_.clear();
   for (const std::string& name : key_) key_places_.push_back(place_of(name));
   rank_place_ = place_of(rank_column());
+  serial_place_ = is_ordered_by_key() ? key_places_[0] : has_rising_ranks() ? rank_place_ : kNoColumn;
 
   std::string row = "1 AS waybill_one";
   condition_places_.clear();

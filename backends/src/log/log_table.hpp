@@ -43,6 +43,7 @@ inline constexpr std::array<std::string_view, 19> kFieldNames{"event_no",
 struct MappedRow {
   LogEvent row{};
   RowMark mark{};
+  std::uint64_t serial{kUnknownFloor};  ///< It rises within the row's table, if that has a column which does.
   std::optional<Timestamp> due{};
   std::optional<Timestamp> created{};  ///< The time is set only if the row has one.
   bool is_in_assumed_zone{false};      ///< That time names no zone, and neither has the user.
@@ -108,6 +109,8 @@ class LogTable {
   [[nodiscard]] bool has_create_time() const { return model_.columns.contains("create_time"); }
   /// Returns whether RowMark::rank comes from a number or a time.
   [[nodiscard]] bool has_rising_ranks() const;
+  /// Returns a MappedRow::serial above those of all rows: 0 if there is none, or kUnknownFloor if the key can't tell.
+  [[nodiscard]] std::uint64_t next_serial() const;
   /// The SQL holds for the rows that are events. It is empty if all are.
   [[nodiscard]] const std::string& condition() const noexcept { return condition_; }
   [[nodiscard]] Order order() const;
@@ -156,6 +159,7 @@ class LogTable {
   [[nodiscard]] std::size_t place_of(const std::string& name);
   [[nodiscard]] std::vector<std::string> condition_columns() const;
   [[nodiscard]] std::string rank_column() const;
+  [[nodiscard]] bool is_ordered_by_key() const;
   [[nodiscard]] Duration server_offset();
   [[nodiscard]] Timestamp to_utc(Timestamp local);
 
@@ -179,6 +183,7 @@ class LogTable {
   std::vector<std::size_t> headers_;  ///< The fields that are one header each.
   std::vector<std::size_t> key_places_;
   std::size_t rank_place_{kNoColumn};
+  std::size_t serial_place_{kNoColumn};
   std::vector<std::size_t> condition_places_;
   std::string check_;                               ///< The SQL applies condition_ to the values of those places.
   std::unordered_map<std::string, bool> verdicts_;  ///< The results of check_, by its parameters.

@@ -75,6 +75,7 @@ class LogTable::Row {
     event_.event_headers = headers(std::move(type));
     if (field("event_payload").column == kNoColumn) refuse("event_payload", "is not in the log");
     mapped_.mark = {rank_of(value_at(table_.rank_place_).value_or("")), fingerprint(of_number)};
+    if (const Value serial = value_at(table_.serial_place_)) mapped_.serial = rank_of(*serial);
   }
 
  private:

@@ -7,12 +7,12 @@ namespace waybill::logs {
 
 LogTables::LogTables(backends::Statements& statements, const LogOptions& options, LogTable::Server server)
     : statements_(statements), model_(options.model), server_(server), pattern_(options.given.text("tables")) {
-  if (!pattern_.empty()) schema_ = backends::first_text(statements_.get(server_.own_schema)).value_or("");
+  schema_ = backends::first_text(statements_.get(server_.own_schema)).value_or("");
   if (!pattern_.empty() && pattern_.find('.') == std::string::npos) pattern_.insert(0, schema_ + '.');
   (void)any();
 }
 
-std::vector<std::string> LogTables::names() {
+std::vector<std::string> LogTables::matching() {
   if (pattern_.empty()) return {""};
   std::string like = pattern_.substr(pattern_.find('.') + 1);
   std::replace(like.begin(), like.end(), '*', '%');
@@ -26,6 +26,27 @@ std::vector<std::string> LogTables::names() {
   return all;
 }
 
+std::vector<std::string> LogTables::names() {
+  const std::vector<std::string> all = matching();
+  std::vector<std::string> followed = all;
+  std::erase_if(followed, [&](const std::string& name) { return !members_.contains(name); });
+  return followed.empty() ? all : followed;
+}
+
+std::string LogTables::qualified(const std::string& name) {
+  const std::string given = name.empty() ? label() : name;
+  return given.find('.') == std::string::npos ? schema_ + '.' + given : given;
+}
+
+bool LogTables::covers(const std::string& label, const std::string& name) {
+  return glob_match(qualified(label), qualified(name));
+}
+
+std::string LogTables::name_now(const std::string& name) {
+  if (pattern_.empty()) return name == qualified("") ? "" : name;
+  return name.empty() ? single_ : name;
+}
+
 LogTable& LogTables::at(const std::string& name) {
   const auto found = tables_.find(name);
   return found != tables_.end() ? found->second : described(name);
@@ -37,7 +58,7 @@ LogTable& LogTables::described(const std::string& name) {
     table.emplace(describe(name));
   } catch (const StorageError& error) {
     if (error.code() != ErrorCode::schema) throw;
-    const std::vector<std::string> present = names();
+    const std::vector<std::string> present = matching();
     if (std::binary_search(present.begin(), present.end(), name)) throw;
     table.emplace(describe(present.front())).stand_in_for(name);
   }

@@ -15,7 +15,19 @@ class LogTables {
   /// The pattern has its schema in front. It is empty for a single table.
   [[nodiscard]] const std::string& pattern() const noexcept { return pattern_; }
   /// Returns the names that the server has now, in order. Throws `schema` if there is none.
+  [[nodiscard]] std::vector<std::string> matching();
+  /// Returns those of them that are followed.
   [[nodiscard]] std::vector<std::string> names();
+  /// Has only these tables be followed, for as long as the server has any of them.
+  void keep_to(std::map<std::string, std::uint64_t> members) { members_ = std::move(members); }
+  /// Returns a name or a label() with its schema in front.
+  [[nodiscard]] std::string qualified(const std::string& name);
+  /// Returns whether a source with this label() follows the table of that name.
+  [[nodiscard]] bool covers(const std::string& label, const std::string& name);
+  /// Says which table had the empty name before there was a pattern.
+  void remember_single(std::string name) { single_ = std::move(name); }
+  /// Returns what a table is called now that had this name under another label().
+  [[nodiscard]] std::string name_now(const std::string& name);
   /// Returns the table as it was last described. One that was dropped is taken to be like the others.
   [[nodiscard]] LogTable& at(const std::string& name);
   /// Reads the table's definition again.
@@ -33,8 +45,10 @@ class LogTables {
   backends::Statements& statements_;
   const TableModel model_;
   const LogTable::Server server_;
-  std::string schema_;  ///< That of the connection, if there is a pattern.
+  std::string schema_;  ///< That of the connection.
   std::string pattern_;
+  std::string single_;
+  std::map<std::string, std::uint64_t> members_;
   std::map<std::string, backends::Statements> in_databases_;
   std::map<std::string, LogTable> tables_;
 };

@@ -26,10 +26,12 @@ void for_each_table(LogTables& tables, std::span<const std::string> texts,
     const std::string name = value_of_word(detail::cut_word(words)).value_or("");
     by_table[name].push_back({index, fingerprint, words});
   }
-  const std::vector<std::string> present = tables.names();
+  const std::vector<std::string> present = tables.matching();
   for (auto& [name, references] : by_table) {
-    if (!std::binary_search(present.begin(), present.end(), name)) continue;
-    LogTable table = tables.at(name);
+    const std::string now = tables.name_now(name);
+    if (!std::binary_search(present.begin(), present.end(), now)) continue;
+    LogTable table = tables.at(now);
+    if (now != name) table.stand_in_for(name);  // The name is a part of each fingerprint.
     const auto has_other_key = [&](const Reference& one) {
       return detail::split_at(' ', one.key).size() != table.key().size();
     };

@@ -13,6 +13,8 @@ TableRead::TableRead(Snapshot snapshot, LogTables& tables, LogPosition& position
       choice_(std::move(choice)),
       names_(tables.names()),
       place_(position.after) {
+  if (!position_.reads_existing)
+    std::erase_if(names_, [&](const std::string& name) { return !position_.unread.contains(name); });
   if (position_.fills_gap && choice_.condition.empty()) comparison_.emplace(position_.seen);
   is_comparing_ = comparison_ && !position_.seen.empty();
 }
@@ -33,7 +35,8 @@ bool TableRead::step(const Take& take) {
     rows_.reset();
     ++at_;
   } else if (is_comparing_) {
-    comparison_->count(table_->row_of(values_, std::nullopt, {}).mark, table_->is_event(values_));
+    const MappedRow row = table_->row_of(values_, std::nullopt, {});
+    if (!is_history(row)) comparison_->count(row.mark, table_->is_event(values_));
   } else {
     pass_on(take);
   }
@@ -44,7 +47,9 @@ bool TableRead::step(const Take& take) {
 void TableRead::open_table() {
   std::string_view after = place_;
   const std::string last_table = value_of_word(detail::cut_word(after)).value_or("");
-  if (!is_comparing_ && names_[at_] < last_table) return;
+  is_joining_ = position_.unread.contains(names_[at_]);
+  is_whole_ = (position_.reads_existing && !position_.fills_gap) || (is_joining_ && choice_.wants_existing);
+  if (is_comparing_ ? is_joining_ : names_[at_] < last_table) return;
   table_.emplace(tables_.at(names_[at_]));
   parameters_.clear();
   std::string sql;
@@ -53,7 +58,7 @@ void TableRead::open_table() {
   } else {
     order_ = table_->order();
     std::vector<std::string> conditions{"1 = 1"};
-    for (const std::string& one : {table_->condition(), choice_.condition})
+    for (const std::string& one : {table_->condition(), is_whole_ ? "" : choice_.condition})
       if (!one.empty()) conditions.push_back("(" + one + ")");
     if (names_[at_] == last_table && !order_.signature.empty() && detail::cut_word(after) == order_.signature)
       conditions.push_back(condition_after(after));
@@ -95,10 +100,23 @@ bool TableRead::fetch() {
   return may_have_more_;
 }
 
+// A server that knows which rows lie in the gap needs no floor.
+bool TableRead::is_history(const MappedRow& row) const {
+  const auto floor = position_.floors.find(names_[at_]);
+  if (is_whole_ || !choice_.condition.empty() || floor == position_.floors.end()) return false;
+  return floor->second == kUnknownFloor || row.serial < floor->second;
+}
+
+// In a position without floors, the first row that was read stands for them.
+bool TableRead::was_read(RowMark row) const {
+  if (!comparison_ || is_joining_) return false;
+  if (comparison_->is_older(row)) return !choice_.wants_existing && position_.floors.empty();
+  return !comparison_->may_be_missed(row);
+}
+
 void TableRead::pass_on(const Take& take) {
   MappedRow row = table_->row_of(values_, std::nullopt, position_.generation);
-  if (comparison_ && (comparison_->is_older(row.mark) ? !choice_.takes_older : !comparison_->may_be_missed(row.mark)))
-    return;
+  if (is_history(row) || was_read(row.mark)) return;
   if (row.created && *row.created < position_.not_before) return;
   place_ = word_of(names_[at_]) + ' ' + order_.signature;
   for (const Value& value : std::span(values_).last(order_.terms.size())) place_ += ' ' + word_of(value);

@@ -1,6 +1,7 @@
 #pragma once
-// Reads the rows that are in the tables: at the first start all that are unfinished, and after a gap in the log those
-// that may have been missed. The position says how far it has come, so that another reader can go on there.
+// Reads the rows that are in the tables: all that are unfinished at the first start or when a table joins, and after a
+// gap in the log those that may have been missed. The position says how far it has come, so that another reader can go
+// on there.
 
 #include "log/log_tables.hpp"
 #include "remote/remote_connection.hpp"
@@ -16,8 +17,8 @@ class TableRead {
     int socket;
   };
   struct Choice {
-    std::string condition{};  ///< If the server knows which rows lie in the gap, the SQL selects them.
-    bool takes_older{true};   ///< Rows count that rank before all that the source has read.
+    std::string condition{};    ///< If the server knows which rows lie in the gap, the SQL selects them.
+    bool wants_existing{true};  ///< The source does not skip existing rows.
   };
   using Take = std::function<void(LogTable&, std::span<const Value>, MappedRow)>;
 
@@ -29,6 +30,7 @@ class TableRead {
 
   /// Fetches one row, and passes it on if it is wanted. Returns false at the end.
   bool step(const Take& take);
+  [[nodiscard]] const std::vector<std::string>& names() const noexcept { return names_; }
   /// Returns the text for LogPosition::after.
   [[nodiscard]] const std::string& place() const noexcept { return place_; }
   /// Says why the rows may not come in the order of their commits, once there have been two, or is empty.
@@ -36,6 +38,8 @@ class TableRead {
 
  private:
   void open_table();
+  [[nodiscard]] bool is_history(const MappedRow& row) const;
+  [[nodiscard]] bool was_read(RowMark row) const;
   [[nodiscard]] std::string condition_after(std::string_view words);
   [[nodiscard]] bool fetch();
   void pass_on(const Take& take);
@@ -44,11 +48,13 @@ class TableRead {
   LogTables& tables_;
   LogPosition& position_;
   const Choice choice_;
-  const std::vector<std::string> names_;
+  std::vector<std::string> names_;
   std::optional<SeenRows::Comparison> comparison_;
   bool is_comparing_{false};  ///< The tables are read once more before, for comparison_.
   std::size_t at_{0};         ///< The place in names_.
   std::optional<LogTable> table_;
+  bool is_joining_{false};  ///< That table is among LogPosition::unread.
+  bool is_whole_{false};    ///< All of its rows are wanted.
   LogTable::Order order_;
   std::vector<std::optional<std::string>> parameters_;
   std::unique_ptr<backends::Statement> statement_;

@@ -44,7 +44,7 @@ void MysqlReader::locate() {
   if (!refusal.empty() && keeper_ == PositionKeeper::log) refuse_without_record(refusal);
   note_trouble();
   if (begins_at_end) return begin_at_end();
-  if (position_.reads_existing) open_snapshot();
+  if (owes_table_rows()) open_snapshot();
 }
 
 void MysqlReader::require_no_rival_elsewhere() {

@@ -63,6 +63,7 @@ void PostgresReader::open_stream() {
 // A status that confirms nothing still lets the server shut down, which waits for all that it has sent to arrive.
 bool PostgresReader::advance(Duration wait) try {
   if (has_unpublished_ && at_ >= end_ && !is_in_transaction_) return fill_unpublished(false), true;
+  if (awaits_newcomers_ && at_ >= end_ && !is_in_transaction_) return read_newcomers(), true;
   if (steady_time() - asked_at_ >= options_.settings.timeout / 8) {
     stream_->send_status(received_, 0, true);
     asked_at_ = steady_time();
@@ -108,6 +109,7 @@ void PostgresReader::take_change(ByteReader& message) {
     is_in_transaction_ = false;
   } else if (kind == 'R') {
     take_relation(read_relation(message));
+    meet_logged_tables();
   } else if (kind == 'I') {
     if (const auto found = relations_.find(message.big_endian(4)); found != relations_.end())
       take_insert(found->second, message);
@@ -171,16 +173,16 @@ void PostgresReader::fill_unpublished(bool skips_log) {
 
 bool PostgresReader::note_place() {
   position_.at = lsn_text(at_);
-  for (; !position_.reads_existing && !samples_.empty() && samples_.front().end <= at_; samples_.pop_front())
+  for (; !is_reading_table() && !samples_.empty() && samples_.front().end <= at_; samples_.pop_front())
     position_.horizon = samples_.front().horizon;
-  return at_ >= end_ && !has_unpublished_;
+  return at_ >= end_ && !has_unpublished_ && !awaits_newcomers_;
 }
 
 // A sample counts only if the table is still published after it.
 void PostgresReader::check() {
   take_sample();
   const ReplicationSlot::Coverage now = slot_.coverage(tables_);
-  if (now.missing.empty() && !now.is_later_than(coverage_.text())) return;
+  if (now.missing.empty() && !now.is_later_than(coverage_.text())) return look_for_newcomers();
   samples_.clear();
   throw StorageError(ErrorCode::schema, "table '" + tables_.label() + "' is no longer in its publication as it was");
 }

@@ -1,6 +1,6 @@
 #pragma once
-// Follows the inserts into tables by logical replication. postgres_start.cpp finds the place at which to go on, and
-// postgres_reader.cpp reads from there.
+// Follows the inserts into tables by logical replication. postgres_start.cpp finds the place at which to go on,
+// postgres_reader.cpp reads from there, and postgres_shards.cpp takes in the new tables of a pattern.
 
 #include <deque>
 
@@ -32,6 +32,14 @@ class PostgresReader final : public logs::LogReader {
     Lsn end;
   };
 
+  /// A table that fits the pattern, and is not among LogPosition::members yet.
+  struct Newcomer {
+    std::uint64_t oid{0};
+    std::string obstacle{};                          ///< Says why it can't be followed, or is empty.
+    std::optional<std::int64_t> published_before{};  ///< The log has all inserts of transactions from this id on.
+    bool is_told{false};                             ///< The source has said that the table waits.
+  };
+
   void locate() override;
   /// These return why rows may be missing between the position and what the slot will send, or nothing.
   [[nodiscard]] std::string follow_position(const ReplicationSlot::State& state);
@@ -44,6 +52,17 @@ class PostgresReader final : public logs::LogReader {
   [[nodiscard]] std::string create_slot();
   void open_snapshot(const std::string& name);
   void await_open_transactions();
+
+  void choose_members(bool goes_on);
+  [[nodiscard]] std::map<std::string, std::uint64_t> matching_relations();
+  void look_for_newcomers();
+  void publish_newcomer(const std::string& name, Newcomer& newcomer);
+  void meet_logged_tables();
+  void read_newcomers();
+  [[nodiscard]] bool await_early_writers(const std::string& name, Duration until);
+  void admit(const std::string& name);
+  void forget_dropped_members();
+  [[nodiscard]] bool has_gap_ahead() const override { return has_unpublished_; }
 
   void open_stream() override;
   bool advance(Duration wait) override;
@@ -73,6 +92,8 @@ class PostgresReader final : public logs::LogReader {
   /// The table was out of the publication for a while. What lies before that is read first, and then the table.
   bool has_unpublished_{false};
   std::map<std::uint64_t, Followed> relations_;
+  std::map<std::string, Newcomer> newcomers_;
+  bool awaits_newcomers_{false};  ///< They are to be read when the stream has reached end_.
   std::vector<logs::Value> values_;
   std::vector<std::string> rooms_;
   std::deque<Sample> samples_;

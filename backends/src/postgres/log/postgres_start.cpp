@@ -15,7 +15,6 @@ SELECT pg_class.oid::bigint, nspname || '.' || relname
 FROM pg_class JOIN pg_namespace ON pg_namespace.oid = relnamespace WHERE pg_class.oid = to_regclass(?))";
 constexpr std::string_view kRecordCameWithFiles =
     "SELECT xmin::text = written_in FROM waybill_log_position WHERE slot = ?";
-constexpr std::string_view kNewTransaction = "SELECT pg_current_xact_id()::text::bigint";
 constexpr std::string_view kOldestTransaction = "SELECT pg_snapshot_xmin(pg_current_snapshot())::text::bigint";
 
 }  // namespace
@@ -47,7 +46,10 @@ PostgresReader::PostgresReader(PostgresOptions login, const logs::LogOptions& op
     statements.driver().execute("SET synchronous_commit = local; SET idle_session_timeout = '" +
                                     std::to_string(logs::kLockIdleLimit.count()) + "s'",
                                 "begin a session");
-  logs::require_no_error(slot_.requirements(tables_, record_.read().has_value()));
+  const std::optional<logs::LogPosition> recorded = record_.read();
+  if (recorded) tables_.keep_to(recorded->members);  // What a new table lacks is no reason to stop the others.
+  logs::require_no_error(slot_.requirements(tables_, recorded.has_value()));
+  tables_.keep_to({});
   if (!take_reader_lock(session(), slot_.name())) refuse_rival();
   connect_for_log(stream_, login_, session().is_pooled());
   server_ = ServerIdentity::of(*stream_);
@@ -78,6 +80,7 @@ void PostgresReader::locate() {
   claim_with_marker(state);
 
   if (state.is_invalidated) slot_.drop_slot();
+  choose_members(has_run && gap.empty());
   const bool was_unpublished = publish() && !is_new;
   has_unpublished_ = was_unpublished && goes_on && gap.empty();
   if (was_unpublished && !has_unpublished_) {
@@ -93,7 +96,7 @@ void PostgresReader::locate() {
   const std::string snapshot = is_new ? create_slot() : "";
   if (!is_new && !state.fails_over && position_.version >= kFailoverSlotsFrom && !session().is_read_only())
     stream_->run("ALTER_REPLICATION_SLOT \"" + slot_.name() + "\" (FAILOVER true)");
-  if (position_.reads_existing) open_snapshot(snapshot);
+  if (owes_table_rows()) open_snapshot(snapshot);
 }
 
 std::string PostgresReader::follow_position(const ReplicationSlot::State& state) {
@@ -175,6 +178,10 @@ void PostgresReader::seek(const ReplicationSlot::State& state) {
     position_.reads_existing = !is_in_log;
     if (is_in_log && position_.server == server_.text()) at_ = std::min(parse_lsn(position_.at), end_);
   } else {
+    if (place == "end") {
+      position_.horizon = static_cast<std::uint64_t>(connection_->statements().integer(kOldestTransaction));
+      end_ = end_of_log(session());
+    }
     at_ = place == "end" ? end_ : parse_lsn(place);
     if (at_ == 0 || (place != "end" && place.find('/') == std::string::npos))
       throw ConfigError("'" + place + "' is no place in this log; give an LSN such as 0/16B3748, a time, end or table");
@@ -239,11 +246,12 @@ void PostgresReader::open_snapshot(const std::string& name) {
   // All rows of a table that has been copied look new.
   const bool is_copy =
       position_.table_oid != 0 && position_.table_oid != wanted_.oid && tables_.any().has_rising_ranks();
-  const bool knows_gap = position_.fills_gap && position_.horizon != 0 && !is_copy;
+  const bool knows_gap = position_.horizon != 0 && !is_copy;
   read_table({std::move(connection), socket}, knows_gap ? written_from(position_.horizon) : "");
   if (position_.fills_gap && tables_.pattern().empty()) position_.table_oid = wanted_.oid;
   if (is_copy) position_.horizon = 0;
-  stream_->run("IDENTIFY_SYSTEM");  // Any command ends the transaction that has exported the snapshot.
+  if (!name.empty())
+    stream_->run("IDENTIFY_SYSTEM");  // Any command ends the transaction that has exported the snapshot.
 }
 
 // What they have inserted is not in the log, and must therefore be in the snapshot.

@@ -1,0 +1,184 @@
+// How a new table of a pattern joins, while the stream goes on for the others. It is published first. What it had got
+// until then is read from the table, once the transactions that wrote it have ended.
+
+#include <thread>
+
+#include "common/text_lists.hpp"
+#include "postgres/log/postgres_reader.hpp"
+#include "postgres/log/postgres_sql.hpp"
+#include "postgres/postgres_schema.hpp"
+
+namespace waybill::postgres {
+namespace {
+
+constexpr Duration kBriefWait = std::chrono::milliseconds{200};
+
+constexpr std::string_view kOidsOfNames = R"(
+SELECT COALESCE(to_regclass(name)::oid::bigint, 0)
+FROM unnest(string_to_array(?, chr(10))) WITH ORDINALITY AS names (name, place) ORDER BY place)";
+// The log has all inserts of a published table that needs no entry, that got it in the transaction which made its row
+// type, or that has never had a page. TRUNCATE would have changed its file, and VACUUM its reltuples.
+constexpr std::string_view kIsLoggedWhole = R"(
+SELECT /* report */ entry.oid IS NULL
+    OR own.relkind = 'r' AND EXISTS (SELECT FROM pg_depend
+        WHERE classid = 'pg_type'::regclass AND objid = own.reltype AND deptype = 'i' AND pg_depend.xmin = entry.xmin)
+    OR own.relfilenode = own.oid AND own.reltuples < 0 AND pg_relation_size(own.oid) = 0
+FROM pg_class AS own LEFT JOIN pg_publication_rel AS entry
+    ON prrelid = own.oid AND prpubid = (SELECT oid FROM pg_publication WHERE pubname = ?)
+WHERE own.oid = to_regclass(?))";
+constexpr std::string_view kEarlyWriters = R"(
+WITH locks AS MATERIALIZED (SELECT * FROM pg_locks WHERE granted)
+SELECT /* report */ count(*) FROM to_regclass(?) AS own, locks AS held JOIN locks AS writer USING (virtualtransaction)
+WHERE held.mode = 'RowExclusiveLock' AND held.database = (SELECT oid FROM pg_database WHERE datname = current_database())
+    AND (held.relation = own OR held.relation IN (SELECT relid FROM pg_partition_tree(own)))
+    AND age(writer.transactionid) > age(?::text::xid8::xid))";
+
+}  // namespace
+
+std::map<std::string, std::uint64_t> PostgresReader::matching_relations() {
+  const std::vector<std::string> names = tables_.matching();
+  std::vector<std::string> quoted;
+  for (const std::string& name : names) quoted.push_back(dialect().quoted_table(name));
+  const std::string list = backends::list_of(quoted, "\n");
+  std::map<std::string, std::uint64_t> all;
+  for (const Query row(connection_->statements().get(kOidsOfNames).add(list)); row->next();)
+    all.emplace(names.at(all.size()), row->count(0));
+  return all;
+}
+
+// A first start and a gap concern all tables alike.
+void PostgresReader::choose_members(bool goes_on) {
+  auto& members = position_.members;
+  if (tables_.pattern().empty()) return members.clear();
+  const auto is_as_recorded = [&](const std::map<std::string, std::uint64_t>& some) {
+    tables_.keep_to(some);
+    const ReplicationSlot::Coverage now = slot_.coverage(tables_);
+    return now.missing.empty() && !now.is_later_than(position_.publication);
+  };
+  // A position of a single table, or of an earlier release, has only the publication's entries of its time.
+  if (goes_on && members.empty())
+    for (const auto& one : matching_relations())
+      if (is_as_recorded({one})) members.insert(one);
+  if (!goes_on || members.empty() || !is_as_recorded(members)) members = matching_relations();
+  tables_.keep_to(members);
+}
+
+// Only check() calls this, when it has found the members published as they were.
+void PostgresReader::look_for_newcomers() {
+  if (tables_.pattern().empty() || has_unpublished_) return;
+  const std::map<std::string, std::uint64_t> present = matching_relations();
+  std::erase_if(newcomers_, [&](const auto& one) { return !present.contains(one.first); });
+  const std::size_t members_before = position_.members.size();
+  for (const auto& [name, oid] : present) {
+    if (position_.members.contains(name)) continue;
+    Newcomer& newcomer = newcomers_[name];
+    if (newcomer.oid != oid) newcomer = {oid};
+    if (!newcomer.published_before) publish_newcomer(name, newcomer);
+  }
+  if (position_.members.size() != members_before) forget_dropped_members();
+  if (newcomers_.empty()) return;
+  samples_.clear();  // The horizon must stay before their rows.
+  if (!std::exchange(awaits_newcomers_, true)) end_ = end_of_log(session());
+  for (const auto& [name, newcomer] : newcomers_)
+    if (!newcomer.obstacle.empty()) trouble_ = newcomer.obstacle;
+}
+
+/// Admits the table at once if none of its rows has to be read.
+void PostgresReader::publish_newcomer(const std::string& name, Newcomer& newcomer) try {
+  Statements& statements = connection_->statements();
+  logs::LogTables alone(statements, options_, log_server().table);
+  alone.keep_to({{name, newcomer.oid}});
+  newcomer.obstacle.clear();
+  for (const Finding& one : slot_.requirements(alone, true))
+    if (one.level == Finding::Level::error) newcomer.obstacle = one.detail + "; " + one.advice;
+  if (!newcomer.obstacle.empty()) return;
+  const bool was_published = slot_.coverage(alone).missing.empty();
+  if (!was_published)
+    change_schema(session(), [&] {
+      session().pipeline().execute("SET LOCAL lock_timeout = '200ms'");
+      slot_.publish(alone);
+    });
+  const auto has_its_oid = [&](const auto& member) { return member.second == newcomer.oid; };
+  const auto former = std::find_if(position_.members.begin(), position_.members.end(), has_its_oid);
+  if (was_published && former != position_.members.end()) return admit(name);  // It was only renamed.
+  const std::string table = dialect().quoted_table(name);
+  if (!position_.unread.contains(name) &&
+      first_integer(statements.get(kIsLoggedWhole).add(slot_.publication(), table)) == 1)
+    return admit(name);
+  // A standby neither gives ids nor shows the locks of its primary.
+  newcomer.published_before = session().is_read_only() ? 0 : statements.integer(kNewTransaction);
+} catch (const ServerError& error) {
+  if (!error.traits().lock_timeout) throw;  // The next look tries again.
+}
+
+// The log describes a table before its first row. That row must not overtake those that only the table has.
+void PostgresReader::meet_logged_tables() {
+  if (tables_.pattern().empty()) return;
+  const auto is_new = [&](const auto& one) { return !position_.members.contains(one.second.name); };
+  if (std::none_of(relations_.begin(), relations_.end(), is_new)) return;
+  check();
+  bool is_needed = false;
+  for (const auto& [oid, followed] : relations_) {
+    const auto found = newcomers_.find(followed.name);
+    if (found == newcomers_.end()) continue;
+    if (!found->second.obstacle.empty()) throw StorageError(ErrorCode::schema, found->second.obstacle);
+    if (!await_early_writers(followed.name, steady_time() + options_.settings.timeout * 4 / 5))
+      throw StorageError(ErrorCode::busy, "a transaction that wrote to " + followed.name +
+                                              " before it was published outlasts timeout=, and later rows wait for it");
+    is_needed = true;
+  }
+  if (is_needed) read_newcomers();
+}
+
+void PostgresReader::read_newcomers() {
+  check();
+  awaits_newcomers_ = false;
+  const Duration until = steady_time() + kBriefWait;
+  std::vector<std::string> ready;
+  for (auto& [name, newcomer] : newcomers_) {
+    if (await_early_writers(name, until))
+      ready.push_back(name);
+    else if (newcomer.obstacle.empty() && !std::exchange(newcomer.is_told, true))
+      warn("the new table " + name + " is followed once the open transactions that hold it have ended");
+  }
+  if (ready.empty()) return;
+  for (const std::string& name : ready) {
+    if (position_.unread.insert(name).second)
+      report_loss("table '" + name +
+                  "' was not in its publication from its first row on; the rows that are still in it are read");
+    admit(name);
+  }
+  forget_dropped_members();
+  open_snapshot({});
+}
+
+/// Returns whether the table is published, and shows all rows that the log lacks.
+bool PostgresReader::await_early_writers(const std::string& name, Duration until) {
+  const std::optional<std::int64_t> before = newcomers_.at(name).published_before;
+  if (!before) return false;
+  const std::string table = dialect().quoted_table(name);
+  const std::string xid = std::to_string(*before);
+  while (first_integer(connection_->statements().get(kEarlyWriters).add(table, xid)) != 0) {
+    if (steady_time() >= until) return false;
+    std::this_thread::sleep_for(std::chrono::milliseconds{20});
+  }
+  return true;
+}
+
+void PostgresReader::admit(const std::string& name) {
+  position_.members[name] = newcomers_.at(name).oid;
+  newcomers_.erase(name);
+  tables_.keep_to(position_.members);
+  coverage_ = slot_.coverage(tables_);
+  position_.publication = coverage_.text();
+}
+
+// It is done only when others have joined, so that a table which is renamed and comes back is not taken for a new one.
+void PostgresReader::forget_dropped_members() {
+  const std::vector<std::string> present = tables_.matching();
+  std::erase_if(position_.members,
+                [&](const auto& one) { return !std::binary_search(present.begin(), present.end(), one.first); });
+  tables_.keep_to(position_.members);
+}
+
+}  // namespace waybill::postgres
