@@ -267,7 +267,9 @@ class SqlRepository final : public IEventRepository,
   }
 
   void append_dead(std::span<const NewEvent> events, std::span<const std::string> reasons) override {
-    require_valid(events, store_.options().limits);
+    Limits limits = store_.options().limits;
+    limits.max_payload_bytes = SIZE_MAX;  // Its size may be why the event is dead.
+    require_valid(events, limits);
     const auto ask = [&](const EventFilter& filter, const Page& page) { return list_events(store_, filter, page); };
     static_cast<void>(settle(append_claimed(store_, events, reasons, now(), ask)));
   }

@@ -58,11 +58,14 @@ std::optional<Duration> read_age(const std::string& text) {
   return age;
 }
 
-std::string default_slot(const Url& url, const TableModel& model, const std::string& pattern) {
+std::string database_in(const Url& url) {
   const std::string* option = url.option("dbname");
+  return option != nullptr ? *option : std::string(detail::trim(url.path, "/"));
+}
+
+std::string default_slot(const Url& url, const TableModel& model, const std::string& pattern) {
   const std::string* schema = url.option("schema");
-  const std::string whole = "waybill_" + (option != nullptr ? *option : std::string(detail::trim(url.path, "/"))) +
-                            (schema != nullptr ? "_" + *schema : "") + "_" +
+  const std::string whole = "waybill_" + database_in(url) + (schema != nullptr ? "_" + *schema : "") + "_" +
                             (!pattern.empty()      ? pattern
                              : model.table.empty() ? model.layout
                                                    : model.table);
@@ -92,6 +95,7 @@ LogOptions read_log_options(const std::string& kind, const Url& url, const OpenC
   std::erase_if(options.store_url.query, [&](const auto& one) { return !has_option(store, one.first); });
   options.model = chosen_table(given.text("table"), context.table, given.text("layout")).value_or(own_table_model());
   options.reads_existing = given.text("existing") != "skip" && !options.model.skip_existing;
+  options.database = database_in(url);
   options.slot = given.given("slot") ? given.text("slot") : default_slot(url, options.model, given.text("tables"));
   const std::string& slot = options.slot;
   if (slot.empty() || slot.size() > kLongestSlot || slot.find_first_not_of(kSlotCharacters) != std::string::npos)

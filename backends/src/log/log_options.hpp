@@ -17,6 +17,7 @@ struct LogOptions {
   std::string slot{};
   std::string publication{};  ///< Only PostgreSQL has one.
   bool reads_existing{true};
+  std::string database{};
 };
 
 /// Returns the options of a log: the common ones, its `own`, and those of the `store` that concern the connection.

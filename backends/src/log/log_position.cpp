@@ -18,7 +18,7 @@ void for_each_line(Position& position, Visit visit) {
   visit("not_before", position.not_before), visit("gap", position.fills_gap), visit("after", position.after);
   visit("seen", position.seen), visit("horizon", position.horizon), visit("table", position.table);
   visit("table_oid", position.table_oid), visit("floors", position.floors), visit("members", position.members);
-  visit("unread", position.unread), visit("single", position.single);
+  visit("unread", position.unread), visit("single", position.single), visit("refilled", position.refilled);
 }
 constexpr std::size_t kFirstLines = 5;
 

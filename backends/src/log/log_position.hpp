@@ -71,6 +71,7 @@ struct LogPosition {
   std::map<std::string, std::uint64_t> members{};
   std::set<std::string> unread{};  ///< These tables have joined later, and the rows that they had are still owed.
   std::string single{};            ///< The table that was followed alone before there was a pattern.
+  std::string refilled{};          ///< Names the last transaction that may have emptied or replaced a table.
 
   [[nodiscard]] std::string text() const;
   /// Returns whether the text begins as text() has begun in every release.

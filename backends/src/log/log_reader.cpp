@@ -237,7 +237,7 @@ void LogReader::read_table_row() {
       read_from_table_.push_back(row.mark.fingerprint);
     else
       read_from_table_[table_rows_++ % kMostRememberedRows] = row.mark.fingerprint;
-    row.row.place = "existing " + row.row.event.event_no;
+    row.row.place = LogRow::kExisting + row.row.event.event_no;
     check_zone(table, row, std::nullopt);
     const Timestamp now = row.due ? SystemClock{}.now() : Timestamp{};
     push(table, values, row, now);
@@ -292,12 +292,23 @@ bool LogReader::push(LogTable& table, std::span<const Value> values, MappedRow& 
   position_.seen.add(row.mark);
   if (const auto floor = position_.floors.find(table.name()); floor != position_.floors.end())
     floor->second = std::min(floor->second, row.serial);
+  if (row.is_numbered_by_key) row.row.home = home_of(table);
   const bool is_delayed = table.has_status() && row.due && *row.due > written + kLeastDelay;
   if (is_delayed || options_.settings.delete_after)
-    row.row.reference = reference_to(options_.settings.name, is_delayed, table, values, row.mark);
+    row.row.reference = reference_to(options_.settings.name, is_delayed, table, values, row);
   batch_bytes_ += bytes_of(row.row);
   batch_.events.push_back(std::move(row.row));
   return is_delayed;
+}
+
+const std::string& LogReader::home_of(const LogTable& table) {
+  const std::uint64_t filling = detail::fnv1a(position_.refilled) + position_.table_oid;
+  if (const std::uint64_t all = detail::fnv1a(table.name(), filling); all != home_.first) {
+    const auto brief = [](const std::string& text) { return detail::hex_digits(detail::fnv1a(text)).substr(9); };
+    home_ = {all, brief(options_.database + ' ' + tables_.qualified(table.name())) + '.' +
+                      brief(options_.settings.name + ' ' + std::to_string(filling))};
+  }
+  return home_.second;
 }
 
 void LogReader::check_zone(LogTable& table, const MappedRow& row, std::optional<Timestamp> committed) {
@@ -317,8 +328,13 @@ void LogReader::follow_delayed_rows() {
   std::vector<bool> is_unwanted(batch_.events.size());
   for (std::size_t at = 0; at < states.size(); ++at) {
     if (!states[at]) continue;
-    batch_.events[delayed_[at]].event.next_retry_time = states[at]->due;
-    is_unwanted[delayed_[at]] = !states[at]->is_wanted;
+    LogEvent& row = batch_.events[delayed_[at]];
+    // Only a row that goes before its due time has certainly been taken back.
+    if (states[at]->is_gone && row.flaw.empty() && row.event.next_retry_time <= SystemClock{}.now())
+      row.flaw = LogRow::kGone;
+    else
+      is_unwanted[delayed_[at]] = !states[at]->is_wanted;
+    row.event.next_retry_time = states[at]->due;
   }
   std::vector<LogEvent> rows = std::exchange(batch_.events, {});
   for (std::size_t at = 0; at < rows.size(); ++at)
@@ -350,6 +366,7 @@ void LogReader::note_divergence() {
 
 void LogReader::note_truncation(Timestamp time) {
   renumber(time);
+  position_.refilled = transaction_;
   read_from_table_.clear();
   if (!tables_.pattern().empty()) return;
   position_.seen = {};

@@ -113,6 +113,7 @@ class LogReader : public ILogReader {
   void read_table_row();
   [[nodiscard]] LogLag measure_lag();
   bool push(LogTable& table, std::span<const Value> values, MappedRow& row, Timestamp written);
+  [[nodiscard]] const std::string& home_of(const LogTable& table);
   void check_zone(LogTable& table, const MappedRow& row, std::optional<Timestamp> committed);
   void follow_delayed_rows();
   [[nodiscard]] bool read_to_end();
@@ -124,7 +125,8 @@ class LogReader : public ILogReader {
   LogBatch batch_{.is_milestone = true};
   std::vector<std::size_t> delayed_;  ///< The rows of batch_ that are delayed, and have come from the log.
   std::size_t batch_bytes_{0};
-  std::string returned_;  ///< The position of the last batch.
+  std::string returned_;                        ///< The position of the last batch.
+  std::pair<std::uint64_t, std::string> home_;  ///< What the last home_of() was made of, and its result.
   std::string transaction_;
   Timestamp committed_{};
   std::uint64_t ordinal_{0};  ///< The number of the last row within its transaction.

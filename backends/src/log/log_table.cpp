@@ -182,6 +182,8 @@ void LogTable::bind(std::vector<Column> columns) {
   is_binary_.clear();
   for (const Column& column : columns_) is_binary_.push_back(server_.holds_bytes(column));
   resolve_fields();
+  const std::size_t number = fields_[field_named("event_no")].column.value_or(kNoColumn);
+  has_integer_numbers_ = number != kNoColumn && backends::holds_integers(columns_[number]);
   key_places_.clear();
   for (const std::string& name : key_) key_places_.push_back(place_of(name));
   rank_place_ = place_of(rank_column());

@@ -46,6 +46,7 @@ struct MappedRow {
   std::uint64_t serial{kUnknownFloor};  ///< It rises within the row's table, if that has a column which does.
   std::optional<Timestamp> due{};
   std::optional<Timestamp> created{};  ///< The time is set only if the row has one.
+  bool is_numbered_by_key{false};      ///< The number is made of the key, or is a column of integers.
   bool is_in_assumed_zone{false};      ///< That time names no zone, and neither has the user.
 };
 
@@ -184,6 +185,7 @@ class LogTable {
   std::vector<std::size_t> key_places_;
   std::size_t rank_place_{kNoColumn};
   std::size_t serial_place_{kNoColumn};
+  bool has_integer_numbers_{false};
   std::vector<std::size_t> condition_places_;
   std::string check_;                               ///< The SQL applies condition_ to the values of those places.
   std::unordered_map<std::string, bool> verdicts_;  ///< The results of check_, by its parameters.

@@ -51,6 +51,7 @@ class LogTable::Row {
   void map(std::optional<Timestamp> written, const std::string& generation) {
     (void)append(field("event_no"), event_.event_no);
     const std::uint64_t of_number = detail::fnv1a(event_.event_no);
+    mapped_.is_numbered_by_key = event_.event_no.empty() || table_.has_integer_numbers_;
     if (event_.event_no.empty()) event_.event_no = number_by_key(generation);
     has_number_ = true;
     mapped_.due = event_.next_retry_time = time(field("next_retry_time"));

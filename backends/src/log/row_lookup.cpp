@@ -24,7 +24,7 @@ void for_each_table(LogTables& tables, std::span<const std::string> texts,
     detail::cut_word(words), detail::cut_word(words);
     const std::string_view fingerprint = detail::cut_word(words);
     const std::string name = value_of_word(detail::cut_word(words)).value_or("");
-    by_table[name].push_back({index, fingerprint, words});
+    by_table[name].push_back({index, fingerprint.substr(0, fingerprint.find(LogRow::kHome)), words});
   }
   const std::vector<std::string> present = tables.matching();
   for (auto& [name, references] : by_table) {
@@ -141,8 +141,11 @@ std::optional<std::size_t> try_erase(remote::Connection& connection, LogTable& t
 }  // namespace
 
 std::string reference_to(const std::string& source, bool is_delayed, const LogTable& table,
-                         std::span<const Value> values, RowMark mark) {
-  return source + (is_delayed ? LogRow::kDelayed : " due ") + detail::hex_digits(mark.fingerprint) + ' ' +
+                         std::span<const Value> values, const MappedRow& row) {
+  const std::string home = row.row.home.empty() ? "" : LogRow::kHome + row.row.home;
+  const std::string fingerprint = detail::hex_digits(row.mark.fingerprint);
+  // The home stands where earlier releases still find the row.
+  return source + (is_delayed ? LogRow::kDelayed + fingerprint + home : " due" + home + ' ' + fingerprint) + ' ' +
          word_of(table.name()) + ' ' + table.key_words(values);
 }
 
@@ -156,7 +159,7 @@ std::vector<std::optional<RowState>> look_up_rows(LogTables& tables, std::span<c
       if (!server.awaiting_commit.empty() && !take_found(table, missing, server.awaiting_commit, states)) return;
       const std::string name = table.quoted_name();
       if (!server.hides_rows.empty() && first_integer(table.statements().get(server.hides_rows).add(name)) != 0) return;
-      for (const Reference& one : missing) states[one.index] = RowState{.is_wanted = false};
+      for (const Reference& one : missing) states[one.index] = RowState{.is_wanted = false, .is_gone = true};
     });
   });
   return states;

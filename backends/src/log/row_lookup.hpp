@@ -8,7 +8,7 @@ namespace waybill::logs {
 
 /// Returns the text of the field LogRow::kReference.
 [[nodiscard]] std::string reference_to(const std::string& source, bool is_delayed, const LogTable& table,
-                                       std::span<const Value> values, RowMark mark);
+                                       std::span<const Value> values, const MappedRow& row);
 
 /// These implement the methods of ILogReader, and throw StorageError.
 [[nodiscard]] std::vector<std::optional<RowState>> look_up_rows(LogTables& tables,

@@ -27,6 +27,12 @@ struct LogRow {
   /// name, followed by kDelayed if the application may still cancel the event or change its due time.
   static constexpr const char* kReference = "reference";
   static constexpr const char* kDelayed = " delayed ";
+  /// In a reference, LogEvent::home follows this mark, up to the next blank.
+  static constexpr const char* kHome = "%%";
+  /// The flaw of a delayed row that was gone when it was first looked for, which was after its due time.
+  static constexpr const char* kGone = "its row was deleted, before or after it was due";
+  /// The place of a row begins so if it was read from the table.
+  static constexpr const char* kExisting = "existing ";
 
   /// Columns of biz_outbox_event, but for the payload, with their values as text. NULL values are left out.
   std::vector<std::pair<std::string, std::string>> fields{};
@@ -43,6 +49,9 @@ struct LogEvent {
   /// Whether the row has these values. Otherwise the event has their defaults.
   bool has_version{false};
   bool has_max_retry_count{false};
+  /// It is set if the event's number is only a key, which other tables give too, or this one after TRUNCATE. The part
+  /// before its dot stands for the table, and the rest for the source and the table's present filling.
+  std::string home{};
 };
 
 [[nodiscard]] LogEvent to_log_event(LogRow row);
@@ -93,6 +102,7 @@ class LogInUse : public StorageError {
 struct RowState {
   bool is_wanted{true};            ///< The row is still there, and is neither cancelled nor finished.
   std::optional<Timestamp> due{};  ///< Without a time it is due at once.
+  bool is_gone{false};             ///< The row has been deleted.
 };
 
 /// The connections of one reader. Thread-compatible. Throws StorageError, after which it is only good for destruction.

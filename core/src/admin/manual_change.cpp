@@ -4,12 +4,15 @@
 
 #include "admin/search.hpp"
 #include "control/cancel_watch.hpp"
+#include "waybill/detail/unreadable_type.hpp"
 #include "waybill/wait.hpp"
 
 namespace waybill::admin {
 namespace {
 
 constexpr std::size_t kIdsSearchedAtOnce = 100'000;
+constexpr const char* kOnlyWrapper =
+    "it only keeps a message that gave no event; run `waybill consume URL --reread`, or cancel it";
 
 enum class Change { retry, cancel, send };
 
@@ -135,6 +138,7 @@ class ManualChange {
     if (!event)
       return subscription_.empty() ? "there is no such event" : subscription_ + " has no delivery of such an event";
     if (event->archived) return "it is in the archive";
+    if (change_ != Change::cancel && event->event_type == kUnreadableType) return kOnlyWrapper;
     if (event->publish_status == Status::in_progress && is_ahead(event->last_publish_time, store_.now())) {
       if (std::string why = take_back(search, *event); !why.empty()) return why;
     } else if (!from().contains(event->publish_status)) {
@@ -169,10 +173,26 @@ class ManualChange {
       if (event.publish_status != Status::pending || !is_due(event, now)) filter.ids->push_back(event.id);
   }
 
+  /// Returns the first events that the filter would send although they only keep an unreadable message.
+  std::vector<Event> wrappers(EventFilter filter, std::size_t limit) {
+    if (change_ == Change::cancel || !subscription_.empty() ||
+        (filter.event_type && filter.event_type != kUnreadableType))
+      return {};
+    filter.event_type = kUnreadableType;
+    return store_.query(filter, {limit, false, {}, false});
+  }
+
+  void leave_out_wrappers(EventFilter& filter) {
+    for (const Event& event : wrappers(filter, filter.ids->size()))
+      if (std::erase(*filter.ids, event.id) != 0) result_.refused.emplace_back(event.event_no, kOnlyWrapper);
+  }
+
   void by_search(Search search) {
     search.keep_only(from());
+    const bool has_wrappers = !wrappers(search.filter, 1).empty();
     // An event that was sent still matches, so each is visited once by its id.
-    const bool is_plain = !request_.dry_run && search.tests.empty() && subscription_.empty() && change_ != Change::send;
+    const bool is_plain =
+        !request_.dry_run && search.tests.empty() && subscription_.empty() && change_ != Change::send && !has_wrappers;
     const std::size_t limit = is_plain && !request_.limit ? upper_bound() : request_.limit.value_or(SIZE_MAX);
     if (is_plain && !needs_watch(search.filter)) {
       while (result_.changed < limit && apply(search.filter, std::min(request_.batch, limit - result_.changed))) {
@@ -188,7 +208,8 @@ class ManualChange {
         const auto part = rest.first(std::min(rest.size(), request_.batch));
         rest = rest.subspan(part.size());
         filter.ids.emplace(part.begin(), part.end());
-        if (change_ == Change::send) leave_out_due(filter);
+        if (has_wrappers) leave_out_wrappers(filter);
+        if (change_ == Change::send && !filter.ids->empty()) leave_out_due(filter);
         apply_to(filter, *filter.ids);
       }
       if (!page.after_id && ids.empty()) break;

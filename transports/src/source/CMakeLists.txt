@@ -25,6 +25,8 @@ waybill_library(sources SOURCES
   message_reader.cpp
   message_sink.cpp
   reread.cpp
+  row_numbers.cpp
+  row_sink.cpp
   source_health.cpp
   straight_log_consumer.cpp
   undelivered.cpp

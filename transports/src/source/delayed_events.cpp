@@ -116,7 +116,7 @@ void DelayedEvents::change(const std::vector<const Event*>& events, std::optiona
     for (const Event* event : part) filter.ids->push_back(event->id);
     if (!takes_ids) filter.event_no = part.front()->event_no;
     (void)(due ? store_.set_due_time(filter, *due, part.size())
-               : store_.cancel(filter, "its row was cancelled, finished or deleted before it was due", part.size()));
+               : store_.cancel(filter, "its row was cancelled, finished or deleted before it was sent", part.size()));
     rest = rest.subspan(part.size());
   }
 }

@@ -50,22 +50,6 @@ void MessageSink::take(std::span<const brokers::Message> messages) {
   store_batch();
 }
 
-void MessageSink::take(std::span<LogEvent> rows) {
-  begin([this, rows](std::size_t at) {
-    LogEvent row = rows[at];
-    if (const auto found = std::lower_bound(message_of_.begin(), message_of_.end(), at);
-        found != message_of_.end() && *found == at)
-      row.event = events_[static_cast<std::size_t>(found - message_of_.begin())];
-    return message_of_row(std::move(row));
-  });
-  for (LogEvent& row : rows) {
-    std::string refusal = prepare_event(row, limits_);
-    if (refusal.empty()) add_event(std::move(row.event), Travel::none);
-    refusals_.push_back(std::move(refusal));
-  }
-  store_batch();
-}
-
 void MessageSink::store_batch() {
   // The store may fill up before all events are in, and then the messages before them can be acknowledged.
   pass_events([this](std::size_t written) { keep_dead(message_of_[written]); });
@@ -75,6 +59,7 @@ void MessageSink::store_batch() {
 std::string MessageSink::take_again(const brokers::Message& message, const std::string& number) {
   begin({});
   read(message, "read" + number.substr(std::min(number.find('~'), number.size())));
+  if (kind_.receive_rows != nullptr) origins_.assign(events_.size(), {RowNumbers::kUnknownHome});
   pass_events({});
   return refusals_.front();
 }
@@ -86,6 +71,7 @@ void MessageSink::begin(std::function<brokers::Message(std::size_t)> message_at)
   events_.clear();
   message_of_.clear();
   travels_.clear();
+  origins_.clear();
   kept_ = 0;
 }
 
@@ -116,7 +102,7 @@ void MessageSink::pass_events(std::function<void(std::size_t)> on_progress) {
 void MessageSink::append(std::size_t first, std::size_t count) {
   std::vector<AppendResult> results;
   try {
-    results = store_->append(std::span(events_).subspan(first, count));
+    results = may_renumber() ? append_rows(first, count) : store_->append(std::span(events_).subspan(first, count));
   } catch (const StorageError& error) {
     if (count > 1 || error.code() != ErrorCode::invalid) throw;
     refusals_[message_of_[first]] = error.what();
@@ -152,8 +138,12 @@ bool MessageSink::differs_only_by_travel(std::size_t at) {
 void MessageSink::pass_new_events() {
   std::set<std::string> fresh;
   std::vector<Event> passed;
-  for (const NewEvent& event : events_) {
-    const std::string number = inbox_number(event);
+  for (std::size_t at = 0; at < events_.size(); ++at) {
+    const NewEvent& event = events_[at];
+    std::string number = inbox_number(event);
+    retry([&] {
+      if (!origins_.empty() && !row_numbers().is_first(origins_[at].home)) number = fitted(number + origins_[at].home);
+    });
     bool seen = false;
     retry([&] { seen = consuming_->is_consumed(options_.inbox, number); });
     if (seen || !fresh.insert(number).second) continue;
@@ -168,6 +158,14 @@ void MessageSink::pass_new_events() {
   counts_.repeated += events_.size() - numbers.size();
 }
 
+std::vector<NewEvent> MessageSink::wrapped(const brokers::Message& message, std::size_t at) const {
+  const std::string identity = message.position.empty() ? spare_number(at) : message.topic + ' ' + message.position;
+  std::vector<NewEvent> parts = unreadable_events(message, source(), identity, limits_);
+  // A row that the store itself has refused is kept only after the later ones, so it can't hold them back.
+  if (kind_.receive_rows != nullptr && events_.empty()) put_into_aggregate(parts.front(), message);
+  return parts;
+}
+
 /// Stores the refused messages from kept() to `end` as dead events. The events of those messages must be stored
 /// already.
 void MessageSink::keep_dead(std::size_t end) {
@@ -177,9 +175,7 @@ void MessageSink::keep_dead(std::size_t end) {
   std::size_t refused = 0;
   for (std::size_t at = kept_; at < end; ++at) {
     if (refusals_[at].empty()) continue;
-    const brokers::Message message = message_at_(at);
-    const std::string identity = message.position.empty() ? spare_number(at) : message.topic + ' ' + message.position;
-    for (NewEvent& part : unreadable_events(message, source(), identity, limits_)) dead.push_back(std::move(part));
+    for (NewEvent& part : wrapped(message_at_(at), at)) dead.push_back(std::move(part));
     reasons.resize(dead.size(), refusals_[at]);
     message_of.resize(dead.size(), at);
     ++refused;
@@ -192,6 +188,8 @@ void MessageSink::keep_dead(std::size_t end) {
   const auto write = [&](std::size_t first, std::size_t count) {
     if (is_durable())
       consuming_->append_dead(std::span(dead).subspan(first, count), std::span(reasons).subspan(first, count));
+    else
+      hold_aggregates(std::span(dead).subspan(first, count));
     kept_ = message_of[first + count];
   };
   in_parts({dead, write}, 0, dead.size());

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "source/row_numbers.hpp"
 #include "source/source_kind.hpp"
 #include "waybill/consuming_store.hpp"
 
@@ -32,7 +33,7 @@ class MessageSink {
 
   /// Returns when each message is an event or kept as dead. After an exception, kept() tells how far it came.
   void take(std::span<const brokers::Message> messages);
-  /// Does the same for the rows of a log, and moves their events out.
+  /// Does the same for the rows of a log, and moves their events out. kept() says nothing of them.
   void take(std::span<LogEvent> rows);
   /// Returns how many of the last take()'s messages, from the first on, are stored.
   [[nodiscard]] std::size_t kept() const noexcept { return kept_; }
@@ -66,8 +67,19 @@ class MessageSink {
   void append(std::size_t first, std::size_t count);
   [[nodiscard]] bool differs_only_by_travel(std::size_t at);
   void pass_new_events();
+  [[nodiscard]] std::vector<NewEvent> wrapped(const brokers::Message& message, std::size_t at) const;
   void keep_dead(std::size_t end);
   void in_parts(const Writer& writer, std::size_t first, std::size_t count);
+
+  // These are in row_sink.cpp.
+  void begin_rows(std::span<LogEvent> rows);
+  void add_row(LogEvent& row);
+  void take_gone(std::span<LogEvent> rows);
+  [[nodiscard]] bool keep_oversized(const LogEvent& row, const std::string& refusal);
+  void hold_aggregates(std::span<const NewEvent> dead);
+  [[nodiscard]] bool may_renumber() const;
+  [[nodiscard]] RowNumbers& row_numbers();
+  [[nodiscard]] std::vector<AppendResult> append_rows(std::size_t first, std::size_t count);
 
   const SourceKind& kind_;
   const BrokerSourceOptions options_;
@@ -82,12 +94,14 @@ class MessageSink {
   std::string run_;  ///< The run's random name, with a count, names a message that has no position.
   std::uint64_t earlier_messages_{0};
   std::size_t refused_bytes_{0};
+  std::optional<RowNumbers> row_numbers_;
   // These describe the current batch.
   std::function<brokers::Message(std::size_t)> message_at_;  ///< Returns a message that is to be kept as dead.
   std::vector<std::string> refusals_;                        ///< The list has one entry for each message.
   std::vector<NewEvent> events_;
   std::vector<std::size_t> message_of_;  ///< The list has one entry for each event.
   std::vector<Travel> travels_;          ///< The list has one entry for each event.
+  std::vector<RowOrigin> origins_;       ///< The list has one entry for each event, or none if no row has a home.
   std::size_t kept_{0};
 };
 

@@ -2,6 +2,7 @@
 
 #include <thread>
 
+#include "source/log_rows.hpp"
 #include "source/message_sink.hpp"
 #include "source/unreadable.hpp"
 #include "waybill/detail/periodic_task.hpp"
@@ -12,10 +13,38 @@ namespace {
 constexpr std::size_t kMostNamed = 10;
 constexpr std::size_t kMostParts = 1'000'000;
 
-void cancel_parts(input::MessageSink& sink, const Event& first, EventFilter filter) {
-  filter.aggregate_type = first.aggregate_type;
-  filter.aggregate_id = first.aggregate_id;
-  sink.retry([&] { static_cast<void>(sink.plain_store().cancel(filter, "the message was read again", kMostParts)); });
+// The first part of a row is in that row's aggregate.
+void cancel_parts(input::MessageSink& sink, const Event& first, const EventFilter& dead) {
+  EventFilter parts = dead;
+  parts.aggregate_type = input::kMessageAggregate;
+  parts.aggregate_id = first.event_no;
+  EventFilter head = dead;
+  head.event_no = first.event_no;
+  for (const EventFilter& filter : {parts, head})
+    sink.retry([&] { static_cast<void>(sink.plain_store().cancel(filter, "the message was read again", kMostParts)); });
+}
+
+/// Returns why a row that was too large still is, or "". It keeps its place among the events.
+std::string release_oversized(input::MessageSink& sink, const Event& event, EventFilter dead) {
+  if (event.event_payload.size() > sink.plain_store().store_traits().limits.max_payload_bytes)
+    return *event.fail_reason;
+  dead.event_no = event.event_no;
+  sink.retry([&] { static_cast<void>(sink.plain_store().requeue(dead, 1)); });
+  return {};
+}
+
+/// Returns why the message still gives no event, or "", or nullopt if this event does not begin one of the source.
+std::optional<std::string> read_again(input::MessageSink& sink, const Event& event, const EventFilter& dead) {
+  if (event.fail_reason.value_or("").ends_with(input::oversized_mark(sink.source())))
+    return release_oversized(sink, event, dead);
+  const bool is_later_part = event.aggregate_type == input::kMessageAggregate && event.event_no != event.aggregate_id;
+  if (event.event_type != kUnreadableType || is_later_part) return std::nullopt;
+  const std::optional<input::KeptMessage> kept = input::kept_message(event, sink.plain_store());
+  if (!kept) return "it is not kept whole";
+  if (!kept->source.empty() && kept->source != sink.source()) return std::nullopt;
+  std::string refusal = sink.take_again(kept->message, event.event_no);
+  if (refusal.empty()) cancel_parts(sink, event, dead);
+  return refusal;
 }
 
 }  // namespace
@@ -35,21 +64,18 @@ RereadResult input::reread(const SourceKind& kind, const BrokerSourceOptions& op
   EventFilter dead;
   dead.statuses = {Status::failed};
   dead.dead = true;
-  dead.event_type = input::kUnreadableType;
+  if (kind.receive_rows == nullptr) dead.event_type = kUnreadableType;
   RereadResult result;
   for (Page page{.limit = 100, .after_id = {}, .max_bytes = brokers::kMostReceived}; !goes_on || goes_on();) {
     const std::vector<Event> events = sink.plain_store().query(dead, page);
     if (events.empty()) break;
     page.after_id = events.back().id;
     for (const Event& event : events) {
-      if (event.event_no != event.aggregate_id) continue;  // The event is a later part of a message.
-      const std::optional<input::KeptMessage> kept = input::kept_message(event, sink.plain_store());
-      if (kept && !kept->source.empty() && kept->source != sink.source()) continue;
-      const std::string refusal = kept ? sink.take_again(kept->message, event.event_no) : "it is not kept whole";
-      if (refusal.empty()) cancel_parts(sink, event, dead);
-      if (!refusal.empty() && result.still_dead < kMostNamed)
-        context.log(LogLevel::warning, event.event_no + " stays dead: " + refusal);
-      ++(refusal.empty() ? result.read : result.still_dead);
+      const std::optional<std::string> refusal = read_again(sink, event, dead);
+      if (!refusal) continue;
+      if (!refusal->empty() && result.still_dead < kMostNamed)
+        context.log(LogLevel::warning, event.event_no + " stays dead: " + *refusal);
+      ++(refusal->empty() ? result.read : result.still_dead);
     }
   }
   return result;

@@ -85,7 +85,7 @@ std::vector<NewEvent> unreadable_events(const brokers::Message& message, std::st
   std::vector<NewEvent> events;
   const auto add = [&](std::string payload) {
     // The message gets an aggregate of its own, so that it blocks no other event.
-    events.push_back(new_event(number_of_part(number, events.size() + 1), {"waybill.message", number},
+    events.push_back(new_event(number_of_part(number, events.size() + 1), {kMessageAggregate, number},
                                std::string{kUnreadableType}, std::move(payload)));
     events.back().max_retry_count = 0;
   };

@@ -6,13 +6,14 @@
 #include <string_view>
 #include <vector>
 
+#include "waybill/detail/unreadable_type.hpp"
 #include "waybill/event_repository.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/transports/broker_client.hpp"
 
 namespace waybill::input {
 
-inline constexpr std::string_view kUnreadableType = "waybill.unreadable";
+inline constexpr const char* kMessageAggregate = "waybill.message";
 
 /// Returns one event, or several parts if the message does not fit into one payload. They are one aggregate. `identity`
 /// tells the message from all others, and gives the numbers.

@@ -174,6 +174,7 @@ void MysqlReader::take_statement(const Effect& effect, const std::string& transa
   }
   if (effect.kind == StatementEffect::empties) note_truncation(time);
   if (effect.kind == StatementEffect::replaces) renumber(time);
+  if (effect.kind != StatementEffect::alters) position_.refilled = transaction;
 }
 
 // If the log expired with nothing in it but the record, that would look like a gap. Only a store can be ahead of it.

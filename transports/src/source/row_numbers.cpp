@@ -1,0 +1,126 @@
+#include "source/row_numbers.hpp"
+
+#include <array>
+#include <deque>
+#include <unordered_map>
+
+#include "waybill/detail/hash.hpp"
+#include "waybill/detail/long_texts.hpp"
+#include "waybill/detail/text.hpp"
+#include "waybill/origin.hpp"
+
+namespace waybill::input {
+namespace {
+
+constexpr std::string_view kFirstHomeNote = "waybill.first_home";
+
+std::mutex& mutex_of_store(IEventRepository& store) {
+  static auto& mutexes = *new std::array<std::mutex, 61>;
+  return mutexes.at(detail::fnv1a(store.note(kOriginNote).value_or("")) % mutexes.size());
+}
+
+/// The event that has a number, in the store or earlier in the batch.
+struct NumberHolder {
+  const EventContent* event;
+  std::string home;
+};
+
+std::string_view table_of_home(std::string_view home) { return home.substr(0, home.find('.')); }
+
+// A row that is found in the table may have been written to an earlier filling, and copied, as by a migration.
+bool is_same_row(const NumberHolder& holder, const NewEvent& event, const RowOrigin& origin) {
+  if (!content_difference(*holder.event, event).empty()) return false;
+  if (holder.home == RowNumbers::kUnknownHome || origin.home == RowNumbers::kUnknownHome) return true;
+  return origin.is_logged ? holder.home == origin.home : table_of_home(holder.home) == table_of_home(origin.home);
+}
+
+/// Returns the numbers that an event may get instead of its own. The second is for a row that is just like an earlier
+/// one of its table.
+std::array<std::string, 2> spare_numbers(const NewEvent& event, const std::string& home) {
+  Event shortened;
+  static_cast<EventContent&>(shortened) = event;
+  const auto whole = detail::with_long_texts({&shortened, 1});
+  const std::string front = (whole ? whole->front() : shortened).event_no + '~';
+  std::string content =
+      event.aggregate_type + '\0' + event.aggregate_id + '\0' + event.event_type + '\0' + event.event_payload;
+  std::erase(content, ' ');  // JSON has other blanks in the log than in the table.
+  const std::uint64_t hash = detail::fnv1a(content);
+  return {front + detail::hex_digits(detail::fnv1a(table_of_home(home), hash)),
+          front + detail::hex_digits(detail::fnv1a(home + event.event_headers.value_or(""), hash))};
+}
+
+std::vector<Event> find_numbers(IEventRepository& store, std::span<const std::string> numbers) {
+  if (auto* shared = dynamic_cast<IOriginStore*>(&store)) return shared->find_all(numbers);
+  std::vector<Event> found;
+  for (const std::string& number : numbers)
+    if (std::optional<Event> event = store.find(number)) found.push_back(*std::move(event));
+  return found;
+}
+
+}  // namespace
+
+RowNumbers::RowNumbers(IEventRepository& store) : store_(store), mutex_(mutex_of_store(store)) {}
+
+bool RowNumbers::is_first(const std::string& home) {
+  if (home.empty() || home == kUnknownHome) return true;
+  if (first_home_.empty()) {
+    if (store_.note(kFirstHomeNote).value_or("").empty()) {
+      const auto newest = store_.query({}, {.limit = 1, .newest_first = true, .after_id = {}, .payloads = false});
+      (void)store_.replace_note(kFirstHomeNote, "", home + ' ' + std::to_string(newest.empty() ? 0 : newest[0].id));
+    }
+    const std::string noted = store_.note(kFirstHomeNote).value_or("");
+    std::string_view words = noted;
+    first_home_ = detail::cut_word(words);
+    last_unknown_ = detail::parse_number<std::int64_t>(words).value_or(INT64_MAX);
+  }
+  return home == first_home_;
+}
+
+std::string RowNumbers::home_of(const Event& stored) const {
+  const std::string header = detail::row_header(stored);
+  constexpr std::string_view kMark = LogRow::kHome;
+  const std::size_t mark = header.find(kMark);
+  if (mark == std::string::npos) return header.empty() && stored.id > last_unknown_ ? first_home_ : kUnknownHome;
+  std::string_view rest = std::string_view(header).substr(mark + kMark.size());
+  return std::string(detail::cut_word(rest));
+}
+
+// The numbers are looked up first, because an event that got another one only after a conflict would be stored behind
+// the later ones of its aggregate.
+std::vector<bool> RowNumbers::assign(std::span<NewEvent> events, std::span<const RowOrigin> origins) {
+  std::vector<std::string> numbers;
+  for (std::size_t at = 0; at < events.size(); ++at) {
+    numbers.push_back(events[at].event_no);
+    if (!is_first(origins[at].home) && detail::row_header(events[at]).empty())
+      detail::set_row_header(events[at], LogRow::kHome + origins[at].home);
+  }
+  std::deque<Event> stored;
+  std::unordered_map<std::string, NumberHolder> holders(events.size());
+  const auto look_up = [&](std::span<const std::string> some) {
+    for (Event& found : find_numbers(store_, some)) {
+      const Event& event = stored.emplace_back(std::move(found));
+      holders.try_emplace(event.event_no, NumberHolder{&event, home_of(event)});
+    }
+  };
+  look_up(numbers);
+
+  std::vector<bool> is_free(events.size());
+  for (std::size_t at = 0; at < events.size(); ++at) {
+    NewEvent& event = events[at];
+    const auto take_number = [&] {
+      const auto [holder, is_new] = holders.try_emplace(event.event_no, NumberHolder{&event, origins[at].home});
+      is_free[at] = is_new;
+      return is_new || is_same_row(holder->second, event, origins[at]);
+    };
+    if (origins[at].home.empty() || take_number()) continue;
+    for (std::string& spare : spare_numbers(event, origins[at].home)) {
+      event.event_no = std::move(spare);
+      detail::shorten_long_texts(event);
+      look_up({&event.event_no, 1});
+      if (take_number()) break;
+    }
+  }
+  return is_free;
+}
+
+}  // namespace waybill::input

@@ -1,0 +1,138 @@
+// What MessageSink does for the rows of a log. Each row takes its place in the store in the order of the log, also one
+// that can't be sent, so that it holds back the later events of its aggregate.
+
+#include <algorithm>
+
+#include "source/log_rows.hpp"
+#include "source/message_sink.hpp"
+#include "source/unreadable.hpp"
+#include "waybill/detail/wording.hpp"
+
+namespace waybill::input {
+namespace {
+
+/// A server may refuse a larger statement, so a row beyond this size is kept in parts.
+constexpr std::size_t kLargestOnServer = std::size_t{4} << 20U;
+constexpr std::size_t kLargestInFile = std::size_t{256} << 20U;
+constexpr Duration kNeverDue = std::chrono::years{100};
+
+enum class RowFate { event, gone, oversized, unreadable };
+
+RowOrigin origin_of_row(const LogEvent& row) { return {row.home, !row.place.starts_with(LogRow::kExisting)}; }
+
+}  // namespace
+
+void MessageSink::take(std::span<LogEvent> rows) {
+  std::vector<std::string> refusals;
+  refusals.reserve(rows.size());
+  for (LogEvent& row : rows) refusals.push_back(prepare_event(row, limits_));
+  const auto fate_of = [&](std::size_t at) {
+    if (refusals[at].empty()) return rows[at].flaw.empty() ? RowFate::event : RowFate::gone;
+    return rows[at].event.event_payload.size() > limits_.max_payload_bytes ? RowFate::oversized : RowFate::unreadable;
+  };
+  for (std::size_t first = 0, end = 1; first < rows.size(); first = end++) {
+    const RowFate fate = fate_of(first);
+    if (fate == RowFate::oversized && keep_oversized(rows[first], refusals[first])) continue;
+    while (end < rows.size() && fate != RowFate::oversized && fate_of(end) == fate) ++end;
+    const std::span<LogEvent> alike = rows.subspan(first, end - first);
+    begin_rows(alike);
+    if (fate == RowFate::gone) {
+      take_gone(alike);
+      continue;
+    }
+    for (std::size_t at = first; at < end; ++at)
+      fate == RowFate::event ? add_row(rows[at]) : refusals_.push_back(std::move(refusals[at]));
+    store_batch();
+  }
+}
+
+void MessageSink::begin_rows(std::span<LogEvent> rows) {
+  begin([this, rows](std::size_t at) {
+    LogEvent row = rows[at];
+    if (!events_.empty()) row.event = events_[at];
+    return message_of_row(std::move(row));
+  });
+  if (std::any_of(rows.begin(), rows.end(), [](const LogEvent& row) { return !row.home.empty(); }))
+    for (const LogEvent& row : rows) origins_.push_back(origin_of_row(row));
+}
+
+void MessageSink::add_row(LogEvent& row) {
+  add_event(std::move(row.event), Travel::none);
+  refusals_.emplace_back();
+}
+
+// They are stored as cancelled, so that they are counted, and an operator can still send them.
+void MessageSink::take_gone(std::span<LogEvent> rows) {
+  log_(LogLevel::warning, "cancelled " + counted(rows.size(), "delayed event") + "; " +
+                              shown_number(rows.front().event.event_no) + ": " + LogRow::kGone);
+  if (!options_.inbox.empty()) return;
+  // One at a time, because a store that is full of them would never have room for the rest.
+  for (LogEvent& row : rows) {
+    begin_rows({&row, 1});
+    row.event.next_retry_time = SystemClock{}.now() + kNeverDue;
+    add_row(row);
+    store_batch();
+    if (!refusals_.front().empty()) continue;
+    EventFilter filter;
+    filter.statuses = {Status::pending};
+    filter.event_no = events_.front().event_no;
+    retry([&] { (void)plain_store_.cancel(filter, LogRow::kGone, 1); });
+  }
+}
+
+/// Stores the row's own event as dead, so that it can be sent from its place. Returns false if that can't be done.
+bool MessageSink::keep_oversized(const LogEvent& row, const std::string& refusal) {
+  const StoreTraits traits = plain_store_.store_traits();
+  Limits wider = limits_;
+  wider.max_payload_bytes = traits.file.empty() ? kLargestOnServer : kLargestInFile;
+  if (!is_durable() || traits.has_existing_table || !options_.inbox.empty() || !row.flaw.empty() ||
+      find_violation(row.event, wider))
+    return false;
+  NewEvent event = row.event;
+  const RowOrigin origin = origin_of_row(row);
+  const std::string reason = refusal + oversized_mark(source());
+  std::optional<Event> stored;
+  retry([&] {
+    const auto lock = row_numbers().lock();
+    row_numbers().assign({&event, 1}, {&origin, 1});
+    consuming_->append_dead({&event, 1}, {&reason, 1});
+    stored = plain_store_.find(event.event_no);
+  });
+  if (!stored || !content_difference(*stored, event).empty()) return false;
+  if (is_dead(*stored)) log_(LogLevel::warning, "1 message kept as dead; " + reason);
+  ++(is_dead(*stored) ? counts_.dead : counts_.repeated);
+  return true;
+}
+
+// A store in memory takes no dead events, and the log keeps their rows. An event that is never due stands in for each.
+void MessageSink::hold_aggregates(std::span<const NewEvent> dead) {
+  if (!plain_store_.store_traits().is_in_memory) return;
+  for (NewEvent event : dead) {
+    if (event.aggregate_type == kMessageAggregate) continue;
+    event.event_payload = "0";
+    event.next_retry_time = SystemClock{}.now() + kNeverDue;
+    (void)plain_store_.append({&event, 1});
+  }
+}
+
+// An existing table may have no room for a suffix or a header.
+bool MessageSink::may_renumber() const { return !origins_.empty() && !plain_store_.store_traits().has_existing_table; }
+
+RowNumbers& MessageSink::row_numbers() { return row_numbers_ ? *row_numbers_ : row_numbers_.emplace(plain_store_); }
+
+std::vector<AppendResult> MessageSink::append_rows(std::size_t first, std::size_t count) {
+  const auto events = std::span(events_).subspan(first, count);
+  const auto origins = std::span(origins_).subspan(first, count);
+  const auto lock = row_numbers().lock();
+  const std::vector<bool> was_free = row_numbers().assign(events, origins);
+  std::vector<AppendResult> results = store_->append(events);
+  for (std::size_t at = 0; at < count; ++at) {
+    if (!was_free[at] || results[at].status == AppendStatus::inserted) continue;
+    // Another process has taken the number meanwhile.
+    row_numbers().assign(events.subspan(at, 1), origins.subspan(at, 1));
+    results[at] = store_->append(events.subspan(at, 1)).front();
+  }
+  return results;
+}
+
+}  // namespace waybill::input
