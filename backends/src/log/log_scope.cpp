@@ -22,12 +22,10 @@ void LogReader::require_no_earlier_slot() {
   if (options_.given.given("slot")) return;
   const std::vector<std::string> names = tables_.names();
   for (const auto& [slot, other] : record_.others()) {
-    // Any store may take the place of one in memory.
-    const bool is_own = other.store == feed_.store;
-    if (!slot.starts_with("waybill_") || (!is_own && !other.store.empty()) || other.table.empty()) continue;
+    if (!slot.starts_with("waybill_") || other.store != feed_.store || other.table.empty()) continue;
     const auto is_covered = [&, &label = other.table](const std::string& name) { return tables_.covers(label, name); };
     const bool overlaps = std::any_of(names.begin(), names.end(), is_covered);
-    if (!overlaps && (!is_own || tables_.exists(other.table))) continue;
+    if (!overlaps && tables_.exists(other.table)) continue;
     const std::string seen = "the table " + other.table + (overlaps ? " is" : ", which is gone, was") +
                              " followed with slot=" + slot + ". Put that into the URL to go on from there";
     // Relays without a disk need not have anything to do with each other.

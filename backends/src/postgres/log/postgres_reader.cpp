@@ -108,8 +108,9 @@ void PostgresReader::take_change(ByteReader& message) {
     at_ = std::max(at_, message.big_endian(8));
     is_in_transaction_ = false;
   } else if (kind == 'R') {
-    take_relation(read_relation(message));
-    meet_logged_tables();
+    Relation relation = read_relation(message);
+    meet_logged_table(relation.name);
+    take_relation(std::move(relation));
   } else if (kind == 'I') {
     if (const auto found = relations_.find(message.big_endian(4)); found != relations_.end())
       take_insert(found->second, message);

@@ -57,7 +57,7 @@ class PostgresReader final : public logs::LogReader {
   [[nodiscard]] std::map<std::string, std::uint64_t> matching_relations();
   void look_for_newcomers();
   void publish_newcomer(const std::string& name, Newcomer& newcomer);
-  void meet_logged_tables();
+  void meet_logged_table(const std::string& name);
   void read_newcomers();
   [[nodiscard]] bool await_early_writers(const std::string& name, Duration until);
   void admit(const std::string& name);

@@ -112,22 +112,16 @@ void PostgresReader::publish_newcomer(const std::string& name, Newcomer& newcome
 }
 
 // The log describes a table before its first row. That row must not overtake those that only the table has.
-void PostgresReader::meet_logged_tables() {
-  if (tables_.pattern().empty()) return;
-  const auto is_new = [&](const auto& one) { return !position_.members.contains(one.second.name); };
-  if (std::none_of(relations_.begin(), relations_.end(), is_new)) return;
+void PostgresReader::meet_logged_table(const std::string& name) {
+  if (tables_.pattern().empty() || position_.members.contains(name) || !tables_.covers(tables_.pattern(), name)) return;
   check();
-  bool is_needed = false;
-  for (const auto& [oid, followed] : relations_) {
-    const auto found = newcomers_.find(followed.name);
-    if (found == newcomers_.end()) continue;
-    if (!found->second.obstacle.empty()) throw StorageError(ErrorCode::schema, found->second.obstacle);
-    if (!await_early_writers(followed.name, steady_time() + options_.settings.timeout * 4 / 5))
-      throw StorageError(ErrorCode::busy, "a transaction that wrote to " + followed.name +
-                                              " before it was published outlasts timeout=, and later rows wait for it");
-    is_needed = true;
-  }
-  if (is_needed) read_newcomers();
+  const auto found = newcomers_.find(name);
+  if (found == newcomers_.end()) return;
+  if (!found->second.obstacle.empty()) throw StorageError(ErrorCode::schema, found->second.obstacle);
+  if (!await_early_writers(name, steady_time() + options_.settings.timeout * 4 / 5))
+    throw StorageError(ErrorCode::busy, "a transaction that wrote to " + name +
+                                            " before it was published outlasts timeout=, and later rows wait for it");
+  read_newcomers();
 }
 
 void PostgresReader::read_newcomers() {
