@@ -88,6 +88,8 @@ class LogReader : public ILogReader {
   /// Reports a gap in the log, which is then filled from the table as far as the rows are still there. Throws if
   /// they can't be told from those that the source was to leave out.
   void begin_again(std::string reason);
+  /// Does only that check. `gap` says what has happened.
+  void require_floors(const std::string& gap);
   [[noreturn]] void refuse_other_server(const std::string& why) const;
   [[noreturn]] void refuse_rival();
 

@@ -80,20 +80,28 @@ bool LogReader::owes_table_rows() {
                      [&](const std::string& one) { return position_.unread.contains(one); });
 }
 
-void LogReader::begin_again(std::string reason) {
-  const bool is_exact = position_.horizon != 0;
-  bool leaves_history = false;
+// If all keys of a table lie below its floor, they may have begun again within the gap.
+void LogReader::require_floors(const std::string& gap) {
+  if (!options_.reads_existing) return;
   for (const std::string& name : tables_.names()) {
     const auto floor = position_.floors.find(name);
-    if (is_exact || floor == position_.floors.end()) continue;
-    leaves_history = leaves_history || floor->second != 0;
-    if (floor->second == kUnknownFloor && options_.reads_existing)
-      throw StorageError(
-          ErrorCode::schema,
-          reason + ", and the missed rows of " + tables_.qualified(name) +
-              " can't be told from those that were there before the source began. To send them all, run "
-              "`waybill consume URL --store STORE --seek table`; to send none, add existing=skip to the URL");
+    if (floor == position_.floors.end() || floor->second == 0) continue;
+    const std::uint64_t next = tables_.at(name).next_serial();
+    if (next == 0) floor->second = 0;
+    if (floor->second != kUnknownFloor && next >= floor->second) continue;
+    throw StorageError(
+        ErrorCode::schema,
+        gap + ", and the missed rows of " + tables_.qualified(name) +
+            " can't be told from those that were there before the source began. To send them all, run "
+            "`waybill consume URL --store STORE --seek table`; to send none, add existing=skip to the URL");
   }
+}
+
+void LogReader::begin_again(std::string reason) {
+  const bool is_exact = position_.horizon != 0;
+  if (!is_exact) require_floors(reason);
+  const auto has_history = [](const auto& floor) { return floor.second != 0; };
+  const bool leaves_history = !is_exact && std::any_of(position_.floors.begin(), position_.floors.end(), has_history);
   const bool has_start = !position_.seen.empty() || !position_.floors.empty();
   const bool can_tell = is_exact || (has_start && tables_.any().has_rising_ranks());
   position_.reads_existing = position_.fills_gap = options_.reads_existing || can_tell;

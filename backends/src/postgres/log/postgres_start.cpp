@@ -246,6 +246,7 @@ void PostgresReader::open_snapshot(const std::string& name) {
   // All rows of a table that has been copied look new.
   const bool is_copy =
       position_.table_oid != 0 && position_.table_oid != wanted_.oid && tables_.any().has_rising_ranks();
+  if (is_copy && position_.fills_gap) require_floors("the table was replaced by one that was not published");
   const bool knows_gap = position_.horizon != 0 && !is_copy;
   read_table({std::move(connection), socket}, knows_gap ? written_from(position_.horizon) : "");
   if (position_.fills_gap && tables_.pattern().empty()) position_.table_oid = wanted_.oid;
