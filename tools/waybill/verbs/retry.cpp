@@ -69,13 +69,16 @@ std::string deliveries_text(std::size_t count) {
   return std::to_string(count) + (count == 1 ? " delivery" : " deliveries");
 }
 
-std::string too_late_text(const decltype(ChangeResult::refused)& late) {
+/// Sums up the events that a filter has chosen in vain. They all have the same kind of reason.
+std::string refusals_text(const decltype(ChangeResult::refused)& refused) {
   constexpr std::size_t kMostNamed = 5;
+  if (const auto& [number, why] = refused.front(); !why.starts_with("too late"))
+    return "warning: left out " + counted(refused.size(), "event") + "; " + shown_number(number) + ": " + why;
   std::string text =
-      "warning: too late for " + counted(late.size(), "event") + " that a relay had taken, and that may arrive:";
-  for (const auto& [number, why] : std::span(late).first(std::min(late.size(), kMostNamed)))
+      "warning: too late for " + counted(refused.size(), "event") + " that a relay had taken, and that may arrive:";
+  for (const auto& [number, why] : std::span(refused).first(std::min(refused.size(), kMostNamed)))
     text += ' ' + shown_number(number);
-  return text + (late.size() > kMostNamed ? " ..." : "");
+  return text + (refused.size() > kMostNamed ? " ..." : "");
 }
 
 struct ManualOptions {
@@ -100,7 +103,7 @@ int run_change(const ManualOptions& options, const ManualVerb& manual, const Ses
     request.progress = [&](std::size_t changed) { std::fprintf(stderr, "\r%s: %zu %s\x1b[K\r", verb, changed, done); };
   const auto [changed, refused, deliveries, left_out] = manual.run(*store, request);
   const bool is_search = request.numbers.empty();
-  if (is_search && !refused.empty()) session.complain(verb, too_late_text(refused));
+  if (is_search && !refused.empty()) session.complain(verb, refusals_text(refused));
   for (const auto& [number, why] : std::span(refused).first(is_search ? 0 : refused.size())) {
     const std::string meant = guess_for_event(number, *store, verb);
     session.complain(verb, shown_number(number) + ": " + why + (meant.empty() ? "" : "; " + meant));
