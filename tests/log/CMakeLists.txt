@@ -62,6 +62,13 @@ waybill_quick_log_test(mariadb
   binlog_test.Binlog.test_source_that_is_two_alters_behind_asks_for_the_columns_instead_of_guessing
   mapping_test.Mapping.test_waybills_own_table)
 
+foreach(kind postgres mariadb mysql9)
+  waybill_log_test(shards ${kind} -m unittest scope_test identity_test)
+  set_property(TEST log.shards.${kind} APPEND PROPERTY ENVIRONMENT PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR})
+endforeach()
+waybill_quick(log.shards.postgres)
+waybill_quick(log.shards.mariadb)
+
 waybill_log_test(trial mysql9 ${CMAKE_CURRENT_SOURCE_DIR}/trial.py mysql9 --events 6000 --relay-kills 3 --server-kills 1
   --seed 1)
 

@@ -59,6 +59,14 @@ class Case(unittest.TestCase):
             eventually(lambda: session("SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots") == [],
                        despite=self.server.errors)
 
+    def lose_log(self):
+        if KIND == "postgres":
+            return self.drop_slots()
+        self.sql("FLUSH BINARY LOGS")
+        (self.folder / "log").touch()
+        self.wait(lambda: len(self.sql.each(f"PURGE BINARY LOGS TO '{self.sql('SHOW BINARY LOGS')[-1][0]}'",
+                                            "SHOW BINARY LOGS")) == 1)
+
     def create_outbox(self):
         self.sql("CREATE TABLE outboxevent (id varchar(36) PRIMARY KEY, aggregatetype varchar(255) NOT NULL, "
                  f"aggregateid varchar(255) NOT NULL, type varchar(255), payload {self.server.json})")

@@ -30,14 +30,6 @@ class Position(Case):
     def follow(self, store=FILE, status=0):
         return self.drain(store, "--config", "source.toml", "--sources", status=status)
 
-    def lose_log(self):
-        if IS_POSTGRES:
-            return self.drop_slots()
-        self.sql("FLUSH BINARY LOGS")
-        (self.folder / "log").touch()
-        self.wait(lambda: len(self.sql.each(f"PURGE BINARY LOGS TO '{self.sql('SHOW BINARY LOGS')[-1][0]}'",
-                                            "SHOW BINARY LOGS")) == 1)
-
     def test_a_file_that_holds_no_position_is_neither_replaced_nor_removed(self):
         (self.folder / "notes").write_text("buy milk\n")
         self.drain(MEMORY, position_file="notes", status=1)

@@ -45,7 +45,8 @@ class Way:
         self.config, self.options = self.folder / "source.toml", {"slot": name}
 
     def configure(self):
-        self.config.write_text(f"[[source]]\nurl = {json.dumps(changed(self.shop.url, **self.options))}\n{MAPPING}")
+        self.config.write_text(f"[[source]]\nurl = {json.dumps(changed(self.shop.url, **self.options))}\n" +
+                               self.shop.mapping)
         self.config.chmod(0o600)
 
     def start(self, store=None, log="relays.log"):
@@ -94,6 +95,7 @@ class Shop:
 
     def __init__(self, stack, folder, kind, keeps_rows):
         self.stack, self.folder, self.kind, self.keeps_rows = stack, folder, kind, keeps_rows
+        self.table, self.mapping = "outbox", MAPPING  # The writer inserts into that table.
         self.closed = threading.RLock()  # Whoever holds it keeps the writer waiting.
         self.servers, self.primary, self.replica, self.url, self.writer = [], None, None, None, None
         self.ways = [Way(self, "memory"), Way(self, "file")]
@@ -135,9 +137,10 @@ class Shop:
         [(written,)] = sql.each("BEGIN", "SELECT n FROM written FOR UPDATE")
         if new := range(max(written, numbers.start), numbers.stop):
             rows = ",".join(f"({n}, {EVENTS.aggregate_of(n)}, '{EVENTS.payload % n}')" for n in new)
-            sql.each(f"INSERT INTO outbox (n, customer, body) VALUES {rows}", f"UPDATE written SET n = {new.stop}")
+            sql.each(f"INSERT INTO {self.table} (n, customer, body) VALUES {rows}",
+                     f"UPDATE written SET n = {new.stop}")
             if not (keeps_rows or self.keeps_rows):
-                sql(f"DELETE FROM outbox WHERE n >= {new.start} AND mod(n, 2) = 1")
+                sql(f"DELETE FROM {self.table} WHERE n >= {new.start} AND mod(n, 2) = 1")
         sql("COMMIT")
 
     def open(self):

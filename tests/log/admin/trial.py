@@ -11,6 +11,7 @@ import traceback
 from concurrent.futures import ThreadPoolExecutor
 
 import products  # noqa: F401 (It adds its steps.)
+import shards  # noqa: F401
 from shop import Shop
 from steps import STEPS
 from testkit import run_trial

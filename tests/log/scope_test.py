@@ -1,0 +1,141 @@
+"""Which tables a position speaks of, and which of their rows it owes."""
+
+import re
+import unittest
+
+from case import FILE, KIND, MEMORY, only_on
+from shard_case import BOTH, ShardCase
+
+SHARDS = {"tables": "shop*"}
+ONE = {"table": "shop", "layout": "debezium"}
+UNPUBLISHED = "may be lost: table 'public.shop_2'" if KIND == "postgres" else None
+
+
+class Floor(ShardCase):
+    def seek(self, place, **options):
+        for store in BOTH:
+            self.waybill("consume", self.url(slot=store[:6], **options), "--store", store, "--seek", place)
+
+    def test_first_gap_after_a_seek_sends_no_history_of_any_shard(self):
+        self.create("shop_1", "shop_2")
+        self.write("shop_1", range(1, 50))
+        self.write("shop_2", [1], plus=100)
+        self.seek("end", **SHARDS)
+        self.write("shop_1", [50])
+        self.write("shop_2", [2], plus=100)
+        self.lose_log()
+        self.expect([50, 102], says="may be lost", **SHARDS)
+
+    def test_gap_does_not_bring_back_what_a_later_seek_has_skipped(self):
+        self.create("shop")
+        self.write("shop", [1])
+        self.expect([1], **ONE)
+        self.write("shop", [2, 3])
+        self.seek("end", **ONE)
+        self.write("shop", [4])
+        self.expect([4], **ONE)
+        self.write("shop", [5])
+        self.lose_log()
+        self.expect([5], says="may be lost", **ONE)
+
+    def test_keys_that_begin_again_within_a_gap_are_not_taken_for_history(self):
+        self.create("shop")
+        self.write("shop", [7])
+        self.seek("end", **ONE)
+        self.sql("DROP TABLE shop")
+        self.create("shop")
+        self.write("shop", [1])
+        self.lose_log()
+        for _ in range(2):
+            self.expect([], says="--seek table", status=1, **ONE)
+        self.seek("table", **ONE)
+        self.expect([1], says="consumed", **ONE)
+
+    @only_on("mariadb", "mysql9")
+    def test_gap_that_cannot_be_told_from_history_stops_the_source_and_both_cures_work(self):
+        self.insert([1])
+        self.seek("end")
+        self.insert([2])
+        self.lose_log()
+        self.expect([], says="--seek table.*existing=skip", status=1)
+        self.assertEqual(self.drained(MEMORY, slot="memory", existing="skip"), [])
+        self.assertIn("may be lost", self.said)
+        self.seek("table")
+        self.assertEqual(self.drained(FILE, slot="sqlite"), [1, 2])
+
+
+class Pattern(ShardCase):
+    def test_table_that_becomes_a_pattern_goes_on_under_its_slot(self):
+        self.create("shop", "shop_2")
+        self.write("shop", [1])
+        self.write("shop_2", [11])
+        self.expect([1], **ONE)
+        self.write("shop", [2, 3])
+        self.sql("DELETE FROM shop WHERE id = 2")
+        self.write("shop_2", [12])
+        self.expect([2, 3, 11, 12] if KIND == "postgres" else [11, 12, 2, 3], **SHARDS)
+        self.write("shop_2", [13])
+        self.expect([13], **SHARDS)
+        self.write("shop", [4])
+        self.expect([4], **ONE)
+
+    def test_default_slot_is_not_left_behind(self):
+        self.create("shop")
+        for store, before, after in (FILE, ONE, SHARDS), (MEMORY, {"tables": "sho*"}, SHARDS):
+            self.drain(store, **before)
+            self.drain(store, status=1, **after)
+            self.drain(store, slot=re.search(r"with slot=(\w+)", self.said)[1], **after)
+
+
+class NewShard(ShardCase):
+    def setUp(self):
+        super().setUp()
+        self.create("shop_1")
+        self.write("shop_1", [1])
+        self.expect([1], **SHARDS)
+        self.write("shop_1", [2])
+
+    def publish(self):
+        for store in BOTH:
+            self.sql(f"ALTER PUBLICATION {store[:6]} ADD TABLE shop_2")
+
+    def test_open_transactions_hold_up_no_other_shard(self):
+        unrelated, early = self.session(), self.session()
+        self.create("shop_2", "shop_3")
+        unrelated("BEGIN")
+        self.insert([1], unrelated)
+        early("BEGIN")
+        self.write("shop_2", [11], session=early)
+        self.expect([2], **SHARDS)
+        early("COMMIT")
+        self.write("shop_2", [12])
+        self.write("shop_3", [21])
+        self.write("shop_1", [3])
+        self.expect([11, 12, 21, 3], says=UNPUBLISHED, **SHARDS)
+        self.sql("ALTER TABLE shop_2 RENAME TO shop_old")
+        self.expect([], **SHARDS)
+
+    @only_on("postgres")
+    def test_shard_that_is_published_as_it_is_created_has_no_gap(self):
+        self.sql("BEGIN")
+        self.create("shop_2")
+        self.publish()
+        self.sql("COMMIT")
+        self.write("shop_2", [11, 12])
+        self.sql("DELETE FROM shop_2 WHERE id = 11")
+        self.expect([2, 11, 12], **SHARDS)
+
+    @only_on("postgres")
+    def test_shard_that_only_its_owner_may_publish_stops_no_other(self):
+        role = self.database
+        self.create("shop_2")
+        self.sql.each(f"CREATE ROLE {role} LOGIN REPLICATION", f"GRANT ALL ON ALL TABLES IN SCHEMA public TO {role}")
+        self.write("shop_2", [11])
+        self.expect([2], says="ADD TABLE .*shop_2", login=role, **SHARDS)
+        self.publish()
+        self.write("shop_2", [12])
+        self.expect([11, 12], says=UNPUBLISHED, login=role, **SHARDS)
+
+
+if __name__ == "__main__":
+    unittest.main()
