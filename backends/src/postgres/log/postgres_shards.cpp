@@ -29,7 +29,8 @@ WHERE own.oid = to_regclass(?))";
 constexpr std::string_view kEarlyWriters = R"(
 WITH locks AS MATERIALIZED (SELECT * FROM pg_locks WHERE granted)
 SELECT /* report */ count(*) FROM to_regclass(?) AS own, locks AS held JOIN locks AS writer USING (virtualtransaction)
-WHERE held.mode = 'RowExclusiveLock' AND held.database = (SELECT oid FROM pg_database WHERE datname = current_database())
+WHERE held.mode = 'RowExclusiveLock'
+    AND held.database = (SELECT oid FROM pg_database WHERE datname = current_database())
     AND (held.relation = own OR held.relation IN (SELECT relid FROM pg_partition_tree(own)))
     AND age(writer.transactionid) > age(?::text::xid8::xid))";
 
