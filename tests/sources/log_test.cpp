@@ -199,6 +199,27 @@ TEST_CASE("a source drops only its own events, also those that a subscription is
   CHECK(store->find("other").value_or(Event{}).id == stored[1].id);
 }
 
+TEST_CASE_METHOD(WithFullBuffer, "a row that gave no event blocks nothing once another relay has passed it") {
+  log->rows.front().fields.emplace_back(LogRow::kFlaw, "a column is missing");
+  takes = true;
+  RelayService relay = new_relay();
+  relay.start();
+  REQUIRE(eventually([&] { return held() > 20; }));
+  log->has_rival = true;
+  REQUIRE(eventually([&] { return held() == 0; }));
+  log->confirmed = 1;
+  log->has_rival = false;
+  expect_the_rest_from(1);
+}
+
+TEST_CASE("the wrapper of an unreadable message goes only to a subscription that names its type") {
+  NewEvent wrapper = numbered_event("unreadable");
+  wrapper.event_type = "waybill.unreadable";
+  CHECK_FALSE(SubscriptionFilter{}.wants(wrapper));
+  CHECK_FALSE(SubscriptionFilter{.event_types = {"*"}}.wants(wrapper));
+  CHECK(SubscriptionFilter{.event_types = {wrapper.event_type}}.wants(wrapper));
+}
+
 TEST_CASE("a standby reads only when the lease of the reader before it has run out") {
   using std::chrono::milliseconds;
   input::ReaderLease first;

@@ -8,6 +8,7 @@
 #include "secret.hpp"
 #include "waybill/delivery_policy.hpp"
 #include "waybill/detail/text.hpp"
+#include "waybill/detail/unreadable_type.hpp"
 #include "waybill/json.hpp"
 #include "waybill/limits.hpp"
 
@@ -74,6 +75,8 @@ bool MemberMatch::matches(const EventContent& event) const {
 }
 
 bool Interest::wants_kind(const EventContent& event) const noexcept {
+  if (event.event_type == kUnreadableType && std::count(event_types.begin(), event_types.end(), kUnreadableType) == 0)
+    return false;
   return is_wanted(topics, event.topic ? std::string_view{*event.topic} : std::string_view{}) &&
          is_wanted(event_types, event.event_type) && is_wanted(channels, event.publish_channel) &&
          is_wanted(aggregate_types, event.aggregate_type);

@@ -41,7 +41,10 @@ void MessageSink::take(std::span<LogEvent> rows) {
       continue;
     }
     for (std::size_t at = first; at < end; ++at)
-      fate == RowFate::event ? add_row(rows[at]) : refusals_.push_back(std::move(refusals[at]));
+      if (fate == RowFate::event)
+        add_row(rows[at]);
+      else
+        refusals_.push_back(std::move(refusals[at]));
     store_batch();
   }
 }
@@ -111,7 +114,8 @@ void MessageSink::hold_aggregates(std::span<const NewEvent> dead) {
     if (event.aggregate_type == kMessageAggregate) continue;
     event.event_payload = "0";
     event.next_retry_time = SystemClock{}.now() + kNeverDue;
-    (void)plain_store_.append({&event, 1});
+    const AppendResult result = plain_store_.append({&event, 1}).front();
+    if (on_inserted_ && result.status == AppendStatus::inserted) on_inserted_(result.id);
   }
 }
 

@@ -1,5 +1,6 @@
 #pragma once
-// A source keeps a message that gives no event inside a dead event of this type. That wrapper is never to be sent.
+// A source keeps a message that gives no event inside a dead event of this type. That wrapper goes only to a
+// subscription that names the type.
 
 #include <string_view>
 
