@@ -4,6 +4,7 @@
 #include <map>
 #include <utility>
 
+#include "common/claim/mixed_delays.hpp"
 #include "memory_database.hpp"
 #include "waybill/byte_budget.hpp"
 #include "waybill/endpoint.hpp"
@@ -40,10 +41,27 @@ class Selection {
   void take_due(const IdsByTime& candidates, std::size_t quota) {
     lending_ ? budget_.begin_lending() : budget_.begin_share(quota);
     if (&candidates == &table_.retries()) quota = std::min(quota, endpoints_.retries_left());
+    const bool follows = &candidates == &table_.scheduled() && request_.ordering == Ordering::aggregate;
+    const std::size_t before = taken_.size();
+    std::size_t passed = 0;
+    bool is_wasteful = false;
     for (const auto [time, id] : candidates) {
       if (time > now_ || quota == 0 || full()) return;
-      if (take(id)) --quota;
+      if (take(id)) {
+        --quota;
+      } else if (follows && !taken_.contains(id)) {
+        is_wasteful = is_wasteful || backends::is_walk_wasteful(++passed, taken_.size() - before);
+        while (is_wasteful && quota != 0 && !full() && take_head_beside(id)) --quota;
+      }
     }
+  }
+
+  /// Takes the next event of this one's aggregate, if that is pending and due.
+  bool take_head_beside(std::int64_t id) {
+    const Event* head = table_.find(head_of(table_.unsettled_beside(id)));
+    if (head == nullptr || head->publish_status != Status::pending) return false;
+    const bool takes_new = scope_of(request_) == ClaimRestriction::Scope::all;
+    return (head->next_retry_time ? *head->next_retry_time <= now_ : takes_new) && take(head->id);
   }
 
   void take_new() {

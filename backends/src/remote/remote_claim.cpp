@@ -210,7 +210,10 @@ std::size_t ClaimScanner::follow(std::int64_t event_id, std::int64_t until, std:
   const std::uint64_t aggregate = is_known ? known->second : 0;
   if (is_known && followed_.contains(aggregate)) return 0;
   const std::size_t fit = fitting(most);
-  const std::size_t taken = take_candidates(reader_.aggregate_of(event_id, until, most), most, 0).taken;
+  Candidates run = reader_.aggregate_of(event_id, until, most);
+  if (!takes_new_)
+    run.erase(std::find_if(run.begin(), run.end(), [](const Candidate& one) { return !one.due; }), run.end());
+  const std::size_t taken = take_candidates(run, most, 0).taken;
   if (budget_.pass().spent() || taken == fit) return most;
   if (is_known) followed_.insert(aggregate);
   return taken;

@@ -204,7 +204,8 @@ std::size_t ClaimScanner::follow(std::int64_t event_id, std::int64_t until, std:
   std::vector<Event> found;
   {
     const Query run(statements_.get(texts::aggregate_run, kLean.data(), {{"what", kLean}}).add(event_id, until, now_));
-    while (has_room(found, most) && run->next() && may_take(*run)) read_whole(*run, found);
+    while (has_room(found, most) && run->next() && (takes_new_ || !run->is_null(1)) && may_take(*run))
+      read_whole(*run, found);
   }
   return take_places(std::move(found), most);
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/claim/mixed_delays.hpp"
 #include "waybill/detail/write_once_table.hpp"
 #include "waybill/lifecycle.hpp"
 
@@ -69,15 +70,38 @@ ClaimResult ClaimPasses::run_passes(const ClaimRequest& request, Timestamp now) 
 void ClaimPasses::take_timed(Source source, std::size_t most) {
   Timed& timed = source == Source::retries ? retries_ : scheduled_;
   if (source == Source::retries) most = std::min(most, quota_.retries_left());
+  const bool follows = source == Source::scheduled && request_->ordering == Ordering::aggregate;
+  if (follows) most -= follow_leaders(most);
   if (most == 0 || timed.done) return;
+  const std::size_t before = result_.events.size();
   quota_.ask_for_retries(source == Source::retries);
   const TimedWalk walk = walk_timed(source, timed.place, most);
   quota_.ask_for_retries(false);
+  if (follows && is_walk_wasteful(walk.passed, result_.events.size() - before)) note_leaders(before);
   // A walk that found enough without passing many leaves its place, so the next claim looks there again.
   if (walk.at_end)
     timed = {{}, false, timed.place.id != 0 || walk.passed == 0};
   else if (walk.passed >= kQuantum)
     timed = {walk.last, true, false};
+}
+
+std::size_t ClaimPasses::follow_leaders(std::size_t most) {
+  std::size_t used = 0;
+  while (!settled_leaders_.empty() && used < most) {
+    const std::size_t before = result_.events.size();
+    used += follow(settled_leaders_.back(), kNoEnd, most - used);
+    if (used < most) settled_leaders_.pop_back();  // Otherwise the next pass may have room for more of it.
+    if (result_.events.size() > before) note_leaders(result_.events.size() - 1);
+  }
+  return used;
+}
+
+void ClaimPasses::note_leaders(std::size_t first) {
+  constexpr std::size_t kMostLeaders =
+      10'000;  // Some are settled by other connections. A walk finds what is forgotten.
+  if (leaders_.size() > kMostLeaders) leaders_.clear();
+  if (settled_leaders_.size() > kMostLeaders) settled_leaders_.clear();
+  for (const Event& event : std::span(result_.events).subspan(first)) leaders_.insert(event.id);
 }
 
 void ClaimPasses::lend(std::size_t kept) {

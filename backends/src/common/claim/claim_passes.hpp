@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <limits>
 #include <span>
+#include <unordered_set>
 #include <vector>
 
 #include "common/claim/new_event_cursor.hpp"
@@ -22,6 +23,7 @@ class ClaimPasses : protected NewEventCursor::Rows {
   /// Reports that the event was settled, so that its aggregate may move.
   void hint(std::int64_t event_id) {
     if (cursor_.engaged() && terms_.ordering == Ordering::aggregate) cursor_.hint(event_id);
+    if (leaders_.erase(event_id) != 0) settled_leaders_.push_back(event_id);
   }
   /// Forgets all cursors, because something in front of them may have changed.
   virtual void start_over() noexcept;
@@ -98,6 +100,10 @@ class ClaimPasses : protected NewEventCursor::Rows {
 
   void follow_terms(const ClaimRequest& request);
   void take_timed(Source source, std::size_t most);
+  /// Returns how many of `most` places it has used.
+  std::size_t follow_leaders(std::size_t most);
+  /// Notes the events of the result from this place on.
+  void note_leaders(std::size_t first);
 
   PassedRows* passed_{nullptr};
   std::uint64_t turn_{0};
@@ -106,6 +112,9 @@ class ClaimPasses : protected NewEventCursor::Rows {
   std::size_t open_endpoints_{0};
   Timed retries_;
   Timed scheduled_;
+  /// A leader is a delayed event that was costly to find. When it is settled, its aggregate is read in order of id.
+  std::unordered_set<std::int64_t> leaders_;
+  std::vector<std::int64_t> settled_leaders_;
 };
 
 }  // namespace waybill::backends
