@@ -15,8 +15,12 @@ constexpr std::size_t kMostPassed = 10'000;
 /// Without a full batch to show for it, so many are too many: the store's own claim keeps its place behind them.
 constexpr std::size_t kMostPassedInVain = 1000;
 constexpr std::size_t kBytesPerWeight = 4096;
-/// Each list reads all blockers.
-constexpr std::size_t kMostListedBlockers = 2000;
+/// Each list reads all blockers. So many are read for any list, and more for one that is long enough to be worth it.
+constexpr std::size_t kFewBlockers = 2000;
+constexpr std::size_t kBlockersPerListedId = 4;
+constexpr std::size_t kMostBlockers = 128'000;  ///< This bounds the memory.
+/// If too few events were taken from such a list, the next is tried after so long.
+constexpr Duration kPauseAfterCostlyList = std::chrono::minutes{1};
 constexpr std::size_t kShortestList = 1000;
 constexpr std::size_t kBatchesPerList = 16;
 /// Rows that are delivered and not written are listed again each time. So many of them are read for each event that
@@ -207,8 +211,10 @@ Choice NewEventQueue::choose(IEventRepository& store, const ClaimRequest& reques
   IWriteOnceTable& table = *store.write_once_table();
   if (std::exchange(partitions_, listed) != listed) forget();
   Choice choice;
-  choice.listed = !listed_at_ || (may_list(underway, now) && (outdated_ || entries_.size() < request.limit ||
-                                                              std::chrono::abs(now - *listed_at_) >= kListLife));
+  const Duration age = std::chrono::abs(now - listed_at_.value_or(now));
+  const bool wants_list =
+      must_use_list() ? age >= kLongestListLife : outdated_ || entries_.size() < request.limit || age >= kListLife;
+  choice.listed = !listed_at_ || (wants_list && may_list(underway, now));
   try {
     if (choice.listed) list(table, request, underway, now);
     Walk walk(*this, request, underway, now);
@@ -222,7 +228,8 @@ Choice NewEventQueue::choose(IEventRepository& store, const ClaimRequest& reques
       choice.crowded = choice.more = choice.events.empty() && finds_event_behind(store, walk, now);
     } else {
       outdated_ = true;
-      choice.crowded = choice.listed && (incomplete_ || walk.is_exhausted() || walk.has_passed_many_for_long());
+      choice.crowded =
+          must_use_list() || (choice.listed && (incomplete_ || walk.is_exhausted() || walk.has_passed_many_for_long()));
       if (choice.crowded) keys_since_ = now + kCrowdedFor;
       if (!choice.listed || truncated_ || choice.crowded) (may_list(underway, now) ? choice.more : choice.waits) = true;
     }
@@ -259,9 +266,30 @@ bool NewEventQueue::may_list(const Underway& underway, Timestamp now) const {
          std::chrono::abs(now - listed_at_.value_or(Timestamp{})) >= kLongestListLife;
 }
 
+// The list grows with the number of blockers, so that an event's share of reading them stays the same.
+NewEvents NewEventQueue::read_list(IWriteOnceTable& table, NewEventsRequest& asked, std::size_t known, Timestamp now) {
+  const bool may_grow = chosen_ >= repaid_at_ || std::chrono::abs(now - costly_at_) >= kPauseAfterCostlyList;
+  NewEvents found = table.list_new(asked);
+  is_costly_ = false;
+  while (may_grow && found.blockers.size() > asked.most_blockers) {
+    const std::size_t ids = found.ids.size() - std::min(known, found.ids.size());
+    const std::size_t worth = std::min(ids * kBlockersPerListedId, kMostBlockers);
+    if (worth <= asked.most_blockers) break;
+    asked.most_blockers = worth;
+    asked.limit = std::max(asked.limit, known + worth);
+    found = {};
+    found = table.list_new(asked);
+    is_costly_ = true;
+    costly_at_ = now;
+    // Half of the list must be used, but no more events than there are blockers.
+    repaid_at_ = chosen_ + std::min((found.ids.size() - std::min(known, found.ids.size())) / 2, found.blockers.size());
+  }
+  return found;
+}
+
 void NewEventQueue::list(IWriteOnceTable& table, const ClaimRequest& request, const Underway& underway, Timestamp now) {
   NewEventsRequest asked{.partitions = partitions_,
-                         .most_blockers = request.ordering == Ordering::aggregate ? kMostListedBlockers : 0,
+                         .most_blockers = request.ordering == Ordering::aggregate ? kFewBlockers : 0,
                          .dead_head = request.dead_head};
   std::vector<std::int64_t> unwritten = underway.unwritten.ids();
   skip_longest_run(unwritten, asked);
@@ -270,7 +298,7 @@ void NewEventQueue::list(IWriteOnceTable& table, const ClaimRequest& request, co
   asked.limit =
       relisted_ + underway.flights.size() + std::min(entries_.size(), kMostPassed) +
       std::max({kShortestList, kBatchesPerList * request.limit, underway.unwritten.size() / kRelistedPerEvent});
-  const NewEvents found = table.list_new(asked);
+  const NewEvents found = read_list(table, asked, relisted_ + underway.flights.size(), now);
 
   std::deque<Entry> before = std::exchange(entries_, {});
   const bool are_keys_old = now - keys_since_ >= kLongestListLife || keys_since_ - now > kCrowdedFor;

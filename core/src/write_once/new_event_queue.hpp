@@ -112,6 +112,10 @@ class NewEventQueue {
   class Walk;
 
   [[nodiscard]] bool may_list(const Underway& underway, Timestamp now) const;
+  /// Returns whether the list has cost too much to be replaced yet.
+  [[nodiscard]] bool must_use_list() const noexcept { return is_costly_ && chosen_ < repaid_at_; }
+  /// `known` of the ids will be of events that are chosen already. It raises the limits in `asked` as needed.
+  [[nodiscard]] NewEvents read_list(IWriteOnceTable& table, NewEventsRequest& asked, std::size_t known, Timestamp now);
   void list(IWriteOnceTable& table, const ClaimRequest& request, const Underway& underway, Timestamp now);
   [[nodiscard]] bool finds_event_behind(IEventQueries& store, Walk& walk, Timestamp now);
   void block(std::uint64_t aggregate, std::int64_t id);
@@ -127,7 +131,10 @@ class NewEventQueue {
   bool outdated_{false};
   bool truncated_{false};
   bool incomplete_{false};
-  std::size_t relisted_{0};  ///< The last list had to read the ids of so many unwritten rows.
+  bool is_costly_{false};       ///< The list has read very many blockers.
+  Timestamp costly_at_{};       ///< The last such list was made then.
+  std::uint64_t repaid_at_{0};  ///< It has been worth its cost once `chosen_` has reached this.
+  std::size_t relisted_{0};     ///< The last list had to read the ids of so many unwritten rows.
   std::uint64_t chosen_{0};
   std::uint64_t progress_at_list_{0};
   std::size_t event_bytes_{std::size_t{64} << 10U};  ///< The average of the last read; a guess before the first.
