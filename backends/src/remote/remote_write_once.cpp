@@ -33,8 +33,9 @@ UnclaimedEvents read_unclaimed_events(Store& store, std::span<const std::int64_t
 std::vector<SettleStatus> complete_events(Store& store, std::span<const Completion> events, bool purge) {
   const backends::RollupCursor cursor = [&] { return lock_rollup_cursor(store.rows()); };
   store.memory().signs.reset();
-  return store.write_repeatable(
-      "settle", [&] { return backends::complete_rows(store.table(), events, purge ? cursor : nullptr); });
+  return store.write_repeatable("settle", [&] {
+    return backends::complete_rows(store.table(), store.rows().text("complete_rows"), events, purge ? cursor : nullptr);
+  });
 }
 
 }  // namespace waybill::remote

@@ -5,6 +5,7 @@
 #include "common/counters.hpp"
 #include "common/event_row.hpp"
 #include "sqlite/sqlite_types.hpp"
+#include "sqlite/sqlite_writer.hpp"
 #include "sqlite/times/sqlite_units.hpp"
 #include "waybill/detail/write_once_table.hpp"
 #include "waybill_sql_sqlite.hpp"
@@ -91,7 +92,7 @@ void ClaimScanner::take(std::vector<Event> events) {
   }
   if (writes_) {
     // One statement for all: opening its cursors costs SQLite more than a row.
-    Statement& rows = statements_.get(texts::claim_rows);
+    Statement& rows = statements_.get(update_for(statements_, texts::claim_rows, events.size()));
     rows.add(request_->owner, now_ + request_->lease, now_).add_list(events, std::mem_fn(&Event::id));
     if (rows.run() != events.size())
       throw StorageError(ErrorCode::corrupt, "claim: an index and its table disagree; run `waybill doctor`");

@@ -144,7 +144,7 @@ SettleStatus settle_one(Store& store, const Settlement& settlement, Timestamp no
 
 bool succeed_together(Store& store, backends::SettleRun run, Timestamp now) {
   const Token& token = run.front()->token;
-  Statement& rows = store.rows().get(queries::settle_succeed_rows);
+  Statement& rows = store.rows().get(update_for(store.rows(), queries::settle_succeed_rows, run.size()));
   if (rows.add_list(run, backends::settled_id).add(token.version, token.owner, now).run() != run.size()) return false;
   for (const Settlement* settlement : run) store.scanner().hint(settlement->token.id);
   return true;
@@ -324,7 +324,8 @@ std::vector<SettleStatus> complete_events(Store& store, std::span<const Completi
                                             {{part.front().id, 0, {}}, Command::succeed, std::nullopt, {}});
     return write_delivery(store, Purpose::settle, "settle", successes, [&] {
       store.reserve().expect_rows(part.size());
-      return backends::complete_rows(store.table(), part, purge ? backends::RollupCursor(rollup_cursor) : nullptr);
+      return backends::complete_rows(store.table(), update_for(store.rows(), queries::complete_rows, part.size()), part,
+                                     purge ? backends::RollupCursor(rollup_cursor) : nullptr);
     });
   });
 }

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <array>
+#include <map>
+#include <mutex>
 #include <utility>
 
 #include "common/event_row.hpp"
@@ -116,6 +118,18 @@ AppendResult accept_and_drop(Buffer& buffer, const NewEvent& event, const Insert
 }
 
 }  // namespace
+
+// The reasons are those of `append_rows`. A statement that fails midway is undone with its whole transaction.
+std::string_view update_for(Statements& statements, std::string_view update, std::size_t rows) {
+  if (rows < kRowsAtOnce || !statements.texts().is_outbox() || has_triggers(statements)) return update;
+  static std::mutex mutex;
+  static auto& variants = *new std::map<const char*, std::string>;  // Statements are cached by the text's address.
+  constexpr std::string_view kVerb = "UPDATE ";
+  const std::lock_guard lock(mutex);
+  std::string& variant = variants[update.data()];
+  if (variant.empty()) variant = std::string(update).insert(update.find(kVerb) + kVerb.size(), "OR FAIL ");
+  return variant;
+}
 
 std::uint64_t wal_bytes_needed(std::span<const NewEvent> events) { return 3 * bytes_of(events) + kPageSlack; }
 

@@ -27,4 +27,7 @@ using Insert = std::function<std::vector<AppendResult>(std::span<const NewEvent>
 std::vector<AppendResult> within_bounds(Statements& statements, backends::Batch& batch, Bounds bounds,
                                         std::optional<std::uint64_t>& held, const Insert& insert);
 
+/// Returns the form of a named UPDATE that changes so many events with the fewest writes. Call it in the transaction.
+[[nodiscard]] std::string_view update_for(Statements& statements, std::string_view update, std::size_t rows);
+
 }  // namespace waybill::sqlite

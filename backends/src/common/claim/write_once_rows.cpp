@@ -23,9 +23,9 @@ std::size_t run_length(std::span<const std::int64_t> ids) {
   return length;
 }
 
-/// Calls `run` with the query `name` bound to ascending `ids`, part by part. `add_first` binds what comes before them.
+/// Calls `run` with the query `text` bound to ascending `ids`, part by part. `add_first` binds what comes before them.
 template <class AddFirst, class Run>
-void for_ids(Statements& statements, std::string_view name, std::span<const std::int64_t> ids, AddFirst add_first,
+void for_ids(Statements& statements, std::string_view text, std::span<const std::int64_t> ids, AddFirst add_first,
              Run run) {
   while (!ids.empty()) {
     std::size_t count = run_length(ids);
@@ -35,8 +35,7 @@ void for_ids(Statements& statements, std::string_view name, std::span<const std:
       if (next >= kShortestRange) break;
     }
     const auto part = ids.first(is_range ? count : std::min(count, kMostPlaces));
-    Statement& statement =
-        is_range ? statements.get_range(statements.text(name)) : statements.named_list(name, part.size());
+    Statement& statement = is_range ? statements.get_range(text) : statements.get_list(text, part.size());
     add_first(statement);
     run(is_range ? statement.add_id(part.front()).add_id(part.back()) : statement.add_list(part));
     ids = ids.subspan(part.size());
@@ -46,7 +45,7 @@ void for_ids(Statements& statements, std::string_view name, std::span<const std:
 template <class Visit>
 void visit_rows(Statements& statements, std::string_view name, std::span<const std::int64_t> ids, Visit visit) {
   for_ids(
-      statements, name, ids, [](Statement&) {},
+      statements, statements.text(name), ids, [](Statement&) {},
       [&](Statement& statement) {
         for (const Query rows(statement.streamed()); rows->next();) visit(*rows);
       });
@@ -172,7 +171,7 @@ UnclaimedEvents read_rows(Table& table, std::span<const std::int64_t> ids, std::
   return read;
 }
 
-std::vector<SettleStatus> complete_rows(Table& table, std::span<const Completion> events,
+std::vector<SettleStatus> complete_rows(Table& table, std::string_view update, std::span<const Completion> events,
                                         const RollupCursor& rollup_cursor) {
   Statements& statements = table.rows();
   const std::int64_t cursor = rollup_cursor ? rollup_cursor() : 0;  // A purge takes that lock before any row's, too.
@@ -192,7 +191,7 @@ std::vector<SettleStatus> complete_rows(Table& table, std::span<const Completion
       return one->sent != first.sent || one->delivered != first.delivered;
     });
     for_ids(
-        statements, "complete_rows", ascending_ids({next, end}),
+        statements, update, ascending_ids({next, end}),
         [&](Statement& rows) { rows.add(first.sent, first.delivered).add_now(); }, [](Statement& rows) { rows.run(); });
     next = end;
   }

@@ -20,7 +20,9 @@ namespace waybill::backends {
 /// Keeps rollups out until the transaction ends, and returns their cursor.
 using RollupCursor = std::function<std::int64_t()>;
 /// Implements IWriteOnceTable::complete() within a transaction. It purges if `rollup_cursor` is not empty.
-[[nodiscard]] std::vector<SettleStatus> complete_rows(Table& table, std::span<const Completion> events,
+/// `update` is the dialect's `complete_rows`.
+[[nodiscard]] std::vector<SettleStatus> complete_rows(Table& table, std::string_view update,
+                                                      std::span<const Completion> events,
                                                       const RollupCursor& rollup_cursor);
 
 /// Has the methods that are the same in all dialects.
