@@ -86,13 +86,13 @@ void require_shared_memory(const std::string& path, const std::string& doing) {
                            "needs; nothing was changed. Put the file on one that can, such as ext4, F2FS or UBIFS");
 }
 
-std::unique_ptr<SQLite::Database> open_database(const SqliteOptions& options) {
+std::unique_ptr<SQLite::Database> open_database(const SqliteOptions& options, BatchedIo& io) {
   try {
     if (options.mode == OpenMode::read_only) return open_read_only(options.path);
     const int create = options.mode == OpenMode::create ? SQLite::OPEN_CREATE : 0;
     if (create != 0 && !is_on_disk(options.path))
       require_shared_memory(real_path_of(options.path), "open '" + options.path + "'");
-    return std::make_unique<SQLite::Database>(options.path, SQLite::OPEN_READWRITE | SQLite::OPEN_NOMUTEX | create);
+    return io.open(options.path, SQLite::OPEN_READWRITE | SQLite::OPEN_NOMUTEX | create);
   } catch (const SQLite::Exception& error) {
     if (options.mode != OpenMode::create && !is_on_disk(options.path))
       throw StorageError(ErrorCode::schema, "'" + options.path + "' does not exist; create it with `waybill init`");
@@ -271,6 +271,7 @@ WriteTransaction::~WriteTransaction() {
 
 void WriteTransaction::commit() {
   try {
+    const BatchedIo::Scope batched(connection_.io(), BatchedIo::Work::commit);
     connection_.statements().get(kCommit).run();
   } catch (const StorageError& error) {
     // Still in the transaction: nothing was written, and the destructor rolls back. Else SQLite has ended it itself.
@@ -285,7 +286,7 @@ void WriteTransaction::commit() {
 Connection::Connection(const SqliteOptions& options)
     : options_(options),
       busy_(options.busy_timeout),
-      database_(open_database(options)),
+      database_(open_database(options, io_)),
       statements_(with_writers_zone(driver_of(handle(), options.clock.get()), options.time_zone)) {
   counted_.emplace_back(real_path());
   busy_.install(handle());
@@ -458,7 +459,10 @@ bool Connection::close_gate(Duration wait_for_lock) {
 bool Connection::move_wal(const std::function<void()>& before_opening) {
   int in_wal = 0;
   int moved = 0;
-  const int code = sqlite3_wal_checkpoint_v2(handle(), "main", SQLITE_CHECKPOINT_PASSIVE, &in_wal, &moved);
+  const int code = [&] {
+    const BatchedIo::Scope batched(io_, BatchedIo::Work::checkpoint);
+    return sqlite3_wal_checkpoint_v2(handle(), "main", SQLITE_CHECKPOINT_PASSIVE, &in_wal, &moved);
+  }();
   const int extended = sqlite3_extended_errcode(handle());
   if (code != SQLITE_OK && extended == SQLITE_IOERR_FSYNC) write_wal_again(handle(), wal_end());
   before_opening();

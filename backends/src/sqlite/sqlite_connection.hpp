@@ -11,6 +11,7 @@
 #include <mutex>
 #include <string>
 
+#include "sqlite/sqlite_batched_io.hpp"
 #include "sqlite/sqlite_pace.hpp"
 #include "sqlite/sqlite_statement.hpp"
 #include "sqlite/sqlite_wal.hpp"
@@ -157,6 +158,7 @@ class Connection {
   Connection& operator=(const Connection&) = delete;
 
   [[nodiscard]] sqlite3* handle() const noexcept { return database_->getHandle(); }
+  [[nodiscard]] BatchedIo& io() noexcept { return io_; }
   /// About biz_outbox_event, whatever table is delivered from.
   [[nodiscard]] Statements& statements() noexcept { return statements_; }
 
@@ -212,6 +214,7 @@ class Connection {
 
   const SqliteOptions& options_;
   BusyHandler busy_;
+  BatchedIo io_;
   std::unique_ptr<SQLite::Database> database_;
   Statements statements_;
   std::unique_ptr<SQLite::Database> gate_;  ///< holds the write lock during a checkpoint; opened at the first one

@@ -75,6 +75,11 @@ WalIndex steady_wal_index_of(sqlite3_file* database) {
     if (const WalIndex again = wal_index_of(database); std::exchange(index, again) == again) return index;
 }
 
+bool is_checkpoint_whole(sqlite3_file* database) {
+  const WalIndex index = wal_index_of(database);
+  return index.is_known && index_block(database, 0)[32] == index.frames;  // The word nBackfillAttempted.
+}
+
 std::vector<std::uint32_t> pages_of_frames(sqlite3_file* database, std::uint32_t first, std::uint32_t end) {
   constexpr std::uint32_t kHeaderWords = 34;
   constexpr std::uint32_t kEntries = 4096;  // A block begins with so many, less the header in the first one.

@@ -38,6 +38,8 @@ struct WalIndex {
 [[nodiscard]] WalIndex wal_index_of(sqlite3_file* database);
 /// Returns figures of one moment, also while others commit.
 [[nodiscard]] WalIndex steady_wal_index_of(sqlite3_file* database);
+/// Returns whether the running checkpoint is going to move all frames. Nobody may commit meanwhile.
+[[nodiscard]] bool is_checkpoint_whole(sqlite3_file* database);
 /// Returns the page of each frame from `first` up to, but without, `end`, as the index has it.
 [[nodiscard]] std::vector<std::uint32_t> pages_of_frames(sqlite3_file* database, std::uint32_t first,
                                                          std::uint32_t end);

@@ -1,0 +1,56 @@
+#pragma once
+// SQLite makes a system call for each page, and two for each frame of the WAL. This layer makes fewer and larger ones.
+
+#include <SQLiteCpp/Database.h>
+#include <sqlite3.h>
+
+#include <memory>
+#include <string>
+
+namespace waybill::sqlite {
+
+/// The VFS of one connection, on top of the process's default VFS. It must outlive the connection, and is confined to
+/// its thread. The files get the same bytes in the same order, and the same syncs.
+class BatchedIo {
+ public:
+  /// Call it once. Throws SQLite::Exception.
+  [[nodiscard]] std::unique_ptr<SQLite::Database> open(const std::string& path, int flags);
+
+  /// Adjacent writes are joined only within these two, where any error ends the whole work before others can see it.
+  enum class Work {
+    other,
+    commit,
+    checkpoint,  ///< Another connection must hold the write lock meanwhile.
+  };
+
+  class Scope {
+   public:
+    Scope(BatchedIo& io, Work work) : io_(io) { io_.work_ = work; }
+    ~Scope() {
+      io_.work_ = Work::other;
+      io_.unwritten_ = 0;  // Only work that has failed leaves any.
+    }
+    Scope(const Scope&) = delete;
+    Scope& operator=(const Scope&) = delete;
+
+   private:
+    BatchedIo& io_;
+  };
+
+ private:
+  struct File;
+  static constexpr int kLongestWrite = 64 << 10;  ///< SQLite's largest page. A VFS need not take more at once.
+
+  [[nodiscard]] int flush() noexcept;
+
+  sqlite3_vfs vfs_{};
+  sqlite3_vfs* below_{nullptr};
+  Work work_{Work::other};
+  std::unique_ptr<char[]> bytes_;  ///< The first `unwritten_` of them belong at `offset_` of `target_`.
+  int unwritten_{0};
+  sqlite3_int64 offset_{0};
+  sqlite3_file* target_{nullptr};
+  std::uint64_t epoch_{1};  ///< What was read ahead is void when this changes.
+};
+
+}  // namespace waybill::sqlite
