@@ -6,13 +6,15 @@
 #include <thread>
 #include <vector>
 
+#include "utf8.hpp"
+#include "waybill/detail/checked_event.hpp"
 #include "waybill/memory_budget.hpp"
 
 namespace waybill {
 namespace {
 
 struct Waiting {
-  NewEvent event;
+  detail::CheckedEvent event;
   std::function<void(AppendAnswer)> answer;
   bool joined{false};  ///< goes into the same transaction as the one in front of it
 };
@@ -31,6 +33,15 @@ struct Group {
 
 std::size_t queued_size(const NewEvent& event) {
   return event.event_payload.size() + (event.event_headers ? event.event_headers->size() : 0);
+}
+
+detail::CheckedEvent checked_or_named(NewEvent event, const Limits& limits) {
+  const std::string number = event.event_no;
+  try {
+    return {std::move(event), limits};
+  } catch (const InvalidEvent& error) {
+    throw InvalidEvent(error.field(), "event '" + utf8::for_message(number) + "': " + error.what());
+  }
 }
 
 void fail(std::span<Waiting> waiting, const std::exception_ptr& error) {
@@ -55,7 +66,7 @@ struct Appender::Impl {
   }
   void enqueue(Waiting&& waiting) {
     queue.push_back(std::move(waiting));
-    queue_bytes += queued_size(queue.back().event);
+    queue_bytes += queued_size(queue.back().event.get());
   }
   [[nodiscard]] std::vector<Waiting> take_batch();
   bool write(std::span<const NewEvent> events, std::span<Waiting> waiting);
@@ -70,7 +81,7 @@ std::vector<Waiting> Appender::Impl::take_batch() {
     filled.wait_for(lock, options.linger, [&] { return ending || is_full() || queue.size() >= options.max_batch; });
   std::vector<Waiting> batch;
   while (!queue.empty() && (batch.size() < options.max_batch || queue.front().joined)) {
-    queue_bytes -= queued_size(queue.front().event);
+    queue_bytes -= queued_size(queue.front().event.get());
     batch.push_back(std::move(queue.front()));
     queue.pop_front();
   }
@@ -106,10 +117,10 @@ void Appender::Impl::run() {
   for (;;) {
     std::vector<Waiting> batch = take_batch();
     if (batch.empty()) return;
-    std::vector<NewEvent> events;
-    events.reserve(batch.size());
-    for (Waiting& waiting : batch) events.push_back(std::move(waiting.event));
-    write(events, batch);
+    detail::CheckedBatch checked;
+    for (Waiting& waiting : batch) checked.add(std::move(waiting.event));
+    const detail::CheckedBatch::Proof proof(checked);
+    write(checked.events(), batch);
   }
 }
 
@@ -133,7 +144,7 @@ Appender::~Appender() {
 AppendResult Appender::append(NewEvent event) { return submit(std::move(event)).get(); }
 
 std::future<AppendResult> Appender::submit(NewEvent event) {
-  require_valid(std::span(&event, 1), impl_->options.limits);
+  detail::CheckedEvent checked = checked_or_named(std::move(event), impl_->options.limits);
   const auto promise = std::make_shared<std::promise<AppendResult>>();
   std::future<AppendResult> result = promise->get_future();
   const auto keep = [promise](AppendAnswer answer) {
@@ -145,7 +156,7 @@ std::future<AppendResult> Appender::submit(NewEvent event) {
   {
     std::unique_lock lock(impl_->mutex);
     impl_->drained.wait(lock, [&] { return !impl_->is_full(); });
-    impl_->enqueue({std::move(event), keep});
+    impl_->enqueue({std::move(checked), keep});
   }
   impl_->filled.notify_one();
   return result;
@@ -156,12 +167,15 @@ bool Appender::try_submit(std::vector<NewEvent> events, std::function<void(std::
   group->answers.resize(events.size());
   group->answered = std::move(answered);
   std::vector<Waiting> taken;
-  for (std::size_t at = 0; at < events.size(); ++at)
-    if (const auto violation = find_violation(events[at], impl_->options.limits))
-      group->answers[at] = std::make_exception_ptr(InvalidEvent(violation->field, violation->message));
-    else
-      taken.push_back({std::move(events[at]), [group, at](AppendAnswer answer) { group->set(at, std::move(answer)); },
+  for (std::size_t at = 0; at < events.size(); ++at) {
+    try {
+      detail::CheckedEvent checked(std::move(events[at]), impl_->options.limits);
+      taken.push_back({std::move(checked), [group, at](AppendAnswer answer) { group->set(at, std::move(answer)); },
                        !taken.empty()});
+    } catch (const InvalidEvent&) {
+      group->answers[at] = std::current_exception();
+    }
+  }
   group->missing = taken.size();
   if (taken.empty()) {
     group->answered(std::move(group->answers));

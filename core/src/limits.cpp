@@ -3,10 +3,12 @@
 #include <array>
 #include <cstdint>
 #include <cstring>
+#include <functional>
 
 #include "codec/envelope.hpp"
 #include "utf8.hpp"
 #include "waybill/detail/byte_scan.hpp"
+#include "waybill/detail/checked_event.hpp"
 #include "waybill/error.hpp"
 #include "waybill/json.hpp"
 
@@ -88,13 +90,17 @@ std::optional<FieldError> cheap_violation(const NewEvent& event, const Limits& l
   return std::nullopt;
 }
 
-}  // namespace
+thread_local const detail::CheckedBatch* proven_batch = nullptr;
 
-std::span<const FieldLimit> field_limits() noexcept { return kFieldLimits; }
+bool is_in_proven_batch(const NewEvent& event) {
+  if (proven_batch == nullptr) return false;
+  const std::span<const NewEvent> events = proven_batch->events();
+  return !std::less{}(&event, events.data()) && std::less{}(&event, events.data() + events.size());
+}
 
-std::optional<FieldError> find_violation(const NewEvent& event, const Limits& limits) {
+std::optional<FieldError> first_violation(const NewEvent& event, const Limits& limits, bool is_payload_json) {
   if (auto error = cheap_violation(event, limits)) return error;
-  if (const auto fault = json_fault(event.event_payload, kMaxJsonDepth))
+  if (const auto fault = is_payload_json ? std::nullopt : json_fault(event.event_payload, kMaxJsonDepth))
     return content_error("event_payload", event.event_payload, "is " + *fault);
   try {
     static_cast<void>(binary_body(event.event_payload));
@@ -108,6 +114,31 @@ std::optional<FieldError> find_violation(const NewEvent& event, const Limits& li
     return content_error("event_headers", headers, "is not a valid JSON object" + (fault ? ": " + *fault : ""));
   return std::nullopt;
 }
+
+}  // namespace
+
+std::span<const FieldLimit> field_limits() noexcept { return kFieldLimits; }
+
+std::optional<FieldError> find_violation(const NewEvent& event, const Limits& limits) {
+  return first_violation(event, limits, is_in_proven_batch(event));
+}
+
+std::optional<detail::CheckedJson> detail::CheckedJson::of(std::string_view text) {
+  return json_fault(text, kMaxJsonDepth + 1) ? std::nullopt : std::optional(CheckedJson(text));
+}
+
+detail::CheckedEvent::CheckedEvent(NewEvent&& event, const Limits& limits) {
+  if (const auto error = find_violation(event, limits)) throw InvalidEvent(error->field, error->message);
+  event_ = std::move(event);
+}
+
+std::optional<FieldError> detail::CheckedEvent::violation(const Limits& limits) const {
+  return first_violation(event_, limits, true);
+}
+
+detail::CheckedBatch::Proof::Proof(const CheckedBatch& batch) noexcept : outer_(std::exchange(proven_batch, &batch)) {}
+
+detail::CheckedBatch::Proof::~Proof() { proven_batch = outer_; }
 
 void require_valid(std::span<const NewEvent> events, const Limits& limits) {
   for (const NewEvent& event : events)

@@ -119,16 +119,10 @@ void json_or_text(JsonLine& line, std::string_view key, const std::string& value
   json_fault(value) ? line.text(key, value) : line.json(key, value);
 }
 
-}  // namespace
+/// Of one key more than there are columns, one is unknown or repeated.
+constexpr std::size_t kMostKeysOfEvent = kColumns.size() + kRemarksOfViews.size() + 1;
 
-std::span<const EventColumn> event_columns() {
-  static const auto& kAll = *new std::vector<EventColumn>(kColumns.begin(), kColumns.end());
-  return kAll;
-}
-
-NewEvent parse_event(std::string_view line) {
-  // Of one key more than there are columns, one is unknown or repeated.
-  const std::vector<JsonMember> members = read_members(line, kColumns.size() + kRemarksOfViews.size() + 1);
+NewEvent event_of_members(const std::vector<JsonMember>& members) {
   NewEvent event;
   std::bitset<kColumns.size()> given;
   for (const JsonMember& member : members) {
@@ -142,6 +136,17 @@ NewEvent parse_event(std::string_view line) {
     if (kColumns[column].required && !given[column]) refuse(kColumns[column].name, "is required");
   return event;
 }
+
+}  // namespace
+
+std::span<const EventColumn> event_columns() {
+  static const auto& kAll = *new std::vector<EventColumn>(kColumns.begin(), kColumns.end());
+  return kAll;
+}
+
+NewEvent parse_event(std::string_view line) { return event_of_members(read_members(line, kMostKeysOfEvent)); }
+
+detail::CheckedEvent::CheckedEvent(CheckedJson line) : event_(event_of_members(read_members(line, kMostKeysOfEvent))) {}
 
 std::string to_json(const Event& event, bool with_payload) {
   JsonLine line{JsonLine::OnBadUtf8::replace, 900 + event.event_payload.size()};

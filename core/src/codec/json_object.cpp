@@ -105,9 +105,13 @@ bool needs_no_escape(std::string_view text) {
 }  // namespace
 
 std::vector<JsonMember> read_members(std::string_view text, std::size_t most) {
-  const auto fault = json_fault(text, kMaxJsonDepth + 1);
-  const std::string_view value = detail::trim(text);
-  if (fault && !value.starts_with('[')) throw InvalidEvent("", *fault);
+  if (const auto json = detail::CheckedJson::of(text)) return read_members(*json, most);
+  const auto fault = detail::trim(text).starts_with('[') ? std::nullopt : json_fault(text, kMaxJsonDepth + 1);
+  throw InvalidEvent("", fault.value_or("not a JSON object"));
+}
+
+std::vector<JsonMember> read_members(detail::CheckedJson json, std::size_t most) {
+  const std::string_view value = detail::trim(json.text());
   if (!value.starts_with('{')) throw InvalidEvent("", "not a JSON object");
   std::vector<JsonMember> members = split_object(value, most);
   if (const auto repeated = drop_repeated(members))

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "waybill/detail/checked_event.hpp"
 #include "waybill/error.hpp"
 #include "waybill/json.hpp"
 
@@ -33,6 +34,7 @@ struct JsonMember {
 /// Keeping the text of a value is what makes 1.0, 1e2 and integers of any length come out as they went in.
 /// Throws InvalidEvent, whose message has no byte of the text but a repeated key.
 [[nodiscard]] std::vector<JsonMember> read_members(std::string_view text, std::size_t most);
+[[nodiscard]] std::vector<JsonMember> read_members(detail::CheckedJson json, std::size_t most);
 
 /// The same of what a table holds, at any depth; of a key that is given twice the last counts. nullopt: no object.
 [[nodiscard]] std::optional<std::vector<JsonMember>> stored_members(std::string_view text);

@@ -149,7 +149,7 @@ class PutJob {
   input::InputFile input_;
   std::unique_ptr<input::EventReader> reader_;
   std::uint64_t read_{0};
-  std::vector<NewEvent> batch_;
+  waybill::detail::CheckedBatch batch_;
   std::vector<PutEntry> entries_;  ///< where each event of the batch came from
   std::set<std::string> numbers_;  ///< of the batch, with --stop-on-error
   OrderGaps gaps_;
@@ -168,6 +168,7 @@ input::ReadOptions PutJob::read_options() const {
   options.encoding = options_.encoding;
   options.backslash = input::backslash_named(options_.backslash);
   options.decode_payload = options_.decode_payload;
+  options.keeps_proof = true;
   // \uXXXX takes six bytes for one: a line may be that much longer than what it says.
   options.max_record = 6 * (limits_.max_payload_bytes + limits_.max_headers_bytes) + (64U << 10);
   return options;
@@ -200,13 +201,13 @@ void PutJob::take(input::Item& item) {
     if (options_.stop_on_error) flush();
     if (stop_) return;
     ++counts_.refused;
-    return report(item.event, entry, item.refusal);
+    return report(item.checked ? item.checked->get() : item.event, entry, item.refusal);
   }
   batch_bytes_ += item.bytes;
-  batch_.push_back(std::move(item.event));
+  batch_.add(std::move(item.checked).value());
   entries_.push_back(entry);
-  const bool is_full = batch_.size() >= options_.batch || batch_bytes_ >= kBatchBytes;
-  if (is_full || (options_.stop_on_error && may_conflict(batch_.back()))) flush();
+  const bool is_full = entries_.size() >= options_.batch || batch_bytes_ >= kBatchBytes;
+  if (is_full || (options_.stop_on_error && may_conflict(batch_.events().back()))) flush();
 }
 
 void PutJob::read_all() {
@@ -215,7 +216,14 @@ void PutJob::read_all() {
   input::ReadAhead items(*reader_, reads_ahead ? kReadAheadBytes : 0, [this](input::Item& item) {
     if (item.is_cloudevent) mark_received(item.event, "");
     if (!item.refusal.empty()) return;
-    if (auto violation = find_violation(item.event, limits_)) item.refusal = std::move(violation->message);
+    try {
+      if (!item.checked)
+        item.checked.emplace(std::move(item.event), limits_);
+      else if (auto violation = item.checked->violation(limits_))
+        item.refusal = std::move(violation->message);
+    } catch (const InvalidEvent& error) {
+      item.refusal = error.what();
+    }
   });
   while (!stop_) {
     input::Item* item = items.next();
@@ -227,7 +235,7 @@ void PutJob::read_all() {
 }
 
 void PutJob::account(std::size_t index, const AppendResult& result) {
-  const NewEvent& event = batch_[index];
+  const NewEvent& event = batch_.events()[index];
   const PutEntry& entry = entries_[index];
   switch (result.status) {
     case AppendStatus::inserted:
@@ -252,9 +260,10 @@ void PutJob::account(std::size_t index, const AppendResult& result) {
 }
 
 void PutJob::flush() {
-  if (batch_.empty()) return;
+  if (batch_.events().empty()) return;
+  const waybill::detail::CheckedBatch::Proof proof(batch_);
   try {
-    const auto results = repository_->append(batch_);
+    const auto results = repository_->append(batch_.events());
     for (std::size_t index = 0; index < results.size(); ++index) account(index, results[index]);
   } catch (const InvalidEvent&) {
     append_one_by_one();  // The store has a limit that it does not declare, and the good lines must get in.
@@ -266,13 +275,13 @@ void PutJob::flush() {
 }
 
 void PutJob::append_one_by_one() {
-  for (std::size_t index = 0; index < batch_.size() && !stop_; ++index) {
+  for (std::size_t index = 0; index < batch_.events().size() && !stop_; ++index) {
     try {
-      const auto results = repository_->append(std::span{&batch_[index], 1});
+      const auto results = repository_->append(batch_.events().subspan(index, 1));
       account(index, results.front());
     } catch (const InvalidEvent& error) {
       ++counts_.refused;
-      report(batch_[index], entries_[index], error.what());
+      report(batch_.events()[index], entries_[index], error.what());
     } catch (const StorageError&) {
       entries_.erase(entries_.begin(), entries_.begin() + static_cast<std::ptrdiff_t>(index));  // go on from here
       throw;

@@ -128,33 +128,38 @@ void EventReader::check() {
 }
 
 // A clean record is parsed once; only one that is refused as it stands is looked at more closely.
-NewEvent EventReader::parse(Record& record) {
+void EventReader::parse(Record& record, Item& item) {
   if (!record.fault.empty()) throw InvalidEvent("", record.fault);
   try {
-    return cloudevents_ ? parse_cloudevent(record.text) : parse_event(record.text);
+    if (record.json && !cloudevents_ && options_.keeps_proof && !options_.decode_payload)
+      item.checked.emplace(*record.json);
+    else if (record.json && !cloudevents_)
+      item.event = waybill::detail::CheckedEvent(*record.json).release();
+    else
+      item.event = cloudevents_ ? parse_cloudevent(record.text) : parse_event(record.text);
   } catch (const InvalidEvent&) {
     check_encoding(record);
     if (options_.format == Format::cloudevents) throw;
     const JsonFields fields = json_fields(record.text, kKeysLookedAt);
     if (fields.empty()) throw;
     cloudevents_ = options_.format == Format::any && is_cloudevent(fields);
-    if (cloudevents_) return parse_cloudevent(record.text);
-    refuse_wrapper(fields);
-    return parse_event(respelled_object(fields, record.warnings));
+    if (!cloudevents_) refuse_wrapper(fields);
+    item.event = cloudevents_ ? parse_cloudevent(record.text) : parse_event(respelled_object(fields, record.warnings));
   }
 }
 
-void EventReader::inspect(NewEvent& event, Warnings& warnings) const {
+void EventReader::inspect(Item& item, Warnings& warnings) const {
+  const NewEvent& event = item.checked ? item.checked->get() : item.event;
   for (const FieldLimit& field : field_limits())
     if (has_blank_end(field.get(event)) && field.column != "remark")
       warnings.push_back(std::string{field.column} +
                          " begins or ends with a blank, which is kept and makes it another one");
-  std::string& payload = event.event_payload;
+  const std::string& payload = event.event_payload;
   if (!payload.starts_with('"') || !(options_.decode_payload || goes_on_with(payload, 1, "{["))) return;
   std::string inner = json_unquote(std::string_view{payload}.substr(0, payload.rfind('"') + 1));
   if (json_fault(inner)) return;
   if (options_.decode_payload)
-    payload = std::move(inner);
+    item.event.event_payload = std::move(inner);
   else
     warnings.emplace_back(
         "event_payload is a string with JSON in it, and is delivered as a string; write it without the quotes, or use "
@@ -168,9 +173,9 @@ std::optional<Item> EventReader::next() {
   item.emplace().place = record->place;
   item->bytes = record->text.size();
   try {
-    item->event = parse(*record);
+    parse(*record, *item);
     item->is_cloudevent = cloudevents_;
-    inspect(item->event, record->warnings);
+    inspect(*item, record->warnings);
   } catch (const InvalidEvent& error) {
     item->refusal = error.what();
     glimpse_aggregate(record->text, item->event);

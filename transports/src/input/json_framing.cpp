@@ -128,21 +128,22 @@ class JsonFraming final : public IFraming {
            text_.holds(kByteOrderMark, at);
   }
 
-  /// The length of the line if it is one object, else 0. simdjson tells that in less time than measure_object().
-  std::size_t clean_line() {
-    if (text_.offset() < unclean_) return 0;
+  /// Returns the line if it is one object. simdjson tells that in less time than measure_object().
+  std::optional<waybill::detail::CheckedJson> clean_line() {
+    if (text_.offset() < unclean_) return std::nullopt;
     const std::size_t most = std::min(limit_, kPieceBytes);
     const std::size_t end = text_.find(kRecordEnds, 0, most);
-    if (end < most && text_.peek(end - 1) == '}' && !json_fault(text_.text().substr(0, end))) return end;
+    if (end < most && text_.peek(end - 1) == '}')
+      if (const auto json = waybill::detail::CheckedJson::of(text_.text().substr(0, end))) return json;
     unclean_ = text_.offset() + end;
-    return 0;
+    return std::nullopt;
   }
 
   Record object() {
     const Place place{text_.line()};
-    if (const std::size_t end = clean_line()) {
+    if (const auto json = clean_line()) {
       has_lines_ = true;
-      return {place, text_.drop(end)};
+      return {.place = place, .text = text_.drop(json->text().size()), .json = json};
     }
     const Extent extent = measure_object();
     if (extent.closed && is_boundary(extent.end)) {

@@ -20,6 +20,8 @@ struct Item {
   bool is_cloudevent{false};
   std::size_t bytes{0};  ///< of its text
   Warnings warnings{};   ///< those that no item before it had
+  /// With ReadOptions::keeps_proof, an event whose line was checked as a whole is here instead of in `event`.
+  std::optional<waybill::detail::CheckedEvent> checked{};
 };
 
 /// Reads events in time that grows with the bytes, and in the memory that the longest needs. Thread-confined.
@@ -43,8 +45,8 @@ class EventReader {
   void read_through(std::unique_ptr<ISource> stage);
   [[nodiscard]] std::optional<Record> next_record();
   void check_encoding(const Record& record) const;
-  [[nodiscard]] NewEvent parse(Record& record);
-  void inspect(NewEvent& event, Warnings& warnings) const;
+  void parse(Record& record, Item& item);
+  void inspect(Item& item, Warnings& warnings) const;
 
   ReadOptions options_;
   /// A small gzip file can inflate to gigabytes, so only this much is inflated in search of the next record that fits.

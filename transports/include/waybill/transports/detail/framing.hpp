@@ -4,6 +4,7 @@
 #include <memory>
 #include <optional>
 
+#include "waybill/detail/checked_event.hpp"
 #include "waybill/transports/detail/byte_source.hpp"
 #include "waybill/transports/detail/spelling.hpp"
 
@@ -27,6 +28,7 @@ struct ReadOptions {
   bool is_json{false};               ///< a bracket in front opens an array, whatever follows; else it may be a bad line
   bool live{false};                  ///< UTF-8 objects that are stored as they come: each fault is a bad line
   std::size_t max_record{8U << 20};  ///< bytes of one event's text; bounds the memory
+  bool keeps_proof{false};           ///< The caller also takes events from Item::checked.
 };
 
 /// Where an event stands.
@@ -48,6 +50,7 @@ struct Record {
   bool check_utf8{false};   ///< not done yet, and it is whole: wrong bytes are an encoding's, not a torn write's
   std::string fault{};      ///< why it is refused; empty: its text tells
   Warnings warnings{};
+  std::optional<waybill::detail::CheckedJson> json{};  ///< The same text, if the framing has had to check it.
 };
 
 class IFraming {
