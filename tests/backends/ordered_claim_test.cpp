@@ -7,6 +7,7 @@
 
 #include "backends/ordered_world.hpp"
 #include "support/seed.hpp"
+#include "waybill/detail/write_once_table.hpp"
 
 namespace waybill::test {
 namespace {
@@ -59,6 +60,70 @@ TEST_CASE("ordered claims of thousands of retries and scheduled events in no ord
   options.healthy_aggregates = 12;
   options.healthy_events = 260;
   run_world(options, 120);
+}
+
+Numbers order_indexes(const StoreFile& file) {
+  SQLite::Database other = file.other_program();
+  return rows_of(other, "SELECT name FROM sqlite_schema WHERE name IN ('idx_outbox_order', 'idx_outbox_held')");
+}
+
+TEST_CASE("ordered claims without new events in the index, random commands") {
+  WorldOptions options{
+      .seed = test_seed(), .blocked_aggregates = 9, .followers = 10, .healthy_aggregates = 4, .healthy_events = 90};
+  options.write_once = true;
+  options.dead_head = GENERATE(DeadHead::block, DeadHead::skip);
+  options.all_timed = GENERATE(false, true);
+  INFO("repeat with WAYBILL_TEST_SEED=" << options.seed);
+  OrderedWorld world(options);
+  while (world.steps() < 120) world.step();
+  world.check_all_found();
+  world.drain();
+  CHECK(order_indexes(world.file()) == Numbers{"idx_outbox_held"});
+}
+
+TEST_CASE("ordered claims that come to need the whole index, random commands") { run_world({.write_once = true}, 60); }
+
+TEST_CASE("a delayed event waits for a new one of its aggregate, whichever index there is") {
+  const int in_front = GENERATE(10, 3000);
+  const bool has_rival = GENERATE(false, true);
+  StoreFile file;
+  const auto store = file.create();
+  const ClaimRestriction timed{.scope = ClaimRestriction::Scope::timed};
+  ClaimRequest request = ordered_request();
+  request.restriction = &timed;
+  REQUIRE(store->claim(request).events.empty());
+  if (has_rival) REQUIRE(file.open()->claim(ordered_request()).events.empty());
+  append_many(*store, "E", in_front);
+  for (const std::string number : {"head", "follower", "free"}) {
+    NewEvent event = make_event(number);
+    event.aggregate_id = number == "free" ? "other" : "one";
+    if (number != "head") event.next_retry_time = file.clock->now();
+    append(*store, event);
+  }
+  ClaimResult result = store->claim(request);
+  if (result.events.empty() && result.more) result = store->claim(request);
+  REQUIRE(result.events.size() == 1);
+  CHECK(result.events.front().event_no == "free");
+  CHECK(store->claim(request).events.empty());
+  CHECK(order_indexes(file) == Numbers{has_rival || in_front > 1000 ? "idx_outbox_order" : "idx_outbox_held"});
+}
+
+TEST_CASE("the order index is created before the file is too large for that") {
+  StoreFile file;
+  file.options.profile = SqliteProfile::device;
+  const auto store = file.create();
+  ClaimRestriction restriction;
+  ClaimRequest request = ordered_request();
+  request.restriction = &restriction;
+  REQUIRE(store->claim(request).events.empty());
+  restriction = {.scope = ClaimRestriction::Scope::listed, .ids = {append(*store, make_event("E1")).id}};
+  CHECK_FALSE(store->write_once_table()->read_unclaimed(restriction.ids, 0).needs_claim);
+  file.other_program().exec("CREATE TABLE large AS SELECT zeroblob(64 << 20)");
+  CHECK(store->write_once_table()->read_unclaimed(restriction.ids, 0).needs_claim);
+  request.ordering = Ordering::none;
+  CHECK(store->claim(request).events.size() == 1);
+  CHECK(order_indexes(file) == Numbers{"idx_outbox_order"});
+  CHECK_FALSE(store->write_once_table()->read_unclaimed(restriction.ids, 0).needs_claim);
 }
 
 // --- Single cases ---

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "waybill/detail/write_once_table.hpp"
 #include "waybill/lifecycle.hpp"
 #include "waybill/routing.hpp"
 
@@ -101,6 +102,8 @@ ClaimRequest OrderedWorld::request_of(const Relay& relay, std::size_t limit) con
   request.ordering = options_.ordering;
   request.dead_head = options_.dead_head;
   request.routes = relay.routes;
+  static const ClaimRestriction kAll;
+  if (options_.write_once) request.restriction = &kAll;
   return request;
 }
 

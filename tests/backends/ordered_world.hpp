@@ -24,6 +24,7 @@ struct WorldOptions {
   int topics{3};
   bool start_with_one_down{false};  ///< the first topic
   bool all_timed{false};            ///< every event starts as a retry or scheduled, in no order
+  bool write_once{false};           ///< The claims are those of a write-once relay, which put off the order index.
 };
 
 class OrderedWorld {
@@ -36,6 +37,7 @@ class OrderedWorld {
   void check_all_found();
   /// Settles, requeues and claims until no event is unsettled; it must come to an end.
   void drain();
+  [[nodiscard]] const StoreFile& file() const { return file_; }
   [[nodiscard]] int steps() const { return steps_; }
   /// What the random commands reached, so that a test can tell that it was not about nothing.
   [[nodiscard]] int claimed() const { return claimed_; }

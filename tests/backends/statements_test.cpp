@@ -7,6 +7,7 @@
 #include "contract/shop_table.hpp"
 #include "support/sql_texts.hpp"
 #include "support/store_tour.hpp"
+#include "waybill/detail/write_once_table.hpp"
 #include "waybill/subscriptions.hpp"
 #include "waybill_sql_sqlite.hpp"
 
@@ -15,6 +16,19 @@ namespace {
 
 using sql::sqlite::kQueries;
 using sql::sqlite::Named;
+
+void put_off_the_order_index() {
+  StoreFile file;
+  const auto store = file.create();
+  append_many(*store, "D", 70);
+  file.other_program().exec("UPDATE biz_outbox_event SET aggregate_id = 'one', next_retry_time = create_time - id");
+  const ClaimRestriction restriction;
+  ClaimRequest request = ordered_request(1);
+  request.restriction = &restriction;
+  (void)settle(*store, settlement_of(store->claim(request).events.at(0), Command::succeed));
+  (void)store->claim(request);
+  (void)store->claim(ordered_request());
+}
 
 /// Pieces of other statements.
 bool is_fragment(const Named& query) {
@@ -198,6 +212,7 @@ std::set<std::string> texts_of_a_tour() {
   StoreFile ordered;
   drop_in_order(ordered);
   mend_a_unit();
+  put_off_the_order_index();
   (void)fail_often(10);
   consume(file);
   adopt_a_table(trace);
@@ -251,7 +266,8 @@ TEST_CASE("every SQL text the store runs can be prepared on a fresh schema") {
   SQLite::Database database = file.other_program();
   database.exec(sqlite_schema_sql(full_schema(true)));
   for (const Named& query : kQueries)
-    if (query.name == "order_index" || query.name == "published_index") database.exec(std::string(query.text));
+    if (query.name == "order_index" || query.name == "held_index" || query.name == "published_index")
+      database.exec(std::string(query.text));
   database.exec(*std::find_if(texts.begin(), texts.end(), [](const std::string& text) {
     return text.starts_with("CREATE INDEX idx_outbox_drop");
   }));
@@ -288,13 +304,15 @@ struct Expected {
   std::string_view index;
 };
 
-constexpr std::array<Expected, 13> kPlans{{
+constexpr std::array<Expected, 15> kPlans{{
     {"claim_new", "idx_outbox_new"},
     {"claim_retries", "idx_outbox_failed"},
     {"claim_scheduled", "idx_outbox_new"},
     {"aggregate_run", "idx_outbox_order"},
     {"earlier_unsettled", "idx_outbox_order"},
     {"earlier_undead", "idx_outbox_order"},
+    {"earlier_held", "idx_outbox_held"},
+    {"held_run", "idx_outbox_held"},
     {"expired", "idx_outbox_lease"},
     {"published", "idx_outbox_published"},
     {"list_new", "idx_outbox_new"},
@@ -342,7 +360,8 @@ TEST_CASE("claims and lists search their indexes without a scan or a sort, whate
   SQLite::Database database = file.other_program();
   database.exec(sqlite_schema_sql(full_schema(GENERATE(false, true))));
   for (const Named& query : kQueries)
-    if (query.name == "order_index" || query.name == "published_index") database.exec(std::string(query.text));
+    if (query.name == "order_index" || query.name == "held_index" || query.name == "published_index")
+      database.exec(std::string(query.text));
   SECTION("no statistics") { check_plans(database, texts); }
   SECTION("all finished") {
     skew(database, 2, "NULL");

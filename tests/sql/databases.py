@@ -129,7 +129,7 @@ def sqlite(command):
     with tempfile.TemporaryDirectory() as folder:
         subprocess.run([command, "init", "--quiet", "--store", f"sqlite:{folder}/a.db?indexes=full"], check=True)
         database = Sqlite(f"{folder}/a.db")
-        for index in ("order_index", "published_index"):
+        for index in ("order_index", "held_index", "published_index"):
             database.run(statements("sqlite")[index])
         database.run("CREATE TABLE sample (a INT PRIMARY KEY, b INT)")
         database.run("CREATE INDEX partial ON sample (b) WHERE b > 0")

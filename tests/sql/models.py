@@ -88,6 +88,10 @@ case("last_due", lambda w: [e.id for e in in_claim_index(w, PENDING) if due(e)][
      names={"by_tries": ""})
 case("earlier_unsettled", rows(earlier, lambda e: 1, limit=1), sqlite=["a", "a", 3, 6])
 case("earlier_undead", rows(lambda e: earlier(e) and not dead(e), lambda e: 1, limit=1), sqlite=["a", "a", 3, 6])
+for blocks in 0, 1:
+    held = rows(lambda e, blocks=blocks: earlier(e) and not new(e) and (blocks or not dead(e)), lambda e: 1, limit=1)
+    case("earlier_held", held, sqlite=["a", "a", 3, 6, blocks])
+case("held_run", lambda w: [e.id for e in w.event if timed(e) and e.id in run_behind(w)], sqlite=[ONE, 9, NOW])
 case("unsettled", rows(lambda e: unsettled(e) and aggregate(e) == "aa" and e.id <= 9, lambda e: ("a", e.id)),
      mysql=["a", 9], columns=2, names={"list": "'a'"})
 case("unsettled_rows", rows(lambda e: unsettled(e) and e.id in SOME), mysql=[])

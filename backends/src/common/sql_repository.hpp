@@ -19,6 +19,7 @@
 #include "common/times/zone_watch.hpp"
 #include "reconcile/event_walk.hpp"
 #include "waybill/consuming_store.hpp"
+#include "waybill/detail/deferred_index.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/origin.hpp"
@@ -336,10 +337,14 @@ class SqlRepository final : public IEventRepository,
     StoreTimes& times_;
   };
 
-  class Unclaimed final : public SqlWriteOnceTable {
+  class Unclaimed final : public SqlWriteOnceTable, public detail::IDeferredIndex {
    public:
     Unclaimed(Store& store, StoredAges& ages, RefusedRows& refused)
         : SqlWriteOnceTable(store), store_(store), ages_(ages), refused_(refused) {}
+    bool is_deferred() override {
+      if constexpr (requires { is_order_index_deferred(store_); }) return is_order_index_deferred(store_);
+      return false;
+    }
     NewEvents list_new(const NewEventsRequest& request) override { return list_new_events(store_, request); }
     UnclaimedEvents read_unclaimed(std::span<const std::int64_t> ids, std::size_t max_bytes) override {
       return read_unclaimed_events(store_, ids, max_bytes);

@@ -20,6 +20,7 @@ constexpr std::string_view kByteKeys = "byte_keys";  // a counter, so that the n
 // What a constrained scan looks at: columns of the row's front, in this order.
 constexpr std::string_view kLean =
     "id, next_retry_time, aggregate_type, aggregate_id, publish_channel, topic, event_type, routing_key";
+constexpr std::string_view kAggregateOnly = "id, next_retry_time, aggregate_type, aggregate_id";
 constexpr std::string_view kWhole = "{columns}";
 
 std::string aggregate_key(const Statement& lean_row) {
@@ -45,12 +46,20 @@ ClaimResult ClaimScanner::claim(const ClaimRequest& request, Timestamp now, bool
 
 bool ClaimScanner::begin_passes() {
   aggregates_.clear();
+  reads_front_ = request_->ordering == Ordering::aggregate && !order_index_.is_whole();
+  front_end_ = kNoStart;
+  front_room_ = request_->limit + kQuantum;
   byte_keys_ = request_->ordering == Ordering::aggregate && counter(statements_, kByteKeys) != 0;
   if (!request_->partitions.all()) constrained_ = true;
   return true;
 }
 
 void ClaimScanner::end_passes() {
+  if (reads_front_ && (front_room_ == 0 || cursor_.engaged())) {
+    order_index_.ask_for_whole();
+    start_over();  // The walks have passed over events that may be free.
+    result_.more = true;
+  }
   // A walk takes several claims, and no wake-up tells of a commit that came between two of them.
   if (!result_.more)
     result_.rescan_in = std::exchange(timed_changed_, false) ? Duration{0} : cursor_.sweep_due_in(now_);
@@ -158,12 +167,30 @@ bool ClaimScanner::may_take(const Statement& row) {
 bool ClaimScanner::blocked(const Statement& row, Aggregate& aggregate) {
   const bool skip = request_->dead_head == DeadHead::skip;
   for (unsigned as_bytes = 0; as_bytes < (byte_keys_ ? 4U : 1U); ++as_bytes) {  // a bit for each part of the key
-    Statement& earlier = statements_.get(skip ? texts::earlier_undead : texts::earlier_unsettled);
+    Statement& earlier = statements_.get(reads_front_ ? texts::earlier_held
+                                         : skip       ? texts::earlier_undead
+                                                      : texts::earlier_unsettled);
     (as_bytes & 1U) != 0 ? earlier.add_bytes(row.text(2)) : earlier.add(row.text(2));
     (as_bytes & 2U) != 0 ? earlier.add_bytes(row.text(3)) : earlier.add(row.text(3));
-    if (first_integer(earlier.add(aggregate.last_taken, row.integer(0)))) return true;
+    earlier.add(aggregate.last_taken, row.integer(0));
+    if (first_integer(reads_front_ ? earlier.add(!skip) : earlier)) return true;
   }
-  return false;
+  if (!reads_front_) return false;
+  if (!read_front(row.integer(0))) return true;
+  const auto next = std::upper_bound(aggregate.new_ids.begin(), aggregate.new_ids.end(), aggregate.last_taken);
+  return next != aggregate.new_ids.end() && *next < row.integer(0);
+}
+
+bool ClaimScanner::read_front(std::int64_t id) {
+  if (id <= front_end_) return true;
+  Statement& scan = statements_.get(texts::claim_new, kAggregateOnly.data(), {{"what", kAggregateOnly}});
+  for (const Query row(scan.add(front_end_, id)); row->next(); --front_room_) {
+    if (front_room_ == 0) return false;
+    front_end_ = row->integer(0);
+    aggregates_[aggregate_key(*row)].new_ids.push_back(front_end_);
+  }
+  front_end_ = id;
+  return true;
 }
 
 bool ClaimScanner::take_new() {
@@ -204,7 +231,8 @@ ClaimScanner::Walk ClaimScanner::walk(std::int64_t after, std::int64_t until, st
 std::size_t ClaimScanner::follow(std::int64_t event_id, std::int64_t until, std::size_t most) {
   std::vector<Event> found;
   {
-    const Query run(statements_.get(texts::aggregate_run, kLean.data(), {{"what", kLean}}).add(event_id, until, now_));
+    const std::string_view text = reads_front_ ? texts::held_run : texts::aggregate_run;
+    const Query run(statements_.get(text, kLean.data(), {{"what", kLean}}).add(event_id, until, now_));
     while (has_room(found, most) && run->next() && (takes_new_ || !run->is_null(1)) && may_take(*run))
       read_whole(*run, found);
   }

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "common/claim/claim_passes.hpp"
+#include "sqlite/sqlite_order_index.hpp"
 #include "sqlite/sqlite_statement.hpp"
 
 namespace waybill::sqlite {
@@ -29,6 +30,7 @@ class ClaimScanner final : public backends::ClaimPasses {
   void note_change() noexcept override;
   /// Another connection has committed, which may count time in another unit.
   void note_commit() noexcept { units_unsure_ = true; }
+  [[nodiscard]] OrderIndex& order_index() noexcept { return order_index_; }
 
  private:
   /// In front of all ids: plain SQL may give some below 0.
@@ -36,6 +38,7 @@ class ClaimScanner final : public backends::ClaimPasses {
   struct Aggregate {
     std::int64_t last_taken{kNoStart};
     bool closed{false};
+    std::vector<std::int64_t> new_ids;  ///< Without the whole index, its new events up to `front_end_`.
   };
 
   bool begin_passes() override;
@@ -49,6 +52,8 @@ class ClaimScanner final : public backends::ClaimPasses {
   std::size_t follow(std::int64_t event_id, std::int64_t until, std::size_t most) override;
   [[nodiscard]] bool may_take(const Statement& row);
   [[nodiscard]] bool blocked(const Statement& row, Aggregate& aggregate);
+  /// Reads the new events before this id. Returns false if they are too many.
+  [[nodiscard]] bool read_front(std::int64_t id);
   /// Reads a whole row for take().
   [[nodiscard]] Event read(const Statement& row);
   void note_key_types(const Statement& row);
@@ -61,7 +66,11 @@ class ClaimScanner final : public backends::ClaimPasses {
   std::size_t take_places(std::vector<Event> found, std::size_t most);
 
   Statements& statements_;
+  OrderIndex order_index_{statements_};
   // Of the running claim:
+  bool reads_front_{false};  ///< It keeps order, and the index lacks new events.
+  std::int64_t front_end_{kNoStart};
+  std::size_t front_room_{0};  ///< So many more new events may be read for that.
   bool writes_{true};
   std::unordered_map<std::string, Aggregate> aggregates_;
   bool byte_keys_{false};  ///< some aggregate was named by a BLOB, which the index keeps apart from the same text

@@ -215,12 +215,13 @@ ClaimResult claim_within(Store& store, const ClaimRequest& request) {
 }
 
 void prepare_claim(Store& store, const ClaimRequest& request) {
-  if (request.ordering != Ordering::aggregate) return;
-  if (store.guarded("claim", [&] { return store.session().order_index; })) return;
-  store.fitting(1, purge_for_room, [&](std::size_t) {
-    store.write("claim", [&] { ensure_index(store.rows(), "idx_outbox_order", queries::order_index); });
-  });
-  store.session().order_index = true;
+  // A store with max_bytes may have no room for the index later.
+  const bool may_defer = request.restriction != nullptr && store.options().max_bytes == 0;
+  const auto is_missing = [&] { return store.scanner().order_index().is_missing(request.ordering, may_defer); };
+  if (!store.guarded("claim", is_missing)) return;
+  store.fitting(1, purge_for_room,
+                [&](std::size_t) { store.write("claim", [&] { store.scanner().order_index().create(); }); });
+  store.scanner().order_index().note_created();
 }
 
 /// Calls `step` for all items, in as few parts as the disk has room for.

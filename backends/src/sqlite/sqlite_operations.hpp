@@ -21,6 +21,7 @@ namespace waybill::sqlite {
 [[nodiscard]] UnclaimedEvents read_unclaimed_events(Store& store, std::span<const std::int64_t> ids,
                                                     std::size_t max_bytes);
 [[nodiscard]] std::vector<SettleStatus> complete_events(Store& store, std::span<const Completion> events, bool purge);
+[[nodiscard]] bool is_order_index_deferred(Store& store);
 [[nodiscard]] std::unique_ptr<backends::WaitRows> waits_of(Store& store);
 [[nodiscard]] std::unique_ptr<backends::StoreTimes> times_of(Store& store, OpenMode mode);
 

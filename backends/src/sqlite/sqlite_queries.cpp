@@ -217,7 +217,10 @@ std::vector<ListSource> list_sources(Store& store, const EventFilter& filter, co
     if (text == texts::list_by_aggregate && backends::is_about_unsettled(filter) && listed.texts().is_outbox() &&
         has_index(listed, "idx_outbox_order"))
       text = texts::list_unsettled_of_aggregate;
-    return {{&listed, text, span}};
+    // The indexes of the states at least leave out the history.
+    const bool goes_by_state = text == texts::list_by_aggregate && backends::is_about_unsettled(filter) &&
+                               store.scanner().order_index().is_deferred() && !has_index(listed, "idx_aggregate");
+    if (!goes_by_state) return {{&listed, text, span}};
   }
   const StatusSet possible = backends::possible_statuses(filter);
   const bool may_be_dead = !filter.due && filter.dead != false;

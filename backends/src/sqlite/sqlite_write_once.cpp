@@ -37,9 +37,14 @@ UnclaimedEvents read_unclaimed_events(Store& store, std::span<const std::int64_t
     const SqliteOptions& options = store.options();
     const Bounds bounds{options.max_events, options.max_bytes, options.on_full};
     read.needs_claim = read.needs_claim || has_byte_numbers(store.rows()) ||
+                       store.scanner().order_index().ask_if_overdue() ||
                        store.session().drop_risk.is_near(store.rows(), bounds, read.events.size());
     return read;
   });
+}
+
+bool is_order_index_deferred(Store& store) {
+  return store.read("list", [&] { return store.scanner().order_index().is_deferred(); });
 }
 
 }  // namespace waybill::sqlite

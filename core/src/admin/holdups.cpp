@@ -8,6 +8,7 @@
 #include "control/relay_registration.hpp"
 #include "queries.hpp"
 #include "subscriptions/inspection.hpp"
+#include "waybill/detail/deferred_index.hpp"
 #include "waybill/detail/route_commands.hpp"
 #include "waybill/detail/with_subscriptions.hpp"
 #include "waybill/detail/wording.hpp"
@@ -48,6 +49,11 @@ void speak_of_all(Problem& problem, const DestinationHealth& destination) {
                    title_of(destination) + (is_one ? " is " : " are ") +
                    (problem.kind == Kind::blocked ? "blocked" : "held up") + (is_one ? ": it " : "; the first ") +
                    problem.detail.substr(problem.detail.find(' ') + 1);
+}
+
+/// Without the index, the blocked events that a relay has reached are few, and so they are in the sample.
+std::size_t aggregates_to_ask(IEventRepository& store) {
+  return detail::has_deferred_index(store) ? 0 : kMostAggregatesAsked;
 }
 
 }  // namespace
@@ -235,7 +241,7 @@ std::vector<Event> Situation::dead_heads(bool& may_lack_some) {
   std::vector<Event> dead;
   if (!are_many_retried) dead = store_.query(filter, {kBacklogSampled, false, {}, false});
   may_lack_some = are_many_retried || dead.size() == kBacklogSampled;
-  std::size_t asks = may_lack_some ? kMostAggregatesAsked : 0;
+  std::size_t asks = may_lack_some ? aggregates_to_ask(store_) : 0;
   for (const Event& event : sample()) {
     const RouteState* route = route_of(event);
     if (asks == 0 || route == nullptr || !waits_for_dead(*route) || !is_claimable(event, now_)) continue;
@@ -301,7 +307,8 @@ void Situation::add_holdups(std::span<const DestinationHealth> destinations, std
   // A large backlog may fill the sample, so the store is asked what follows some of the events that have failed.
   const bool is_full = sample().size() >= kBacklogSampled;
   const auto keeps_order = [](const RouteState& route) { return route.ordering == Ordering::aggregate; };
-  std::size_t asks = is_full && std::any_of(routes_.begin(), routes_.end(), keeps_order) ? kMostAggregatesAsked : 0;
+  std::size_t asks =
+      is_full && std::any_of(routes_.begin(), routes_.end(), keeps_order) ? aggregates_to_ask(store_) : 0;
   const std::vector<Event> retried = asks > 0 ? retried_beyond_sample() : std::vector<Event>{};
   for (const std::vector<Event>* heads : {&dead, &sample(), &retried})
     for (const Event& head : *heads) {

@@ -64,6 +64,31 @@ SELECT min(due) FROM (
 SELECT {end}(id) FROM biz_outbox_event
 
 -- name: order_index
--- Heads and followers of each aggregate; made when ordering is first asked for.
+-- Heads and followers of each aggregate; made when a claim first needs it.
 CREATE INDEX IF NOT EXISTS idx_outbox_order ON biz_outbox_event (aggregate_type, aggregate_id)
     WHERE publish_status <> 2 AND publish_status <> 4 AND deleted = 0
+
+-- name: held_index
+-- The same without new events. It stands in for idx_outbox_order until that is needed: see sqlite_order_index.hpp.
+CREATE INDEX IF NOT EXISTS idx_outbox_held ON biz_outbox_event (aggregate_type, aggregate_id)
+    WHERE publish_status <> 2 AND publish_status <> 4 AND deleted = 0
+      AND (publish_status <> 0 OR next_retry_time IS NOT NULL)
+
+-- name: forget_held_index
+DROP INDEX IF EXISTS idx_outbox_held
+
+-- name: earlier_held
+-- As earlier_unsettled, without new events. ?5 whether dead events block.
+SELECT 1 FROM biz_outbox_event INDEXED BY idx_outbox_held
+WHERE aggregate_type = ?1 AND aggregate_id = ?2 AND publish_status <> 2 AND publish_status <> 4 AND deleted = 0
+  AND (publish_status <> 0 OR next_retry_time IS NOT NULL) AND id > ?3 AND id < ?4 AND (?5 OR NOT {dead})
+LIMIT 1
+
+-- name: held_run
+-- As aggregate_run, without new events.
+SELECT {what} FROM biz_outbox_event INDEXED BY idx_outbox_held
+WHERE aggregate_type = (SELECT aggregate_type FROM biz_outbox_event WHERE id = ?1)
+  AND aggregate_id = (SELECT aggregate_id FROM biz_outbox_event WHERE id = ?1)
+  AND publish_status <> 2 AND publish_status <> 4 AND deleted = 0
+  AND (publish_status <> 0 OR next_retry_time IS NOT NULL) AND publish_status = 0 AND next_retry_time <= ?3 AND id <= ?2
+ORDER BY id

@@ -91,7 +91,7 @@ Finding plan_finding(Statements& statements) {
 Finding order_finding(Statements& statements) {
   const bool there = has_index(statements, "idx_outbox_order");
   return {
-      Level::ok, "order-index", there ? "there" : "not there; made when a relay first runs with --order aggregate", {}};
+      Level::ok, "order-index", there ? "there" : "not there; made when a relay with --order aggregate needs it", {}};
 }
 
 Finding clock_finding(Statements& statements, Timestamp now) {

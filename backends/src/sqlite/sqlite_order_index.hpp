@@ -1,0 +1,62 @@
+#pragma once
+// Which index tells an ordered claim what stands before an event.
+//
+// idx_outbox_order has all unfinished events by aggregate, so in a long backlog each event changes a page of its own
+// there, twice. Write-once delivery reads new events from the front, and seldom needs it. Its claims make do with
+// idx_outbox_held, which lacks new events, and read the few new events before a candidate from the table.
+
+#include "sqlite/schema/sqlite_schema.hpp"
+#include "waybill_sql_sqlite.hpp"
+
+namespace waybill::sqlite {
+
+/// What one connection knows of the two indexes. Thread-confined.
+class OrderIndex {
+ public:
+  explicit OrderIndex(Statements& statements) : statements_(statements) {}
+
+  /// Returns whether a claim must be preceded by create(). `may_defer` says that it is of a write-once relay.
+  [[nodiscard]] bool is_missing(Ordering ordering, bool may_defer) {
+    if (ordering == Ordering::aggregate && known_ != Known::whole && (!may_defer || is_file_large())) ask_for_whole();
+    return wants_whole_ || (ordering == Ordering::aggregate && known_ == Known::none);
+  }
+  /// Call it in a write transaction, and note_created() after its commit. The whole index is never dropped, because
+  /// a relay of an earlier release relies on it once it has seen it.
+  void create() {
+    wants_whole_ = wants_whole_ || has_index(statements_, kWhole);
+    if (!wants_whole_) return ensure_index(statements_, kHeld, sql::sqlite::held_index);
+    ensure_index(statements_, kWhole, sql::sqlite::order_index);
+    if (has_index(statements_, kHeld)) statements_.get(sql::sqlite::forget_held_index).run();
+  }
+  void note_created() noexcept { known_ = std::exchange(wants_whole_, false) ? Known::whole : Known::held; }
+  void ask_for_whole() noexcept { wants_whole_ = true; }
+
+  /// Call it in the claim's transaction, since another connection may have replaced the index.
+  [[nodiscard]] bool is_whole() {
+    if (known_ == Known::whole) return true;
+    if (!has_index(statements_, kWhole)) return false;
+    ask_for_whole();
+    return true;
+  }
+  [[nodiscard]] bool is_deferred() { return has_index(statements_, kHeld) && !has_index(statements_, kWhole); }
+  /// Returns true, and has the next claim create the whole index, if that must not be put off any longer.
+  [[nodiscard]] bool ask_if_overdue() {
+    if (known_ != Known::whole && is_file_large() && is_deferred()) ask_for_whole();
+    return wants_whole_;
+  }
+
+ private:
+  static constexpr std::string_view kWhole = "idx_outbox_order";
+  static constexpr std::string_view kHeld = "idx_outbox_held";
+  /// Creating an index reads the whole table, and the application can't write meanwhile. This bounds that time.
+  static constexpr std::int64_t kMostPages = 131'072;
+  enum class Known { none, held, whole };
+
+  [[nodiscard]] bool is_file_large() { return statements_.integer("PRAGMA page_count") > kMostPages; }
+
+  Statements& statements_;
+  Known known_{Known::none};
+  bool wants_whole_{false};
+};
+
+}  // namespace waybill::sqlite
