@@ -61,6 +61,9 @@ waybill_test(backends QUICK_UNLESS "[slow]" LIBS waybill::backends waybill::sql 
   application_file_test.cpp
   deletion_test.cpp
   page_check_test.cpp
+  batched_io_test.cpp
+  checked_event_test.cpp
+  mixed_delays_test.cpp
   ../support/process.cpp
   ../support/sql_texts.cpp
   ../support/store_tour.cpp)
