@@ -91,7 +91,7 @@ TEST_CASE("batched io: what was read ahead does not outlast its snapshot") {
   SQLite::Database other = file.other_program();
   for (int version = 2; version < 6; ++version) {
     other.exec("UPDATE biz_outbox_event SET version = " + std::to_string(version) + "; PRAGMA wal_checkpoint(RESTART)");
-    for (const Event& event : store->query({}, {.limit = 60})) REQUIRE(event.version == version);
+    for (const Event& event : store->query({}, {60, false, {}})) REQUIRE(event.version == version);
   }
 }
 

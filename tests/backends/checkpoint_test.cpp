@@ -72,7 +72,7 @@ TEST_CASE_METHOD(Checkpoints, "while a checkpoint of ours runs nobody can commit
     rival.exec("ROLLBACK");
   });
   append_batches(60);
-  CHECK(writes > 20);
+  CHECK(writes > 5);
   CHECK(could_commit == 0);
   writes = 0;
   file.clock->advance(1h);

@@ -3,7 +3,7 @@
 #include <map>
 
 #include "backends/sqlite_fixture.hpp"
-#include "waybill/backends/open.hpp"
+#include "waybill/backends/memory.hpp"
 #include "waybill/detail/write_once_table.hpp"
 
 namespace waybill::test {
@@ -11,7 +11,7 @@ namespace {
 
 TEST_CASE("mixed delays: claims are full and in order, and stop at an event that they may not take") {
   StoreFile file;
-  const auto store = GENERATE(false, true) ? file.create() : open_store("memory:");
+  const auto store = GENERATE(false, true) ? file.create() : make_memory_repository();
   std::vector<NewEvent> events;
   for (int n = 0; n < 3000; ++n) {
     events.push_back(make_event(std::to_string(n)));

@@ -299,7 +299,7 @@ TEST_CASE("a checkpoint whose sync failed does no harm when the power goes durin
   disk.heal();
   std::vector<WriteCache::Files> cuts;
   disk.on_change([&] {
-    for (int i = 0; i < 5; ++i) cuts.push_back(cache.after_power_cut(chance));
+    for (int i = 0; i < 15; ++i) cuts.push_back(cache.after_power_cut(chance));
   });
   REQUIRE(store->purge(file.clock->now(), 1) == 0);
   store.reset();

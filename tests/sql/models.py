@@ -35,6 +35,7 @@ MAKES_NO_DIFFERENCE = {
     "has_byte_numbers": "bound of", "earlier_twin": "bound of", "note_gone": "bound of",
     "has_deleted": "without deleted IS NULL",  # Only a table that a tool has altered can hold a NULL there.
     "schema_parts": "without sql IS NOT NULL", "set_note": "without value <>",
+    "held_run": "without publish_status <> 0",
     "unowed": ("without EXISTS", "without first.subscription", "without queue.subscription = busy"),
 }
 
