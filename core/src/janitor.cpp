@@ -4,20 +4,37 @@
 #include <utility>
 
 #include "waybill/detail/notes.hpp"
-#include "waybill/detail/pacer.hpp"
 #include "waybill/detail/removal_rules.hpp"
 #include "waybill/wait.hpp"
 
 namespace waybill {
 namespace {
 
-// These bound the events or pages of a step. Smaller steps save nothing, as the commit or the search then dominates.
+/// A step has at least so many events or pages. Smaller steps save nothing, as the commit then dominates.
 constexpr std::size_t kLeastOfAStep = 32;
-constexpr std::size_t kMostOfAStep = 200;
-constexpr Duration kWantedStep = std::chrono::milliseconds{5};
-/// The janitor works a quarter of the time at most, because above a third all of Waybill's SQLite writers pause for
-/// others. Its shortest pause is longer than SQLite's busy handler sleeps after it has waited for one step.
-constexpr Pacing kStepPacing{3, std::chrono::milliseconds{12}, std::chrono::seconds{1}};
+/// It is longer than SQLite's busy handler sleeps after it has waited for one step.
+constexpr Duration kShortestRest = std::chrono::milliseconds{12};
+constexpr Duration kLongestRest = std::chrono::seconds{1};
+
+/// How large steps may become, and how long the janitor rests after each.
+struct Gait {
+  std::size_t most;
+  Duration wanted_step;
+  int rest_percent;  ///< The rest is this share of the step's duration.
+
+  [[nodiscard]] Duration rest_after(Duration took) const {
+    return std::clamp(took * rest_percent / 100, kShortestRest, kLongestRest);
+  }
+};
+/// The janitor works a quarter of the time, because above a third all of Waybill's SQLite writers pause for others.
+constexpr Gait kGentle{200, std::chrono::milliseconds{5}, 300};
+/// To remove an event costs about as much as to deliver it, so beside a busy relay the janitor must work most of the
+/// time. On a server it locks only finished rows. SQLite divides a step into short transactions, with pauses.
+constexpr Gait kCatchingUp{1000, std::chrono::seconds{1}, 5};
+/// A removal holds the lock that each batch of the subscriptions needs, so they get half of the time.
+constexpr Gait kCatchingUpBesideSubscriptions{1000, std::chrono::milliseconds{100}, 100};
+/// A removal that is not done after so many steps has to catch up.
+constexpr int kGentleSteps = 10;
 constexpr Duration kLongestTurn = std::chrono::minutes{20};
 
 std::string turn_note_of(const Retention& retention) {
@@ -32,6 +49,20 @@ std::optional<Duration> age_for(Removal removal, const Retention& retention) {
 /// A turn is written `END OWNER`.
 Timestamp end_of_turn(const std::string& turn) {
   return parse_time(turn.substr(0, turn.find(' '))).value_or(Timestamp{});
+}
+
+/// Repeats `step` until it does nothing, or `rest` returns false. `gait` is read anew after each step.
+void take_steps(IDeliveryStore& clock, const Gait& gait, std::size_t& total, const Janitor::Rest& rest,
+                const std::function<std::size_t(std::size_t)>& step) {
+  for (std::size_t most = kLeastOfAStep;;) {
+    const Timestamp begun = clock.now();
+    const std::size_t done = step(most);
+    const Duration took = clock.now() - begun;
+    total += done;
+    if (done == 0 || !rest(gait.rest_after(took))) return;
+    const std::size_t more = took < gait.wanted_step / 4 ? most : most / 4;
+    most = std::clamp(took < gait.wanted_step ? most + more : most - most / 4, kLeastOfAStep, gait.most);
+  }
 }
 
 }  // namespace
@@ -60,8 +91,9 @@ JanitorReport Janitor::pass() {
   // Purge first: what is old enough for it need not be moved, and a full disk gets room.
   attempt([&] { remove(Removal::purge, report.purged); });
   attempt([&] { remove(Removal::archive, report.archived); });
-  if (care_ != nullptr)
-    attempt([&] { in_steps(report.pages, [&](std::size_t most) { return care_->return_space(most); }); });
+  const Rest rest = [this](Duration pause) { return go_on_after(pause); };
+  const auto shrink = [this](std::size_t most) { return care_->return_space(most); };
+  if (care_ != nullptr) attempt([&] { take_steps(store_, kGentle, report.pages, rest, shrink); });
   attempt([&] { count_days(report.days); });  // Last, because only this knows when its step is the last one.
   return report;
 }
@@ -91,20 +123,9 @@ bool Janitor::hold_turn() {
   return true;
 }
 
-bool Janitor::go_on_after(Duration took) {
-  ended_ = !rest_(kStepPacing.pause_after(took)) || !hold_turn();
+bool Janitor::go_on_after(Duration pause) {
+  ended_ = !rest_(pause) || !hold_turn();
   return !ended_;
-}
-
-void Janitor::in_steps(std::size_t& total, const std::function<std::size_t(std::size_t)>& step) {
-  for (std::size_t most = kLeastOfAStep;;) {
-    const Timestamp begun = store_.now();
-    const std::size_t done = step(most);
-    const Duration took = store_.now() - begun;
-    total += done;
-    if (done == 0 || !go_on_after(took)) return;
-    most = std::clamp(took < kWantedStep ? most + most / 4 : most - most / 4, kLeastOfAStep, kMostOfAStep);
-  }
 }
 
 std::optional<Duration> Janitor::age_now(Removal removal) {
@@ -126,8 +147,13 @@ void Janitor::remove(Removal removal, std::size_t& total) {
     ended_ = !hold_turn();
     if (ended_) return;
   }
+  Gait gait = kGentle;
+  int steps = 0;
+  const Rest rest = [this](Duration pause) { return go_on_after(pause); };
   // The search above and each pause may take long. Meanwhile the rules may change, and the clock may be set back.
-  in_steps(total, [&](std::size_t most) -> std::size_t {
+  take_steps(store_, gait, total, rest, [&](std::size_t most) -> std::size_t {
+    if (++steps == kGentleSteps)
+      gait = store_.note(notes::kSubscriptions).value_or("").empty() ? kCatchingUp : kCatchingUpBesideSubscriptions;
     const std::optional<Duration> age = age_now(removal);
     if (!age) return 0;
     const Timestamp still_before = std::min(before, store_.now() - *age);
@@ -144,7 +170,7 @@ void Janitor::count_days(std::size_t& total) {
       const RollupResult result = store_.rollup(kDaysAtOnce);
       const Duration took = store_.now() - begun;
       total += result.days;
-      if (result.more && go_on_after(took)) continue;
+      if (result.more && go_on_after(kGentle.rest_after(took))) continue;
       // A drain waits for the end of its pass, so no pause follows the last step.
       if (!result.more && result.days != 0) (void)hold_turn();
       return;

@@ -66,6 +66,16 @@ TEST_CASE_METHOD(Cleaning, "a pass purges in steps, and writes its turn once") {
   CHECK(calls.count("write") == 1);
 }
 
+TEST_CASE_METHOD(Cleaning, "a pass that has much to purge takes larger steps") {
+  for (int part = 0; part < 100; ++part) {
+    (void)plain->append(make_events("e" + std::to_string(part) + "-", 100));
+    finish_by_route(*plain);
+  }
+  clock->advance(2h);
+  CHECK(pass().purged == 10'000);
+  CHECK(calls.count("purge") < 35);
+}
+
 TEST_CASE_METHOD(Cleaning, "a pass with nothing to do writes nothing") {
   care = &sql_care;
   sql_care.due = 0;

@@ -40,7 +40,7 @@ struct JanitorReport {
 /// Purges and archives old events, updates the daily counts and frees disk space, in short steps. Thread-confined.
 ///
 /// Cleaners with the same retention leave the work to the one that did it last, until that one has been silent for two
-/// passes. That only saves effort, since two at once do no harm. A pass that finds nothing to do writes nothing. While
+/// passes. That only saves effort, since two at once do no harm. A pass over an unchanged store seldom writes. While
 /// the store's rules can't be read, nothing is removed.
 class Janitor {
  public:
@@ -58,8 +58,7 @@ class Janitor {
  private:
   [[nodiscard]] bool is_anothers(const std::string& turn);
   [[nodiscard]] bool hold_turn();
-  [[nodiscard]] bool go_on_after(Duration took);
-  void in_steps(std::size_t& total, const std::function<std::size_t(std::size_t)>& step);
+  [[nodiscard]] bool go_on_after(Duration pause);
   [[nodiscard]] std::optional<Duration> age_now(Removal removal);
   void remove(Removal removal, std::size_t& total);
   void count_days(std::size_t& total);
