@@ -1,4 +1,4 @@
-"""bench_test.py WAYBILL: `waybill bench --only views` times each view against its baseline, and leaves no file."""
+"""bench_test.py WAYBILL: the measures `views` and `steady` of `waybill bench` print their lines, and leave no file."""
 
 import json
 import os
@@ -11,13 +11,19 @@ BASELINES = [("GET /api/v1/stats", "4,000 events"), ("GET /metrics", "4,000 even
              ("waybill check", "COUNT(*) of the backlog")]
 
 
-def main(command):
+def lines_of(command, measure):
     with tempfile.TemporaryDirectory() as folder:
-        report = subprocess.run([command, "bench", "--store", f"sqlite:{folder}/a.db", "--only", "views", "--quick",
+        report = subprocess.run([command, "bench", "--store", f"sqlite:{folder}/a.db", "--only", measure, "--quick",
                                  "--rounds", "1", "--json"], check=True, stdout=subprocess.PIPE).stdout
-        lines = json.loads(report)["measures"]
-        assert [(line["title"].split(",")[0], line["other"]["is"]) for line in lines] == BASELINES, lines
         assert not os.listdir(folder)
+    return json.loads(report)["measures"]
+
+
+def main(command):
+    lines = lines_of(command, "views")
+    assert [(line["title"].split(",")[0], line["other"]["is"]) for line in lines] == BASELINES, lines
+    lines = lines_of(command, "steady")
+    assert [line["unit"] for line in lines] == ["events/s", "events/s", "times"], lines
 
 
 if __name__ == "__main__":

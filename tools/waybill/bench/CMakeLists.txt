@@ -53,6 +53,7 @@ if(WAYBILL_WITH_SQLITE)
     measures/processes.cpp
     measures/relay.cpp
     measures/retention.cpp
+    measures/steady.cpp
     measures/wear.cpp
     measures/wire.cpp
     baselines/naive.cpp

@@ -59,6 +59,10 @@ constexpr Measure kMeasures[] = {
     {{"claim", "one claim in a table of 2,200,000 rows"}, measure_claim, kSqlite},
     {{"relay", "waybill relay --drain of 1,000,000 events, and its memory"}, measure_relay, kSqlite},
     {{"retention", "30 days of 100,000 events with maintenance; only when named"}, measure_retention, kSqlite, true},
+    {{"steady", "write, deliver, count and purge at once, behind 1,000,000 rows; only when named"},
+     measure_steady,
+     "sqlite:, mysql: or postgres:",
+     true},
     {{"wear", "bytes and syncs in an event's whole life, with profile=device"}, measure_wear, kSqlite},
 #endif
 #ifdef WAYBILL_WITH_SERVE

@@ -34,16 +34,21 @@ void Server::drop_all() noexcept {
 
 void Server::fill(const File& file, const FillRows& rows) const {
   constexpr std::uint64_t kRowsAtOnce = 50'000;
+  const bool is_old = rows.age.count() != 0;
+  const std::string then = ", CURRENT_TIMESTAMP - INTERVAL '" + std::to_string(rows.age.count()) + "' DAY";
+  const std::string columns = is_old ? ", create_time, update_time" : "";
+  const std::string state = is_old ? rows.state + then + then : rows.state;
   std::vector<std::string> inserts;
   for (std::uint64_t done = 0; done < rows.count; done += kRowsAtOnce) {
     const std::uint64_t last = rows.first + std::min(rows.count, done + kRowsAtOnce) - 1;
     inserts.push_back(
         "INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, event_source, "
-        "publish_channel, topic, event_payload, publish_status, retry_count) WITH RECURSIVE numbers (n) AS (SELECT " +
-        std::to_string(rows.first + done) + " UNION ALL SELECT n + 1 FROM numbers WHERE n < " + std::to_string(last) +
+        "publish_channel, topic, event_payload, publish_status, retry_count" +
+        columns + ") WITH RECURSIVE numbers (n) AS (SELECT " + std::to_string(rows.first + done) +
+        " UNION ALL SELECT n + 1 FROM numbers WHERE n < " + std::to_string(last) +
         ") SELECT CONCAT('FILL', LPAD(CONCAT(n), 16, '0')), 'ORDER', " + rows.aggregate +
         ", 'ORDER_CREATED', 'order-service', 'MQ', 'order.created', " + json_object() +
-        "('n', n, 'note', REPEAT('x', 230)), " + rows.state + " FROM numbers");
+        "('n', n, 'note', REPEAT('x', 230)), " + state + " FROM numbers");
   }
   load(file, inserts);
 }

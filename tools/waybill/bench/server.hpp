@@ -1,6 +1,7 @@
 #pragma once
 // What the measures need of a database server. Each `file` stands for a database or a schema that only this run uses.
 
+#include <chrono>
 #include <cstdint>
 #include <filesystem>
 #include <memory>
@@ -17,8 +18,9 @@ namespace waybill::bench {
 struct FillRows {
   std::uint64_t first{1};
   std::uint64_t count{0};
-  std::string aggregate;  ///< The aggregate is SQL in terms of the number n.
-  std::string state;      ///< The state is SQL for publish_status and retry_count.
+  std::string aggregate;     ///< The aggregate is SQL in terms of the number n.
+  std::string state;         ///< The state is SQL for publish_status and retry_count.
+  std::chrono::days age{0};  ///< It is exact only to the offset of the session's time zone.
 };
 
 /// A derived class drops what is left in its destructor, by drop_all(). Methods throw std::runtime_error.

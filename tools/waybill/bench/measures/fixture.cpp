@@ -62,7 +62,7 @@ void insert_rows(sqlite3* database, const Rows& rows) {
   const std::string note = filler();
   bind(insert.get(), 1, static_cast<std::int64_t>(rows.first));
   bind(insert.get(), 2, static_cast<std::int64_t>(rows.first + rows.count - 1));
-  bind(insert.get(), 3, now_microseconds());
+  bind(insert.get(), 3, now_microseconds() - Duration{rows.age}.count());
   if (sqlite3_bind_parameter_count(insert.get()) >= 4) bind(insert.get(), 4, static_cast<std::int64_t>(rows.blocked));
   bind(insert.get(), 5, std::string_view(note));
   const int code = sqlite3_step(insert.get());

@@ -1,6 +1,7 @@
 #pragma once
 // Fills a table with many rows by SQL. The tables of both sides have the same columns.
 
+#include <chrono>
 #include <cstdint>
 #include <filesystem>
 
@@ -22,6 +23,7 @@ struct Rows {
   std::uint64_t first{1};  ///< The number of the first row.
   std::uint64_t count{0};
   std::uint64_t blocked{1};  ///< The number of aggregates, for followers and heads.
+  std::chrono::days age{0};
 };
 
 /// Adds the rows without a journal, so a failure ruins the file, and syncs it. Throws Interrupted after a signal.

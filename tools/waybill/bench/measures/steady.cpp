@@ -1,0 +1,233 @@
+// The steady state of a store with a preset: it has a long history, and events are written, delivered, counted and
+// purged at once.
+
+#include <future>
+#include <stdexcept>
+#include <thread>
+
+#include "baselines/sqlite_handle.hpp"
+#include "drain.hpp"
+#include "measures/fixture.hpp"
+#include "measures/measures.hpp"
+#include "server.hpp"
+#include "waybill/backends/open.hpp"
+#include "waybill/health.hpp"
+#include "waybill/janitor.hpp"
+#include "waybill/relay_service.hpp"
+
+namespace waybill::bench {
+namespace {
+
+constexpr double kAsFastAsDelivered = 1e9;
+
+/// Each pass purges one slice of the history, and slice 0 goes last. They lie further apart than any two time zones.
+std::chrono::days age_of_slice(unsigned slice) { return std::chrono::days{9 + 2 * slice}; }
+
+/// Repeats work on a thread of its own. The work returns the seconds until its next turn.
+class Repeated {
+ public:
+  explicit Repeated(std::function<double()> work)
+      : done_(std::async(std::launch::async, [work = std::move(work), stopped = stop_->get_future()] {
+          while (stopped.wait_for(std::chrono::duration<double>{work()}) == std::future_status::timeout) continue;
+        })) {}
+  ~Repeated() { stop_.reset(); }
+  Repeated(const Repeated&) = delete;
+  Repeated& operator=(const Repeated&) = delete;
+
+  /// Throws what the work has thrown.
+  void end() {
+    stop_.reset();
+    done_.get();
+  }
+
+ private:
+  std::optional<std::promise<void>> stop_{std::in_place};
+  std::future<void> done_;
+};
+
+struct SteadyPhase {
+  double seconds{0};
+  double delivered{0};  ///< So many rows a second were marked as delivered.
+  std::vector<double> commits_ms{};
+};
+
+/// A running relay, and the programs around it.
+class SteadyLoad {
+ public:
+  SteadyLoad(Context& context, const Store& store, const std::filesystem::path& file)
+      : most_waiting_(context.sizes.finished / 100),
+        producer_(store.connect()),
+        application_(store.connect()),
+        monitor_(store.connect()),
+        relay_({.stores = {{store, {{.url = "null:"}}}}, .maintenance = {.every = Duration{0}}},
+               {[](const std::string&, const OpenContext&) { return std::make_unique<NullTransport>(); }}) {
+    if (context.store.is_sqlite()) {
+      file_ = open_database(file);
+      execute(file_.get(), "PRAGMA busy_timeout = 60000");
+      execute(file_.get(), context.full_sync ? "PRAGMA synchronous = FULL" : "PRAGMA synchronous = NORMAL");
+    }
+    relay_.start();
+  }
+
+  /// Writes up to `rate` events a second for as long as `work` takes.
+  SteadyPhase beside(double rate, const std::function<void()>& work) {
+    SteadyPhase phase;
+    const std::uint64_t waiting_before = waiting();
+    const auto begun = std::chrono::steady_clock::now();
+    std::uint64_t written = 0, allowed = 0;
+    Repeated producing([&] {
+      if (written >= allowed) allowed = written + most_waiting_ - std::min(most_waiting_, waiting());
+      if (written >= allowed) return 0.02;
+      producer_.append(batches_.many(kBatch));
+      written += kBatch;
+      return static_cast<double>(written) / rate - seconds_since(begun);
+    });
+    Repeated committing([&] {
+      phase.commits_ms.push_back(1e3 * seconds_of([&] { commit_one(); }));
+      return 0.005;
+    });
+    // `serve` counts at about this pace.
+    Repeated counting([&] { return std::max(1.0, 100 * seconds_of([&] { (void)count_store(*monitor_); })); });
+    phase.seconds = seconds_of(work);
+    producing.end();
+    committing.end();
+    const std::uint64_t delivered = waiting_before + written + phase.commits_ms.size() - waiting();
+    phase.delivered = static_cast<double>(delivered) / seconds_since(begun);
+    counting.end();
+    return phase;
+  }
+
+  /// Waits until all rows are marked as delivered.
+  void settle() {
+    for (const auto end = std::chrono::steady_clock::now() + kChildTimeout; waiting() != 0;) {
+      if (std::chrono::steady_clock::now() > end) throw std::runtime_error("the relay does not deliver");
+      pause_for(std::chrono::milliseconds{50});
+    }
+  }
+
+ private:
+  static double seconds_of(const std::function<void()>& work) {
+    const auto begun = std::chrono::steady_clock::now();
+    work();
+    return seconds_since(begun);
+  }
+  std::uint64_t waiting() { return producer_.repository().backlog().depth(); }
+
+  // On SQLite, an application's own connection waits for the lock in another way than Waybill's do.
+  void commit_one() {
+    const NewEvent event = singles_.one();
+    if (file_ == nullptr) return application_.append({&event, 1});
+    execute(file_.get(),
+            "INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, event_source, "
+            "publish_channel, event_payload) VALUES ('" +
+                event.event_no + "', 'ORDER', '" + event.aggregate_id + "', 'ORDER_CREATED', 'order-service', 'MQ', '" +
+                event.event_payload + "')");
+  }
+
+  const std::uint64_t most_waiting_;
+  Samples batches_{kFirstSample};
+  Samples singles_{2 * kFirstSample, 2};
+  OurLoop producer_;
+  OurLoop application_;
+  Database file_;
+  std::unique_ptr<IEventRepository> monitor_;
+  RelayService relay_;
+};
+
+Store store_with_history(Context& context, const std::filesystem::path& file, unsigned slices, std::uint64_t of_slice) {
+  constexpr std::uint64_t kBytesPerRow = 1000;
+  Server* const server = context.store.server();
+  if (server != nullptr)
+    server->create(file);
+  else
+    context.workspace.require_room(kBytesPerRow * (context.sizes.finished + 2 * of_slice * slices));
+  Url url = Url::parse(context.store.url_of(file));
+  if (std::none_of(url.query.begin(), url.query.end(), [](const auto& option) { return option.first == "preset"; }))
+    url.query.emplace_back("preset", "production");
+  (void)init_store(url.to_string());
+  std::uint64_t first = 1;
+  const auto add = [&](std::uint64_t count, std::chrono::days age) {
+    context.progress("steady: writing the history from row " + std::to_string(first));
+    if (server != nullptr)
+      server->fill(file, {first, count, "CONCAT('order-', n * 2654435761 % 4294967296 % 100000)", "2, 0", age});
+    else
+      fill(file, {.first = first, .count = count, .age = age});
+    first += count;
+  };
+  while (slices-- > 0) add(of_slice, age_of_slice(slices));
+  add(context.sizes.finished, {});
+  if (server != nullptr) server->rest(file);
+  return open_store(context.store.url_of(file));
+}
+
+/// Makes one whole pass, as a relay's maintenance does: it searches, purges, shrinks the file and counts the days.
+void purge_slice(const Store& store, unsigned slice, std::uint64_t expected) {
+  const auto connection = store.connect();
+  Janitor janitor(*connection, {{.purge_after = age_of_slice(slice) - std::chrono::days{1}}, "bench"},
+                  [](Duration pause) {
+                    std::this_thread::sleep_for(pause);
+                    return !interrupted();
+                  });
+  const JanitorReport report = janitor.pass();
+  check_interrupt();
+  if (!report.errors.empty()) throw StorageError(report.errors.front());
+  if (report.purged != expected)
+    throw std::runtime_error("a pass purged " + std::to_string(report.purged) + " events, not " +
+                             std::to_string(expected));
+}
+
+/// Each has a value for each round.
+struct SteadyRounds {
+  std::vector<double> purged, delivered, sustained, p99_beside, p99_without, p99_ratio;
+};
+
+void add_steady_lines(Context& context, const SteadyRounds& rounds) {
+  context.add({"steady",
+               "sustained rate",
+               "events/s",
+               median(rounds.sustained),
+               {},
+               "written, delivered, counted and purged at once, behind " + std::to_string(context.sizes.finished) +
+                   " finished rows"});
+  context.add(compare_rates("steady", "purging to delivering", rounds.purged, rounds.delivered, "delivered meanwhile",
+                            at_least(1),
+                            "a whole pass of maintenance, against the rows delivered meanwhile at full load"));
+  Measurement& line = context.add(
+      {"steady", "a commit's p99 beside purging, to that without", "times", median(rounds.p99_ratio), below(2)});
+  line.details = {{"beside_ms", median(rounds.p99_beside)}, {"without_ms", median(rounds.p99_without)}};
+  line.note =
+      formatted("%.2f against %.2f ms, at half the sustained rate", line.details[0].second, line.details[1].second);
+}
+
+}  // namespace
+
+void measure_steady(Context& context) {
+  const std::uint64_t of_slice = context.sizes.finished / 5;
+  const std::filesystem::path file = context.workspace.fresh("steady");
+  SteadyRounds rounds;
+  {
+    unsigned slice = 2 * context.rounds;
+    const Store store = store_with_history(context, file, slice, of_slice);
+    SteadyLoad load(context, store, file);
+    const auto purge = [&] { purge_slice(store, --slice, of_slice); };
+    for (unsigned round = 1; round <= context.rounds; ++round) {
+      context.progress("steady: round " + std::to_string(round));
+      purge_slice(store, slice, 0);  // Maintenance has seen the history, as in any store in use.
+      const SteadyPhase full = load.beside(kAsFastAsDelivered, purge);
+      if (full.delivered == 0) throw std::runtime_error("no event was delivered during a pass of maintenance");
+      rounds.purged.push_back(static_cast<double>(of_slice) / full.seconds);
+      rounds.delivered.push_back(full.delivered);
+      const double half = rounds.sustained.emplace_back(std::min(rounds.purged.back(), full.delivered)) / 2;
+      load.settle();
+      const SteadyPhase beside = load.beside(half, purge);
+      load.settle();
+      const SteadyPhase without = load.beside(half, [&] { pause_for(Duration{std::llround(beside.seconds * 1e6)}); });
+      rounds.p99_ratio.push_back(rounds.p99_beside.emplace_back(percentile(beside.commits_ms, 0.99)) /
+                                 rounds.p99_without.emplace_back(percentile(without.commits_ms, 0.99)));
+    }
+  }
+  context.store.remove(file);
+  add_steady_lines(context, rounds);
+}
+
+}  // namespace waybill::bench
