@@ -14,6 +14,7 @@ waybill_sources_in(waybill_backends src/common/rules option_rules)
 waybill_sources_in(waybill_backends src/common/schema archive_columns drift drift_findings init_run schema table_facts
   table_maker table_shape)
 waybill_sources_in(waybill_backends src/common/times ages clock_watch column_times stored_ages time_zone zone_watch)
+waybill_sources_in(waybill_backends src/common/upkeep block_rollup count_blocks due_rows removal_scope)
 waybill_sources_in(waybill_backends src/memory memory_repository memory_subscriptions memory_write_once)
 target_include_directories(waybill_backends PRIVATE src)
 target_link_libraries(waybill_backends PUBLIC waybill::core)
@@ -123,7 +124,7 @@ endif()
 waybill_cold_sources(waybill_backends survey/ binlog_columns binlog_history binlog_server binlog_statements log_options
   log_tables mysql_log mysql_start position_record postgres_log postgres_sql postgres_start replication_slot row_lookup
   _rules slot_advice wal_history backup builtin diagnose drift errors init_run open options rollup schema
-  sqlite_kept_copies sqlite_definitions sqlite_plan sqlite_tree_copy log_scope postgres_shards
+  sqlite_kept_copies sqlite_definitions sqlite_plan sqlite_tree_copy log_scope postgres_shards upkeep/
   sqlite_damage sqlite_draft sqlite_lost_rows sqlite_raw_file sqlite_rebuild sqlite_recovery sqlite_salvage
   sqlite_dependents sqlite_wal_damage _dialect adopted_fields column_times
   shape adopted_filters adopted_sql adopted_table repetitions sql_template table_facts unoffered zone_watch _writer

@@ -17,3 +17,13 @@ UPDATE biz_outbox_event
 SET event_no = ?, publish_status = ?, fail_reason = ?, update_time = ?, next_retry_time = NULL, locked_by = NULL,
     lock_until = NULL
 WHERE id = ?
+
+-- name: finish_times
+-- ? limit. Here and below, {unowed} has only the bounds of the keys: see common/upkeep/removal_scope.hpp.
+SELECT id, CASE WHEN publish_status IN (2, 4) THEN update_time END FROM biz_outbox_event
+WHERE 1 = 1{unowed} ORDER BY id LIMIT ?
+
+-- name: adopted_finish_times
+-- ? limit.
+SELECT {key_bound}, CASE WHEN {finished_by_key} AND {visible} THEN {finished_time} END FROM {source} AS t{by_key}
+WHERE {key} IS NOT NULL{unowed} ORDER BY {key} LIMIT ?

@@ -15,6 +15,7 @@ import salvage_models  # noqa: F401  (it adds cases)
 import schema_models  # noqa: F401  (it adds cases)
 import subscription_models  # noqa: F401  (it adds cases)
 import time_models  # noqa: F401  (it adds cases)
+import upkeep_models  # noqa: F401  (it adds cases)
 import world
 import write_once_models  # noqa: F401  (it adds cases)
 from cases import CASES, NAMES

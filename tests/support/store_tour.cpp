@@ -196,8 +196,7 @@ void ask_in_every_way(IEventRepository& store, ManualClock& clock) {
   NewEvent old = make_event("of another day");
   old.create_time = clock.now() - 48h;
   append_one(store, old);
-  (void)store.rollup(1);  // the other day waits
-  (void)store.rollup(10);
+  for (const unsigned days : {1U, 10U}) (void)store.rollup(days);  // At first the other day waits.
   (void)store.requeue({}, 10);
   (void)store.make_due({}, 1);
   (void)store.set_due_time({}, store.now(), 1);
@@ -209,6 +208,7 @@ void ask_in_every_way(IEventRepository& store, ManualClock& clock) {
   append_one(store, make_event("after"));  // looks into the archive
   (void)store.purge(clock.now(), 10'000);
   finish_under_a_wrong_clock(store, clock);
+  (void)store.rollup(10);  // in the background
 }
 
 void finish_under_a_wrong_clock(IEventRepository& store, ManualClock& clock) {
@@ -219,6 +219,8 @@ void finish_under_a_wrong_clock(IEventRepository& store, ManualClock& clock) {
   }
   clock.advance(49h);
   (void)store.care()->count_due(Removal::purge, clock.now(), 1);
+  (void)store.purge(clock.now(), 10);
+  store.care()->work_in_background();
   (void)store.purge(clock.now(), 10);
 }
 

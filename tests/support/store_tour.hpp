@@ -14,7 +14,7 @@ void settle_in_every_way(IEventRepository& store, ManualClock& clock);
 std::vector<Settlement> fail_many(IEventRepository& store, const std::string& prefix, int count);
 /// What people ask, and upkeep.
 void ask_in_every_way(IEventRepository& store, ManualClock& clock);
-/// And purges. For an empty store.
+/// And purges, at last in the background, where it leaves the connection. For an empty store.
 void subscribe_in_every_way(IEventRepository& store, ManualClock& clock);
 /// Uses each operation of write-once delivery, and appends with an id. The store must be empty.
 void write_once_in_every_way(IEventRepository& store);

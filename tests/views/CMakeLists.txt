@@ -7,14 +7,17 @@ foreach(kind_and_switch IN ITEMS "sqlite;SQLITE" "mariadb;MYSQL" "mysql9;MYSQL" 
   if(WAYBILL_WITH_${switch})
     add_test(NAME views.cost.${kind}
       COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/cost_test.py $<TARGET_FILE:waybill_command> ${kind})
-    set_tests_properties(views.cost.${kind} PROPERTIES TIMEOUT 900 COST 40)
+    add_test(NAME views.maintenance.${kind} COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/maintenance_test.py
+      $<TARGET_FILE:waybill_command> ${kind})
+    set_tests_properties(views.cost.${kind} views.maintenance.${kind} PROPERTIES TIMEOUT 900 COST 40)
   endif()
 endforeach()
 if(WAYBILL_WITH_MYSQL)
-  set_tests_properties(views.cost.mysql9 PROPERTIES LABELS mysql9)
+  set_tests_properties(views.cost.mysql9 views.maintenance.mysql9 PROPERTIES LABELS mysql9)
 endif()
 if(WAYBILL_WITH_SQLITE)
   waybill_quick(views.cost.sqlite)
+  waybill_quick(views.maintenance.sqlite)
 endif()
 if(WAYBILL_WITH_SQLITE AND WAYBILL_WITH_HTTP)
   add_test(NAME views.bench

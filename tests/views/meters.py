@@ -86,7 +86,7 @@ class Postgres(OnServer):
     """A session reports to pg_stat_* up to ten seconds late, so this adds up the plans that the server logs."""
 
     tomorrow = "now() + (86400 + n) * interval '1 second'"
-    SCAN = re.compile(r"Scan .*\bon (?:biz|waybill)_.*actual rows=([\d.]+) loops=(\d+)")
+    SCAN = re.compile(r"Scan .*\bon (?:biz_|waybill_|outbox).*actual rows=([\d.]+) loops=(\d+)")
 
     def __init__(self, folder, end):
         options = ("--fsync=off", "--autovacuum=off", "--shared-preload-libraries=auto_explain",

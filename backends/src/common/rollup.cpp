@@ -2,7 +2,9 @@
 
 #include <algorithm>
 
+#include "common/counters.hpp"
 #include "common/subscription_changes.hpp"
+#include "waybill/detail/notes.hpp"
 
 namespace waybill::backends {
 namespace {
@@ -87,7 +89,8 @@ bool changes_nothing(const RollupPlan& plan, std::int64_t cursor) {
   const bool none_written = std::all_of(plan.counted.begin(), plan.counted.end(), [&](const auto& counted) {
     return counted.second.empty() && !is_queued(counted.first);
   });
-  return none_written && plan.cursor == cursor && std::all_of(plan.left.begin(), plan.left.end(), is_queued);
+  return none_written && !plan.blocks && plan.cursor == cursor &&
+         std::all_of(plan.left.begin(), plan.left.end(), is_queued);
 }
 
 RollupResult write_rollup(Statements& statements, const RollupPlan& plan) {
@@ -104,7 +107,9 @@ RollupResult write_rollup(Statements& statements, const RollupPlan& plan) {
   }
   for (const Day day : plan.left)
     if (plan.queued.count(day) == 0) statements.named("queue_day").add(day_number(day)).run();
-  result.more = !plan.left.empty();
+  if (plan.blocks)
+    statements.set_note(note_name(statements, statements.texts().scope, notes::kCountBlocks), *plan.blocks);
+  result.more = plan.more || !plan.left.empty();
   return result;
 }
 

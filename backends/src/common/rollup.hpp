@@ -8,7 +8,6 @@
 
 #include "common/statements.hpp"
 #include "waybill/daily_stats.hpp"
-#include "waybill/detail/pacer.hpp"
 #include "waybill/published.hpp"
 
 namespace waybill::backends {
@@ -38,29 +37,6 @@ using DayTotals = std::map<Day, std::int64_t>;
 /// The days that have more events than were counted. Fewer are no reason: a day's numbers outlive its events.
 [[nodiscard]] std::set<Day> undercounted_days(DayTotals present, const DayTotals& counted);
 
-/// Says which rollups audit the counts. An audit finds the events that the cursor has missed, by a pass over all of
-/// them.
-class AuditSchedule {
- public:
-  explicit AuditSchedule(const IClock* clock) : pacer_({20, Duration{0}, std::chrono::hours{1}}, stopwatch_of(clock)) {}
-
-  /// Calls `roll_up(audits)`. A series of calls audits once, and in the background that takes a small share of the
-  /// time.
-  template <class RollUp>
-  RollupResult run(bool background, RollUp roll_up) {
-    const bool audits = !in_series_ && (!background || pacer_.is_due());
-    pacer_.begin();
-    const RollupResult result = roll_up(audits);
-    in_series_ = result.more;
-    if (audits) pacer_.end();
-    return result;
-  }
-
- private:
-  Pacer pacer_;
-  bool in_series_{false};
-};
-
 /// How a dialect finds the events of days.
 class DaySearch {
  public:
@@ -75,8 +51,10 @@ class DaySearch {
 struct RollupPlan {
   std::int64_t cursor{0};  ///< the next one
   std::map<Day, std::vector<StatChange>> counted;
-  std::set<Day> left;    ///< to be counted by a later call
-  std::set<Day> queued;  ///< these are in the queue so far
+  std::set<Day> left;                   ///< to be counted by a later call
+  std::set<Day> queued;                 ///< these are in the queue so far
+  bool more{false};                     ///< A later call has work that needs no queue.
+  std::optional<std::string> blocks{};  ///< The next text of notes::kCountBlocks, if that changes.
 };
 
 /// Reads only. The `undercounted` days, which an audit has found, are counted again as well.

@@ -17,6 +17,7 @@
 #include "common/times/stored_ages.hpp"
 #include "common/times/time_zone.hpp"
 #include "common/times/zone_watch.hpp"
+#include "common/upkeep/due_rows.hpp"
 #include "reconcile/event_walk.hpp"
 #include "waybill/consuming_store.hpp"
 #include "waybill/detail/deferred_index.hpp"
@@ -34,7 +35,8 @@ namespace waybill::backends {
 ///
 /// The dialect's functions get valid requests, limits above 0, and filters that match only what the command may change.
 /// Queries run within read(), findings_of() within guarded(). scan_events() advances its page with each event, so that
-/// repeated work visits none twice. times_of() gets the mode of the opening; for roll_up(), see AuditSchedule.
+/// repeated work visits none twice. times_of() gets the mode of the opening. In the foreground, roll_up() is told
+/// whether it `audits`: whether it searches all events for those that the cursor has missed.
 template <class Store>
 class SqlRepository final : public IEventRepository,
 #ifndef WAYBILL_WITHOUT_RECONCILE
@@ -201,24 +203,25 @@ class SqlRepository final : public IEventRepository,
     return change(narrowed(filter, {Status::pending}), Change::set_due_time, {.due = due}, limit);
   }
   std::size_t archive(Timestamp before, std::size_t limit) override {
-    if (limit == 0) return 0;
-    ages_.start_ages();
-    return archive_events(store_, before, limit, priority_);
+    return remove(Removal::archive, before, limit, [&](const RemovalScope& scope, std::size_t most) {
+      return archive_events(store_, scope.keys.value(), before, most, priority_);
+    });
   }
   std::size_t purge(Timestamp before, std::size_t limit) override {
-    if (limit == 0) return 0;
-    ages_.start_ages();
-    const std::size_t purged = purge_events(store_, before, limit, priority_);
+    return remove(Removal::purge, before, limit, [&](const RemovalScope& scope, std::size_t most) {
+      const std::size_t purged = purge_events(store_, scope, before, most, priority_);
 #ifndef WAYBILL_WITHOUT_SUBSCRIPTIONS
-    if (purged < limit) purge_history(*this, before);
+      if (scope.rest && purged < most) purge_history(*this, before);
 #endif
-    return purged;
+      return purged;
+    });
   }
   RollupResult rollup(std::size_t limit) override {
     if (limit == 0) return {};
     times_->before_rollup();
-    return audits_.run(priority_ == Priority::background,
-                       [&](bool audits) { return roll_up(store_, limit, priority_, audits); });
+    const RollupResult result = roll_up(store_, limit, priority_, !rollup_has_more_);
+    rollup_has_more_ = result.more;
+    return result;
   }
 
   IStoreCare* care() override { return this; }
@@ -227,6 +230,8 @@ class SqlRepository final : public IEventRepository,
 #endif
   IWriteOnceTable* write_once_table() override { return store_.options().table ? nullptr : &write_once_table_; }
   std::size_t count_due(Removal removal, Timestamp before, std::size_t most) override {
+    if (priority_ == Priority::background && most == 1 && !ages_.has_undated())
+      return due_rows_.has_any(removal, before) ? 1 : 0;
     return ages_.count_due(removal, before, most);
   }
   void work_in_background() override { priority_ = Priority::background; }
@@ -311,6 +316,12 @@ class SqlRepository final : public IEventRepository,
     return batch.events.empty() ? std::vector<AppendResult>{} : append_events(store_, std::move(batch));
   }
 
+  std::size_t remove(Removal removal, Timestamp before, std::size_t limit, const DueRows::Remove& some) {
+    if (limit == 0) return 0;
+    ages_.start_ages();
+    return priority_ == Priority::background ? due_rows_.step(removal, before, limit, some) : some({}, limit);
+  }
+
   std::size_t change(const std::optional<EventFilter>& allowed, Change how, const ChangeInput& input,
                      std::size_t limit) {
     const std::size_t changed = allowed && limit != 0 ? change_events(store_, *allowed, how, input, limit) : 0;
@@ -382,8 +393,9 @@ class SqlRepository final : public IEventRepository,
   RefusedRows refused_{store_, store_.options().table.has_value(), store_.options().log, writes()};
   Unclaimed write_once_table_{store_, ages_, refused_};
   SavedCursor saved_cursor_{store_, [this]() -> NewEventCursor& { return store_.scanner().cursor(); }};
-  AuditSchedule audits_{store_.options().clock.get()};
+  DueRows due_rows_{store_, *this};
   Priority priority_{Priority::foreground};
+  bool rollup_has_more_{false};  ///< A series of calls audits once.
   bool replayed_{false};
 };
 

@@ -13,6 +13,7 @@ namespace waybill::backends {
 /// number as their parameter, and `keyed` takes a key.
 enum class View { all, unfinished, listed, listed_unfinished, one, archived, keyed };
 
+struct KeyBounds;
 struct WrongTimes;
 
 /// The events of one append. It outlives a transaction that is repeated, and a connection that is reopened.
@@ -109,9 +110,19 @@ class Table {
   /// mark. Otherwise returns nullopt, and rows() has all events that subscriptions can know.
   [[nodiscard]] virtual std::optional<std::vector<std::int64_t>> unmarked_rows() { return std::nullopt; }
   /// Purges finished events from a table without an archive, and returns their number.
-  virtual std::size_t remove_finished(Timestamp /*before*/, std::size_t /*limit*/) { return 0; }
+  virtual std::size_t remove_finished(const KeyBounds& /*keys*/, Timestamp /*before*/, std::size_t /*limit*/) {
+    return 0;
+  }
   /// Counts the events that remove_finished() would remove, up to `most`.
-  [[nodiscard]] virtual std::size_t count_finished(Timestamp /*before*/, std::size_t /*most*/) { return 0; }
+  [[nodiscard]] virtual std::size_t count_finished(const KeyBounds& /*keys*/, Timestamp /*before*/,
+                                                   std::size_t /*most*/) {
+    return 0;
+  }
+  /// Returns whether the key is one column. If not, a KeyBounds must have no bounds.
+  [[nodiscard]] virtual bool has_single_key() const { return true; }
+  /// Returns a query of the first keys, each with the time at which its row finished, or nullptr if there is an
+  /// archive.
+  [[nodiscard]] virtual Statement* finish_times(const KeyBounds& /*keys*/, std::size_t /*limit*/) { return nullptr; }
   /// Does WrongTimesLog::Redate without an archive, and returns the count. It only changes times that waybill writes.
   virtual std::size_t redate(const WrongTimes& /*wrong*/, Timestamp /*time*/, std::size_t /*most*/) { return 0; }
   /// Returns the latest time among its newest events, which must therefore have passed.

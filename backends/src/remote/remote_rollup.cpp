@@ -4,6 +4,7 @@
 
 #include "common/counters.hpp"
 #include "common/rollup.hpp"
+#include "common/upkeep/block_rollup.hpp"
 #include "remote/remote_operations.hpp"
 
 namespace waybill::remote {
@@ -73,10 +74,11 @@ void move_cursor(Statements& statements, std::int64_t from, std::int64_t to) {
   add_to_counter(statements, kCursor, across ? to : to - from);
 }
 
-RollupResult run_rollup(Statements& statements, const std::set<Day>& undercounted, std::size_t limit) {
+/// `plan_from` gets the cursor.
+template <class Plan>
+RollupResult run_rollup(Statements& statements, Plan plan_from) {
   const std::int64_t cursor = lock_rollup_cursor(statements);
-  Days days(statements);
-  const backends::RollupPlan plan = backends::plan_rollup(statements, days, cursor, undercounted, limit);
+  const backends::RollupPlan plan = plan_from(cursor);
   const RollupResult result = backends::write_rollup(statements, plan);
   if (plan.cursor != cursor) move_cursor(statements, cursor, plan.cursor);
   return result;
@@ -90,8 +92,15 @@ std::int64_t lock_rollup_cursor(Statements& statements) {
   return counter(statements, kCursor);
 }
 
-RollupResult roll_up(Store& store, std::size_t limit, backends::Priority /*priority*/, bool audits) {
+RollupResult roll_up(Store& store, std::size_t limit, backends::Priority priority, bool audits) {
   const auto table = [&]() -> Statements& { return store.table().require(backends::Table::Use::daily_counts); };
+  if (priority == backends::Priority::background) {
+    const Timestamp now = store.now();
+    const auto by_blocks = [&](std::int64_t cursor) {
+      return plan_rollup_by_blocks(store.table(), now, cursor, limit);
+    };
+    return store.write_repeatable("rollup", [&] { return run_rollup(table(), by_blocks); });
+  }
   // Before the transaction, for which purges wait. The events are read first: a purge meanwhile then adds a day at
   // most.
   const auto audit = [&] {
@@ -99,7 +108,11 @@ RollupResult roll_up(Store& store, std::size_t limit, backends::Priority /*prior
     return backends::undercounted_days(std::move(present), backends::counted_totals(table()));
   };
   const std::set<Day> undercounted = audits ? store.read("rollup", audit) : std::set<Day>{};
-  return store.write_repeatable("rollup", [&] { return run_rollup(table(), undercounted, limit); });
+  const auto by_days = [&](std::int64_t cursor) {
+    Days days(table());
+    return backends::plan_rollup(table(), days, cursor, undercounted, limit);
+  };
+  return store.write_repeatable("rollup", [&] { return run_rollup(table(), by_days); });
 }
 
 }  // namespace waybill::remote

@@ -57,9 +57,9 @@ class Adopted final : public backends::AdoptedStore {
   std::int64_t late_sign() override { return table().key_is_id() ? rows().integer(text("adopted_pending_sign")) : 0; }
 
   // The rows are counted without a lock first, so that the locking search stops at the last of them.
-  std::size_t remove_finished(Timestamp before, std::size_t limit) override {
-    const std::size_t due = count_finished(before, limit);
-    return due == 0 ? 0 : AdoptedStore::remove_finished(before, due);
+  std::size_t remove_finished(const backends::KeyBounds& range, Timestamp before, std::size_t limit) override {
+    const std::size_t due = count_finished(range, before, limit);
+    return due == 0 ? 0 : AdoptedStore::remove_finished(range, before, due);
   }
 
  private:

@@ -11,10 +11,9 @@ namespace waybill::remote {
 namespace {
 
 /// The first finished events that may leave the table, locked.
-std::vector<std::int64_t> removable(backends::Table& events, Timestamp before, std::size_t limit) {
-  return still_unowed(
-      events,
-      integers(unless_owed(events.upkeep(), events.upkeep().text("finished"), unowed(events)).add(before, limit)));
+std::vector<std::int64_t> removable(backends::Table& events, const backends::KeyBounds& keys, Timestamp before,
+                                    std::size_t limit) {
+  return still_unowed(events, integers(finished_within(events, "finished", keys, before, limit)));
 }
 
 /// Row by row only where the archive has one's id or number already.
@@ -29,13 +28,15 @@ void copy_to_archive(Statements& statements, std::span<const std::int64_t> ids) 
 }
 
 /// Of a table with an archive and daily counts.
-std::size_t purge_booked(backends::Table& events, Timestamp before, std::size_t limit) {
+std::size_t purge_booked(backends::Table& events, const backends::RemovalScope& scope, Timestamp before,
+                         std::size_t limit) {
   Statements& statements = events.upkeep();
   const std::int64_t cursor = lock_rollup_cursor(statements);
-  const std::vector<std::int64_t> archived = integers(statements.named("old_archived").add(before, limit));
+  std::vector<std::int64_t> archived;
+  if (scope.rest) archived = integers(statements.named("old_archived").add(before, limit));
   purge_rows(statements, backends::EventTable::archive, cursor, archived);
-  if (archived.size() == limit) return limit;
-  const std::vector<std::int64_t> finished = removable(events, before, limit - archived.size());
+  if (archived.size() == limit || !scope.keys) return archived.size();
+  const std::vector<std::int64_t> finished = removable(events, *scope.keys, before, limit - archived.size());
   purge_rows(statements, backends::EventTable::main, cursor, finished);
   return archived.size() + finished.size();
 }
@@ -66,10 +67,11 @@ std::size_t change_events(Store& store, const EventFilter& filter, backends::Cha
   });
 }
 
-std::size_t archive_events(Store& store, Timestamp before, std::size_t limit, backends::Priority /*priority*/) {
+std::size_t archive_events(Store& store, const backends::KeyBounds& keys, Timestamp before, std::size_t limit,
+                           backends::Priority /*priority*/) {
   return store.write("archive", [&] {
     Statements& statements = store.table().require(backends::Table::Use::archive);
-    const std::vector<std::int64_t> ids = removable(store.table(), before, limit);
+    const std::vector<std::int64_t> ids = removable(store.table(), keys, before, limit);
     std::optional<Statements> wider = with_added_columns(statements, ids);
     backends::in_parts(ids, [&](std::span<const std::int64_t> part) {
       note_gone(statements, part);
@@ -80,15 +82,19 @@ std::size_t archive_events(Store& store, Timestamp before, std::size_t limit, ba
   });
 }
 
-std::size_t purge_events(Store& store, Timestamp before, std::size_t limit, backends::Priority /*priority*/) {
+std::size_t purge_events(Store& store, const backends::RemovalScope& scope, Timestamp before, std::size_t limit,
+                         backends::Priority /*priority*/) {
   const std::size_t purged = store.write("purge", [&] {
     backends::Table& table = store.table();
-    const std::size_t count =
-        table.traits().archive ? purge_booked(table, before, limit) : table.remove_finished(before, limit);
+    std::size_t count = 0;
+    if (table.traits().archive)
+      count = purge_booked(table, scope, before, limit);
+    else if (scope.keys)
+      count = table.remove_finished(*scope.keys, before, limit);
     if (count != 0) add_to_counter(table.upkeep(), "purged", static_cast<std::int64_t>(count));
     return count;
   });
-  if (purged < limit)
+  if (scope.rest && purged < limit)
     store.write("purge", [&] { store.rows().named("forget_attempts").add(before, store.table().traits().name).run(); });
   return purged;
 }

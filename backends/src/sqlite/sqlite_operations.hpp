@@ -4,6 +4,7 @@
 #include "common/requests.hpp"
 #include "common/times/clock_watch.hpp"
 #include "common/times/store_times.hpp"
+#include "common/upkeep/removal_scope.hpp"
 #include "sqlite/sqlite_store.hpp"
 #include "waybill/detail/write_once_table.hpp"
 #include "waybill/glance.hpp"
@@ -41,8 +42,10 @@ void scan_events(Store& store, const EventFilter& filter, Page& rest, const Glan
 
 std::size_t change_events(Store& store, const EventFilter& filter, backends::Change change,
                           const backends::ChangeInput& input, std::size_t limit);
-std::size_t archive_events(Store& store, Timestamp before, std::size_t limit, backends::Priority priority);
-std::size_t purge_events(Store& store, Timestamp before, std::size_t limit, backends::Priority priority);
+std::size_t archive_events(Store& store, const backends::KeyBounds& keys, Timestamp before, std::size_t limit,
+                           backends::Priority priority);
+std::size_t purge_events(Store& store, const backends::RemovalScope& scope, Timestamp before, std::size_t limit,
+                         backends::Priority priority);
 std::size_t return_unused(Store& store, std::size_t pages);
 RollupResult roll_up(Store& store, std::size_t limit, backends::Priority priority, bool audits);
 /// Frees disk space as the last resort of Store::fitting(). Returns false if no finished event is left to remove.

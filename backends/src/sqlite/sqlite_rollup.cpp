@@ -4,6 +4,7 @@
 
 #include "common/counters.hpp"
 #include "common/rollup.hpp"
+#include "common/upkeep/block_rollup.hpp"
 #include "sqlite/schema/sqlite_schema.hpp"
 #include "sqlite/sqlite_operations.hpp"
 #include "waybill_sql_sqlite.hpp"
@@ -136,14 +137,19 @@ struct RollupLook {
   std::int64_t turn{0};
   std::int64_t cursor{0};
   backends::RollupPlan plan;
-  std::optional<DayRanges> widened;  ///< by new events; nullopt: the index is there
+  std::optional<DayRanges> widened;  ///< by new events; nullopt: the ranges were not used
 };
 
 /// Within one snapshot.
-RollupLook look_for_rollup(Statements& statements, std::size_t limit, bool audits) {
+RollupLook look_for_rollup(Store& store, std::size_t limit, bool by_blocks, bool audits) {
+  Statements& statements = store.table().upkeep();
   RollupLook look;
   look.turn = counter(statements, "rollup_turn");
   look.cursor = counter(statements, "rollup_cursor");
+  if (by_blocks) {
+    look.plan = plan_rollup_by_blocks(store.table(), store.now(), look.cursor, limit);
+    return look;
+  }
   if (!has_index(statements, kDayIndex)) look.widened = widened_ranges(statements);
   std::optional<DayRanges> new_in_main =
       counter(statements, kRangesCursor) == look.cursor ? look.widened : std::nullopt;
@@ -157,7 +163,10 @@ RollupLook look_for_rollup(Statements& statements, std::size_t limit, bool audit
 std::optional<RollupResult> keep_rollup(Statements& statements, const RollupLook& look) {
   if (counter(statements, "rollup_turn") != look.turn) return std::nullopt;
   const RollupResult result = backends::write_rollup(statements, look.plan);
-  if (look.widened) keep_ranges(statements, *look.widened);
+  if (look.widened)
+    keep_ranges(statements, *look.widened);
+  else if (const std::int64_t complete = counter(statements, kRangesCursor); complete != 0)
+    add_to_counter(statements, kRangesCursor, -complete);  // The plan may count events that lie outside the ranges.
   add_to_counter(statements, "rollup_cursor", look.plan.cursor - look.cursor);
   add_to_counter(statements, "rollup_turn", 1);
   return result;
@@ -181,9 +190,8 @@ RollupResult roll_up(Store& store, std::size_t limit, backends::Priority priorit
   });
   const auto begun = std::chrono::steady_clock::now();
   for (int look = 1;; ++look) {
-    const RollupLook seen =
-        store.read("rollup", [&] { return look_for_rollup(store.table().upkeep(), limit, audits); });
-    if (backends::changes_nothing(seen.plan, seen.cursor)) return {0, !seen.plan.left.empty()};
+    const RollupLook seen = store.read("rollup", [&] { return look_for_rollup(store, limit, background, audits); });
+    if (backends::changes_nothing(seen.plan, seen.cursor)) return {0, seen.plan.more || !seen.plan.left.empty()};
     const auto kept = store.write("rollup", [&] { return keep_rollup(store.table().upkeep(), seen); });
     if (kept) return *kept;
     if (background) return {0, true};
@@ -191,7 +199,7 @@ RollupResult roll_up(Store& store, std::size_t limit, backends::Priority priorit
     if (look >= kLooksWithoutLock && (took < look * kQuickLook || took > kLongTime)) break;
   }
   return store.write("rollup", [&] {
-    return keep_rollup(store.table().upkeep(), look_for_rollup(store.table().upkeep(), limit, audits)).value();
+    return keep_rollup(store.table().upkeep(), look_for_rollup(store, limit, background, audits)).value();
   });
 }
 

@@ -24,6 +24,7 @@ using backends::Priority;
 constexpr std::int64_t kBytesReturned = 8 << 20;
 constexpr std::size_t kPartEvents = 1000;
 constexpr std::size_t kPartBytes = 4U << 20;
+constexpr std::size_t kBackgroundEvents = 500;
 constexpr std::size_t kBackgroundBytes = 256U << 10;
 constexpr int kBackgroundWalPages = 200;
 constexpr std::chrono::milliseconds kOthersTurn{5};
@@ -51,8 +52,9 @@ void make_way(Store& store) {
 
 std::size_t change_in_parts(Store& store, const Chore& chore, std::span<const Found> found) {
   std::size_t changed = 0;
-  std::size_t most = kPartEvents;
   const bool background = chore.priority == Priority::background;
+  const std::size_t most_events = background ? kBackgroundEvents : kPartEvents;
+  std::size_t most = most_events;
   const std::size_t most_bytes = background ? kBackgroundBytes : kPartBytes;
   do {
     Ids ids;
@@ -65,7 +67,7 @@ std::size_t change_in_parts(Store& store, const Chore& chore, std::span<const Fo
       changed += store.write_for(chore.purpose, chore.doing, [&] { return chore.change(ids); });
     });
     found = found.subspan(done);
-    most = std::min(kPartEvents, 2 * done);
+    most = std::min(most_events, 2 * done);
     if (background) make_way(store);
     if (background && !found.empty()) std::this_thread::sleep_for(kOthersTurn);
   } while (!found.empty());
@@ -109,10 +111,8 @@ std::size_t change_rows(Store& store, const EventFilter& filter, Change how, con
   return count;
 }
 
-/// Adds to `found` until it has `limit`.
-void add_resting(Store& store, std::string_view text, Timestamp before, std::size_t limit, std::vector<Found>& found) {
-  Statement& search = unless_owed(store.table().upkeep(), text, text == texts::finished ? unowed(store.table()) : "");
-  const Query rows(search.add(before, limit - found.size()));
+void add_resting(Statement& search, std::vector<Found>& found) {
+  const Query rows(search);
   while (rows->next()) found.push_back({rows->integer(0), static_cast<std::size_t>(rows->integer(1))});
 }
 
@@ -150,13 +150,15 @@ std::size_t shrink(Store& store, std::int64_t pages = INT64_MAX) {
 }
 
 /// Of a table with an archive and daily counts.
-std::size_t purge_booked(Store& store, Timestamp before, std::size_t limit, Priority priority) {
+std::size_t purge_booked(Store& store, const backends::RemovalScope& scope, Timestamp before, std::size_t limit,
+                         Priority priority) {
   bool is_last = false;
   const auto search = [&] {
     std::vector<Found> found;
-    for (const std::string_view text : {texts::old_archived, texts::finished})
-      add_resting(store, text, before, limit, found);
-    is_last = found.size() < limit;
+    if (scope.rest) add_resting(store.table().upkeep().get(texts::old_archived).add(before, limit), found);
+    if (scope.keys)
+      add_resting(finished_within(store.table(), "finished", *scope.keys, before, limit - found.size()), found);
+    is_last = scope.rest && found.size() < limit;
     return found;
   };
   const auto change = [&](const Ids& found) {
@@ -202,11 +204,12 @@ std::size_t change_events(Store& store, const EventFilter& filter, Change how, c
   return look_after(store, {doing, Purpose::change, purge_for_room, search, change});
 }
 
-std::size_t archive_events(Store& store, Timestamp before, std::size_t limit, backends::Priority priority) {
+std::size_t archive_events(Store& store, const backends::KeyBounds& keys, Timestamp before, std::size_t limit,
+                           backends::Priority priority) {
   const auto search = [&] {
     store.table().require(backends::Table::Use::archive);
     std::vector<Found> found;
-    add_resting(store, texts::finished, before, limit, found);
+    add_resting(finished_within(store.table(), "finished", keys, before, limit), found);
     return found;
   };
   const auto change = [&](const Ids& found) {
@@ -225,19 +228,21 @@ std::size_t archive_events(Store& store, Timestamp before, std::size_t limit, ba
   return look_after(store, {"archive", Purpose::change, nullptr, search, change, priority});
 }
 
-std::size_t purge_events(Store& store, Timestamp before, std::size_t limit, backends::Priority priority) {
+std::size_t purge_events(Store& store, const backends::RemovalScope& scope, Timestamp before, std::size_t limit,
+                         backends::Priority priority) {
   std::size_t purged = 0;
   if (store.guarded("purge", [&] { return store.table().traits().archive; })) {
-    purged = purge_booked(store, before, limit, priority);
+    purged = purge_booked(store, scope, before, limit, priority);
   } else {
+    if (priority == Priority::background) limit = std::min(limit, kBackgroundEvents);
     // Counted without the lock, so that the search under it ends with the last of them.
     const std::size_t due =
-        store.read("purge", [&] { return count_finished(store.table(), Removal::purge, before, limit); });
+        store.read("purge", [&] { return count_finished(store.table(), Removal::purge, before, limit, scope); });
     store.fitting(due, nullptr, [&](std::size_t most) {
       const auto remove = [&] {
-        const std::size_t count = store.table().remove_finished(before, most);
+        const std::size_t count = scope.keys ? store.table().remove_finished(*scope.keys, before, most) : 0;
         if (count != 0) add_to_counter(store.table().upkeep(), "purged", static_cast<std::int64_t>(count));
-        end_purge(store, due < limit, before, priority);
+        end_purge(store, scope.rest && due < limit, before, priority);
         return count;
       };
       purged = store.write_for(Purpose::remove, "purge", remove);
@@ -274,7 +279,7 @@ bool purge_for_room(Store& store) {
   constexpr std::size_t kAtOnce = 200;
   if (shrink(store) != 0) return true;
   if (!store.table().traits().bounded) return false;
-  const std::size_t purged = purge_booked(store, Timestamp::max(), kAtOnce, Priority::foreground);
+  const std::size_t purged = purge_booked(store, {}, Timestamp::max(), kAtOnce, Priority::foreground);
   if (purged != 0 && store.options().log)
     store.options().log(LogLevel::warning, "the disk is full: the " + std::to_string(purged) +
                                                " oldest finished events were purged, so that the others can go on");

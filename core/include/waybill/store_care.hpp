@@ -23,7 +23,8 @@ class IStoreCare {
   /// table can't be archived or purged.
   [[nodiscard]] virtual std::size_t count_due(Removal removal, Timestamp before, std::size_t most) = 0;
   /// Makes this connection yield to other writers from now on: it keeps its transactions small and creates no index,
-  /// and purge() leaves unused space to return_space().
+  /// and purge() leaves unused space to return_space(). In a large table, archive(), purge(), rollup() and count_due()
+  /// of one event then keep notes of what they have read, and skip that later (docs/operating/retention.md).
   virtual void work_in_background() = 0;
   /// If much of the file is unused, returns up to `pages` pages to the file system. The result is their number.
   [[nodiscard]] virtual std::size_t return_space(std::size_t pages) = 0;

@@ -11,6 +11,10 @@ SELECT DISTINCT day FROM (
     WHERE publish_status IN (0, 1, 3)) AS both_sides
 GROUP BY day, event_type, publish_status HAVING SUM(n) <> 0
 
+-- name: unfinished_ids
+SELECT id, publish_status FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
+WHERE publish_status IN (0, 1, 3) AND deleted = 0
+
 -- name: counted_totals
 -- By day, the events that were counted and are not purged.
 SELECT {stat_day}, SUM(event_count - purged_count) FROM biz_event_stat GROUP BY stat_date

@@ -9,6 +9,9 @@ SELECT /* report */ DISTINCT day FROM (
     WHERE publish_status IN (0, 1, 3)) AS both_sides
 GROUP BY day, event_type, publish_status HAVING SUM(n) <> 0
 
+-- name: unfinished_ids
+SELECT /* report */ id, publish_status FROM biz_outbox_event WHERE {is_unsettled}
+
 -- name: counted_totals
 SELECT {stat_day}, SUM(event_count - purged_count)::bigint FROM biz_event_stat GROUP BY stat_date
 

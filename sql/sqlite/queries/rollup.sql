@@ -24,6 +24,13 @@ UNION ALL
 SELECT event_type, publish_status, count(*) FROM biz_outbox_event_archive INDEXED BY idx_archive_create_time
 WHERE create_time BETWEEN ?1 AND ?2 AND deleted = 0 GROUP BY 1, 2
 
+-- name: unfinished_ids
+SELECT id, 0 FROM biz_outbox_event INDEXED BY idx_outbox_new WHERE publish_status = 0 AND deleted = 0
+UNION ALL
+SELECT id, 1 FROM biz_outbox_event INDEXED BY idx_outbox_lease WHERE publish_status = 1 AND deleted = 0
+UNION ALL
+SELECT id, 3 FROM biz_outbox_event INDEXED BY idx_outbox_failed WHERE publish_status = 3 AND deleted = 0
+
 -- name: counted_totals
 -- By day, the events that were counted and are not purged.
 SELECT {stat_day}, sum(event_count - purged_count) FROM biz_event_stat GROUP BY stat_date

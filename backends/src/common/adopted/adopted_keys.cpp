@@ -180,6 +180,7 @@ void AdoptedTable::name_key() {
   parts_["key_column"] = list_of(beside);
   parts_["key_is"] = list_of(places, " AND ");
   parts_["key_text"] = list_of(texts);
+  parts_["key_bound"] = key_is_id_ ? in_table.front() : texts.front();
   parts_["key_name"] = key_.size() == 1 ? names.front() : "(" + list_of(names) + ")";
   // Where ids are unsigned, a negative key is kept as its 64 bits. Both forms of the join let both indexes work.
   const bool recast = dialect_->traits().unsigned_ids && has_signed_ids();

@@ -10,6 +10,7 @@
 #include "common/findings.hpp"
 #include "common/subscription_changes.hpp"
 #include "common/subscription_tables.hpp"
+#include "common/upkeep/removal_scope.hpp"
 
 namespace waybill::backends {
 namespace {
@@ -19,12 +20,6 @@ constexpr Pacing kComparisonPacing{10, Duration{0}, std::chrono::seconds{5}};
 constexpr std::size_t kRowsJudgedAtStart = 1000;
 constexpr std::size_t kPageOfAggregate = 1000;
 constexpr std::size_t kMostUnmarked = 10000;
-
-/// A value of a key, with its type: SQLite finds no bytes by a text.
-struct KeyValue {
-  Statement::Type type;
-  std::string text;
-};
 
 std::vector<KeyValue> read_key(const Statement& row) {
   std::vector<KeyValue> key;
@@ -91,14 +86,21 @@ std::string_view AdoptedStore::text(std::string_view name) {
   return kept;
 }
 
-Statement& AdoptedStore::finished_rows(std::string_view name) {
+Statement& AdoptedStore::finished_rows(std::string_view name, const KeyBounds& range, Timestamp before,
+                                       std::size_t limit) {
   std::string free = unowed(*this, table_.key_is_id() ? "{kept_key}" : "d.id");
   if (!free.empty() && !table_.key_is_id())
     free = "(SELECT 1 FROM {delivery} AS d WHERE {link} AND NOT (" + free + ")) IS NULL";
   // If the highest key were given again, its mark would hide the new event.
   if (!free.empty() && table_.key_is_id() && rows_.driver().dialect->traits().reuses_highest_key)
     free += " AND {key} < (SELECT max({key_name}) FROM {source})";
-  return unless_owed(rows_, text(name), table_.render(free));
+  return search_within(*this, {rows_, text(name), table_.render(free), table_.render("{key}")}, range, before, limit);
+}
+
+Statement* AdoptedStore::finish_times(const KeyBounds& range, std::size_t limit) {
+  if (traits().archive) return nullptr;
+  table_.require_finished_time();
+  return &search_within(*this, {rows_, text("adopted_finish_times"), {}, table_.render("{key}")}, range, {}, limit);
 }
 
 std::optional<std::vector<std::int64_t>> AdoptedStore::unmarked_rows() {
@@ -112,16 +114,17 @@ std::optional<Timestamp> AdoptedStore::latest_change() {
   return time && *time > Timestamp{} ? std::optional(*time - kFarthestZone) : std::nullopt;
 }
 
-std::size_t AdoptedStore::count_finished(Timestamp before, std::size_t most) {
+std::size_t AdoptedStore::count_finished(const KeyBounds& range, Timestamp before, std::size_t most) {
   table_.require_finished_time();
-  return static_cast<std::size_t>(first_integer(finished_rows("adopted_count_finished").add(before, most)).value_or(0));
+  return static_cast<std::size_t>(
+      first_integer(finished_rows("adopted_count_finished", range, before, most)).value_or(0));
 }
 
 // The search locks what it finds, so a row that was set to pending meanwhile is not among it.
-std::size_t AdoptedStore::remove_finished(Timestamp before, std::size_t limit) {
+std::size_t AdoptedStore::remove_finished(const KeyBounds& range, Timestamp before, std::size_t limit) {
   table_.require_finished_time();
   if (has_subscriptions(rows_, traits().name)) lock_subscriptions(*this);  // No replay may queue a row meanwhile.
-  std::vector<std::vector<KeyValue>> keys = rows_of(finished_rows("adopted_finished").add(before, limit), read_key);
+  std::vector<std::vector<KeyValue>> keys = rows_of(finished_rows("adopted_finished", range, before, limit), read_key);
   if (copies_) {
     std::vector<std::int64_t> ids;
     for (const std::vector<KeyValue>& key : keys) ids.push_back(std::stoll(key.front().text));

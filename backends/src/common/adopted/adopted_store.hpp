@@ -82,9 +82,11 @@ class AdoptedStore : public Table {
   std::vector<MissingPart> needed(std::vector<MissingPart> parts) const final;
   bool discover(bool waits) final;
   std::optional<std::vector<std::int64_t>> unmarked_rows() final;
-  std::size_t remove_finished(Timestamp before, std::size_t limit) override;
+  std::size_t remove_finished(const KeyBounds& range, Timestamp before, std::size_t limit) override;
   std::optional<Timestamp> latest_change() final;
-  std::size_t count_finished(Timestamp before, std::size_t most) final;
+  std::size_t count_finished(const KeyBounds& range, Timestamp before, std::size_t most) final;
+  bool has_single_key() const final { return table_.key().size() == 1; }
+  Statement* finish_times(const KeyBounds& range, std::size_t limit) final;
   std::size_t redate(const WrongTimes& wrong, Timestamp time, std::size_t most) final;
 
  protected:
@@ -93,7 +95,8 @@ class AdoptedStore : public Table {
   [[nodiscard]] std::string_view text(std::string_view name);
   [[nodiscard]] Statement& named(std::string_view name) { return rows_.get(text(name)); }
   /// named(), of a text about the table's rows that leaves out what subscriptions need.
-  [[nodiscard]] Statement& finished_rows(std::string_view name);
+  [[nodiscard]] Statement& finished_rows(std::string_view name, const KeyBounds& range, Timestamp before,
+                                         std::size_t limit);
   [[nodiscard]] std::int64_t newest_key() { return rows_.integer(text("adopted_newest_key")); }
 
  private:

@@ -1,5 +1,6 @@
 #include "common/claim/repetitions.hpp"
 
+#include "common/rollup.hpp"
 #include "common/subscription_changes.hpp"
 #include "waybill/error.hpp"
 
@@ -94,6 +95,7 @@ void archive_apart(Statements& upkeep, std::int64_t id) {
     return finds_a_row(upkeep.named("archived_id").add_id(static_cast<std::int64_t>(place)));
   };
   if (is_taken()) {
+    queue_days_of(upkeep, {&id, 1});  // The rollup must not count it under both ids.
     Statement& highest = upkeep.get(upkeep.text("highest_id"), nullptr, {{"table", "biz_outbox_event_archive"}});
     for (place = static_cast<std::uint64_t>(first_integer(highest).value_or(0)); is_taken();) ++place;
   }

@@ -42,17 +42,17 @@ void redate_in(OpenStore& store, const char* table, const WrongTimes& wrong, Tim
 
 }  // namespace
 
-std::size_t count_finished(Table& table, Removal removal, Timestamp before, std::size_t most) {
+std::size_t count_finished(Table& table, Removal removal, Timestamp before, std::size_t most,
+                           const RemovalScope& scope) {
   most = std::min(most, kAllFinished);
   if (removal == Removal::archive) table.require(Table::Use::archive);
-  if (!table.traits().archive) return table.count_finished(before, most);
-  const auto count_in = [&](const char* name, std::size_t limit) {
-    Statement& count = unless_owed(table.upkeep(), table.upkeep().text("count_finished"),
-                                   name == kMainTable ? unowed(table) : "", name);
-    return static_cast<std::size_t>(first_integer(count.add(before, limit)).value_or(0));
-  };
-  const std::size_t archived = removal == Removal::purge ? count_in(kArchiveTable, most) : 0;
-  return archived + count_in(kMainTable, most - archived);
+  if (!table.traits().archive) return scope.keys ? table.count_finished(*scope.keys, before, most) : 0;
+  std::size_t count = 0;
+  const auto add = [&](Statement& query) { count += static_cast<std::size_t>(first_integer(query).value_or(0)); };
+  if (removal == Removal::purge && scope.rest)
+    add(unless_owed(table.upkeep(), table.upkeep().text("count_finished"), "", kArchiveTable).add(before, most));
+  if (scope.keys) add(finished_within(table, "count_finished", *scope.keys, before, most - count));
+  return count;
 }
 
 void StoredAges::before_claim(const char* doing) {

@@ -3,12 +3,14 @@
 
 #include "common/open_store.hpp"
 #include "common/times/ages.hpp"
+#include "common/upkeep/removal_scope.hpp"
 #include "waybill/store_care.hpp"
 
 namespace waybill::backends {
 
 /// Counts up to `most` finished events that were last changed before `before`. Call it within work on the store.
-[[nodiscard]] std::size_t count_finished(Table& table, Removal removal, Timestamp before, std::size_t most);
+[[nodiscard]] std::size_t count_finished(Table& table, Removal removal, Timestamp before, std::size_t most,
+                                         const RemovalScope& scope = {});
 
 /// Thread-confined; no transaction may be open. `doing` goes into error messages.
 class StoredAges {

@@ -97,6 +97,10 @@ inline constexpr std::string_view kSources = "sources";
 inline constexpr std::string_view kSourceLosses = "waybill.source_losses";
 /// + the ages of archive and purge. `TIME OWNER`, the end of one process's turn at retention.
 inline constexpr std::string_view kUpkeep = "upkeep ";
+/// + "purge" or "archive". Ranges of keys with the time of their oldest finished event (DueRows), by maintenance.
+inline constexpr std::string_view kDueRanges = "due for ";
+/// The counts of events by blocks of ids (CountBlocks), by maintenance.
+inline constexpr std::string_view kCountBlocks = "count blocks";
 /// + a hash of a claim's terms. The id at which ordered claims go on after a restart, by relays.
 inline constexpr std::string_view kCursor = "cursor ";
 /// The last events that were cancelled when their delivery had begun (write_once/late_cancels.hpp), by whoever notices.

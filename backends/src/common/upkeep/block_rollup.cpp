@@ -1,0 +1,252 @@
+#include "common/upkeep/block_rollup.hpp"
+
+#include <array>
+
+#include "common/counters.hpp"
+#include "common/upkeep/count_blocks.hpp"
+#include "common/upkeep/note_words.hpp"
+#include "waybill/detail/hash.hpp"
+#include "waybill/detail/notes.hpp"
+
+namespace waybill::backends {
+namespace {
+
+/// After so many rows, a call leaves further new events and the rest of an audit to the next one.
+constexpr std::int64_t kRowsOfOneRollup = 500'000;
+constexpr std::int64_t kBetweenAudits = Duration{std::chrono::days{1}}.count();
+
+/// This is the finaliser of SplitMix64, whose results can be added up without cancelling each other.
+std::uint64_t hash_with_status(std::int64_t number, std::int64_t status) {
+  std::uint64_t bits =
+      static_cast<std::uint64_t>(number) + 0x9E3779B97F4A7C15 * (static_cast<std::uint64_t>(status) + 1);
+  bits = (bits ^ (bits >> 30U)) * 0xBF58476D1CE4E5B9;
+  bits = (bits ^ (bits >> 27U)) * 0x94D049BB133111EB;
+  return bits ^ (bits >> 31U);
+}
+
+std::uint64_t hash_of_counts(const KeyCounts& counts) {
+  std::uint64_t sum = 0;
+  for (const auto& [key, count] : counts)
+    sum += detail::fnv1a(key.type, hash_with_status(key.day, key.status)) * static_cast<std::uint64_t>(count);
+  return sum;
+}
+
+Day day_of_key(const CountKey& key) { return Day{std::chrono::days{key.day}}; }
+
+class BlockRollup {
+ public:
+  BlockRollup(Table& table, Timestamp now, std::int64_t cursor)
+      : table_(table),
+        statements_(table.upkeep()),
+        now_(now.time_since_epoch().count()),
+        sign_(table.traits().signed_ids || statements_.driver().id_before(-1, 0) ? 0 : INT64_MIN),
+        cursor_(cursor) {}
+
+  RollupPlan plan(std::size_t limit) && {
+    plan_.cursor = cursor_;
+    plan_.queued = days_of(statements_.named("queued_days"));
+    read_daily_counts();
+    const std::string noted = statements_.note(note_name(table_, notes::kCountBlocks)).value_or("");
+    all_ = CountBlocks::from_note(noted);
+    // Another kind of rollup may have counted a change and taken its day from the queue.
+    if (all_.blocks.size() == 1 || all_.written_hash != hash_of_counts(stored_))
+      all_ = {.audit_begun = now_, .scattered_until = all_.scattered_until};
+    read_the_end();
+    read_block(0);  // A second source of ids may count from below all others.
+    read_where_unfinished_differ();
+    read_queued_and_purged();
+    audit();
+    if (has_all_) compare_days(limit);
+    plan_.more = plan_.more || !has_all_ || all_.audited != kLastRank;
+    merge_blocks(all_.blocks);
+    all_.purged = purged_;
+    all_.written_hash = hash_of_counts(stored_);
+    if (std::string note = all_.to_note(); note != noted) plan_.blocks = std::move(note);
+    return std::move(plan_);
+  }
+
+ private:
+  struct Row {
+    IdRank rank;
+    CountKey key;
+    bool has_day;
+  };
+
+  void read_daily_counts() {
+    for (const Query row(statements_.named("all_stats")); row->next();) {
+      const CountKey key{row->integer(0), row->integer(2), std::string(row->text(1))};
+      stored_[key] = row->integer(3);
+      found_[key] = row->integer(4);
+      purged_[key.day] += row->integer(4);
+    }
+  }
+
+  /// The page ends at `last`, or sooner if the table or the archive has more rows than one statement reads.
+  CountBlock read_page(IdRank first, IdRank last) {
+    Statement& query = statements_.named("rows_to_count");
+    std::array<std::int64_t, 2> seen{};
+    std::array<IdRank, 2> highest{first, first};
+    for (int table = 0; table < 2; ++table)
+      table_.add_key(table_.add_key(query, first ^ sign_), last ^ sign_).add(kUpkeepPage);
+    CountBlock page{.last = last, .is_fresh = true};
+    const std::vector<Row> rows = rows_of(query, [&](const Statement& row) {
+      const IdRank rank = row.integer(0) ^ sign_;
+      const std::size_t table = row.integer(4) == 0 ? 0 : 1;
+      highest[table] = std::max(highest[table], rank);
+      if (++seen[table] == kUpkeepPage) page.last = std::min(page.last, highest[table]);
+      return Row{rank, {row.integer(1), row.integer(3), std::string(row.text(2))}, !row.is_null(1)};
+    });
+    for (const Row& row : rows)
+      if (row.rank <= page.last) count(row, page);
+    rows_read_ += page.rows;
+    return page;
+  }
+
+  void count(const Row& row, CountBlock& page) {
+    const auto id_before = statements_.driver().id_before;
+    const std::int64_t id = row.rank ^ sign_;
+    ++page.rows;
+    plan_.cursor = std::max(plan_.cursor, id, id_before);
+    if (id_before(cursor_, id)) changed_days_.insert(day_of_key(row.key));
+    if (row.key.status < 0 || row.key.status >= std::ssize(kAllStatuses)) return;
+    if (row.has_day) ++page.counts[row.key];
+    if (row.key.is_finished()) return;
+    ++page.unfinished;
+    page.unfinished_hash += hash_with_status(id, row.key.status);
+  }
+
+  /// Replaces a block by what its ids have now, in one block or more. Returns how many rows it has gained.
+  std::int64_t read_block(std::size_t at) {
+    std::vector<CountBlock>& blocks = all_.blocks;
+    if (blocks[at].is_fresh) return 0;
+    const CountBlock old = std::move(blocks[at]);
+    const std::int64_t read_before = rows_read_;
+    std::vector<CountBlock> parts;
+    for (IdRank first = at == 0 ? kFirstRank : blocks[at - 1].last + 1;; first = parts.back().last + 1) {
+      const bool stops = old.last == kLastRank && rows_read_ >= kRowsOfOneRollup;
+      has_all_ = has_all_ && !stops;
+      parts.push_back(stops ? CountBlock{.is_fresh = true} : read_page(first, old.last));
+      merge_blocks(parts);
+      if (parts.back().last == old.last) break;
+    }
+    note_purged(old, parts);
+    const std::int64_t gained = rows_read_ - read_before - old.rows;
+    if (gained > 0 && old.last < recent_) all_.scattered_until = now_ + kBetweenAudits;
+    auto place = blocks.erase(blocks.begin() + static_cast<std::ptrdiff_t>(at));
+    for (CountBlock& part : parts) place = blocks.insert(place, std::move(part)) + 1;
+    return gained;
+  }
+
+  /// An event that was sent again, or dropped before it finished, must not pass for a purged one.
+  void note_purged(const CountBlock& old, const std::vector<CountBlock>& parts) {
+    CountsByDay gone, finished_gone;
+    const auto add = [&](const CountBlock& block, std::int64_t factor) {
+      for (const auto& [key, count] : block.counts) {
+        gone[key.day] += factor * count;
+        if (key.is_finished()) finished_gone[key.day] += factor * count;
+      }
+    };
+    add(old, 1);
+    for (const CountBlock& part : parts) add(part, -1);
+    for (const auto& [day, count] : finished_gone)
+      all_.purged[day] += std::max<std::int64_t>(std::min(count, gone[day]), 0);
+  }
+
+  /// Reads the new events, and goes back from there for as long as rows have been committed late, or deleted.
+  void read_the_end() {
+    const std::size_t end = all_.blocks.size() - 1;
+    const std::int64_t added = read_block(end);
+    std::int64_t behind = 0;
+    for (std::size_t at = end; at-- > 0 && behind < std::max(added, kLeastRowsNoted); behind += all_.blocks[at].rows)
+      recent_ = all_.blocks[at].last;
+    std::int64_t unchanged = 0;
+    for (std::size_t at = end; at-- > 0 && unchanged < std::max(added / 4, kUpkeepPage);) {
+      unchanged += all_.blocks[at].rows;
+      if (read_block(at) != 0) unchanged = 0;
+    }
+  }
+
+  void read_where_unfinished_differ() {
+    const std::vector<CountBlock>& blocks = all_.blocks;
+    std::vector<std::uint64_t> hashes(blocks.size());
+    for (const Query row(statements_.named("unfinished_ids").streamed()); row->next();) {
+      const std::int64_t id = row->integer(0);
+      const auto is_before = [&](const CountBlock& block) { return block.last < (id ^ sign_); };
+      const auto at = std::partition_point(blocks.begin(), blocks.end(), is_before) - blocks.begin();
+      hashes[static_cast<std::size_t>(at)] += hash_with_status(id, row->integer(1));
+    }
+    for (std::size_t at = hashes.size(); at-- > 0;)
+      if (hashes[at] != blocks[at].unfinished_hash) read_block(at);
+  }
+
+  /// Purges take from the front, so the search for a day's purged events soon has them all.
+  void read_queued_and_purged() {
+    const auto is_in_doubt = [&](const KeyCounts::value_type& one) {
+      const CountKey& key = one.first;
+      return key.is_finished() &&
+             (all_.purged[key.day] != purged_[key.day] || (has_all_ && plan_.queued.contains(day_of_key(key))));
+    };
+    for (std::size_t at = 0; at < all_.blocks.size(); ++at)
+      if (std::any_of(all_.blocks[at].counts.begin(), all_.blocks[at].counts.end(), is_in_doubt)) read_block(at);
+  }
+
+  /// Reads all blocks, which alone finds an event with an old id that was written and finished between two rollups.
+  void audit() {
+    const bool is_scattered = now_ < all_.scattered_until && all_.scattered_until <= now_ + 2 * kBetweenAudits;
+    const bool is_due = std::abs(now_ - all_.audit_begun) >= kBetweenAudits;
+    if (all_.audited == kLastRank && (is_due || is_scattered)) {
+      all_.audited = kFirstRank;
+      if (is_due) all_.audit_begun = now_;
+    }
+    const std::int64_t most = rows_read_ + kRowsOfOneRollup;
+    for (std::size_t at = 0; at < all_.blocks.size() && rows_read_ < most; ++at) {
+      if (all_.blocks[at].last <= all_.audited) continue;
+      all_.audited = all_.blocks[at].last;
+      read_block(at);
+    }
+  }
+
+  void compare_days(std::size_t limit) {
+    for (const CountBlock& block : all_.blocks)
+      for (const auto& [key, count] : block.counts) found_[key] += count;
+    CountsByDay surplus;
+    std::set<Day> days = plan_.queued;
+    for (const auto& [key, count] : found_) surplus[key.day] += count - stored_[key];
+    // Fewer finished events are no reason: a day's numbers outlive events that were deleted by hand.
+    for (const auto& [key, count] : found_)
+      if (count != stored_[key] &&
+          (!key.is_finished() || surplus[key.day] >= 0 || changed_days_.contains(day_of_key(key))))
+        days.insert(day_of_key(key));
+    plan_.more = days.size() > limit;
+    for (const Day day : days)
+      if (plan_.counted.size() < limit) plan_.counted[day] = {};
+    for (const auto& [key, count] : found_) {
+      const auto day = plan_.counted.find(day_of_key(key));
+      if (day != plan_.counted.end() && std::exchange(stored_[key], count) != count)
+        day->second.push_back({{key.type, static_cast<Status>(key.status)}, static_cast<std::uint64_t>(count)});
+    }
+  }
+
+  Table& table_;
+  Statements& statements_;
+  const std::int64_t now_;
+  const std::int64_t sign_;  ///< An exclusive or with it turns an id into its rank, and back.
+  const std::int64_t cursor_;
+  KeyCounts stored_;  ///< The daily counts, in the end with the plan's changes.
+  KeyCounts found_;   ///< The purged events, in the end with those of the blocks.
+  CountsByDay purged_;
+  CountBlocks all_;
+  std::set<Day> changed_days_;  ///< These have events beyond the cursor.
+  IdRank recent_{kFirstRank};   ///< A new row in a block that ends before this is more than a late commit.
+  std::int64_t rows_read_{0};
+  bool has_all_{true};  ///< The blocks reach to the table's end.
+  RollupPlan plan_;
+};
+
+}  // namespace
+
+RollupPlan plan_rollup_by_blocks(Table& table, Timestamp now, std::int64_t cursor, std::size_t limit) {
+  return BlockRollup(table, now, cursor).plan(limit);
+}
+
+}  // namespace waybill::backends

@@ -1,0 +1,98 @@
+#include "common/upkeep/count_blocks.hpp"
+
+#include <algorithm>
+#include <limits>
+
+#include "common/upkeep/note_words.hpp"
+#include "waybill/detail/hash.hpp"
+#include "waybill/lifecycle.hpp"
+
+namespace waybill::backends {
+namespace {
+
+constexpr std::size_t kMostCountBlocks = 64;
+constexpr std::size_t kChecksumDigits = 16;
+
+std::string checksum_of_blocks(std::string_view words) { return detail::hex_digits(detail::fnv1a(words)); }
+
+/// Returns the first of the two neighbours that are smallest for their distance from the places that change.
+std::size_t cheapest_merge(const std::vector<CountBlock>& blocks) {
+  double rows = 0, unfinished = 0;
+  for (const CountBlock& block : blocks) {
+    rows += static_cast<double>(block.rows);
+    unfinished += static_cast<double>(block.unfinished);
+  }
+  std::size_t best = 0;
+  double least = std::numeric_limits<double>::max(), rows_before = 0, unfinished_before = 0;
+  for (std::size_t at = 0; at + 2 < blocks.size(); ++at) {
+    const auto size = static_cast<double>(blocks[at].rows + blocks[at + 1].rows);
+    const auto open = static_cast<double>(blocks[at].unfinished + blocks[at + 1].unfinished);
+    double distance = rows - rows_before - size;
+    if (open < size) distance = std::min(distance, rows_before - unfinished_before);
+    if (open > 0) distance = std::min(distance, rows * unfinished_before / unfinished);
+    if (const double loss = blocks[at].rows == 0 ? 0 : size / (distance + kUpkeepPage); loss < least) {
+      least = loss;
+      best = at;
+    }
+    rows_before += static_cast<double>(blocks[at].rows);
+    unfinished_before += static_cast<double>(blocks[at].unfinished);
+  }
+  return best;
+}
+
+}  // namespace
+
+bool CountKey::is_finished() const { return is_final(static_cast<Status>(status)); }
+
+// The numbers go into the daily counts unseen, so the note ends in a checksum.
+CountBlocks CountBlocks::from_note(std::string_view note) {
+  const std::string_view text = note.substr(0, note.size() - std::min(note.size(), kChecksumDigits));
+  if (note.substr(text.size()) != checksum_of_blocks(text)) return {};
+  NoteWords words(text);
+  CountBlocks all{static_cast<std::uint64_t>(words.number()), words.number(), words.number(), words.number(), {}, {}};
+  while (words.has_more()) {
+    CountBlock block{words.number(), words.number(), words.number(), static_cast<std::uint64_t>(words.number())};
+    for (std::int64_t left = words.number(); left > 0 && words.is_sound(); --left) {
+      const CountKey key{words.number(), words.number(), words.bytes()};
+      block.counts[key] = words.number();
+      all.purged[key.day] = words.number();
+    }
+    all.blocks.push_back(std::move(block));
+  }
+  if (!words.is_sound() || all.blocks.empty() || all.blocks.back().last != kLastRank) return {};
+  return all;
+}
+
+std::string CountBlocks::to_note() const {
+  std::string note;
+  const auto put = [&](std::initializer_list<std::int64_t> numbers) {
+    for (const std::int64_t number : numbers) put_number(note, number);
+  };
+  put({static_cast<std::int64_t>(written_hash), audit_begun, audited, scattered_until});
+  std::int64_t rows = 0;
+  for (const CountBlock& block : blocks) {
+    rows += block.rows;
+    put({block.last, block.rows, block.unfinished, static_cast<std::int64_t>(block.unfinished_hash),
+         std::ssize(block.counts)});
+    for (const auto& [key, count] : block.counts) {
+      put({key.day, key.status});
+      put_bytes(note, key.type);
+      put({count, purged.contains(key.day) ? purged.at(key.day) : 0});
+    }
+  }
+  return rows < kLeastRowsNoted ? "" : note + checksum_of_blocks(note);
+}
+
+void merge_blocks(std::vector<CountBlock>& blocks) {
+  while (blocks.size() > kMostCountBlocks) {
+    const auto first = blocks.begin() + static_cast<std::ptrdiff_t>(cheapest_merge(blocks));
+    CountBlock& second = first[1];
+    second.rows += first->rows;
+    second.unfinished += first->unfinished;
+    second.unfinished_hash += first->unfinished_hash;
+    for (const auto& [key, count] : first->counts) second.counts[key] += count;
+    blocks.erase(first);
+  }
+}
+
+}  // namespace waybill::backends

@@ -1,0 +1,197 @@
+#include "common/upkeep/due_rows.hpp"
+
+#include <limits>
+
+#include "common/times/stored_ages.hpp"
+#include "common/upkeep/note_words.hpp"
+#include "waybill/detail/notes.hpp"
+#include "waybill/wait.hpp"
+
+namespace waybill::backends {
+namespace {
+
+constexpr std::size_t kMostDueRanges = 64;
+/// Where due rows are far apart, one transaction searches so many pages for them at most.
+constexpr std::size_t kMostPagesOfStretch = 20;
+
+Statement& finish_times_of(Table& table, const KeyBounds& keys) {
+  if (Statement* theirs = table.finish_times(keys, kUpkeepPage)) return *theirs;
+  return search_within(table, {table.upkeep(), table.upkeep().text("finish_times")}, keys, std::nullopt, kUpkeepPage);
+}
+
+KeyValue key_of_row(const Statement& row) {
+  const Statement::Type type = row.type(0);
+  return {type, type == Statement::Type::integer ? std::to_string(row.integer(0)) : std::string(row.text(0))};
+}
+
+}  // namespace
+
+std::string DueRows::note() const { return notes::named(notes::kDueRanges, doing()); }
+
+bool DueRows::has_any(Removal removal, Timestamp before) {
+  begin(removal, before);
+  return is_walking_ = has_ranges_ ? find_stretch() || can_remove({std::nullopt}) : can_remove({});
+}
+
+std::size_t DueRows::step(Removal removal, Timestamp before, std::size_t limit, const Remove& remove) {
+  // An error ends the walk too.
+  if (!std::exchange(is_walking_, false) || removal != removal_ || before != before_) begin(removal, before);
+  if (!has_ranges_) return remove({}, limit);
+  std::size_t removed = 0;
+  while (removed == 0 && (in_batch_ != 0 || !due_.empty() || find_stretch())) {
+    if (in_batch_ == 0) {
+      in_batch_ = std::min(limit, due_.size());
+      batch_.after = std::exchange(batch_.last, due_[in_batch_ - 1]);
+      due_.erase(due_.begin(), due_.begin() + static_cast<std::ptrdiff_t>(in_batch_));
+    }
+    removed = remove({batch_, false}, std::min(limit, in_batch_));
+    in_batch_ -= removed;
+    if (removed == 0) put_off_stretch(std::exchange(in_batch_, 0));
+  }
+  if (removed == 0 && removal == Removal::purge) removed = remove({std::nullopt}, limit);
+  is_walking_ = removed != 0;
+  return removed;
+}
+
+void DueRows::begin(Removal removal, Timestamp before) {
+  is_walking_ = false;
+  removal_ = removal;
+  before_ = before;
+  begun_ = front_.now();
+  next_ = in_batch_ = 0;
+  due_.clear();
+  has_ranges_ = store_.guarded(doing(), [&] {
+    if (removal == Removal::archive) store_.table().require(Table::Use::archive);
+    return store_.table().has_single_key();
+  });
+  if (!has_ranges_) return;
+  load();
+  if (ranges_.size() == 1) return;
+  // The first page is a sample. If it contradicts the note, then times were set back by hand, or a subscription has
+  // let go of old events. If it can't be read, the key may have another type by now; any other error will come again.
+  try {
+    const Page first = read_page({{}, ranges_.front().last});
+    if (ranges_.front().oldest < before_ || first.due.empty() || !can_remove({KeyBounds{{}, first.due.back()}, false}))
+      return;
+  } catch (const StorageError& error) {
+    if (error.code() == ErrorCode::busy || error.code() == ErrorCode::unavailable) throw;
+  }
+  ranges_.assign(1, {});
+}
+
+void DueRows::load() {
+  noted_ = front_.note(note()).value_or("");
+  ranges_.clear();
+  for (NoteWords words(noted_); words.has_more();) {
+    Range range{{static_cast<Statement::Type>(words.number()), words.bytes()}};
+    range.rows = std::clamp<std::int64_t>(words.number(), 0, std::numeric_limits<std::int32_t>::max());
+    range.oldest = Timestamp{Duration{words.number()}};
+    if (!words.is_sound() || range.last.is_null()) break;
+    if (is_ahead(range.oldest, begun_)) range.oldest = Timestamp::min();  // The clock was wrong.
+    ranges_.push_back(std::move(range));
+  }
+  ranges_.emplace_back();  // New rows go to the end, so that is always read.
+}
+
+void DueRows::save() {
+  std::string text;
+  std::int64_t rows = 0;
+  for (const Range& range : ranges_) {
+    rows += range.rows;
+    if (range.last.is_null()) break;
+    put_number(text, static_cast<std::int64_t>(range.last.type));
+    put_bytes(text, range.last.text);
+    put_number(text, range.rows);
+    put_number(text, range.oldest.time_since_epoch().count());
+  }
+  if (rows < kLeastRowsNoted) text.clear();
+  if (text != noted_) tolerating({ErrorCode::full, ErrorCode::denied}, [&] { front_.set_note(note(), text); });
+  noted_ = std::move(text);
+}
+
+DueRows::Page DueRows::read_page(const KeyBounds& keys) {
+  Page page;
+  store_.read(doing(), [&] {
+    page = {{keys.last, 0, begun_}};
+    std::int64_t rows = 0;
+    for (const Query row(finish_times_of(store_.table(), keys)); row->next();) {
+      const Timestamp finished = row->optional_time(1).value_or(Timestamp::max());
+      Timestamp& oldest = finished < before_ ? page.oldest_due : page.kept.oldest;
+      oldest = std::min(oldest, finished);
+      if (finished < before_) page.due.push_back(key_of_row(*row));
+      if (++rows < kUpkeepPage) continue;
+      KeyValue last = key_of_row(*row);
+      page.is_full = last != keys.last && last != keys.after;
+      if (page.is_full) page.kept.last = std::move(last);
+    }
+    page.kept.rows = rows - std::ssize(page.due);
+  });
+  return page;
+}
+
+bool DueRows::can_remove(const RemovalScope& scope) {
+  return store_.read(doing(), [&] { return count_finished(store_.table(), removal_, before_, 1, scope); }) != 0;
+}
+
+bool DueRows::find_stretch() {
+  for (merge_passed(); next_ < ranges_.size(); merge_passed()) {
+    if (ranges_[next_].oldest >= before_) {
+      ++next_;
+      continue;
+    }
+    read_stretch();
+    if (due_.empty()) continue;
+    if (can_remove({KeyBounds{batch_.last, due_.back()}, false})) return true;
+    put_off_stretch(due_.size());
+    due_.clear();
+  }
+  save();
+  return false;
+}
+
+void DueRows::read_stretch() {
+  const auto passed = [&] { return next_ == 0 ? KeyValue{} : ranges_[next_ - 1].last; };
+  stretch_ = next_;
+  batch_.last = passed();
+  oldest_due_ = Timestamp::max();
+  do {
+    Page page = read_page({passed(), ranges_[next_].last});
+    for (KeyValue& key : page.due) due_.push_back(std::move(key));
+    oldest_due_ = std::min(oldest_due_, page.oldest_due);
+    if (page.is_full) ranges_.emplace(ranges_.begin() + static_cast<std::ptrdiff_t>(next_));
+    ranges_[next_++] = std::move(page.kept);
+  } while (!due_.empty() && std::ssize(due_) < kUpkeepPage / 2 && next_ - stretch_ < kMostPagesOfStretch &&
+           next_ < ranges_.size() && ranges_[next_].oldest < before_);
+}
+
+// Rows that are due but owed to a subscription, or locked, may stay for long. They are tried again after as long as
+// they are overdue, and after a tenth of the retention at the latest.
+void DueRows::put_off_stretch(std::size_t rows) {
+  const Duration longest = (std::max(begun_, before_) - before_) / 10;
+  const Timestamp again = before_ + (before_ - std::max(oldest_due_, before_ - longest));
+  for (std::size_t at = stretch_; at < next_; ++at) ranges_[at].oldest = std::min(ranges_[at].oldest, again);
+  ranges_[stretch_].rows += static_cast<std::int64_t>(rows);
+}
+
+// Ranges may be the larger the later they are due. A large one is divided again when it is read.
+void DueRows::merge_passed() {
+  const auto micros = [](Timestamp time) { return static_cast<double>(time.time_since_epoch().count()); };
+  const auto loss_at = [&](std::size_t at) {
+    const Range &first = ranges_[at], &second = ranges_[at + 1];
+    const double until_due = micros(std::min(first.oldest, second.oldest)) - micros(before_);
+    return first.rows == 0 ? 0 : static_cast<double>(first.rows + second.rows) / std::max(until_due, 1.0);
+  };
+  while (true) {
+    const std::size_t closed = std::min(next_, ranges_.size() - 1);
+    std::size_t best = 0;
+    for (std::size_t at = 1; at + 1 < closed; ++at)
+      if (loss_at(at) < loss_at(best)) best = at;
+    if (closed < 2 || (closed <= kMostDueRanges && loss_at(best) != 0)) return;
+    ranges_[best + 1].rows += ranges_[best].rows;
+    ranges_[best + 1].oldest = std::min(ranges_[best].oldest, ranges_[best + 1].oldest);
+    ranges_.erase(ranges_.begin() + static_cast<std::ptrdiff_t>(best));
+    --next_;
+  }
+}
+
+}  // namespace waybill::backends
