@@ -15,6 +15,7 @@ void for_each_line(Position& position, Visit visit) {
   visit("store_file", position.store_file), visit("written", position.written), visit("complete", position.is_complete);
   visit("node", position.node), visit("version", position.version), visit("publication", position.publication);
   visit("outlasted", position.has_outlasted), visit("committed", position.committed);
+  visit("children", position.children);
   visit("not_before", position.not_before), visit("gap", position.fills_gap), visit("after", position.after);
   visit("seen", position.seen), visit("horizon", position.horizon), visit("table", position.table);
   visit("table_oid", position.table_oid), visit("floors", position.floors), visit("members", position.members);

@@ -44,6 +44,7 @@ struct LogPosition {
   std::uint64_t version{0};   ///< PostgreSQL's major version.
   std::string publication{};  ///< PostgreSQL: the catalogue's rows that publish the table.
   bool has_outlasted{false};  ///< PostgreSQL: the slot has outlasted a restart or a failover.
+  std::string children{};     ///< PostgreSQL: the tables' partitions and inheritance children; see LoggedRelations.
 
   // How far.
   std::string at{};  ///< A place between two transactions, as that kind of server names it.
