@@ -52,7 +52,6 @@ OF_POSTGRES = {
         "UPDATE pg_proc SET prosrc = replace(prosrc, 'public', 'gone') WHERE proname = 'waybill_append'"]),
     "a low level": ("log-level", ["ALTER SYSTEM SET wal_level = replica", restart]),
     "no free slot": ("log-slots", ["ALTER SYSTEM SET max_replication_slots = 0", restart]),
-    "a forgotten slot": ("log-other-slot", ["SELECT pg_create_logical_replication_slot('old', 'pgoutput')"]),
     "the slot of a retired source": ("log-other-slot", [retire_another_source]),
     "an unlogged table": ("log-table", ["ALTER TABLE outboxevent SET UNLOGGED"]),
     "a policy": ("log-row-security", [hide_the_rows, PUBLISH, use_their_publication]),

@@ -41,10 +41,15 @@ ORDER BY age(xmin) DESC NULLS LAST LIMIT 1
 
 -- name: check_slots
 -- A slot of any database keeps the WAL of the whole server. A standby's slots are copies, or serve other standbys.
+-- A logical slot may hold events that no table has, so only a physical one is offered for dropping.
 SELECT true, 'nobody reads the replication slot ' || string_agg(format('%s, which holds %s of WAL', slot_name,
            pg_size_pretty(pg_current_wal_lsn() - restart_lsn)), ', nor ' ORDER BY restart_lsn),
-       'the WAL grows until the disk is full; unless its reader, such as Debezium or a standby, will come back, run '
-       || string_agg(format('SELECT pg_drop_replication_slot(%L)', slot_name), '; ' ORDER BY restart_lsn)
+       concat_ws('; ', 'the WAL grows until the disk is full',
+           string_agg(slot_name, ', ') FILTER (WHERE slot_type = 'logical')
+           || ' may hold unsent events, so start the reader again, or see docs/recipes/replace-debezium.md',
+           'unless the standby will come back, run '
+           || string_agg(format('SELECT pg_drop_replication_slot(%L)', slot_name), '; ' ORDER BY restart_lsn)
+              FILTER (WHERE slot_type = 'physical'))
 FROM pg_replication_slots WHERE NOT active AND restart_lsn IS NOT NULL AND NOT pg_is_in_recovery() HAVING COUNT(*) > 0
 
 -- name: check_function

@@ -20,18 +20,24 @@ SELECT /* report */ EXISTS (SELECT FROM pg_stat_activity WHERE application_name 
     (SELECT count(*) FROM pg_stat_replication JOIN pg_stat_activity AS sender USING (pid) WHERE sender.datid IS NULL),
     COALESCE(current_setting('synchronized_standby_slots', true), ''), current_database()::text)";
 
+// A slot may hold events that no table has. Only decoding it would tell, and that would lock its reader out.
+std::string unread_slot_advice(const std::string& slot, bool is_waybills) {
+  if (is_waybills)
+    return "another source of Waybill has it: start that one; only when it has caught up, end it for good with "
+           "`waybill consume URL --remove`";
+  return "it may hold unsent events: start its reader again, or take it over by running setup with slot=" + slot +
+         " in the database's URL (docs/recipes/replace-debezium.md)";
+}
+
 void add_held_log(Statements& statements, const std::string& name, std::vector<Finding>& findings) {
   for (const Query row(statements.get(kHeldLog)); row->next();) {
     const std::string slot(row->text(0));
     const bool is_active = row->integer(1) != 0;
     const std::string seen = "slot " + slot + " holds " + std::string(row->text(4)) + " of log, and " +
                              (is_active ? "is being read" : "nobody reads it");
-    // A slot that is dropped by hand loses the events that only its log still has.
     if (slot != name && !is_active && row->integer(2) == 0)
-      findings.push_back({Finding::Level::warning, "log-other-slot", seen,
-                          row->integer(6) != 0 ? "another source of Waybill has it: start that one, or end it for good "
-                                                 "with `waybill consume URL --remove`"
-                                               : "if nobody will: SELECT pg_drop_replication_slot('" + slot + "')"});
+      findings.push_back(
+          {Finding::Level::warning, "log-other-slot", seen, unread_slot_advice(slot, row->integer(6) != 0)});
     if (slot != name) continue;
     if (row->integer(2) != 0)
       findings.push_back({Finding::Level::error, "log-slot",
@@ -42,7 +48,7 @@ void add_held_log(Statements& statements, const std::string& name, std::vector<F
     else
       findings.push_back({Finding::Level::warning, "log-slot",
                           seen + "; max_slot_wal_keep_size is " + std::string(row->text(5)),
-                          "let the source catch up, or drop the slot with `waybill consume URL --remove`"});
+                          "run the source until it has caught up"});
   }
 }
 
