@@ -373,12 +373,43 @@ TEST_CASE_METHOD(ScriptedBinlog, "binlog: the events within MySQL's compressed t
 
 TEST_CASE_METHOD(ScriptedBinlog, "binlog: a cut event, and rows outside of a transaction, are refused") {
   insert("a");
-  CHECK_THAT(refusal([&] { (void)read(); }), Contains("outside of a transaction"));
+  query("INSERT INTO outbox VALUES (1)");
+  for (int event = 0; event < 3; ++event)
+    CHECK_THAT(refusal([&] { (void)read(); }), Contains("outside of a transaction"));
   describe_format(true);
   write(27, "");
   CHECK(read().empty());
   send(std::string(22, '\0'));
   CHECK_THAT(refusal([&] { (void)read(); }), Contains("is cut"));
+}
+
+TEST_CASE_METHOD(ScriptedBinlog, "binlog: rows that can't be placed are refused, and the place stays before them") {
+  commit_row(1, "a");
+  REQUIRE(read() == "a");
+  begin(2);
+  std::string reason;
+  SECTION("without a table map") {
+    write_row("b", kTableId, GENERATE(23U, 169U));
+    reason = "no table map";
+  }
+  SECTION("in an unknown event") {
+    write(GENERATE(20U, 43U, 172U), "b");
+    reason = "unknown type";
+  }
+  SECTION("without an end") {
+    insert("b");
+    begin(3);
+    reason = "no end";
+  }
+  commit();
+  CHECK_THAT(refusal([&] { (void)read(); }), Contains(reason));
+  CHECK(gtids() == "0-5-1");
+}
+
+TEST_CASE_METHOD(ScriptedBinlog, "binlog: an unknown event that the server marks as ignorable is passed over") {
+  send(little(seconds, 4) + little(100, 1) + little(5, 4) + little(19, 4) + little(0, 4) + little(0x80, 2));
+  commit_row(1, "a");
+  CHECK(read() == "a");
 }
 
 TEST_CASE("binlog: a statement alters, empties or fills the table only if it names that table so") {

@@ -4,6 +4,7 @@
 #include <zstd.h>
 
 #include <algorithm>
+#include <array>
 
 #include "waybill/detail/shared_library.hpp"
 
@@ -65,7 +66,21 @@ bool has_bit(std::string_view bitmap, std::size_t at) {
 EventHeader EventHeader::of(std::string_view event) {
   ByteReader bytes(ByteReader(event).bytes(kSize));
   const auto number = [&] { return static_cast<std::uint32_t>(bytes.little_endian(4)); };
-  return {number(), static_cast<EventType>(bytes.byte()), number(), number(), number()};
+  return {number(), static_cast<EventType>(bytes.byte()),
+          number(), number(),
+          number(), static_cast<std::uint16_t>(bytes.little_endian(2))};
+}
+
+// A replica has the same rule: it stops at an event that it does not know, unless the server has marked that so.
+bool EventHeader::may_be_skipped() const {
+  constexpr unsigned kIgnorable = 0x80;
+  constexpr auto kWithoutInserts = std::to_array<unsigned>({
+      3,  4,  15, 27, 28, 35,  41,  161, 163, 164,  // about the files and the connection
+      5,  9,  11, 13, 14, 17,  29,  160,            // values, files and text for the statement that follows
+      24, 25, 31, 32, 39, 167, 168, 170, 171,       // updates and deletes
+      36, 37,                                       // group replication
+  });
+  return (flags & kIgnorable) != 0 || std::ranges::count(kWithoutInserts, static_cast<unsigned>(type)) != 0;
 }
 
 std::uint64_t packed_number(ByteReader& bytes) {

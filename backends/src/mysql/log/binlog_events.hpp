@@ -42,8 +42,11 @@ struct EventHeader {
   std::uint32_t server_id;
   std::uint32_t size;
   std::uint32_t end;  ///< The offset of the next event in the file, or 0 if this one is in none.
+  std::uint16_t flags;
 
   [[nodiscard]] static EventHeader of(std::string_view event);
+  /// Returns whether the event is known to insert no row, and neither to begin nor to end a transaction.
+  [[nodiscard]] bool may_be_skipped() const;
 };
 
 /// Reads the protocol's number of 1, 3, 4 or 9 bytes.

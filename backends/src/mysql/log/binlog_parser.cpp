@@ -93,28 +93,38 @@ void BinlogParser::take(std::string_view event) {
     handler_.take_statement({StatementEffect::inserts}, "an incident in " + place_.file, {});
     if (!open_) place_.offset = offset_;
     if (open_) end_transaction();
-  } else if (!open_) {
-    if (type == table_map) logs::refuse_message("rows stand outside of a transaction");
+  } else if (!open_ && (type == table_map || is_insert(type))) {
+    logs::refuse_message("rows stand outside of a transaction");
   } else if (type == query || type == compressed_query || type == load_query) {
     take_query(type, body);
   } else if (type == table_map) {
     const TableName name = read_table_name(body);
-    if (!table_.is(name.database, name.table)) return void(table_ids_.erase(name.id));
-    table_ids_.insert(name.id);
-    hold(event);
+    is_followed_[name.id] = table_.is(name.database, name.table);
+    if (is_followed_[name.id]) hold(event);
   } else if (is_insert(type)) {
-    if (table_ids_.contains(body.little_endian(6))) hold(event);
+    take_insert(event, body.little_endian(6));
   } else if (type == xid || type == xa_prepare) {
+    if (!open_) return;
     const bool is_prepared = type == xa_prepare && body.byte() == 0;  // Otherwise it is XA COMMIT … ONE PHASE.
     if (is_prepared && open_->rows.size() > 0)
       prepared_.push_back({open_->xid, std::exchange(open_->rows, {}), place_});
     end_transaction();
+  } else if (!header.may_be_skipped()) {
+    logs::refuse_message("an event in " + place_.file + " is of the unknown type " +
+                         std::to_string(static_cast<unsigned>(type)) + ", and may hold rows; upgrade Waybill");
   }
 }
 
+void BinlogParser::take_insert(std::string_view event, std::uint64_t table_id) {
+  const auto table = is_followed_.find(table_id);
+  if (table == is_followed_.end()) logs::refuse_message("rows of " + transaction_name() + " have no table map");
+  if (table->second) hold(event);
+}
+
 void BinlogParser::begin(const EventHeader& header, ByteReader body) {
+  if (open_ && open_->rows.size() > 0) logs::refuse_message(transaction_name() + " has rows, and no end");
   Transaction& next = open_.emplace(Transaction{});
-  table_ids_.clear();
+  is_followed_.clear();
   next.time = Timestamp{std::chrono::seconds{header.seconds}};
   if (header.type == EventType::tagged_gtid) {
     next.gtid = Gtid::of_tagged(body);
@@ -145,6 +155,10 @@ void BinlogParser::take_query(EventType type, ByteReader body) {
   body.byte();
   const std::string unpacked = type == EventType::compressed_query ? uncompressed_event(body.rest()) : "";
   const std::string_view sql = type == EventType::compressed_query ? unpacked : body.rest();
+  if (!open_) {
+    if (effect_on(table_, database, sql).kind == StatementEffect::none) return;
+    logs::refuse_message("a statement on the table stands outside of a transaction");
+  }
   backends::TextCursor words(sql);
   Transaction& open = *open_;
   if (sql == "BEGIN") {
@@ -163,6 +177,7 @@ void BinlogParser::take_query(EventType type, ByteReader body) {
   } else {
     const Effect effect = effect_on(table_, database, sql);
     if (effect.kind != StatementEffect::none) handler_.take_statement(effect, transaction_name(), open.time);
+    if (effect.is_opaque_write) handler_.take_opaque_write(transaction_name());
     if (!open.has_begin) end_transaction();
   }
 }

@@ -5,9 +5,11 @@
 // A transaction in the log has nearly always been committed whole. The exceptions are a prepared XA transaction, and
 // ROLLBACK TO after a change that the server can't undo, so rows are held back until their transaction ends. Only a
 // large one that is neither of these is passed on as it comes.
+//
+// Rows are passed over only if the log says that they are another table's. What can't be placed is refused.
 
 #include <list>
-#include <set>
+#include <map>
 
 #include "mysql/log/binlog_events.hpp"
 #include "mysql/log/binlog_place.hpp"
@@ -29,6 +31,8 @@ class BinlogParser {
     virtual void take_table_map(const TableName& name, std::string_view body) = 0;
     virtual void take_rows(EventType type, std::string_view body, const std::string& transaction, Timestamp time) = 0;
     virtual void take_statement(const Effect& effect, const std::string& transaction, Timestamp time) = 0;
+    /// A write to another table is logged as a statement, which does not show what its triggers have inserted.
+    virtual void take_opaque_write(const std::string& /*transaction*/) {}
   };
 
   /// The server was asked for the events from `start` on. `end` is where its log ended then.
@@ -69,6 +73,7 @@ class BinlogParser {
   void take(std::string_view event);
   void begin(const EventHeader& header, ByteReader body);
   void take_query(EventType type, ByteReader body);
+  void take_insert(std::string_view event, std::uint64_t table_id);
   void take_xa(std::string_view sql);
   void hold(std::string_view event);
   void end_transaction();
@@ -85,7 +90,7 @@ class BinlogParser {
   bool has_checksums_{false};
   bool has_reached_end_{false};
   bool is_releasing_{false};
-  std::set<std::uint64_t> table_ids_;  ///< Those of followed tables in the open transaction.
+  std::map<std::uint64_t, bool> is_followed_;  ///< By the ids of the tables that the open transaction has mapped.
   std::optional<TransactionPayload> payload_;
   std::optional<Transaction> open_;
   std::list<Prepared> prepared_;  ///< The oldest is first. Only those with rows of the table are here.

@@ -59,6 +59,7 @@ struct Wording {
   bool is_conditional{false};
   bool renames{false};
   bool moves{false};
+  bool selects{false};
 };
 
 bool moves_column(std::string_view word, std::string_view rest) {
@@ -80,6 +81,7 @@ Wording wording_of(const FollowedTable& table, std::string_view database, std::s
       wording.is_on_table = wording.is_on_table || (is_first && is_one_of(name, " table tables "));
       wording.is_conditional = wording.is_conditional || (is_first && is_one_of(name, " exists "));
       wording.renames = wording.renames || is_one_of(name, " rename ");
+      wording.selects = wording.selects || is_one_of(name, " select ");
       wording.moves = wording.moves || (!is_first && moves_column(name, sql));
       if (is_one_of(name, " low_priority delayed high_priority online ignore into table or replace if not exists "))
         continue;
@@ -105,9 +107,21 @@ StatementEffect kind_of(std::string_view verb, const Wording& wording) {
   if (is_one_of(verb, " truncate ")) return wording.is_target ? empties : none;
   if (is_one_of(verb, " rename ")) return moves;
   if (is_one_of(verb, " drop ")) return wording.is_on_table ? replaces : alters;
+  if (is_one_of(verb, " create ") && wording.is_on_table && wording.is_target && wording.selects) return inserts;
   if (is_one_of(verb, " create "))
     return wording.is_on_table && wording.is_target && !wording.is_conditional ? replaces : alters;
   return wording.is_on_table && (wording.is_target ? wording.moves : wording.renames) ? moves : alters;
+}
+
+/// MariaDB logs a statement with the `SET STATEMENT … FOR` or the `ANALYZE` that stood before it.
+std::string_view cut_verb(std::string_view& sql) {
+  std::string_view verb = cut_token(sql);
+  while (is_one_of(verb, " set ") && is_one_of(cut_token(sql), " statement ")) {
+    while (!sql.empty() && !is_one_of(cut_token(sql), " for ")) continue;
+    verb = cut_token(sql);
+  }
+  while (is_one_of(verb, " analyze format = json ")) verb = cut_token(sql);
+  return verb;
 }
 
 }  // namespace
@@ -123,13 +137,14 @@ bool FollowedTable::is(std::string_view in_database, std::string_view name) cons
 }
 
 Effect effect_on(const FollowedTable& table, std::string_view database, std::string_view sql) {
-  const std::string_view verb = cut_token(sql);
+  const std::string_view verb = cut_verb(sql);
   const bool inserts = is_one_of(verb, " insert replace load ");
-  if (!inserts && !is_one_of(verb, " alter create rename truncate drop ")) return {};
+  if (!inserts && !is_one_of(verb, " alter create rename truncate drop "))
+    return {.is_opaque_write = is_one_of(verb, " update delete select do with ")};
   if (is_one_of(verb, " load "))
     while (!sql.empty() && !is_one_of(cut_token(sql), " into ")) continue;
   Wording wording = wording_of(table, database, sql, inserts);
-  if (wording.tables.empty()) return {};
+  if (wording.tables.empty()) return {.is_opaque_write = inserts};
   const StatementEffect kind = inserts ? StatementEffect::inserts : kind_of(verb, wording);
   // The table after LIKE stays as it is.
   if (is_one_of(verb, " create ") && wording.is_target) wording.tables.resize(1);

@@ -30,6 +30,7 @@ enum class StatementEffect {
 struct Effect {
   StatementEffect kind{StatementEffect::none};
   std::vector<std::string> tables{};  ///< The followed tables that the statement names, as DATABASE.TABLE.
+  bool is_opaque_write{false};        ///< It may insert through a trigger, a stored function or a view.
 
   [[nodiscard]] bool may_move_columns() const noexcept {
     return kind == StatementEffect::moves || kind == StatementEffect::replaces;
