@@ -8,6 +8,7 @@ namespace waybill::mysql {
 namespace {
 
 constexpr std::string_view kToUtf8 = "SELECT CONVERT(CONVERT(UNHEX(?) USING {charset}) USING utf8mb4)";
+constexpr std::string_view kLowerCase = "SELECT LOWER(CONVERT(? USING utf8mb4))";
 
 std::string charset_of(const logs::Column& column) {
   const std::string name = column.collation.substr(column.collation.rfind(' ') + 1);
@@ -75,8 +76,14 @@ std::vector<std::optional<RowState>> MysqlReader::look_up(std::span<const std::s
 
 FollowedTable MysqlReader::followed() {
   const bool ignores_case = server_.variable("lower_case_table_names") != "0";
+  // With this setting the log has all names in lower case, also their letters beyond ASCII.
+  const auto as_logged = [&](const std::string& name) {
+    if (server_.variable("lower_case_table_names") != "1") return name;
+    return first_text(connection_->statements().get(kLowerCase).add(name)).value_or(name);
+  };
   std::string_view pattern = tables_.pattern();
-  if (pattern.empty()) return {login_.database, tables_.label(), ignores_case, false, position_.table};
+  if (pattern.empty())
+    return {as_logged(login_.database), as_logged(tables_.label()), ignores_case, false, as_logged(position_.table)};
   const std::string database(detail::cut_word(pattern, '.'));
   return {database, std::string(pattern), ignores_case, true};
 }
@@ -175,6 +182,14 @@ void MysqlReader::take_statement(const Effect& effect, const std::string& transa
   if (effect.kind == StatementEffect::empties) note_truncation(time);
   if (effect.kind == StatementEffect::replaces) renumber(time);
   if (effect.kind != StatementEffect::alters) position_.refilled = transaction;
+}
+
+// Tools such as checksums and heartbeats log statements all the time, so this is no loss by itself.
+void MysqlReader::take_opaque_write(const std::string& transaction) {
+  if (std::exchange(has_warned_of_statements_, true)) return;
+  warn(transaction +
+       " is logged as a statement; if such a session inserts events through a trigger, a stored function "
+       "or a view, they are missed unless its binlog_format is ROW");
 }
 
 // If the log expired with nothing in it but the record, that would look like a gap. Only a store can be ahead of it.

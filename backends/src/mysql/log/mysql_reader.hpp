@@ -63,6 +63,7 @@ class MysqlReader final : public logs::LogReader, BinlogParser::Handler {
   void take_rows(EventType type, std::string_view body, const std::string& transaction, Timestamp time) override;
   void require_table();
   void take_statement(const Effect& effect, const std::string& transaction, Timestamp time) override;
+  void take_opaque_write(const std::string& transaction) override;
   [[nodiscard]] bool is_in_transaction() const override { return parser_->is_in_transaction(); }
   bool note_place() override;
   bool aim_at_end() override;
@@ -78,6 +79,7 @@ class MysqlReader final : public logs::LogReader, BinlogParser::Handler {
   BinlogHistory history_{login_, server_};
   const bool was_read_only_;
   bool is_behind_{false};  ///< The server is a replica that lacks some of what was read.
+  bool has_warned_of_statements_{false};
   BinlogStart start_;
   std::optional<BinlogStream> stream_;
   std::optional<BinlogParser> parser_;
