@@ -106,7 +106,7 @@ if(WAYBILL_WITH_LOG)
   if(WAYBILL_WITH_POSTGRES)
     waybill_sources_in(waybill_backends src/postgres/log postgres_log postgres_reader postgres_sql postgres_start
       replication_connection replication_slot slot_advice wal_history)
-    waybill_sources_in(waybill_backends src/postgres/log postgres_shards)
+    waybill_sources_in(waybill_backends src/postgres/log postgres_shards logged_relations)
   endif()
 endif()
 

@@ -18,7 +18,7 @@ foreach(kind postgres mariadb mysql9)
   if(kind STREQUAL "postgres")
     set(own slot)
   endif()
-  foreach(name contract creation health login mapping position rows standby ${own})
+  foreach(name contract creation health login mapping position relations rows standby ${own})
     waybill_log_test(${name} ${kind} ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py)
   endforeach()
 endforeach()
@@ -48,6 +48,8 @@ waybill_quick_log_test(postgres
   mapping_test.Mapping.test_times_of_each_kind_and_a_time_as_status
   mapping_test.Mapping.test_version_that_is_no_whole_number_makes_a_dead_event
   position_test.Position.test_a_file_that_holds_no_position_is_neither_replaced_nor_removed
+  relations_test.Children.test_partition_that_came_and_went_unseen_stops_the_source_until_it_is_told
+  relations_test.Children.test_partitions_count_at_any_depth_and_in_any_order_of_columns
   rows_test.Rows.test_straight_through_a_dead_event_and_a_row_without_one_keep_only_their_rows
   slot_test.Slot.test_removing_the_source_leaves_nothing
   slot_test.Slot.test_removing_the_source_leaves_what_others_have_made_under_its_names

@@ -89,7 +89,7 @@ class Slot(Case):
                       "CREATE TABLE other (n integer PRIMARY KEY)", "INSERT INTO other VALUES (1)")
         self.insert([2])
         self.sql("DELETE FROM outboxevent")
-        self.assertIn("pg_drop_replication_slot('debezium')", self.doctor(1)["log-other-slot"]["advice"])
+        self.assertIn("slot=debezium", self.doctor(1)["log-other-slot"]["advice"])
         self.drain(slot="debezium", status=1)
         self.assertIn("publication=", self.said)
         self.assertEqual(self.drained(slot="debezium", publication="dbz_publication", existing="skip"), [2])
@@ -161,8 +161,6 @@ class Slot(Case):
                       "CREATE TABLE outboxevent (LIKE old INCLUDING ALL) PARTITION BY LIST (id)",
                       "CREATE TABLE rest PARTITION OF outboxevent DEFAULT")
         self.insert([4])
-        self.drain(MEMORY, publication="everything", status=1)
-        self.sql(self.doctor(2, publication="everything")["log-publication"]["advice"].partition(": ")[2])
         self.insert([5])
         self.assertEqual(self.drained(MEMORY, publication="everything"), [4, 5])
         self.assertIn("may be lost", self.said)

@@ -3,21 +3,14 @@
 #include <thread>
 
 #include "postgres/postgres_binary.hpp"
-#include "waybill/routing.hpp"
 
 namespace waybill::postgres {
 namespace {
 
 using logs::ByteReader;
 
-constexpr std::uint64_t kFirstUsersOid = 16384;
-constexpr std::array<std::pair<std::uint64_t, std::string_view>, 7> kBuiltInTypes{{{16, "bool"},
-                                                                                   {17, "bytea"},
-                                                                                   {20, "bigint"},
-                                                                                   {21, "smallint"},
-                                                                                   {23, "integer"},
-                                                                                   {1042, "bpchar"},
-                                                                                   {1184, "timestamptz"}}};
+/// Updates, deletes, origins, types and the messages of applications bring no new row.
+constexpr std::string_view kKindsWithoutRows = "UDOYM";
 constexpr std::size_t kMostSamples = 100;
 
 // A transaction that is visible may not have been flushed yet, so its commit is only known to lie before what is
@@ -93,6 +86,8 @@ void PostgresReader::take_message(std::string_view bytes) {
     if (!is_in_transaction_) at_ = std::max(at_, sent);
     message.bytes(8);
     if (message.byte() != 0) stream_->send_status(received_, 0, false);
+  } else {
+    logs::refuse_message("a message is of the unknown kind " + std::to_string(kind));
   }
 }
 
@@ -109,54 +104,36 @@ void PostgresReader::take_change(ByteReader& message) {
     is_in_transaction_ = false;
   } else if (kind == 'R') {
     Relation relation = read_relation(message);
-    meet_logged_table(relation.name);
-    take_relation(std::move(relation));
+    if (!tables_.pattern().empty()) meet_logged_table(relations_.parent_of(relation).value_or(relation.name));
+    relations_.describe(std::move(relation), wanted_.name);
   } else if (kind == 'I') {
-    if (const auto found = relations_.find(message.big_endian(4)); found != relations_.end())
-      take_insert(found->second, message);
+    take_insert(message);
   } else if (kind == 'T') {
-    for (message.bytes(5); !message.empty();)
-      if (relations_.contains(message.big_endian(4))) note_truncation(kServerEpoch + Duration{begun_.time});
+    for (message.bytes(5); !message.empty();) take_truncation(message.big_endian(4));
+  } else if (kKindsWithoutRows.find(static_cast<char>(kind)) == std::string_view::npos) {
+    logs::refuse_message("a change is of the unknown kind " + std::to_string(kind));
   }
 }
 
-// A single table is the relation that has last had its name: it is followed through a rename, until another one takes
-// its place.
-void PostgresReader::take_relation(Relation relation) {
-  const bool is_single = tables_.pattern().empty();
-  if (is_single ? relation.name != wanted_.name && relation.oid != position_.table_oid
-                : !glob_match(tables_.pattern(), relation.name) || relation.name.ends_with(".waybill_log_position")) {
-    relations_.erase(relation.oid);
-    return;
-  }
-  if (const auto known = relations_.find(relation.oid); known != relations_.end() && known->second.relation == relation)
-    return;
-  if (is_single) {
-    relations_.clear();
-    position_.table_oid = relation.oid;
-  }
-  Followed followed{relation, is_single ? "" : relation.name};
-  logs::LogTable& table = tables_.described(followed.name);
-  for (const auto& [name, oid] : relation.columns) {
-    const logs::Column* now = oid >= kFirstUsersOid ? table.facts().column(name) : nullptr;
-    std::string type = now != nullptr ? now->type : "text";
-    for (const auto& [known, known_name] : kBuiltInTypes)
-      if (known == oid) type = known_name;
-    followed.columns.push_back({.name = name, .type = std::move(type), .collation = {}});
-  }
-  table.bind(followed.columns);
-  std::erase_if(relations_, [&](const auto& one) { return one.second.name == followed.name; });
-  relations_.insert_or_assign(relation.oid, std::move(followed));
+// The keys of a child may come again too, but the table's other rows are still there.
+void PostgresReader::take_truncation(std::uint64_t oid) {
+  const Timestamp time = kServerEpoch + Duration{begun_.time};
+  if (relations_.is_table(oid)) note_truncation(time);
+  if (relations_.is_child(oid)) renumber(time);
 }
 
-void PostgresReader::take_insert(Followed& followed, ByteReader& message) {
+void PostgresReader::take_insert(ByteReader& message) {
+  const LoggedRelations::Followed* found = relations_.of_row(message.big_endian(4));
+  if (found == nullptr) return;
+  const LoggedRelations::Followed& followed = *found;
   read_new_tuple(message, values_);
   if (values_.size() != followed.columns.size()) logs::refuse_message("a row has other columns than its table");
   logs::LogTable& table = tables_.at(followed.name);
   rooms_.resize(values_.size());
   for (std::size_t at = 0; at < values_.size(); ++at)
     if (values_[at] && table.needs(at)) values_[at] = plain_value(*values_[at], followed.columns[at].type, rooms_[at]);
-  if (add_row(table, values_) && (awaited_.empty() || awaited_.back() != begun_.xid)) awaited_.push_back(begun_.xid);
+  if (add_row(table, values_, followed.flaw) && (awaited_.empty() || awaited_.back() != begun_.xid))
+    awaited_.push_back(begun_.xid);
 }
 
 void PostgresReader::fill_unpublished(bool skips_log) {
@@ -174,13 +151,16 @@ void PostgresReader::fill_unpublished(bool skips_log) {
 
 bool PostgresReader::note_place() {
   position_.at = lsn_text(at_);
-  for (; !is_reading_table() && !samples_.empty() && samples_.front().end <= at_; samples_.pop_front())
+  for (; !is_reading_table() && !samples_.empty() && samples_.front().end <= at_; samples_.pop_front()) {
     position_.horizon = samples_.front().horizon;
+    relations_.pass_horizon();
+  }
   return at_ >= end_ && !has_unpublished_ && !awaits_newcomers_;
 }
 
 // A sample counts only if the table is still published after it.
 void PostgresReader::check() {
+  relations_.look();
   take_sample();
   const ReplicationSlot::Coverage now = slot_.coverage(tables_);
   if (now.missing.empty() && !now.is_later_than(coverage_.text())) return look_for_newcomers();
@@ -235,6 +215,11 @@ bool PostgresReader::aim_at_end() {
   return !has_unpublished_;
 }
 
+void PostgresReader::await_own_commit() {
+  awaited_.push_back(begun_.xid);
+  await_commits();
+}
+
 // A commit is in the log before its rows are visible, and long before if it waits for a standby.
 void PostgresReader::await_commits() {
   const Duration until = steady_time() + options_.settings.timeout;
@@ -243,7 +228,7 @@ void PostgresReader::await_commits() {
     std::erase_if(awaited_, [&](std::uint32_t xid) { return has_ended(xid, snapshot); });
     if (awaited_.empty()) return;
     if (steady_time() >= until)
-      throw StorageError(ErrorCode::busy, "the commit of a delayed event has not ended; it may wait for a standby");
+      throw StorageError(ErrorCode::busy, "a commit in the log has not ended; it may wait for a standby");
   }
 }
 

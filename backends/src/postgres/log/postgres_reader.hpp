@@ -4,7 +4,7 @@
 
 #include <deque>
 
-#include "postgres/log/pgoutput.hpp"
+#include "postgres/log/logged_relations.hpp"
 #include "postgres/log/wal_history.hpp"
 
 namespace waybill::postgres {
@@ -20,12 +20,6 @@ class PostgresReader final : public logs::LogReader {
   }
 
  private:
-  /// A table as the log has last described it.
-  struct Followed {
-    Relation relation;
-    std::string name;  ///< As LogTables has it.
-    std::vector<logs::Column> columns{};
-  };
   /// Once the stream has reached `end`, it has had all transactions below `horizon`.
   struct Sample {
     std::uint64_t horizon;
@@ -68,8 +62,8 @@ class PostgresReader final : public logs::LogReader {
   bool advance(Duration wait) override;
   void take_message(std::string_view bytes);
   void take_change(logs::ByteReader& message);
-  void take_relation(Relation relation);
-  void take_insert(Followed& followed, logs::ByteReader& message);
+  void take_insert(logs::ByteReader& message);
+  void take_truncation(std::uint64_t oid);
   void fill_unpublished(bool skips_log);
   [[nodiscard]] bool is_in_transaction() const override { return is_in_transaction_; }
   bool note_place() override;
@@ -81,6 +75,7 @@ class PostgresReader final : public logs::LogReader {
   void release(const logs::LogPosition& safe) override;
   bool aim_at_end() override;
   void await_commits() override;
+  void await_own_commit();
   [[nodiscard]] Connection& session() const { return static_cast<Connection&>(*connection_); }
 
   const PostgresOptions login_;
@@ -91,7 +86,7 @@ class PostgresReader final : public logs::LogReader {
   ReplicationSlot::Coverage coverage_;
   /// The table was out of the publication for a while. What lies before that is read first, and then the table.
   bool has_unpublished_{false};
-  std::map<std::uint64_t, Followed> relations_;
+  LoggedRelations relations_{connection_->statements(), options_, tables_, position_, [this] { await_own_commit(); }};
   std::map<std::string, Newcomer> newcomers_;
   bool awaits_newcomers_{false};  ///< They are to be read when the stream has reached end_.
   std::vector<logs::Value> values_;

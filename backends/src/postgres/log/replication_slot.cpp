@@ -17,30 +17,53 @@ FROM pg_replication_slots AS slots LEFT JOIN pg_stat_replication_slots USING (sl
 WHERE slot_name = ? OR (slot_name = ? AND slot_type = 'physical' AND wal_status IS NULL AND NOT active))";
 constexpr std::string_view kPublicationComment =
     "SELECT COALESCE(obj_description(oid, 'pg_publication'), '') FROM pg_publication WHERE pubname = ?";
-// The changes of a partitioned table come under its own name only with publish_via_partition_root.
+// A table is published if all relations that hold its rows are. A partition is published with its parent, but an
+// inheritance child is not, so the last column names such children of a table that is itself published. A child's
+// entry counts only if it came later than the child, and than its table's entry.
 constexpr std::string_view kCoverage = R"(
-SELECT name, pubinsert AND CASE WHEN NOT puballtables
-        THEN own.oid IN (SELECT relid FROM pg_get_publication_tables(pubname::text))
-        ELSE relpersistence = 'p' AND CASE WHEN pubviaroot THEN NOT relispartition ELSE relkind = 'r' END END,
-    publication.oid::bigint, entry.oid::bigint, relkind = 'p',
-    CASE WHEN age(entry.xmin) < age(publication.xmin) THEN entry.xmin ELSE publication.xmin END::text::bigint
-FROM unnest(string_to_array(?, chr(10))) AS name LEFT JOIN pg_class AS own ON own.oid = to_regclass(name)
-LEFT JOIN pg_publication AS publication ON pubname = ?
-LEFT JOIN pg_publication_rel AS entry ON prpubid = publication.oid AND prrelid = own.oid)";
+WITH RECURSIVE /* report */ names AS (SELECT unnest(string_to_array(?, chr(10))) AS name),
+publication AS (SELECT xmin, * FROM pg_publication WHERE pubname = ?),
+listed AS (SELECT relid FROM publication, pg_get_publication_tables(pubname::text) WHERE NOT puballtables),
+family(name, root, relid, joined, has_partitions, is_listed) AS (
+    SELECT name, oid, oid, NULL::xid, relkind = 'p', oid IN (TABLE listed)
+        OR EXISTS (SELECT FROM publication WHERE puballtables AND NOT (pubviaroot AND relispartition))
+    FROM names LEFT JOIN pg_class ON oid = to_regclass(name)
+    UNION ALL SELECT name, root, inhrelid, pg_inherits.xmin, has_partitions,
+        inhrelid IN (TABLE listed) OR is_listed AND (has_partitions OR (SELECT puballtables FROM publication))
+    FROM family JOIN pg_inherits ON inhparent = relid),
+tables AS (
+    SELECT name, has_partitions, bool_or(relid = root AND is_listed) AS is_listed,
+        bool_or(relid IS NOT NULL AND is_listed OR own.oid IS NOT NULL) AS has_any,
+        string_agg(DISTINCT relid::regclass::text, chr(10)) FILTER (WHERE relkind = 'r' AND relpersistence <> 't'
+            AND (is_listed IS NOT TRUE OR relpersistence = 'u')) AS lacking,
+        max(entry.oid) FILTER (WHERE relid = root OR (entry.xmin = joined OR entry.xmin = own.xmin) IS NOT TRUE) AS last
+    FROM family LEFT JOIN pg_class ON pg_class.oid = relid
+    LEFT JOIN pg_publication_rel AS entry ON entry.prpubid = (SELECT oid FROM publication) AND entry.prrelid = relid
+    LEFT JOIN pg_publication_rel AS own ON own.prpubid = (SELECT oid FROM publication) AND own.prrelid = root
+    GROUP BY name, has_partitions)
+SELECT name, pubinsert AND has_any AND lacking IS NULL, publication.oid::bigint, entry.oid::bigint, has_partitions,
+    CASE WHEN age(entry.xmin) < age(publication.xmin) THEN entry.xmin ELSE publication.xmin END::text::bigint,
+    COALESCE(CASE WHEN is_listed THEN lacking END, name)
+FROM tables LEFT JOIN publication ON true LEFT JOIN pg_publication_rel AS entry ON entry.oid = last ORDER BY name)";
 // The last column keeps what the publication's other subscribers get.
 constexpr std::string_view kPublicationKind = R"(
 SELECT pubinsert, puballtables,
     concat_ws(', ', 'insert', CASE WHEN pubupdate THEN 'update' END, CASE WHEN pubdelete THEN 'delete' END, 'truncate')
 FROM pg_publication WHERE pubname = ?)";
 constexpr std::string_view kPublishedAs = R"(
-SELECT /* report */ pubname::text, to_jsonb(published) ->> 'rowfilter',
+WITH RECURSIVE /* report */ family(oid) AS (
+    SELECT to_regclass(?)::oid UNION SELECT inhrelid FROM family JOIN pg_inherits ON inhparent = oid)
+SELECT DISTINCT pubname::text, to_jsonb(published) ->> 'rowfilter',
     (SELECT string_agg(name, chr(10)) FROM jsonb_array_elements_text(
         NULLIF(to_jsonb(published) -> 'attnames', 'null')) AS name)
 FROM pg_publication_tables AS published JOIN pg_namespace ON nspname = schemaname
-JOIN pg_class ON relnamespace = pg_namespace.oid AND relname = tablename WHERE pg_class.oid = to_regclass(?))";
+JOIN pg_class ON relnamespace = pg_namespace.oid AND relname = tablename
+WHERE pg_class.oid = ANY (ARRAY(TABLE family)))";
 constexpr std::string_view kOthersPublication = R"(
-SELECT /* report */ pubname::text FROM pg_publication
-WHERE to_regclass(?) IN (SELECT relid FROM pg_get_publication_tables(pubname::text))
+WITH RECURSIVE /* report */ family(oid) AS (
+    SELECT to_regclass(?)::oid UNION SELECT inhrelid FROM family JOIN pg_inherits ON inhparent = oid)
+SELECT pubname::text FROM pg_publication
+WHERE EXISTS (SELECT FROM pg_get_publication_tables(pubname::text) WHERE relid IN (TABLE family))
     AND COALESCE(obj_description(oid, 'pg_publication'), '') NOT LIKE 'Waybill follows %')";
 constexpr std::string_view kReplicationSettings = R"(
 SELECT current_setting('wal_level'), quote_ident(current_user),
@@ -49,8 +72,13 @@ SELECT current_setting('wal_level'), quote_ident(current_user),
     current_setting('max_replication_slots')::bigint, (SELECT count(*) FROM pg_replication_slots)
 FROM pg_roles WHERE rolname = current_user)";
 constexpr std::string_view kTableAccess = R"(
-SELECT quote_ident(current_user), has_table_privilege(oid, 'SELECT'), row_security_active(oid), relpersistence = 'p'
+SELECT quote_ident(current_user), has_table_privilege(oid, 'SELECT'), row_security_active(oid)
 FROM pg_class WHERE oid = to_regclass(?))";
+constexpr std::string_view kOutsideLog = R"(
+WITH RECURSIVE /* report */ family(oid) AS (
+    SELECT to_regclass(?)::oid UNION SELECT inhrelid FROM family JOIN pg_inherits ON inhparent = oid)
+SELECT oid::regclass::text, relkind = 'f' FROM pg_class
+WHERE oid = ANY (ARRAY(TABLE family)) AND (relkind = 'f' OR (relkind = 'r' AND relpersistence = 'u')))";
 constexpr std::string_view kMayPublish = R"(
 SELECT pg_has_role(relowner, 'USAGE') AND has_database_privilege(current_database(), 'CREATE')
 FROM pg_class WHERE oid = to_regclass(?))";
@@ -111,7 +139,8 @@ ReplicationSlot::Coverage ReplicationSlot::coverage(logs::LogTables& tables) {
   const std::string list = backends::list_of(names, "\n");
   Coverage all;
   for (const Query row(statements_.get(kCoverage).add(list, publication_)); row->next();) {
-    if (row->integer(1) == 0) all.missing.emplace_back(row->text(0));
+    if (row->integer(1) == 0)
+      for (std::string& one : backends::split_at(row->text(6), "\n")) all.missing.push_back(std::move(one));
     if (row->count(3) >= all.mark[1]) all.since = static_cast<std::uint32_t>(row->count(5));
     all.mark = {row->count(2), std::max(all.mark[1], row->count(3)), all.mark[2] + row->count(4)};
   }
@@ -128,7 +157,8 @@ std::string ReplicationSlot::publishing_sql(const Coverage& coverage, bool has_p
   for (const Query row(statements_.get(kPublicationKind).add(publication_)); row->next();) {
     if (row->integer(0) == 0)
       return "ALTER PUBLICATION " + name + " SET (publish = '" + std::string(row->text(2)) + "')";
-    if (row->integer(1) != 0) return "ALTER PUBLICATION " + name + " SET (publish_via_partition_root = true)";
+    // Among all tables, it lacks only a partition whose rows it has under the name of their root.
+    if (row->integer(1) != 0) return "ALTER PUBLICATION " + name + " SET (publish_via_partition_root = false)";
   }
   return "ALTER PUBLICATION " + name + " ADD TABLE " + tables;
 }
@@ -180,7 +210,15 @@ void ReplicationSlot::add_table_findings(const logs::LogTable& table, std::vecto
                           "row-level security applies to " + role + ", so the source stops when it must read " + name +
                               ", and can't see whether a delayed row was deleted",
                           "ALTER ROLE " + role + " BYPASSRLS"});
-    if (row->integer(3) == 0) refuse("log-table", name + " is not logged", "ALTER TABLE " + name + " SET LOGGED");
+  }
+  for (const Query row(statements_.get(kOutsideLog).add(name)); row->next();) {
+    const std::string part(row->text(0));
+    if (row->integer(1) == 0)
+      refuse("log-table", part + " is not logged", "ALTER TABLE " + part + " SET LOGGED");
+    else
+      findings.push_back({Finding::Level::warning, "log-foreign",
+                          part + " is a foreign table, so the log lacks its rows",
+                          "if it gets new events, follow its own server too"});
   }
   for (const std::string& column : backends::texts_of(statements_.get(kGeneratedColumns).add(name)))
     if (table.uses(column))
@@ -217,7 +255,9 @@ std::vector<Finding> ReplicationSlot::requirements(logs::LogTables& tables, bool
                                          ", and restart the server"));
   }
   for (const std::string& name : tables.names()) add_table_findings(tables.at(name), findings);
-  findings.push_back(publication_finding(tables, now, is_known));
+  // No change of the publication would help a table that is not logged.
+  if (std::ranges::count(findings, "log-table", &Finding::name) == 0)
+    findings.push_back(publication_finding(tables, now, is_known));
   return findings;
 }
 

@@ -1,0 +1,177 @@
+"""Each row of a log becomes an event, is known to be another table's, or stops the source."""
+
+import unittest
+
+from case import FILE, MEMORY, Case, new_server, only_on
+
+COLUMNS = "id text NOT NULL, aggregatetype text NOT NULL, aggregateid text NOT NULL, type text, payload jsonb"
+REVERSED = ", ".join(reversed(COLUMNS.split(", ")))
+
+
+def row(number, kind="a", table="outboxevent"):
+    return (f"INSERT INTO {table} (id, aggregatetype, aggregateid, type, payload) "
+            f"VALUES ('E{number}', '{kind}', '1', 'Paid', '{{\"n\": {number}}}')")
+
+
+def partition(kind, parent="outboxevent"):
+    return f"CREATE TABLE {parent}_{kind} PARTITION OF {parent} FOR VALUES IN ('{kind}')"
+
+
+def parted(name):
+    return f"CREATE TABLE {name} ({COLUMNS}, PRIMARY KEY (id, aggregatetype)) PARTITION BY LIST (aggregatetype)"
+
+
+@only_on("postgres")
+class Children(Case):
+    """The slot and the publication are another program's, so rows are logged under the names of their partitions."""
+
+    def create_outbox(self):
+        self.sql.each(parted("outboxevent"), partition("a"))
+
+    def make_plain(self):
+        self.sql("DROP TABLE outboxevent")
+        super().create_outbox()
+
+    def publish(self, what="ALL TABLES"):
+        self.sql.each(f"CREATE PUBLICATION theirs FOR {what}",
+                      "SELECT pg_create_logical_replication_slot('theirs', 'pgoutput')")
+
+    def url(self, login=None, **options):
+        return super().url(login, **{"slot": "theirs", "existing": "skip", **options})
+
+    def assert_delivers(self, numbers, store=FILE, **options):
+        self.assertEqual(sorted(self.drained(store, **options)), numbers, self.said)
+        self.assertNotIn("may be lost", self.said)
+
+    def test_partitions_count_at_any_depth_and_in_any_order_of_columns(self):
+        self.publish("TABLE outboxevent")
+        self.sql.each(partition("b") + " PARTITION BY LIST (id)", f"CREATE TABLE deep ({REVERSED})",
+                      "ALTER TABLE outboxevent_b ATTACH PARTITION deep DEFAULT", row(1), row(2, "b"), row(3),
+                      "ALTER TABLE deep RENAME TO deeper", row(4, "b"), "DELETE FROM outboxevent")
+        self.assert_delivers([1, 2, 3, 4])
+        self.sql.each(row(5), "ALTER PUBLICATION theirs SET (publish_via_partition_root = true)", row(6, "b"))
+        self.assert_delivers([5, 6])
+
+    def test_recorded_partition_counts_after_it_is_dropped_or_detached(self):
+        self.sql(partition("b"))
+        self.publish()
+        self.drain(MEMORY)
+        self.sql.each(row(1), row(2, "b"), "DROP TABLE outboxevent_a",
+                      "ALTER TABLE outboxevent DETACH PARTITION outboxevent_b", partition("c"), row(3, "c"))
+        self.assert_delivers([1, 2, 3], MEMORY)
+        self.drain(MEMORY)
+        self.sql.each(row(4, "b", "outboxevent_b"), row(5, "c"))
+        self.assert_delivers([5], MEMORY)
+
+    def test_partition_that_came_and_went_unseen_stops_the_source_until_it_is_told(self):
+        self.publish()
+        self.sql.each(partition("b"), row(1, "b"), "ALTER TABLE outboxevent DETACH PARTITION outboxevent_b",
+                      row(2), "DROP TABLE outboxevent_a",
+                      f"CREATE TABLE scratch ({COLUMNS})", row(3, table="scratch"), "DROP TABLE scratch")
+        self.assert_delivers([], status=1)
+        self.assertIn("own_tables=public.outboxevent_b", self.said)
+        before = self.drained(own_tables="outboxevent_*", status=1)
+        self.assertIn("other_tables=public.scratch", self.said)
+        after = self.drained(own_tables="outboxevent_*", other_tables="x,public.scratch")
+        self.assertEqual(sorted(before + after), [1, 2])
+
+    def test_other_tables_and_other_changes_stop_nothing(self):
+        self.publish()
+        self.sql.each(parted("archive"), partition("a", "archive"), row(1, table="archive"),
+                      "CREATE TABLE twin (LIKE outboxevent INCLUDING ALL)", row(2, table="twin"),
+                      "CREATE TYPE mood AS ENUM ('ok')", "CREATE TABLE gone AS SELECT 1 AS id, 'ok'::mood",
+                      "TRUNCATE gone", "DROP TABLE gone", row(3), "UPDATE outboxevent SET type = 'x'")
+        self.assert_delivers([3])
+
+    def test_partition_that_is_created_beside_a_running_relay(self):
+        self.publish()
+        self.start_relay(FILE)
+        self.wait_for_log("consuming")
+        self.sql.each("BEGIN", partition("b"), row(1, "b"), "DELETE FROM outboxevent", "COMMIT")
+        self.wait_for([1])
+
+    def test_partition_of_a_shard_is_no_shard(self):
+        self.sql.each(parted("outbox2"), "CREATE TABLE rest PARTITION OF outbox2 DEFAULT")
+        self.publish()
+        self.sql.each(row(1), row(2, table="outbox2"))
+        self.assertEqual(sorted(event["event_source"] for event in self.drain(tables="outbox*")),
+                         ["public.outbox2", "public.outboxevent"])
+        self.start_relay(FILE, tables="outbox*")
+        self.wait_for_log("consuming")
+        self.sql.each("BEGIN", parted("outbox3"), "CREATE TABLE more PARTITION OF outbox3 DEFAULT",
+                      row(3, table="outbox3"), "DELETE FROM outbox3", "COMMIT")
+        self.wait_for([3])
+        self.assertNotIn("may be lost", self.log())
+
+    def test_partition_that_the_log_lacks_stops_the_source(self):
+        self.publish("TABLE outboxevent_a")
+        self.sql(row(1))
+        self.assert_delivers([1])
+        self.sql.each(partition("b").replace("TABLE", "UNLOGGED TABLE"), row(2, "b"))
+        for name in "log-table", "log-publication":
+            self.drain(status=1)
+            self.sql(self.doctor(2)[name]["advice"].removeprefix("as the table's owner: "))
+        self.assertEqual(self.drained(), [2])
+        self.assertIn("may be lost", self.said)
+
+    def test_inheritance_children_count_and_a_new_one_is_published(self):
+        self.make_plain()
+        self.sql("CREATE TABLE child (more text) INHERITS (outboxevent)")
+        self.drain()
+        self.sql.each(row(1, table="child"), row(2), "DELETE FROM outboxevent",
+                      "BEGIN", "CREATE TABLE prompt () INHERITS (child)", "ALTER PUBLICATION theirs ADD TABLE prompt",
+                      "COMMIT", row(3, table="prompt"))
+        self.assert_delivers([1, 2, 3])
+        self.sql.each("CREATE TABLE late () INHERITS (child)", row(4, table="late"))
+        self.assertEqual(self.drained(), [4])
+        self.assertIn("may be lost", self.said)
+
+    def test_list_of_columns_stops_the_source_and_its_rows_are_not_sent_in_part(self):
+        self.publish("TABLE outboxevent_a (id, aggregatetype, aggregateid, type) WHERE (id <> 'x')")
+        self.sql(row(1))
+        self.assertLessEqual({"log-column-list", "log-row-filter"}, self.doctor(2).keys())
+        self.sql("ALTER PUBLICATION theirs SET TABLE outboxevent")
+        self.assertEqual(self.drain(), [])
+        self.assertIn("the log lacks the column payload", self.said)
+
+
+@only_on("mariadb", "mysql9")
+class Binlog(Case):
+    def test_partitions_and_tables_that_are_made_of_a_query(self):
+        self.sql("ALTER TABLE outboxevent PARTITION BY KEY (id) PARTITIONS 3")
+        self.drain()
+        self.insert([1, 2, 3])
+        self.sql.each("CREATE TABLE twin AS SELECT * FROM outboxevent", "FLUSH BINARY LOGS", row(4))
+        self.assertEqual(sorted(self.drained()), [1, 2, 3, 4])
+
+    def test_statement_that_may_hide_a_triggers_insert_is_named_once(self):
+        self.sql.each("CREATE TABLE orders (n integer)",
+                      f"CREATE TRIGGER paid AFTER INSERT ON orders FOR EACH ROW {row(1)}")
+        self.drain()
+        self.sql.each("SET binlog_format = 'STATEMENT'", "INSERT INTO orders VALUES (1)", "UPDATE orders SET n = 2")
+        self.drain()
+        self.assertEqual(self.said.count("is logged as a statement"), 1)
+
+    @only_on("mariadb")
+    def test_insert_that_is_wrapped_in_another_statement_is_a_loss(self):
+        self.drain()
+        self.sql("SET binlog_format = 'STATEMENT'")
+        for statement in ("SET STATEMENT max_statement_time = 60 FOR " + row(1), "ANALYZE FORMAT=JSON " + row(2),
+                          "CREATE TABLE twin AS SELECT * FROM outboxevent",
+                          "CREATE OR REPLACE TABLE outboxevent (PRIMARY KEY (id)) AS SELECT * FROM twin"):
+            self.sql(statement)
+            self.drain()
+            self.assertEqual("may be lost" in self.said, "TABLE twin" not in statement, statement)
+
+    @only_on("mariadb")  # MySQL can't change this setting once it has data.
+    def test_names_in_another_case_where_the_server_ignores_that(self):
+        self.database = "Ärger"
+        self.use(new_server(self.stack, "--lower-case-table-names=1").start())
+        self.sql("RENAME TABLE outboxevent TO ÜBER")
+        self.drain(layout="debezium", table="Über")
+        self.sql(row(1, table="übeR"))
+        self.assertEqual(self.drained(layout="debezium", table="Über"), [1])
+
+
+if __name__ == "__main__":
+    unittest.main()
