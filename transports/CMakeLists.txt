@@ -159,6 +159,11 @@ endif()
 
 waybill_cold_sources(waybill_transports builtin confined/ connectors durability factory _group handler_relay options
   _place settings amqp_connection bearer_token doorkeeper kafka_client listener nats_connection store_origin survey)
+waybill_feature_sources(waybill_transports connector src/connector_format.cpp)
+if(WAYBILL_WITH_KAFKA)
+  target_sources(waybill_transports_connector PRIVATE src/kafka/last_records.cpp)
+  target_compile_definitions(waybill_transports_connector PRIVATE WAYBILL_WITH_KAFKA=1)
+endif()
 if(WAYBILL_WITH_RECONCILE AND WAYBILL_WITH_KAFKA)
   waybill_feature_sources(waybill_transports reconcile src/reconcile/topic_arrivals.cpp src/reconcile/topic_scan.cpp)
 elseif(WAYBILL_WITH_RECONCILE)

@@ -97,6 +97,7 @@ FoundOutbox named_outbox(Statements& statements, const std::string& name, const 
   const auto status =
       model.columns.find(model.columns.contains("publish_status") ? "publish_status" : "published_time");
   const std::optional<TableModel> second = as_second_table(statements, *chosen, facts.name);
+  const auto* key = model.columns.contains("aggregate_id") ? facts.column(model.columns.at("aggregate_id")) : nullptr;
   return {.name = facts.name,
           .is_there = true,
           .layout = is_described || !layout.empty() ? chosen->layout : name,
@@ -107,7 +108,8 @@ FoundOutbox named_outbox(Statements& statements, const std::string& name, const 
           .has_topic =
               model.columns.contains("topic") || model.constants.contains("topic") || model.paths.contains("topic"),
           .filter = model.filter,
-          .as_second = second};
+          .as_second = second,
+          .has_integer_key = key != nullptr && backends::holds_integers(*key)};
 }
 
 FoundOutbox search_outbox(ISurveyed& database) {

@@ -20,6 +20,7 @@ struct FoundOutbox {
   bool is_applications{true};  ///< The application has made it, whatever its name.
   /// The model for polling, if the table needs a delivery table of its own because another has the usual one.
   std::optional<TableModel> as_second{};
+  bool has_integer_key{false};  ///< The aggregate's id is an integer column.
 };
 
 /// Returns the table that `table=NAME`, `layout=LAYOUT` and a description mean. Throws StorageError `schema` if it does

@@ -33,6 +33,25 @@ constexpr std::string_view kPostgresLacks = R"(/* report */
                          'biz_event_stat', 'biz_message_event', 'biz_message_event_archive'))), '')
     FROM (SELECT to_regnamespace(quote_ident(COALESCE(NULLIF(?::text, ''), current_schema(), 'public')))::oid AS place,
                  to_regclass(?::text)::oid AS outbox, ?::text AS rights) AS asked)";
+constexpr std::string_view kOthersPublications = R"(
+WITH RECURSIVE /* report */ family(oid) AS (
+    SELECT to_regclass(?)::oid UNION SELECT inhrelid FROM family JOIN pg_inherits ON inhparent = oid)
+SELECT pubname::text FROM pg_publication
+WHERE pubinsert AND (puballtables OR oid IN (SELECT prpubid FROM pg_publication_rel WHERE prrelid IN (TABLE family))
+        OR EXISTS (SELECT FROM pg_get_publication_tables(pubname::text) WHERE relid IN (TABLE family)))
+    AND COALESCE(obj_description(oid, 'pg_publication'), '') NOT LIKE 'Waybill follows %' ORDER BY 1)";
+/// A subscriber of PostgreSQL's own replication has the name of its slot, and is no connector.
+constexpr std::string_view kOthersSlots = R"(/* report */
+    SELECT slot_name::text, plugin::text,
+        concat_ws(' ', slot_name, plugin, application_name) ~* 'debezium|dbz|decoderbufs',
+        CASE WHEN plugin <> 'pgoutput' THEN 'it has the plugin ' || plugin
+             WHEN length(slot_name) > 56 THEN 'its name has over 56 characters' ELSE '' END
+    FROM pg_replication_slots LEFT JOIN pg_stat_activity ON pid = active_pid
+    WHERE database = current_database() AND NOT temporary AND NOT starts_with(slot_name, 'waybill_')
+      AND (application_name IS DISTINCT FROM slot_name::text OR slot_name ~ 'debezium|dbz')
+      AND NOT EXISTS (SELECT FROM pg_publication WHERE
+          obj_description(oid, 'pg_publication') = 'Waybill follows this publication with the slot ' || slot_name)
+    ORDER BY 1)";
 
 class SurveyedPostgres final : public ISurveyed {
  public:
@@ -52,6 +71,17 @@ class SurveyedPostgres final : public ISurveyed {
     Finding writes = postgres::checked_by_server(statements(), "writes");
     if (connection_.is_read_only()) writes.advice = "name the primary in the URL";
     return {postgres::checked_by_server(statements(), "server"), std::move(writes)};
+  }
+
+  std::optional<OtherReaders> other_readers(const std::string& table) override {
+    const std::string quoted = statements().driver().dialect->quoted_table(table);
+    OtherReaders others{.publications = texts_of(statements().get(kOthersPublications).add(quoted))};
+    const bool has_debeziums = others.publications == std::vector<std::string>{"dbz_publication"};
+    for (const backends::Query row(statements().get(kOthersSlots)); row->next();)
+      if (row->text(1) != "pgoutput" || !others.publications.empty())
+        others.slots.push_back(
+            {std::string(row->text(0)), has_debeziums || row->integer(2) != 0, std::string(row->text(3))});
+    return others;
   }
 
   std::vector<Finding> rights_before_init(const std::string& table, const std::string& status) override {

@@ -4,6 +4,7 @@
 
 #include "common/schema/schema.hpp"
 #include "common/times/time_zone.hpp"
+#include "survey/connector_slot.hpp"
 #include "survey/outbox_table.hpp"
 #include "waybill/backends/builtin.hpp"
 #include "waybill/backends/log.hpp"
@@ -70,7 +71,10 @@ class Survey {
   Survey(std::string_view url, const std::optional<TableModel>& described)
       : url_(Url::parse(url)), driver_zone_(zone_of_driver(url)) {
     register_builtin_backends(stores_);
-    stores_.check(url);
+    const auto is_of_log = [](const auto& option) { return option.first == "slot" || option.first == "publication"; };
+    std::ranges::copy_if(url_.query, std::back_inserter(of_log_.query), is_of_log);
+    std::erase_if(url_.query, is_of_log);
+    stores_.check(of_log_.query.empty() ? std::string{url} : url_.to_string());
     context_.mode = OpenMode::read_only;
     context_.table = described;
     database_ = connect_for_survey(url_, context_);
@@ -79,9 +83,17 @@ class Survey {
   DatabaseSurvey run() {
     for (Finding& finding : database_->server_findings()) add(std::move(finding));
     choose_table();
+    find_connector();
+    add_sender();
     // The log of a table that is yet to be created has nothing to show.
-    const LogSurvey log = outbox_.is_there ? survey_log(url_, outbox_) : LogSurvey{};
-    result_.follows_log = !has_status() && !outbox_.is_served && log.obstacle.level == Finding::Level::ok;
+    Url of_source = url_;
+    of_source.query.insert(of_source.query.end(), of_log_.query.begin(), of_log_.query.end());
+    const LogSurvey log = outbox_.is_there ? survey_log(of_source, outbox_) : LogSurvey{};
+    // Polling would leave behind what only a slot has, so what keeps that from being read is an error.
+    const bool needs_log = !of_log_.query.empty();
+    if (needs_log && log.findings.empty())
+      throw ConfigError("slot= and publication= need an outbox table that is there, and a log that can be followed");
+    result_.follows_log = needs_log || (!has_status() && !outbox_.is_served && log.obstacle.level == Level::ok);
     if (result_.follows_log) {
       url_ = log.url;
       // The server's replica will do for its log, and what a relay would write there does not count.
@@ -119,6 +131,7 @@ class Survey {
     result_.table = context_.table = outbox_.described;
     result_.table_name = outbox_.name;
     result_.has_topic = outbox_.has_topic;
+    result_.has_integer_key = outbox_.has_integer_key;
     result_.is_applications_table = outbox_.is_applications;
     const std::string seen = !outbox_.is_there        ? "there is no outbox yet; `init` creates " + outbox_.name
                              : !outbox_.is_users      ? outbox_.name + " is there"
@@ -128,10 +141,61 @@ class Survey {
          "table",
          seen + (outbox_.filter.empty() ? "" : "; its events are the rows with " + outbox_.filter),
          {}});
-    if (outbox_.is_applications && !outbox_.is_served)
+  }
+
+  /// Returns the option `existing`, or an empty text if nobody has chosen.
+  [[nodiscard]] std::string existing() const {
+    if (context_.table && context_.table->skip_existing) return "skip";
+    return url_.option("existing") != nullptr ? detail::folded(*url_.option("existing")) : "";
+  }
+
+  // A connector writes no status, so a table that has one is not a connector's unless the user says so.
+  void find_connector() {
+    if (!outbox_.is_there || url_.scheme == "sqlite") return;
+    const std::string* wanted = of_log_.option("slot");
+    if (wanted == nullptr && (has_status() || outbox_.is_served)) return;
+    if (const std::optional<OtherReaders> others = database_->other_readers(outbox_.name)) {
+      if (const std::optional<OthersSlot> slot = connector_slot(*others, wanted)) take_over(*slot, *others);
+    } else if (outbox_.layout == "debezium" && existing() != "deliver") {
+      result_.takeover = existing().empty() ? Takeover::unknown : Takeover::overlap;
+      if (result_.takeover == Takeover::overlap)
+        add({Level::ok, "connector", "MySQL keeps no place for a connector, so the relay begins at its own", {}});
+    }
+  }
+
+  void take_over(const OthersSlot& slot, const OtherReaders& others) {
+    if (existing().empty()) url_.query.emplace_back("existing", "skip");
+    std::erase(of_log_.query, std::pair<std::string, std::string>{"slot", slot.name});
+    const std::string obstacle = of_log_.option("slot") != nullptr ? "the URL names another" : slot.obstacle;
+    result_.takeover = obstacle.empty() ? Takeover::slot : Takeover::overlap;
+    if (!obstacle.empty())
+      return add({Level::warning, "connector", "slot " + slot.name + " is not taken over, since " + obstacle,
+                  "after the switch, see 'Slots that are left over' in docs/recipes/replace-debezium.md"});
+    of_log_.query.emplace(of_log_.query.begin(), "slot", slot.name);
+    if (of_log_.option("publication") == nullptr)
+      of_log_.query.emplace_back("publication", connector_publication(others));
+    add({Level::ok,
+         "connector",
+         "the relay takes over slot=" + slot.name + " and publication=" + *of_log_.option("publication") +
+             "; if the connector must go on for other tables, add slot=waybill_outbox to the URL instead",
+         {}});
+  }
+
+  void add_sender() {
+    if (result_.takeover == Takeover::unknown)
+      add({Level::ok,
+           "sender",
+           "if a Debezium connector sends its rows, leave it running, and run this again with existing=skip in the "
+           "URL (docs/recipes/replace-debezium.md)",
+           {}});
+    else if (result_.takeover == Takeover::none && outbox_.is_applications && !outbox_.is_served)
       add({Level::ok, "sender", "turn off whatever else sends its rows, or their events arrive twice", {}});
-    const bool skips = url_.option("existing") != nullptr || (context_.table && context_.table->skip_existing);
-    if (!has_status() && !outbox_.is_served && !skips)
+    if (result_.takeover != Takeover::none && existing() == "skip")
+      add({Level::ok,
+           "existing",
+           "the rows that are there are taken as sent by the connector, unless the URL says existing=deliver",
+           {}});
+    if (!has_status() && !outbox_.is_served && existing().empty())
       add({Level::ok,
            "existing",
            "the rows that are there will be delivered too, unless the URL says existing=skip",
@@ -190,7 +254,11 @@ class Survey {
   void add_reason(const Finding& obstacle) {
     const bool has_log = obstacle.level == Level::ok;
     Finding finding{Level::ok, "method", {}, {}};
-    if (result_.follows_log) {
+    if (result_.takeover == Takeover::slot) {
+      result_.reason = "the connector's slot holds the events that it has not sent";
+    } else if (!of_log_.query.empty()) {
+      result_.reason = "the URL names a " + of_log_.query.front().first;
+    } else if (result_.follows_log) {
       result_.reason = "the table has no status, so polling would need a trigger on it";
     } else if (has_status()) {
       result_.reason = url_.scheme == "sqlite"
@@ -213,6 +281,7 @@ class Survey {
   }
 
   Url url_;
+  Url of_log_;  ///< Its query has the options that only a log takes.
   std::shared_ptr<const backends::TimeZone> driver_zone_;
   OpenContext context_;
   BackendRegistry stores_{"store"};

@@ -19,6 +19,19 @@ struct ServerZone {
   bool is_partial{false};  ///< The name is today's offset of a zone with daylight saving time.
 };
 
+/// A logical replication slot that Waybill has not made.
+struct OthersSlot {
+  std::string name;
+  bool is_debeziums{false};  ///< Its reader, its name, its plugin or the table's publication says so.
+  std::string obstacle{};    ///< Says why Waybill can't read it, or is empty.
+};
+
+/// What other programs have on the server to read a table's inserts.
+struct OtherReaders {
+  std::vector<OthersSlot> slots{};
+  std::vector<std::string> publications{};
+};
+
 /// One connection that only reads, to a database that need not have Waybill's tables. Thread-confined.
 class ISurveyed {
  public:
@@ -29,6 +42,8 @@ class ISurveyed {
   [[nodiscard]] virtual std::vector<Finding> server_findings() = 0;
   /// Returns nothing unless Waybill's own tables keep times without a zone here.
   [[nodiscard]] virtual std::optional<ServerZone> zone() { return std::nullopt; }
+  /// Returns nothing unless the server keeps a place in its log for each reader.
+  [[nodiscard]] virtual std::optional<OtherReaders> other_readers(const std::string& /*table*/) { return std::nullopt; }
   /// Says whether this account could run `init` and then deliver from the table, which may be yet to be created. An
   /// empty `status` column means that the table is never updated.
   [[nodiscard]] virtual std::vector<Finding> rights_before_init(const std::string& table,

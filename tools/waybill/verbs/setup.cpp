@@ -21,6 +21,7 @@
 #include "waybill/detail/route_state.hpp"
 #include "waybill/detail/rule_values.hpp"
 #include "waybill/detail/store_url.hpp"
+#include "waybill/transports/connector_format.hpp"
 #include "waybill/transports/survey.hpp"
 
 namespace waybill::cli {
@@ -34,8 +35,11 @@ file, readable only by you, beside the configuration.
 An existing outbox table is recognised by its columns. If there are several, choose one with table=NAME in the store's
 URL. If waybill does not recognise your table, describe its columns in the [table] section of --config.
 
+If a Debezium connector sends the table's rows, leave it running. The configuration then takes over from it, in its
+message format, and the printed steps say when to stop it. Choose among several slots with slot=NAME in the store's URL.
+
 Exit status: 0 the file is written, maybe with warnings; 1 the database can't be used; 2 wrong usage, a file to be
-written exists (see --force), or you must choose among several outbox tables.
+written exists (see --force), or you must choose among several outbox tables, slots or publications.
 
 Examples:
   waybill setup --store sqlite:events.db --to stdout: -o first.toml
@@ -104,8 +108,10 @@ class SetupJob {
     if (options_.out.empty() || options_.out == "-") throw ConfigError("--out needs the name of a file");
     if (printable_line(options_.out) != options_.out) throw ConfigError("--out: the name must be printable UTF-8");
     require_room_for(options_.out, options_.force);
-    look_at_database(store);
+    look_at_database(store, detail::as_store_url(session_.common.store));
     look_at_destinations(std::move(routes));
+    look_for_connector(store);
+    findings_.insert(findings_.begin(), choices_.database.findings.begin(), choices_.database.findings.end());
     choose_preset(store);
     warn_of_variables();
     const bool can_work = std::none_of(findings_.begin(), findings_.end(),
@@ -117,11 +123,9 @@ class SetupJob {
   }
 
  private:
-  void look_at_database(const Url& store) {
-    DatabaseSurvey& database = choices_.database =
-        survey_database(detail::as_store_url(session_.common.store), session_.common.table);
+  void look_at_database(const Url& store, const std::string& url) {
+    DatabaseSurvey& database = choices_.database = survey_database(url, session_.common.table);
     database.url = with_absolute_paths(database.url);
-    findings_ = database.findings;
     // The file may be meant for another machine, such as a device.
     if (store.scheme == "sqlite" && !could_write(store.path))
       findings_.push_back({Finding::Level::warning, "rights", "this user can't write '" + store.path + "' here",
@@ -144,6 +148,24 @@ class SetupJob {
     }
     arrange_routes(routes, {});
     choices_.routes = std::move(routes);
+  }
+
+  /// Where the database can't show a connector, its records in Kafka do.
+  void look_for_connector(const Url& store) {
+    if (choices_.database.takeover == Takeover::none) return;
+    std::vector<ConnectorFormat> formats;
+    formats.reserve(choices_.routes.size());
+    for (const RouteOptions& route : choices_.routes)
+      formats.push_back(survey_connector_format(route.url, choices_.database.has_integer_key));
+    if (choices_.database.takeover == Takeover::unknown) {
+      if (std::ranges::none_of(formats, &ConnectorFormat::has_records)) return;
+      const std::string url = detail::as_store_url(session_.common.store);
+      look_at_database(store, url + (url.find('?') == std::string::npos ? "?" : "&") + "existing=skip");
+    }
+    for (std::size_t at = 0; at < formats.size(); ++at) {
+      choices_.routes[at].url = formats[at].url;
+      findings_.insert(findings_.end(), formats[at].findings.begin(), formats[at].findings.end());
+    }
   }
 
   void choose_preset(const Url& store) {
@@ -196,7 +218,20 @@ class SetupJob {
 
   [[nodiscard]] std::vector<std::string> next_commands() const {
     const std::string file = shell_word((options_.out.starts_with('-') ? "./" : "") + options_.out);
-    return {"waybill init -c " + file, "waybill relay -c " + file};
+    std::vector<std::string> commands{"waybill init -c " + file, "waybill relay -c " + file};
+    // The first contact with the log marks the start. For polling, the trigger of `init` does.
+    if (choices_.database.takeover == Takeover::overlap && choices_.database.follows_log)
+      commands.insert(commands.begin() + 1, "waybill consume -c " + file + " --drain");
+    return commands;
+  }
+
+  /// Returns what the user has to do before the last of those commands.
+  [[nodiscard]] std::vector<std::string> before_relay() const {
+    if (choices_.database.takeover == Takeover::slot)
+      return {"Now stop the connector. Keep its slot: slot.drop.on.stop must not be true."};
+    if (choices_.database.takeover != Takeover::overlap) return {};
+    return {"Let the connector run until it has sent all that was written up to now. If it is off, start it again.",
+            "Then stop the connector. The events in between arrive twice, with the same id."};
   }
 
   void print_text(bool is_written) const {
@@ -205,7 +240,9 @@ class SetupJob {
     const std::string secrets =
         secrets_.names().empty() ? "" : ", and its secrets to " + env_path_ + ", which only you can read";
     print_line("\n" + printable_line("Wrote " + options_.out + secrets + ". Next:"));
-    for (const std::string& command : next_commands()) print_line("  " + command);
+    std::vector<std::string> steps = next_commands();
+    for (const std::string& words : before_relay()) steps.insert(steps.end() - 1, "# " + words);
+    for (const std::string& step : steps) print_line("  " + step);
   }
 
   void print_json(bool is_written) const {
@@ -225,7 +262,8 @@ class SetupJob {
                                  {"method", choices_.database.follows_log ? "log" : "poll"},
                                  {"reason", choices_.database.reason},
                                  {"findings", findings},
-                                 {"next", next_commands(), is_written}}));
+                                 {"next", next_commands(), is_written},
+                                 {"before_relay", before_relay(), is_written && !before_relay().empty()}}));
   }
 
   const SetupOptions& options_;

@@ -1,0 +1,125 @@
+#include "waybill/transports/connector_format.hpp"
+
+#include <algorithm>
+#include <map>
+#include <set>
+
+#include "broker/durability.hpp"
+#include "kafka/last_records.hpp"
+#include "waybill/quoting.hpp"
+#include "waybill/transports/broker.hpp"
+#ifdef WAYBILL_WITH_SHAPING
+#include "shaping/shaping.hpp"
+#endif
+
+namespace waybill {
+namespace {
+
+using brokers::Message;
+
+/// What a connector's converters make of a row.
+struct RecordForm {
+  std::string_view converters;
+  std::string_view mode{};  ///< It is empty if Waybill can't write such records.
+  std::string_view key{};
+};
+
+constexpr RecordForm kPlainForm{"StringConverter", "debezium"};
+constexpr const char* kFormatsPage = " (docs/reference/other-outboxes.md)";
+
+RecordForm form_of(const Message& record, bool has_integer_key) {
+  const auto has_schema = [](const std::string& text) {
+    return text.starts_with('\0') ||
+           (text.starts_with(R"({"schema":{"type":)") && text.find(R"(},"payload":)") != std::string::npos);
+  };
+  if (has_schema(record.key) || has_schema(record.body)) return {"a converter with schemas"};
+  if (record.body.starts_with("Struct{")) return {"StringConverter with an envelope or an expanded payload"};
+  const bool quotes_key = record.key.starts_with('"');
+  if (!record.body.starts_with('"'))
+    return quotes_key ? RecordForm{"JsonConverter with an expanded payload", "debezium", R"("{aggregate_id}")"}
+                      : kPlainForm;
+  if (quotes_key || has_integer_key) return {"JsonConverter", "debezium-json"};
+  return {"StringConverter for keys and JsonConverter for values"};
+}
+
+/// Returns the router's latest record of each topic.
+std::map<std::string, Message> routed_records([[maybe_unused]] Url url, [[maybe_unused]] const std::string& glob) {
+  std::map<std::string, Message> latest;
+#ifdef WAYBILL_WITH_KAFKA
+#ifdef WAYBILL_WITH_SHAPING
+  transports::check_and_remove_shaping(url);
+#endif
+  brokers::Settings settings = settings_of(brokers::kafka_broker(), brokers::Role::producer, url);
+  run_password_command(settings);
+  for (const Message& record : last_kafka_records(settings, glob)) {
+    const auto has = [&](std::string_view name) {
+      return std::ranges::any_of(record.headers, [&](const auto& header) { return header.first == name; });
+    };
+    if (has("id") && !has("ce_id") && !record.body.empty()) latest[record.topic] = record;
+  }
+#endif
+  return latest;
+}
+
+void add_header_findings(const std::map<std::string, Message>& records, std::vector<Finding>& findings) {
+  std::set<std::string> names;
+  for (const auto& one : records)
+    for (const auto& header : one.second.headers) names.insert(header.first);
+  names.erase("id");
+  if (std::erase_if(names, [](const std::string& name) { return name.starts_with("__debezium."); }) != 0)
+    findings.push_back({Finding::Level::ok,
+                        "connector-headers",
+                        "the headers __debezium.context.* describe the connector, and end with it",
+                        {}});
+  std::string list;
+  for (const std::string& name : names) list.append(list.empty() ? "" : ", ").append(name);
+  if (list.empty()) return;
+  findings.push_back({Finding::Level::warning, "headers",
+                      printable_line("the connector also sends the headers " + list),
+                      "if consumers need them, map each as columns.header.NAME in the description of the table "
+                      "(docs/reference/existing-tables.md)"});
+}
+
+Finding format_finding(const std::map<std::string, Message>& records, const RecordForm& form, bool has_integer_key) {
+  std::string seen = "topic '" + records.begin()->first + "' has records as of " + std::string{form.converters};
+  for (const auto& [topic, record] : records)
+    if (const RecordForm other = form_of(record, has_integer_key); other.converters != form.converters)
+      return {Finding::Level::error, "format",
+              seen.append(", but '").append(topic).append("' as of ").append(other.converters),
+              std::string{"add the mode= of this table's connector to the Kafka URL"} + kFormatsPage};
+  if (!form.mode.empty())
+    return {Finding::Level::ok, "format", seen + "; mode=" + std::string{form.mode} + " writes the same", {}};
+  return {Finding::Level::error, "format", seen + ", which Waybill can't write",
+          std::string{"prepare the consumers for another format, and add its mode= to the Kafka URL"} + kFormatsPage};
+}
+
+}  // namespace
+
+ConnectorFormat survey_connector_format(std::string_view text, bool has_integer_key) {
+  ConnectorFormat format{std::string{text}};
+  Url url = Url::parse(text);
+  if (url.scheme != "kafka" || url.path.empty()) return format;
+  const std::string glob = url.path == "/{topic}" ? "outbox.event.*" : brokers::glob_of_address(url.path.substr(1));
+  std::map<std::string, Message> records;
+  std::string unseen = "no record of the connector can be read in " + glob;
+  try {
+    records = routed_records(url, glob);
+  } catch (const TransportError& error) {
+    unseen.append(" (").append(error.what()).append(")");
+  }
+  format.has_records = !records.empty();
+  add_header_findings(records, format.findings);
+  if (url.option("mode") != nullptr) return format;
+  const RecordForm form = records.empty() ? kPlainForm : form_of(records.begin()->second, has_integer_key);
+  const Finding assumed{
+      Finding::Level::warning, "format", unseen + ", so StringConverter is assumed",
+      std::string{"compare the route with the connector's converters and route.topic.replacement"} + kFormatsPage};
+  format.findings.insert(format.findings.begin(),
+                         records.empty() ? assumed : format_finding(records, form, has_integer_key));
+  if (!form.mode.empty()) url.query.emplace_back("mode", form.mode);
+  if (!form.key.empty() && url.option("key") == nullptr) url.query.emplace_back("key", form.key);
+  format.url = url.to_string();
+  return format;
+}
+
+}  // namespace waybill
