@@ -166,7 +166,13 @@ void LogConsumer::connect() {
   read_at_ = connected_at_ = steady_time();
   take_over(*delayed_);
   reader->introduce(feed_);
-  with_log([&] { reader->start(positions().returned().position); });
+  try {
+    with_log([&] { reader->start(positions().returned().position); });
+  } catch (const TransportError&) {
+    // The record may name this relay by now, so the next start would not tell.
+    if (reader->was_replaced()) note_rival({});
+    throw;
+  }
   if (reader->was_replaced()) note_rival({});
   lease_.note_confirmed(asked, steady_time());
   reader_ = std::move(reader);
