@@ -1,4 +1,4 @@
-"""backlog_test.py WAYBILL sqlite|mariadb|mysql9|postgres: what a relay with the preset pays for each event of a backlog."""
+"""backlog_test.py WAYBILL sqlite|mariadb|mysql9|postgres: what a relay pays for each event of a backlog."""
 
 import json
 import os
@@ -80,7 +80,8 @@ class Backlog(unittest.TestCase):
         note = "INSERT INTO claims SELECT NEW.id FROM (SELECT 1) AS one WHERE NEW.publish_status = 1;"
         action = f"BEGIN {note} END"
         if KIND == "postgres":
-            self.database.run(f"CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN {note} RETURN NEW; END'")
+            self.database.run("CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql "
+                              f"AS 'BEGIN {note} RETURN NEW; END'")
             action = "EXECUTE FUNCTION note()"
         self.database.run(f"CREATE TRIGGER noting AFTER UPDATE ON biz_outbox_event FOR EACH ROW {action}")
         self.drain(4000)
