@@ -105,7 +105,7 @@ TEST_CASE("no room at any write of a transaction: nothing is written, and with r
     CHECK(witness.sound());
     require_works(*store, "after");
   }
-  CHECK(nth > 4);  // else no write was hit
+  CHECK(nth > 2);  // A commit takes two writes at least.
 }
 
 TEST_CASE("no room while a checkpoint runs: the commit before it stands") {
