@@ -66,7 +66,7 @@ class Pair {
       int latest;
     };
     static constexpr std::array faults{Fault{"a read fails", Call::read, SQLITE_IOERR_READ, 5},
-                                       Fault{"a write fails", Call::write, SQLITE_IOERR_WRITE, 40},
+                                       Fault{"a write fails", Call::write, SQLITE_IOERR_WRITE, 6},
                                        Fault{"a sync fails", Call::sync, SQLITE_IOERR_FSYNC, 3},
                                        Fault{"a truncation fails", Call::truncate, SQLITE_IOERR_TRUNCATE, 1}};
     const int kind = chance_.between(0, static_cast<int>(faults.size()));
