@@ -311,6 +311,28 @@ TEST_CASE_METHOD(Blaming, "a few bad events cost a good one a few probes each, h
   CHECK(destination->calls <= 3 * (4 * (options.probes_in_proportion ? 1U : 3U) + 1));
 }
 
+TEST_CASE_METHOD(Blaming, "a bad event is found in its batch although another store sends every probe") {
+  options.probes_in_proportion = GENERATE(false, true);
+  destination->answer = [](std::span<const Event> events) {
+    const bool has_bad =
+        std::any_of(events.begin(), events.end(), [](const Event& one) { return one.event_no == "bad"; });
+    Outcome outcome = has_bad ? Outcome::unavailable("HTTP 401") : Outcome::delivered();
+    outcome.never_counts = has_bad;
+    outcome.in_doubt = has_bad && events.size() == 1;
+    return std::vector(events.size(), outcome);
+  };
+  append({"bad", "good"});
+  Relay routes = make_relay();
+  const std::shared_ptr<Gate> other = routes.routes().front().gate->with_own_pause();
+  for (int turn = 0; turn < 100; ++turn) {
+    if (Gate::Pass pass = other->admit(1, clock->now()); pass.events() > 0)
+      (void)other->report(pass, std::vector{Outcome::delivered()}, clock->now());
+    (void)routes.step();
+    clock->advance(250ms);
+  }
+  CHECK(destination->delivered == Names{"good"});
+}
+
 TEST_CASE_METHOD(Blaming, "on a slow link batches stay at a size that passes, and grow when it gets faster") {
   append_many(1500);
   carry(30ms);

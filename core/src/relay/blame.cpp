@@ -85,6 +85,12 @@ std::vector<DoubtfulFailures::StepBack> DoubtfulFailures::judge(std::span<const 
       stepping_back.push_back({at});
     }
   }
+  const auto is_tried = [](const Outcome& one) { return one.kind != Outcome::Kind::not_attempted; };
+  const auto is_refusal = [](const Outcome& one) {
+    return one.kind == Outcome::Kind::unavailable && !one.endpoint.any();
+  };
+  if (std::any_of(outcomes.begin(), outcomes.end(), is_tried))
+    were_refused_ = std::any_of(outcomes.begin(), outcomes.end(), is_refusal);
   return stepping_back;
 }
 

@@ -2,6 +2,7 @@
 // An event is charged an attempt only for what it has caused. These rules tell its faults from those of its relay and
 // of its destination, for every transport.
 
+#include <atomic>
 #include <limits>
 #include <map>
 #include <mutex>
@@ -34,6 +35,8 @@ class DoubtfulFailures {
   /// Turns the outcomes that are the events' fault into retries, or into `not_attempted` if they never count.
   /// `took` is the longest time that one of them took.
   [[nodiscard]] std::vector<StepBack> judge(std::span<const Event> events, std::span<Outcome> outcomes, Duration took);
+  /// Returns whether the last events that were tried have found the whole destination unavailable.
+  [[nodiscard]] bool were_refused() const noexcept { return were_refused_; }
 
  private:
   static constexpr int kFirstPatience = 3;
@@ -60,6 +63,7 @@ class DoubtfulFailures {
   [[nodiscard]] std::optional<Duration> put_off(const Event& event, const Outcome& outcome);
   void note_delivery(const Event& event, const Outcome& outcome);
 
+  std::atomic<bool> were_refused_{false};
   std::mutex mutex_;
   std::map<Endpoint, AtEndpoint> endpoints_;
   std::size_t remembered_{0};  ///< No more events than this are in them.

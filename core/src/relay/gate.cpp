@@ -106,6 +106,8 @@ Gate::Pass Gate::admit(std::size_t most, Timestamp now) {
   const std::size_t allowed = allowance(now);
   pass.trial_ = allowed != Breaker::kAll;
   if (pass.trial_ && on_trial(now)) return {};
+  // Another store's probe may have ended the outage. A bad event would then spoil the same batch again and again.
+  if (doubts_->were_refused()) most = std::min<std::size_t>(most, 1);
   pass.events_ = std::min({most, allowed, shared_->rate.available(now)});
   if (pass.events_ == 0) return {};
   pass.endpoints_ = shared_->endpoints.limits(pass.events_, now);
