@@ -11,6 +11,7 @@ waybill_test(sources QUICK LIBS waybill::sources waybill::backends ZLIB::ZLIB SO
   inbox_test.cpp
   log_positions_test.cpp
   log_test.cpp
+  reader_lease_test.cpp
   reading_test.cpp
   reread_test.cpp
   scripted_source.cpp

@@ -8,7 +8,6 @@
 #include <thread>
 
 #include "source/buffered_events.hpp"
-#include "source/reader_lease.hpp"
 #include "support/catch.hpp"
 #include "support/patience.hpp"
 #include "support/seed.hpp"
@@ -171,7 +170,7 @@ TEST_CASE_METHOD(WithFullBuffer, "a log that can't be reached holds back its own
   relay.start();
   REQUIRE(eventually([&] { return held() > 20; }));
   log->is_down = true;
-  std::this_thread::sleep_for(input::ReaderLease::kLength + std::chrono::seconds{1});
+  std::this_thread::sleep_for(std::chrono::seconds{4});  // The reader's lease runs out.
   CHECK(held() > 20);
   takes = true;
   (void)store.connect()->append(std::array{numbered_event("own")});
@@ -218,17 +217,6 @@ TEST_CASE("the wrapper of an unreadable message goes only to a subscription that
   CHECK_FALSE(SubscriptionFilter{}.wants(wrapper));
   CHECK_FALSE(SubscriptionFilter{.event_types = {"*"}}.wants(wrapper));
   CHECK(SubscriptionFilter{.event_types = {wrapper.event_type}}.wants(wrapper));
-}
-
-TEST_CASE("a standby reads only when the lease of the reader before it has run out") {
-  using std::chrono::milliseconds;
-  input::ReaderLease first;
-  input::ReaderLease second;
-  first.note_confirmed(milliseconds{1000}, milliseconds{2500});
-  second.note_other_reader();
-  second.note_confirmed(milliseconds{100}, milliseconds{1000});
-  for (Duration now = milliseconds{1000}; now < milliseconds{6000}; now += milliseconds{50})
-    CHECK(first.is_valid(now) != second.may_read(now));
 }
 
 TEST_CASE("a log's position never passes an event that is neither delivered nor durably stored") {

@@ -39,6 +39,8 @@ TESTED_DIRECTLY = {"tests/backends/sharing_test.cpp": "backends/src/sqlite/sqlit
                    "tests/service/attribution_test.cpp": "core/src/reconcile/attribution.hpp",
                    "tests/transports/redis_replication_test.cpp": "transports/src/redis/replication.hpp",
                    "tests/sources/log_positions_test.cpp": "transports/src/source/log_positions.hpp",
+                   "tests/sources/log_test.cpp": "transports/src/source/buffered_events.hpp",
+                   "tests/sources/reader_lease_test.cpp": "transports/src/source/reader_lease.hpp",
                    "tests/sources/delivered_rows_test.cpp": "transports/src/source/delivered_rows.hpp",
                    "tests/sources/log_parsers/binlog_history_test.cpp": "backends/src/mysql/log/binlog_history.hpp",
                    "tests/sources/log_parsers/wal_history_test.cpp": "backends/src/postgres/log/wal_history.hpp",
