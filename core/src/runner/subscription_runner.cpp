@@ -120,7 +120,8 @@ class SubscriptionRunner::Impl {
     hand_out(step);
     if (result.more || result.settled > 0 || relay_.under_way() > 0) active_at_ = begun;
     if (result.more) return true;
-    if (draining && relay_.under_way() == 0 && !result.limited) {
+    // A thread is busy for a moment after its last outcome. A step without room has not looked for further work.
+    if (draining && room > 0 && relay_.under_way() == 0 && !result.limited) {
       if (std::exchange(looked_everywhere_, true)) return false;
       relay_.look_everywhere();
       return true;
