@@ -128,12 +128,23 @@ TEST_CASE("frames of the WAL's earlier use are no damage, and commits behind a b
     store = read_file(file.path());
     wal = read_file(file.wal());
   }
-  const bool has_bad_frame = GENERATE(false, true);
-  if (has_bad_frame) wal[32 + (24 + 4096) + 100] ^= 1;
+  constexpr std::size_t kFrame = 24 + 4096;
+  std::string lost;
+  SECTION("no damage") {}
+  SECTION("the last commit is torn") { wal[32 + 4 * kFrame + 100] ^= 1; }
+  SECTION("a page is bad") {
+    wal[32 + kFrame + 100] ^= 1;
+    lost = "last 4 commits";
+  }
+  SECTION("a frame's header is gone, and with it the start of the next frame's checksum") {
+    wal.replace(32 + 2 * kFrame, 24, 24, '\0');
+    lost = "last 2 commits";
+  }
+  const bool has_bad_frame = !lost.empty();
   write_file(file.path(), store);
   write_file(file.wal(), wal);
   (void)file.open();
-  CHECK(file.log.has({"the WAL was damaged", has_bad_frame ? "last 3 commits" : ""}) == has_bad_frame);
+  CHECK(file.log.has({"the WAL was damaged", lost}) == has_bad_frame);
   CHECK(fs::exists(file.wal().string() + ".corrupt-1") == has_bad_frame);
 }
 

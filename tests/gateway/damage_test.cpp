@@ -83,7 +83,8 @@ class Month {
     for (const auto& [table, tags] : before) ever_[table].insert(tags.begin(), tags.end());
     page_size_ = gateway_.database().execAndGet("PRAGMA page_size").getInt();
     const std::string wal = gateway_.path() + "-wal";
-    // Damage to the very last commit can't be told from a power cut during it, so it is kept before two idle ones.
+    // Only two commits behind it tell damage from a power cut during a commit. The first frame behind it is no proof if
+    // its header lies in two sectors, so three idle commits follow.
     const std::int64_t wal_end = wal_in_use();
     gateway_.idle();
     const int way = chance_.between(0, 2);

@@ -163,7 +163,7 @@ void Gateway::work(Chance& chance, int transactions) {
 }
 
 void Gateway::idle() {
-  for (int i = 0; i < 2; ++i) database().exec("REPLACE INTO heartbeat VALUES (1, random())");
+  for (int i = 0; i < 3; ++i) database().exec("REPLACE INTO heartbeat VALUES (1, random())");
 }
 
 Tables Gateway::tables() {

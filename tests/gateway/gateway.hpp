@@ -43,7 +43,7 @@ class Gateway {
   void mend_own_indexes();
   /// Places, changes and deletes rows of all tables, with events.
   void work(Chance& chance, int transactions);
-  /// Commits two changes that no tag depends on.
+  /// Commits three changes that no tag depends on.
   void idle();
   /// A relay that runs always needs no timer.
   void run_timer();
