@@ -21,7 +21,7 @@
 namespace waybill::test {
 namespace {
 
-/// A position is the number of rows before it. Every batch is a milestone, so that every position is confirmed.
+/// A position is the number of rows before it. With milestones, the position of every batch is confirmed.
 class ListLog final : public IChangeLog {
  public:
   std::vector<LogRow> rows;
@@ -30,6 +30,7 @@ class ListLog final : public IChangeLog {
   mutable std::atomic<std::size_t> confirmed{0};
   std::atomic<bool> has_rival{false};
   std::atomic<bool> is_down{false};
+  bool has_milestones{true};
 
   void add(const std::string& aggregate, std::string headers = "{}") {
     const std::string number = std::to_string(rows.size());
@@ -66,7 +67,7 @@ class ListLog final : public IChangeLog {
     LogBatch read(Duration /*wait*/, std::size_t /*most_bytes*/) override {
       log_.require_access();
       if (log_.breaks()) throw StorageError(ErrorCode::unavailable, "the connection was lost");
-      LogBatch batch{.is_milestone = true};
+      LogBatch batch{.is_milestone = log_.has_milestones};
       while (at_ < log_.rows.size() && batch.rows.size() < log_.settings_.in_flight)
         batch.rows.push_back(log_.rows[at_++]);
       if (batch.rows.empty()) short_rest();
@@ -178,6 +179,23 @@ TEST_CASE_METHOD(WithFullBuffer, "a log that can't be reached holds back its own
   CHECK(log->confirmed == 0);
   log->is_down = false;
   expect_the_rest_from(0);
+}
+
+TEST_CASE("the position behind a backlog is saved at once, so that relays which die young still get on") {
+  const auto log = std::make_shared<ListLog>();
+  for (int count = 0; count < 60; ++count) log->add("1");
+  log->has_milestones = false;
+  const Store store = init_store("memory:");
+  std::atomic<int> arrived{0};
+  std::atomic<int> reads_before_save{0};
+  log->breaks = [&] {
+    if (arrived == 60 && log->confirmed != 60 && store.connect()->query({}, {}).empty()) ++reads_before_save;
+    return false;
+  };
+  RelayService relay = log_relay(log, store, [&](const Event&) { ++arrived; });
+  relay.start();
+  REQUIRE(eventually([&] { return log->confirmed == 60; }));
+  CHECK(reads_before_save <= 1);
 }
 
 TEST_CASE("a source drops only its own events, also those that a subscription is owed") {

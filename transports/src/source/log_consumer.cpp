@@ -87,7 +87,9 @@ std::vector<LogEvent> LogConsumer::take(LogBatch batch) {
   for (std::string& reason : batch.losses) losses_.push_back({std::nullopt, std::move(reason)});
   sink().retry([&] { delayed_->notice(batch.events); });
   note_rows(batch.events);
-  positions().note_returned(std::move(batch.position), batch.events.size(), batch.is_milestone);
+  // Without this, relays that each live for less than the pause between two saves would all repeat the same backlog.
+  const bool ends_backlog = has_caught_up_ && std::exchange(reads_backlog_, false) && keeper_ == PositionKeeper::log;
+  positions().note_returned(std::move(batch.position), batch.events.size(), batch.is_milestone || ends_backlog);
   if (batch.events.empty()) acknowledge();
   return std::move(batch.events);
 }
@@ -176,6 +178,7 @@ void LogConsumer::connect() {
   if (reader->was_replaced()) note_rival({});
   lease_.note_confirmed(asked, steady_time());
   reader_ = std::move(reader);
+  reads_backlog_ = true;
 }
 
 /// Throws unless that is a relay for which this one can stand by.

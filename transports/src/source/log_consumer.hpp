@@ -109,6 +109,7 @@ class LogConsumer : public brokers::IConsumer {
   std::string trouble_;
   std::optional<LogLag> lag_;
   bool has_caught_up_{false};
+  bool reads_backlog_{false};  ///< This connection has not caught up yet.
 };
 
 /// For a store that keeps its events and the position through a crash.
