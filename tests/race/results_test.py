@@ -86,7 +86,7 @@ class Verifying(unittest.TestCase):
 
 def results():
     def rounds(*rows):
-        return [dict(zip(("sustained", "second_half", "relay_cpu", "repeats"), row, strict=False)) for row in rows]
+        return [dict(zip(("settled", "second_half", "relay_cpu", "repeats"), row, strict=False)) for row in rows]
 
     return figures.Results(400_000, "a machine", {"MySQL <9>": {
         "debezium": rounds((500, 1000, 8, 0), (900, 2000, 4, 0), (700, 4000, 5, 0)),
@@ -98,16 +98,16 @@ def results():
 class Computing(unittest.TestCase):
     def test_rates(self):
         arrivals = [18, 10, 17.5, 14, 16, 17]
-        self.assertEqual(figures.rates(arrivals, None), {"sustained": 6 / 8, "second_half": 3 / 2})
-        self.assertEqual(figures.rates(arrivals, 22), {"sustained": 6 / 12, "second_half": 3 / 2})
-        self.assertEqual(figures.rates([1, 1], None), {"sustained": 2000, "second_half": 1000})
+        self.assertEqual(figures.rates(arrivals, None), {"settled": 6 / 8, "second_half": 3 / 2})
+        self.assertEqual(figures.rates(arrivals, 22), {"settled": 6 / 12, "second_half": 3 / 2})
+        self.assertEqual(figures.rates([1, 1], None), {"settled": 2000, "second_half": 1000})
 
     def test_latencies(self):
         self.assertEqual(figures.latencies([1] * 100, range(101, 1, -1)), {"p50_ms": 50_000, "p99_ms": 99_000})
         self.assertEqual(figures.latencies([2], [1]), {"p50_ms": 0, "p99_ms": 0})
 
     def test_ratios_are_of_one_round_and_failed_rounds_do_not_count(self):
-        for contender, name, expected in [("straight", "sustained", 5000), ("straight", "rate_ratio", 3),
+        for contender, name, expected in [("straight", "settled", 5000), ("straight", "rate_ratio", 3),
                                           ("straight", "cpu_ratio", 0.2), ("straight", "repeats", 5),
                                           ("file", "rate_ratio", 1.5), ("file", "p50_ms", None)]:
             self.assertEqual(results().summary("MySQL <9>", contender, name), expected)
@@ -120,10 +120,11 @@ class Computing(unittest.TestCase):
 
     def test_json_keeps_all(self):
         self.assertEqual(figures.Results.from_json(results().to_json()), results())
+        self.assertEqual(figures.Results.from_json(results().to_json().replace("settled", "sustained")), results())
         for text in "", "[]", '{"events": 1}', '{"events": 1, "setting": "", "rounds": {"a": 1}}':
             self.assertRaises(Failure, figures.Results.from_json, text)
 
-    def test_the_chart_has_our_sustained_rates_and_debeziums_second_half(self):
+    def test_the_chart_has_our_settled_rates_and_debeziums_second_half(self):
         svg = ElementTree.fromstring(chart.draw(results()))
         widths = [float(bar.get("width")) for bar in svg.findall("{*}rect")]
         self.assertEqual([round(5000 * width / widths[0]) for width in widths], [5000, 3000, 2000])

@@ -12,7 +12,7 @@ A run starts a relay behind a backlog: payloads of 256 bytes, 10,000 aggregates,
 has caught up, it gets 50 events a second. Then each event must be in the topic, whole and in its aggregate's order.
 
 figures, as medians of the rounds:
-  sustained    from the first event at the broker to the last one, or until the store has no unfinished row
+  settled      from the first event at the broker to the last one, or until the store has no unfinished row
   second half  of the backlog, by the broker's times. Debezium is judged by it. Its JVM is warm by then, unless the
                backlog is much smaller than the default
   CPU          until relay and database are quiet again; the relay's counts from the first event at the broker
@@ -130,7 +130,7 @@ def race(options: argparse.Namespace) -> Results:
                     for contender, figures in Course(plan, server, broker, Path(folder)).runs():
                         rounds.setdefault(contender, []).append(figures)
                         if figures:
-                            say(f"{server.title}: {contender} sustains {figures['sustained']:,.0f} events a second, "
+                            say(f"{server.title}: {contender} settles {figures['settled']:,.0f} events a second, "
                                 f"and has {figures['second_half']:,.0f} in the second half")
                         if options.json:  # after each run, so that an interrupted race leaves what it has
                             options.json.write_text(results.to_json())

@@ -17,7 +17,7 @@ WIDTH, BARS_LEFT, LONGEST_BAR, LINE, BAR_HEIGHT = 640, 215, 350, 22, 15
 
 
 def draw(results: Results) -> str:
-    """Waybill's sustained rates beside Debezium's rate in the second half, for each database on one scale, as SVG."""
+    """Waybill's settled rates beside Debezium's rate in the second half, for each database on one scale, as SVG."""
     groups = {database: bars for database in results.rounds if (bars := _bars(results, database))}
     if not groups:
         raise Failure("there is no figure to draw")
@@ -45,6 +45,6 @@ def draw(results: Results) -> str:
 
 
 def _bars(results: Results, database: str) -> dict[str, float]:
-    rates = {contender: results.summary(database, contender, "second_half" if contender == PEER else "sustained")
+    rates = {contender: results.summary(database, contender, "second_half" if contender == PEER else "settled")
              for contender in LABELS if contender in results.rounds[database]}
     return {contender: rate for contender, rate in rates.items() if rate}

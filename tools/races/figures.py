@@ -16,9 +16,9 @@ Figures = dict[str, float]
 
 # The name of each figure, with its title and its format. The ratios are not kept, but computed from the rounds.
 ROWS = {
-    "sustained": ("events a second, sustained", ",.0f"),
+    "settled": ("events a second, settled", ",.0f"),
     "second_half": ("events a second, second half", ",.0f"),
-    "rate_ratio": ("sustained, to Debezium's second half", ".2f"),
+    "rate_ratio": ("settled, to Debezium's second half", ".2f"),
     "relay_cpu": ("CPU s for 100,000 events: relay", ".2f"),
     "cpu_ratio": ("the same, to Debezium's", ".2f"),
     "database_cpu": ("CPU s for 100,000 events: database", ".2f"),
@@ -30,7 +30,7 @@ ROWS = {
     "repeats": ("repeated events, all rounds", ",.0f"),
 }
 # Each ratio's figure of the contender, and that of the peer.
-RATIOS = {"rate_ratio": ("sustained", "second_half"), "cpu_ratio": ("relay_cpu", "relay_cpu")}
+RATIOS = {"rate_ratio": ("settled", "second_half"), "cpu_ratio": ("relay_cpu", "relay_cpu")}
 
 
 def rates(arrivals: Sequence[float], settled: float | None) -> Figures:
@@ -38,7 +38,7 @@ def rates(arrivals: Sequence[float], settled: float | None) -> Figures:
     times = sorted(arrivals)
     middle = times[(len(times) - 1) // 2]
     end = times[-1] if settled is None else max(times[-1], settled)
-    return {"sustained": len(times) / max(RESOLUTION, end - times[0]),
+    return {"settled": len(times) / max(RESOLUTION, end - times[0]),
             "second_half": len(times) // 2 / max(RESOLUTION, times[-1] - middle)}
 
 
@@ -61,7 +61,8 @@ class Results:
     @staticmethod
     def from_json(text: str) -> "Results":
         try:
-            results = Results(**json.loads(text))
+            # Files of earlier versions have another name for this figure.
+            results = Results(**json.loads(text.replace('"sustained":', '"settled":')))
             results.tables()
         except (ValueError, TypeError, AttributeError, KeyError) as error:
             raise Failure(f"these are not the results of a race: {error}") from None
