@@ -35,5 +35,20 @@ TEST_CASE("checked events: the proof covers neither a changed copy nor the store
   CHECK(store->append(batch.events()).front().status == AppendStatus::inserted);
 }
 
+TEST_CASE("checked events: relabelling can't change a payload, and the store checks what it has changed") {
+  detail::CheckedBatch batch;
+  batch.add({make_event("first"), {}});
+  const auto spoil = [](NewEvent& event) {
+    event.event_payload = "{";
+    if (std::exchange(event.event_no, "").empty()) throw std::runtime_error("no number");
+  };
+  batch.relabel(0, spoil);
+  CHECK_THROWS(batch.relabel(0, spoil));
+  CHECK(batch.events().front().event_payload == make_event("first").event_payload);
+  const detail::CheckedBatch::Proof proof(batch);
+  StoreFile file;
+  CHECK_THROWS_AS(file.create()->append(batch.events()), InvalidEvent);
+}
+
 }  // namespace
 }  // namespace waybill::test

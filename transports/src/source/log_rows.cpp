@@ -6,13 +6,16 @@
 
 namespace waybill::input {
 
-std::string prepare_event(LogEvent& row, const Limits& limits) {
+PreparedRow prepare_event(LogEvent& row, const Limits& limits) {
   if (!row.reference.empty()) detail::set_row_header(row.event, row.reference);
   detail::shorten_long_texts(row.event);
   std::string refusal = row.flaw == LogRow::kGone ? "" : row.flaw;
-  if (refusal.empty())
-    if (std::optional<FieldError> violation = find_violation(row.event, limits)) refusal = violation->message;
-  return refusal.empty() ? refusal : "row " + shown_number(row.event.event_no) + ": " + refusal;
+  try {
+    if (refusal.empty()) return {std::make_optional<detail::CheckedEvent>(std::move(row.event), limits)};
+  } catch (const InvalidEvent& error) {
+    refusal = error.what();
+  }
+  return {.refusal = "row " + shown_number(row.event.event_no) + ": " + refusal};
 }
 
 brokers::Message message_of_row(LogEvent row) {
@@ -30,8 +33,9 @@ void put_into_aggregate(NewEvent& dead, const brokers::Message& message) {
 
 MessageContent read_row(const brokers::Message& message, std::string_view /*spare_number*/, const Limits& limits) {
   LogEvent row = to_log_event({message.headers, message.body});
-  MessageContent content{.refusal = prepare_event(row, limits)};
-  if (content.refusal.empty()) content.events.push_back({std::move(row.event)});
+  PreparedRow prepared = prepare_event(row, limits);
+  MessageContent content{.refusal = std::move(prepared.refusal)};
+  if (prepared.event) content.events.push_back({*std::move(prepared.event)});
   return content;
 }
 

@@ -6,8 +6,13 @@
 
 namespace waybill::input {
 
-/// Makes the row's event ready for a store. Returns why it can't be stored, or "".
-[[nodiscard]] std::string prepare_event(LogEvent& row, const Limits& limits);
+struct PreparedRow {
+  std::optional<detail::CheckedEvent> event{};
+  std::string refusal{};  ///< It says why there is no event.
+};
+
+/// Makes the row's event ready for a store, and moves it out. A row that is refused keeps it.
+[[nodiscard]] PreparedRow prepare_event(LogEvent& row, const Limits& limits);
 /// The message has the row's fields as headers, and its payload as the body.
 [[nodiscard]] brokers::Message message_of_row(LogEvent row);
 /// Gives the dead event that keeps such a message the row's aggregate, if that is valid, so that later events wait.

@@ -10,16 +10,27 @@
 namespace waybill::input {
 namespace {
 
+/// Sets either `checked` or the refusal.
+void check_item(Item& item, const Limits& limits) {
+  try {
+    if (!item.checked)
+      item.checked.emplace(std::move(item.event), limits);
+    else if (auto violation = item.checked->violation(limits))
+      item.refusal = std::move(violation->message);
+  } catch (const InvalidEvent& error) {
+    item.refusal = error.what();
+  }
+}
+
 void take_item(Item item, const brokers::Message& message, const Limits& limits, MessageContent& content,
                Travel travel = Travel::none) {
   if (item.is_cloudevent) {
     if (brokers::add_address(item.event, message)) travel = Travel::address;
     mark_received(item.event, {});
   }
+  if (item.refusal.empty()) check_item(item, limits);
   if (item.refusal.empty())
-    if (auto violation = find_violation(item.event, limits)) item.refusal = std::move(violation->message);
-  if (item.refusal.empty())
-    content.events.push_back({std::move(item.event), travel});
+    content.events.push_back({*std::move(item.checked), travel});
   else if (content.refusal.empty())
     content.refusal = std::move(item.refusal);
 }
@@ -33,7 +44,7 @@ void take_body(const brokers::Message& message, Format format, const Limits& lim
     body = *unpacked;
   }
   MemorySource source{body};
-  EventReader reader{source, {.format = format, .max_record = 4 * body.size() + 1}};
+  EventReader reader{source, {.format = format, .max_record = 4 * body.size() + 1, .keeps_proof = true}};
   while (auto item = reader.next()) take_item(std::move(*item), message, limits, content);
   if (content.events.empty() && content.refusal.empty()) content.refusal = "the message is empty";
 }

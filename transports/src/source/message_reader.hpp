@@ -5,6 +5,7 @@
 #include <string_view>
 #include <vector>
 
+#include "waybill/detail/checked_event.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/transports/message_mapping.hpp"
 
@@ -18,7 +19,7 @@ enum class Travel {
 };
 
 struct MessageEvent {
-  NewEvent event{};
+  waybill::detail::CheckedEvent event;
   Travel travel{Travel::none};
 };
 

@@ -39,9 +39,9 @@ MessageSink::MessageSink(const SourceKind& kind, const BrokerSourceOptions& opti
 }
 
 std::size_t MessageSink::room(std::size_t payload_bytes) const {
-  std::size_t events = SIZE_MAX;
-  if (options_.inbox.empty() && is_durable()) retry([&] { events = consuming_->room(payload_bytes); });
-  return events;
+  std::size_t count = SIZE_MAX;
+  if (options_.inbox.empty() && is_durable()) retry([&] { count = consuming_->room(payload_bytes); });
+  return count;
 }
 
 void MessageSink::take(std::span<const brokers::Message> messages) {
@@ -59,7 +59,7 @@ void MessageSink::store_batch() {
 std::string MessageSink::take_again(const brokers::Message& message, const std::string& number) {
   begin({});
   read(message, "read" + number.substr(std::min(number.find('~'), number.size())));
-  if (kind_.receive_rows != nullptr) origins_.assign(events_.size(), {RowNumbers::kUnknownHome});
+  if (kind_.receive_rows != nullptr) origins_.assign(events().size(), {RowNumbers::kUnknownHome});
   pass_events({});
   return refusals_.front();
 }
@@ -68,7 +68,7 @@ void MessageSink::begin(std::function<brokers::Message(std::size_t)> message_at)
   message_at_ = std::move(message_at);
   earlier_messages_ += refusals_.size();
   refusals_.clear();
-  events_.clear();
+  batch_.clear();
   message_of_.clear();
   travels_.clear();
   origins_.clear();
@@ -86,23 +86,24 @@ void MessageSink::read(const brokers::Message& message, const std::string& spare
 }
 
 /// The event is one of the message whose refusal is noted next.
-void MessageSink::add_event(NewEvent&& event, Travel travel) {
-  events_.push_back(std::move(event));
+void MessageSink::add_event(detail::CheckedEvent&& event, Travel travel) {
+  batch_.add(std::move(event));
   message_of_.push_back(refusals_.size());
   travels_.push_back(travel);
 }
 
 void MessageSink::pass_events(std::function<void(std::size_t)> on_progress) {
-  if (events_.empty()) return;
+  if (events().empty()) return;
   if (!options_.inbox.empty()) return pass_new_events();
+  const detail::CheckedBatch::Proof proof(batch_);
   const auto write = [this](std::size_t first, std::size_t count) { append(first, count); };
-  in_parts({events_, write, std::move(on_progress)}, 0, events_.size());
+  in_parts({events(), write, std::move(on_progress)}, 0, events().size());
 }
 
 void MessageSink::append(std::size_t first, std::size_t count) {
   std::vector<AppendResult> results;
   try {
-    results = may_renumber() ? append_rows(first, count) : store_->append(std::span(events_).subspan(first, count));
+    results = may_renumber() ? append_rows(first, count) : store_->append(events().subspan(first, count));
   } catch (const StorageError& error) {
     if (count > 1 || error.code() != ErrorCode::invalid) throw;
     refusals_[message_of_[first]] = error.what();
@@ -111,7 +112,7 @@ void MessageSink::append(std::size_t first, std::size_t count) {
     if (on_inserted_ && result.status == AppendStatus::inserted) on_inserted_(result.id);
     if (result.status == AppendStatus::conflict && !differs_only_by_travel(first))
       refusals_[message_of_[first]] =
-          result.difference + " differs from the event that is stored as " + shown_number(events_[first].event_no);
+          result.difference + " differs from the event that is stored as " + shown_number(events()[first].event_no);
     else
       ++(result.status == AppendStatus::inserted ? counts_.taken : counts_.repeated);
     ++first;
@@ -120,9 +121,9 @@ void MessageSink::append(std::size_t first, std::size_t count) {
 
 /// An event is the same on whichever topic, or by whichever other way, it has come first.
 bool MessageSink::differs_only_by_travel(std::size_t at) {
-  const std::optional<Event> stored = travels_[at] != Travel::none ? store_->find(events_[at].event_no) : std::nullopt;
-  if (!stored || stored->event_source != events_[at].event_source) return false;
-  NewEvent event = events_[at];
+  const std::optional<Event> stored = travels_[at] != Travel::none ? store_->find(events()[at].event_no) : std::nullopt;
+  if (!stored || stored->event_source != events()[at].event_source) return false;
+  NewEvent event = events()[at];
   if (travels_[at] == Travel::headers) {
     event.event_headers = stored->event_headers;
   } else {
@@ -138,8 +139,8 @@ bool MessageSink::differs_only_by_travel(std::size_t at) {
 void MessageSink::pass_new_events() {
   std::set<std::string> fresh;
   std::vector<Event> passed;
-  for (std::size_t at = 0; at < events_.size(); ++at) {
-    const NewEvent& event = events_[at];
+  for (std::size_t at = 0; at < events().size(); ++at) {
+    const NewEvent& event = events()[at];
     std::string number = inbox_number(event);
     retry([&] {
       if (!origins_.empty() && !row_numbers().is_first(origins_[at].home)) number = fitted(number + origins_[at].home);
@@ -155,14 +156,14 @@ void MessageSink::pass_new_events() {
   const std::vector<std::string> numbers(fresh.begin(), fresh.end());
   if (!numbers.empty()) retry([&] { consuming_->mark_consumed(options_.inbox, numbers); });
   counts_.taken += numbers.size();
-  counts_.repeated += events_.size() - numbers.size();
+  counts_.repeated += events().size() - numbers.size();
 }
 
 std::vector<NewEvent> MessageSink::wrapped(const brokers::Message& message, std::size_t at) const {
   const std::string identity = message.position.empty() ? spare_number(at) : message.topic + ' ' + message.position;
   std::vector<NewEvent> parts = unreadable_events(message, source(), identity, limits_);
   // A row that the store itself has refused is kept only after the later ones, so it can't hold them back.
-  if (kind_.receive_rows != nullptr && events_.empty()) put_into_aggregate(parts.front(), message);
+  if (kind_.receive_rows != nullptr && events().empty()) put_into_aggregate(parts.front(), message);
   return parts;
 }
 

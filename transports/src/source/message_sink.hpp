@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "source/log_rows.hpp"
 #include "source/row_numbers.hpp"
 #include "source/source_kind.hpp"
 #include "waybill/consuming_store.hpp"
@@ -58,10 +59,11 @@ class MessageSink {
     std::function<void(std::size_t)> on_progress{};
   };
 
+  [[nodiscard]] std::span<const NewEvent> events() const noexcept { return batch_.events(); }
   void begin(std::function<brokers::Message(std::size_t)> message_at);
   [[nodiscard]] std::string spare_number(std::size_t message) const;
   void read(const brokers::Message& message, const std::string& spare_number);
-  void add_event(NewEvent&& event, Travel travel);
+  void add_event(detail::CheckedEvent&& event, Travel travel);
   void store_batch();
   void pass_events(std::function<void(std::size_t)> on_progress);
   void append(std::size_t first, std::size_t count);
@@ -73,8 +75,8 @@ class MessageSink {
 
   // These are in row_sink.cpp.
   void begin_rows(std::span<LogEvent> rows);
-  void add_row(LogEvent& row);
-  void take_gone(std::span<LogEvent> rows);
+  void add_row(PreparedRow& row);
+  void take_gone(std::span<LogEvent> rows, std::span<PreparedRow> prepared);
   [[nodiscard]] bool keep_oversized(const LogEvent& row, const std::string& refusal);
   void hold_aggregates(std::span<const NewEvent> dead);
   [[nodiscard]] bool may_renumber() const;
@@ -95,10 +97,11 @@ class MessageSink {
   std::uint64_t earlier_messages_{0};
   std::size_t refused_bytes_{0};
   std::optional<RowNumbers> row_numbers_;
+  std::vector<PreparedRow> prepared_;  ///< It is a member only so that each take() uses the same memory.
   // These describe the current batch.
   std::function<brokers::Message(std::size_t)> message_at_;  ///< Returns a message that is to be kept as dead.
   std::vector<std::string> refusals_;                        ///< The list has one entry for each message.
-  std::vector<NewEvent> events_;
+  detail::CheckedBatch batch_;
   std::vector<std::size_t> message_of_;  ///< The list has one entry for each event.
   std::vector<Travel> travels_;          ///< The list has one entry for each event.
   std::vector<RowOrigin> origins_;       ///< The list has one entry for each event, or none if no row has a home.

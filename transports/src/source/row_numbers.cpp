@@ -87,12 +87,15 @@ std::string RowNumbers::home_of(const Event& stored) const {
 
 // The numbers are looked up first, because an event that got another one only after a conflict would be stored behind
 // the later ones of its aggregate.
-std::vector<bool> RowNumbers::assign(std::span<NewEvent> events, std::span<const RowOrigin> origins) {
+std::vector<bool> RowNumbers::assign(detail::CheckedBatch& batch, std::size_t first,
+                                     std::span<const RowOrigin> origins) {
+  const auto events = batch.events().subspan(first, origins.size());
   std::vector<std::string> numbers;
   for (std::size_t at = 0; at < events.size(); ++at) {
     numbers.push_back(events[at].event_no);
     if (!is_first(origins[at].home) && detail::row_header(events[at]).empty())
-      detail::set_row_header(events[at], LogRow::kHome + origins[at].home);
+      batch.relabel(first + at,
+                    [&](NewEvent& event) { detail::set_row_header(event, LogRow::kHome + origins[at].home); });
   }
   std::deque<Event> stored;
   std::unordered_map<std::string, NumberHolder> holders(events.size());
@@ -106,7 +109,7 @@ std::vector<bool> RowNumbers::assign(std::span<NewEvent> events, std::span<const
 
   std::vector<bool> is_free(events.size());
   for (std::size_t at = 0; at < events.size(); ++at) {
-    NewEvent& event = events[at];
+    const NewEvent& event = events[at];
     const auto take_number = [&] {
       const auto [holder, is_new] = holders.try_emplace(event.event_no, NumberHolder{&event, origins[at].home});
       is_free[at] = is_new;
@@ -114,8 +117,10 @@ std::vector<bool> RowNumbers::assign(std::span<NewEvent> events, std::span<const
     };
     if (origins[at].home.empty() || take_number()) continue;
     for (std::string& spare : spare_numbers(event, origins[at].home)) {
-      event.event_no = std::move(spare);
-      detail::shorten_long_texts(event);
+      batch.relabel(first + at, [&](NewEvent& renumbered) {
+        renumbered.event_no = std::move(spare);
+        detail::shorten_long_texts(renumbered);
+      });
       look_up({&event.event_no, 1});
       if (take_number()) break;
     }

@@ -5,6 +5,7 @@
 #include <mutex>
 
 #include "waybill/change_log.hpp"
+#include "waybill/detail/checked_event.hpp"
 #include "waybill/event_repository.hpp"
 
 namespace waybill::input {
@@ -25,8 +26,9 @@ class RowNumbers {
 
   /// Hold this from assign() until the events are stored, so that no other source of the process takes their numbers.
   [[nodiscard]] std::unique_lock<std::mutex> lock() const { return std::unique_lock(mutex_); }
-  /// Gives the events their numbers, and records their homes. Returns for each whether its number was still free.
-  std::vector<bool> assign(std::span<NewEvent> events, std::span<const RowOrigin> origins);
+  /// Gives the events from `first` on, one for each origin, their numbers, and records their homes. Returns for each
+  /// whether its number was still free.
+  std::vector<bool> assign(detail::CheckedBatch& batch, std::size_t first, std::span<const RowOrigin> origins);
   /// Returns whether it is the first home that the store has had. Its events need no header to say so.
   [[nodiscard]] bool is_first(const std::string& home);
 

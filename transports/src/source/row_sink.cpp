@@ -23,28 +23,28 @@ RowOrigin origin_of_row(const LogEvent& row) { return {row.home, !row.place.star
 }  // namespace
 
 void MessageSink::take(std::span<LogEvent> rows) {
-  std::vector<std::string> refusals;
-  refusals.reserve(rows.size());
-  for (LogEvent& row : rows) refusals.push_back(prepare_event(row, limits_));
+  prepared_.clear();
+  prepared_.reserve(rows.size());
+  for (LogEvent& row : rows) prepared_.push_back(prepare_event(row, limits_));
   const auto fate_of = [&](std::size_t at) {
-    if (refusals[at].empty()) return rows[at].flaw.empty() ? RowFate::event : RowFate::gone;
+    if (prepared_[at].event) return rows[at].flaw.empty() ? RowFate::event : RowFate::gone;
     return rows[at].event.event_payload.size() > limits_.max_payload_bytes ? RowFate::oversized : RowFate::unreadable;
   };
   for (std::size_t first = 0, end = 1; first < rows.size(); first = end++) {
     const RowFate fate = fate_of(first);
-    if (fate == RowFate::oversized && keep_oversized(rows[first], refusals[first])) continue;
+    if (fate == RowFate::oversized && keep_oversized(rows[first], prepared_[first].refusal)) continue;
     while (end < rows.size() && fate != RowFate::oversized && fate_of(end) == fate) ++end;
     const std::span<LogEvent> alike = rows.subspan(first, end - first);
     begin_rows(alike);
     if (fate == RowFate::gone) {
-      take_gone(alike);
+      take_gone(alike, std::span(prepared_).subspan(first, alike.size()));
       continue;
     }
     for (std::size_t at = first; at < end; ++at)
       if (fate == RowFate::event)
-        add_row(rows[at]);
+        add_row(prepared_[at]);
       else
-        refusals_.push_back(std::move(refusals[at]));
+        refusals_.push_back(std::move(prepared_[at].refusal));
     store_batch();
   }
 }
@@ -52,33 +52,33 @@ void MessageSink::take(std::span<LogEvent> rows) {
 void MessageSink::begin_rows(std::span<LogEvent> rows) {
   begin([this, rows](std::size_t at) {
     LogEvent row = rows[at];
-    if (!events_.empty()) row.event = events_[at];
+    if (!events().empty()) row.event = events()[at];
     return message_of_row(std::move(row));
   });
   if (std::any_of(rows.begin(), rows.end(), [](const LogEvent& row) { return !row.home.empty(); }))
     for (const LogEvent& row : rows) origins_.push_back(origin_of_row(row));
 }
 
-void MessageSink::add_row(LogEvent& row) {
-  add_event(std::move(row.event), Travel::none);
+void MessageSink::add_row(PreparedRow& row) {
+  add_event(*std::move(row.event), Travel::none);
   refusals_.emplace_back();
 }
 
 // They are stored as cancelled, so that they are counted, and an operator can still send them.
-void MessageSink::take_gone(std::span<LogEvent> rows) {
+void MessageSink::take_gone(std::span<LogEvent> rows, std::span<PreparedRow> prepared) {
   log_(LogLevel::warning, "cancelled " + counted(rows.size(), "delayed event") + "; " +
-                              shown_number(rows.front().event.event_no) + ": " + LogRow::kGone);
+                              shown_number(prepared.front().event->get().event_no) + ": " + LogRow::kGone);
   if (!options_.inbox.empty()) return;
   // One at a time, because a store that is full of them would never have room for the rest.
-  for (LogEvent& row : rows) {
-    begin_rows({&row, 1});
-    row.event.next_retry_time = SystemClock{}.now() + kNeverDue;
-    add_row(row);
+  for (std::size_t at = 0; at < rows.size(); ++at) {
+    begin_rows(rows.subspan(at, 1));
+    add_row(prepared[at]);
+    batch_.relabel(0, [](NewEvent& event) { event.next_retry_time = SystemClock{}.now() + kNeverDue; });
     store_batch();
     if (!refusals_.front().empty()) continue;
     EventFilter filter;
     filter.statuses = {Status::pending};
-    filter.event_no = events_.front().event_no;
+    filter.event_no = events().front().event_no;
     retry([&] { (void)plain_store_.cancel(filter, LogRow::kGone, 1); });
   }
 }
@@ -88,17 +88,22 @@ bool MessageSink::keep_oversized(const LogEvent& row, const std::string& refusal
   const StoreTraits traits = plain_store_.store_traits();
   Limits wider = limits_;
   wider.max_payload_bytes = traits.file.empty() ? kLargestOnServer : kLargestInFile;
-  if (!is_durable() || traits.has_existing_table || !options_.inbox.empty() || !row.flaw.empty() ||
-      find_violation(row.event, wider))
+  if (!is_durable() || traits.has_existing_table || !options_.inbox.empty() || !row.flaw.empty()) return false;
+  detail::CheckedBatch alone;
+  try {
+    alone.add({NewEvent(row.event), wider});
+  } catch (const InvalidEvent&) {
     return false;
-  NewEvent event = row.event;
+  }
+  const detail::CheckedBatch::Proof proof(alone);
+  const NewEvent& event = alone.events().front();
   const RowOrigin origin = origin_of_row(row);
   const std::string reason = refusal + oversized_mark(source());
   std::optional<Event> stored;
   retry([&] {
     const auto lock = row_numbers().lock();
-    row_numbers().assign({&event, 1}, {&origin, 1});
-    consuming_->append_dead({&event, 1}, {&reason, 1});
+    row_numbers().assign(alone, 0, {&origin, 1});
+    consuming_->append_dead(alone.events(), {&reason, 1});
     stored = plain_store_.find(event.event_no);
   });
   if (!stored || !content_difference(*stored, event).empty()) return false;
@@ -125,16 +130,16 @@ bool MessageSink::may_renumber() const { return !origins_.empty() && !plain_stor
 RowNumbers& MessageSink::row_numbers() { return row_numbers_ ? *row_numbers_ : row_numbers_.emplace(plain_store_); }
 
 std::vector<AppendResult> MessageSink::append_rows(std::size_t first, std::size_t count) {
-  const auto events = std::span(events_).subspan(first, count);
+  const auto part = events().subspan(first, count);
   const auto origins = std::span(origins_).subspan(first, count);
   const auto lock = row_numbers().lock();
-  const std::vector<bool> was_free = row_numbers().assign(events, origins);
-  std::vector<AppendResult> results = store_->append(events);
+  const std::vector<bool> was_free = row_numbers().assign(batch_, first, origins);
+  std::vector<AppendResult> results = store_->append(part);
   for (std::size_t at = 0; at < count; ++at) {
     if (!was_free[at] || results[at].status == AppendStatus::inserted) continue;
     // Another process has taken the number meanwhile.
-    row_numbers().assign(events.subspan(at, 1), origins.subspan(at, 1));
-    results[at] = store_->append(events.subspan(at, 1)).front();
+    row_numbers().assign(batch_, first + at, origins.subspan(at, 1));
+    results[at] = store_->append(part.subspan(at, 1)).front();
   }
   return results;
 }

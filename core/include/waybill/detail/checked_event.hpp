@@ -1,6 +1,6 @@
 #pragma once
 // Types that only a successful check can make, so that a payload is parsed once on its way into a store. None of them
-// lets its content be changed. This header is internal.
+// lets its payload be changed. This header is internal.
 
 #include <optional>
 #include <span>
@@ -38,15 +38,29 @@ class CheckedEvent {
   [[nodiscard]] std::optional<FieldError> violation(const Limits& limits) const;
 
  private:
+  friend class CheckedBatch;
   NewEvent event_;
 };
 
 /// Checked events side by side, as append() takes them. Thread-compatible.
 class CheckedBatch {
  public:
-  void add(CheckedEvent event) { events_.push_back(std::move(event).release()); }
+  void add(CheckedEvent&& event) { events_.push_back(std::move(event.event_)); }
   void clear() noexcept { events_.clear(); }
   [[nodiscard]] std::span<const NewEvent> events() const noexcept { return events_; }
+  /// Lets `change` alter an event, such as its number. It sees no payload, and any that it sets is dropped.
+  template <class Change>
+  void relabel(std::size_t at, Change change) {
+    NewEvent& event = events_.at(at);
+    std::string payload = std::exchange(event.event_payload, {});
+    try {
+      change(event);
+    } catch (...) {
+      event.event_payload = std::move(payload);
+      throw;
+    }
+    event.event_payload = std::move(payload);
+  }
 
   /// Takes the proof through append(), whose signature is fixed, and through any decorators of a store. While it lives,
   /// checks on this thread know the batch's own events by their addresses. A copy of one is checked as any other event.
