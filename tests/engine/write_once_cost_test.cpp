@@ -60,6 +60,18 @@ TEST_CASE_METHOD(WriteOnceCost, "the followers of an event under way are read on
   CHECK(take(in_order()).empty());
 }
 
+TEST_CASE_METHOD(WriteOnceCost, "events under way are not listed again, until they are given back") {
+  append({"e1", "e2", "e3"});
+  const std::vector<Event> taken = take();
+  REQUIRE(taken.size() == 3);
+  const std::size_t without_flights = meddling.longest_list;
+  append({"e4"});
+  CHECK(names(take()) == Names{"e4"});
+  CHECK(meddling.longest_list == without_flights);
+  REQUIRE(settle(outcome(taken.at(1), Command::release)) == SettleStatus::applied);
+  CHECK(names(take()) == Names{"e2"});
+}
+
 TEST_CASE_METHOD(WriteOnceCost, "a worker that asks for no partition claims nothing") {
   append_delayed("delayed", 1h);
   meddling.is_list_incomplete = GENERATE(false, true);

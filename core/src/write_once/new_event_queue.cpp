@@ -1,6 +1,7 @@
 #include "write_once/new_event_queue.hpp"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "relay/running.hpp"
@@ -97,11 +98,14 @@ class NewEventQueue::Walk {
           ids.push_back(entry.id);
         }
       if (ids.empty()) break;
-      if (choice.events.empty()) choice.events.reserve(std::min(ids.size(), request_.limit));
       UnclaimedEvents read = table.read_unclaimed(ids, request_.max_bytes == 0 ? 0 : budget_.left());
       choice.needs_claim = choice.needs_claim || read.needs_claim;
       if (read.looked_at < ids.size()) next = places[read.looked_at];
-      decide(std::span(places).first(read.looked_at), read.events, choice);
+      decide(std::span(places).first(read.looked_at), read.events, request_.limit - choice.events.size());
+      if (choice.events.empty())
+        choice.events = std::move(read.events);
+      else
+        std::move(read.events.begin(), read.events.end(), std::back_inserter(choice.events));
     }
     const auto end = entries.begin() + static_cast<std::ptrdiff_t>(next);
     entries.erase(std::remove_if(entries.begin(), end, [](const Entry& entry) { return entry.gone; }), end);
@@ -133,13 +137,15 @@ class NewEventQueue::Walk {
             row.deleted};
   }
 
-  void decide(std::span<const std::size_t> places, std::vector<Event>& events, Choice& choice) {
+  /// Leaves only the events that it takes, `most` at most. Usually those are all, and then none has to be moved.
+  void decide(std::span<const std::size_t> places, std::vector<Event>& events, std::size_t most) {
     std::size_t bytes = 0;
     for (const Event& event : events) bytes += content_bytes(event);
     if (!events.empty()) queue_.event_bytes_ = bytes / events.size();
     auto event = events.begin();
+    std::size_t taken = 0;
     for (const std::size_t place : places) {
-      if (is_full(choice)) return;
+      if (taken == most || budget_.spent()) break;
       Entry& entry = queue_.entries_[place];
       entry.gone = true;
       if (event == events.end() || event->id != entry.id) continue;
@@ -157,9 +163,10 @@ class NewEventQueue::Walk {
       } else {
         quota_.take();
         budget_.take(row);
-        choice.events.push_back(std::move(row));
+        if (Event& kept = events[taken++]; &kept != &row) kept = std::move(row);
       }
     }
+    events.resize(taken);
   }
 
   /// Returns true, and takes note, if the event must be passed over.
@@ -292,13 +299,17 @@ void NewEventQueue::list(IWriteOnceTable& table, const ClaimRequest& request, co
                          .most_blockers = request.ordering == Ordering::aggregate ? kFewBlockers : 0,
                          .dead_head = request.dead_head};
   std::vector<std::int64_t> unwritten = underway.unwritten.ids();
-  skip_longest_run(unwritten, asked);
+  std::vector<std::int64_t> in_flight;
+  in_flight.reserve(underway.flights.size());
+  for (const auto& [id, flight] : underway.flights) in_flight.push_back(id);
+  // A relay that keeps up with its writer makes a list for each batch, and most pending rows are then its own flights.
+  skip_longest_run(unwritten.empty() ? in_flight : unwritten, asked);
   relisted_ = unwritten.size();
   // Lists of an eighth of the unwritten rows are long enough for may_list(), and make sorting their ids cheap.
   asked.limit =
-      relisted_ + underway.flights.size() + std::min(entries_.size(), kMostPassed) +
+      relisted_ + in_flight.size() + std::min(entries_.size(), kMostPassed) +
       std::max({kShortestList, kBatchesPerList * request.limit, underway.unwritten.size() / kRelistedPerEvent});
-  const NewEvents found = read_list(table, asked, relisted_ + underway.flights.size(), now);
+  const NewEvents found = read_list(table, asked, relisted_ + in_flight.size(), now);
 
   std::deque<Entry> before = std::exchange(entries_, {});
   const bool are_keys_old = now - keys_since_ >= kLongestListLife || keys_since_ - now > kCrowdedFor;
