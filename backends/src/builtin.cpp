@@ -6,6 +6,7 @@
 
 #include "common/shared_options.hpp"
 #include "waybill/backends/memory.hpp"
+#include "waybill/detail/notes.hpp"
 #ifdef WAYBILL_WITH_MYSQL
 #include "waybill/backends/mysql.hpp"
 #endif
@@ -19,7 +20,7 @@
 namespace waybill {
 namespace {
 
-constexpr std::array<OptionSpec, 4> kMemoryOptions{{
+constexpr std::array<OptionSpec, 5> kMemoryOptions{{
     backends::kPresetOption,
     {"max_payload", OptionType::bytes, "1MiB",
      "the largest payload of one event; waybill refuses to store a larger one", "1.."},
@@ -28,7 +29,20 @@ constexpr std::array<OptionSpec, 4> kMemoryOptions{{
      "when max_events is reached: refuse new events, or delete the oldest events, which `waybill stats` counts as "
      "dropped",
      "reject|drop_oldest"},
+    {"drop_order", OptionType::text, "",
+     "with drop_oldest: topic patterns in the order in which their events are dropped, such as debug.*,*,alarm.*"},
 }};
+
+/// A store in memory needs no `init`, so the first opening with a preset records it. A later one undoes no change.
+void record_memory_rules(IEventRepository& store, const Url& url, OpenMode mode) {
+  RuleValues rules;
+  for (const char* name : {"preset", "max_events", "on_full", "drop_order"})
+    if (const std::string* value = url.option(name)) rules.emplace(name, *value);
+  if (!rules.contains("preset") && !rules.contains("drop_order")) return;
+  // As on SQLite, such a URL asks for drops even after the store has got another preset.
+  if (Options(url, kMemoryOptions).text("preset") == "device") rules.emplace("on_full", "drop_oldest");
+  if (mode == OpenMode::create || !store.note(notes::kRules)) change_rules(store, rules);
+}
 
 /// The named databases of one registry. They live as long as it does (and its copies). Thread-safe.
 class NamedDatabases {
@@ -84,8 +98,7 @@ void register_builtin_backends(BackendRegistry& registry) {
   registry.add("memory",
                {[databases](const Url& url, const OpenContext& context) {
                   auto store = make_memory_repository(databases->open(url, context));
-                  // Such a store has no `init`.
-                  if (const std::string* preset = url.option("preset")) change_rules(*store, {{"preset", *preset}});
+                  record_memory_rules(*store, url, context.mode);
                   return store;
                 },
                 "memory:[NAME]", "a store in this process's memory, shared by all code that opens the same NAME",

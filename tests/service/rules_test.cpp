@@ -96,7 +96,7 @@ TEST_CASE_METHOD(Ruled, "a wrong change of rules is refused whole, with its caus
   CHECK(refusal({{"order", "yes"}}) == "order can't be 'yes'; write one of: none aggregate");
   CHECK(contains(refusal({{"purge-after", "0s"}}), "a time above 0"));
   CHECK(contains(refusal({{"batch", "9..3"}}), "a range such as"));
-  CHECK(refusal({{"max_events", "5"}}) == "only a SQLite store has the rule max_events");
+  CHECK(refusal({{"max_bytes", "2MiB"}}) == "only a SQLite store has the rule max_bytes");
   CHECK(contains(refusal({{"preset", "production"}, {"archive-after", "30d"}}), "shorter than archive-after"));
   CHECK_FALSE(plain->note("rules").has_value());
 }

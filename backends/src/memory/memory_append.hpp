@@ -23,9 +23,9 @@ using Rows = std::vector<std::unique_ptr<MemoryTable::Row>>;
 inline void insert_rows(MemoryDatabase& db, Rows& rows, Timestamp now, bool may_drop) {
   if (rows.empty()) return;
   MemoryTable& table = db.table;
-  const std::size_t max = db.options.max_events;
+  const std::size_t max = db.max_events;
   const std::size_t total = table.unsettled() + rows.size();
-  const bool drops = db.options.drop_oldest && may_drop;
+  const bool drops = db.drops_oldest && may_drop;
   const auto places = static_cast<std::size_t>(
       drops ? backends::buffer_places(max, table.unsettled() - table.waiting().size(), rows.size()) : max);
   const std::size_t excess = max == 0 || total <= places ? 0 : total - places;
@@ -40,7 +40,8 @@ inline void insert_rows(MemoryDatabase& db, Rows& rows, Timestamp now, bool may_
     table.insert(std::move(row));
   }
   for (std::size_t i = 0; i < excess; ++i) {
-    const std::int64_t oldest = *table.waiting().begin();
+    const auto [oldest, pattern] = table.next_to_drop();
+    if (pattern != nullptr) ++db.dropped_by_class[pattern->to_string()];
     db.by_number.erase(table.take(oldest)->event.event_no);
     db.subscriptions.note_changed(oldest);
     ++db.dropped;

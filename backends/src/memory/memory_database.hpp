@@ -90,6 +90,9 @@ class MemoryDatabase {
   }
 
   MemoryOptions options;
+  // These two are what the store's rules make of the options.
+  std::size_t max_events{options.max_events};
+  bool drops_oldest{options.drop_oldest};
   std::mutex mutex;
   std::condition_variable changed;
   std::uint64_t changes{0};  ///< commits that may have made new work
@@ -103,6 +106,7 @@ class MemoryDatabase {
   Timestamp last_claim{};
   bool replayed{false};
   std::uint64_t dropped{0};
+  std::map<std::string, std::uint64_t> dropped_by_class;
   std::optional<Timestamp> last_drop;
   MemoryStats stats;
   MemorySubscriptionRows subscriptions;

@@ -13,6 +13,9 @@
 #include "memory_waits.hpp"
 #include "memory_write_once.hpp"
 #include "waybill/byte_budget.hpp"
+#include "waybill/detail/notes.hpp"
+#include "waybill/detail/rule_values.hpp"
+#include "waybill/detail/text.hpp"
 #include "waybill/subscriptions.hpp"
 #include "waybill/write_once.hpp"
 
@@ -86,6 +89,7 @@ class MemoryRepository final : public IEventRepository {
   bool settle_one(const Settlement& settlement, CommandInput& input);
   std::size_t make_pending(const std::optional<EventFilter>& allowed, std::optional<Timestamp> due, std::size_t limit);
   std::size_t run_on(const EventFilter& filter, CommandInput command, std::size_t limit);
+  void write_note(std::string_view name, std::string_view value);
   void start_ages() { wrong_times_.start_ages(now(), std::bind_front(&MemoryDatabase::redate, db_.get())); }
   std::shared_ptr<MemoryDatabase> db_;
   backends::WrongTimesLog wrong_times_{*this};
@@ -249,6 +253,7 @@ Stats MemoryRepository::stats(const StatsRequest& request) {
   stats.archived = db_->archive.ids().size();
   stats.purged = db_->purged;
   stats.dropped = db_->dropped;
+  for (const auto& [pattern, events] : db_->dropped_by_class) stats.dropped_by_class.push_back({pattern, events});
   stats.last_drop = db_->last_drop;
   lock.unlock();
   return backends::with_true_oldest(stats, request, *this);
@@ -317,16 +322,28 @@ std::optional<std::string> MemoryRepository::note(std::string_view name) {
   return found->second;
 }
 
+/// The caller holds the lock.
+void MemoryRepository::write_note(std::string_view name, std::string_view value) {
+  db_->notes.insert_or_assign(std::string(name), std::string(value));
+  if (name != notes::kRules) return;
+  const StoreRules rules = StoreRules::from_note(value);
+  const MemoryOptions& own = db_->options;
+  const std::string most = rules.resolve("max_events", own.max_events == 0 ? "" : std::to_string(own.max_events), {});
+  db_->max_events = detail::parse_number<std::size_t>(most).value_or(0);
+  db_->drops_oldest = rules.resolve("on_full", own.drop_oldest ? "drop_oldest" : "", {}) == "drop_oldest";
+  db_->table.set_drop_order(detail::parse_drop_order(rules.value("drop_order")));
+}
+
 void MemoryRepository::set_note(std::string_view name, std::string_view value) {
   const std::lock_guard lock(db_->mutex);
-  db_->notes.insert_or_assign(std::string(name), std::string(value));
+  write_note(name, value);
 }
 
 bool MemoryRepository::replace_note(std::string_view name, std::string_view expected, std::string_view value) {
   const std::lock_guard lock(db_->mutex);
   const auto found = db_->notes.find(name);
   if (found == db_->notes.end() ? !expected.empty() : found->second != expected) return false;
-  db_->notes.insert_or_assign(std::string(name), std::string(value));
+  write_note(name, value);
   return true;
 }
 

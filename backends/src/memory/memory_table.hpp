@@ -7,6 +7,7 @@
 #include <unordered_map>
 
 #include "memory/id_set.hpp"
+#include "memory/memory_drop_order.hpp"
 #include "waybill/lifecycle.hpp"
 #include "waybill/wait.hpp"
 
@@ -111,6 +112,15 @@ class MemoryTable {
     return first;
   }
 
+  void set_drop_order(std::vector<RoutePattern> classes) {
+    drop_order_.reset(std::move(classes));
+    for (const std::int64_t id : ids()) drop_order_.note(at(id), !is_final(at(id).publish_status));
+  }
+  /// An event must be waiting.
+  [[nodiscard]] MemoryDropOrder::Victim next_to_drop() const { return drop_order_.first_of(waiting_); }
+
+  std::optional<IdSet> changed;  ///< If it is set, it collects the ids of the rows that come, go or change their state.
+
  private:
   template <class Key>
   static void put(id_blocks::Set<Key>& set, std::type_identity_t<Key> key, bool present) {
@@ -128,6 +138,7 @@ class MemoryTable {
 
   /// Adds the row to the indexes its state belongs in, or takes it out.
   void index_state(const Event& event, bool present) {
+    if (changed) changed->insert(event.id);
     switch (event.publish_status) {
       case Status::pending:
         if (event.next_retry_time)
@@ -159,6 +170,7 @@ class MemoryTable {
       key_.assign(event.aggregate_type).append(1, '\0').append(event.aggregate_id);  // Neither may hold a NUL.
       row.aggregate = &*unsettled_.try_emplace(key_).first;
     }
+    drop_order_.note(event, is_unsettled);
     auto& [key, ids] = *row.aggregate;
     put(ids, event.id, is_unsettled);
     note_place(ids, event.id);
@@ -175,6 +187,7 @@ class MemoryTable {
   }
 
   IdMap<Row> rows_;
+  MemoryDropOrder drop_order_;
   IdSet fresh_;  ///< pending, no time set
   IdSet dead_;
   IdSet fresh_heads_;

@@ -33,12 +33,18 @@ const RuleSpec& require_rule_spec(std::string_view name) {
   throw ConfigError("there is no rule '" + utf8::for_message(name) + "'; " + name_advice(name, names));
 }
 
+/// A store in memory stands in for a SQLite file in unit tests, so it has the same limit on its events.
+bool has_rule(const StoreTraits& store, const RuleSpec& spec) {
+  return !spec.needs_file || !store.file.empty() ||
+         (store.is_in_memory && (spec.name == "max_events" || spec.name == "on_full" || spec.name == "drop_order"));
+}
+
 /// A preset deletes no row of the user's own table, and leaves it readable for the user's own sender. In memory a
 /// claim is cheaper than the records of write-once delivery.
 bool is_for_store(const RuleSpec& spec, const StoreTraits& store) {
   if (store.has_existing_table && (spec.name == "purge-after" || spec.name == "write-once")) return false;
   if (store.is_in_memory && spec.name == "write-once") return false;
-  return !spec.needs_file || !store.file.empty();
+  return has_rule(store, spec);
 }
 
 /// Returns nothing if the preset leaves the rule alone in such a store.
@@ -158,7 +164,7 @@ void StoreRules::change(const RuleValues& changes, const Rule& stamp, const Stor
     // A rule of a later release can at least be removed.
     if (text.empty() && detail::find_rule_spec(name) == nullptr && rules_.erase(name) != 0) continue;
     const RuleSpec& spec = require_rule_spec(name);
-    if (spec.needs_file && store.file.empty() && !text.empty())
+    if (!has_rule(store, spec) && !text.empty())
       throw ConfigError("only a SQLite store has the rule " + std::string{spec.name});
     values[std::string{spec.name}] = text.empty() ? text : detail::canonical_value(spec, text);
   }

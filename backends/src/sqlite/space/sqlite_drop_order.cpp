@@ -1,8 +1,7 @@
 #include "sqlite/space/sqlite_drop_order.hpp"
 
-#include <algorithm>
-
 #include "common/counters.hpp"
+#include "common/drop_classes.hpp"
 #include "waybill/detail/rule_values.hpp"
 #include "waybill_sql_sqlite.hpp"
 
@@ -20,13 +19,8 @@ std::string matches(const char* column, const std::string& glob) {
   return std::string("coalesce(CAST(") + column + " AS TEXT), '') GLOB " + literal;
 }
 
-/// The first WHEN that holds counts, so narrower patterns come before wider ones, and otherwise later before earlier.
-std::string rank_expression(const std::vector<RoutePattern>& classes) {
-  std::vector<std::size_t> ranks;
-  for (std::size_t rank = classes.size(); rank-- > 0;) {
-    const auto is_wider = [&](std::size_t other) { return classes[other].covers(classes[rank]); };
-    ranks.insert(std::find_if(ranks.begin(), ranks.end(), is_wider), rank);
-  }
+/// The first WHEN that holds counts.
+std::string rank_expression(const std::vector<RoutePattern>& classes, const std::vector<std::size_t>& ranks) {
   std::string text = "CASE";
   for (const std::size_t rank : ranks) {
     const RoutePattern& pattern = classes[rank];
@@ -41,9 +35,8 @@ std::string rank_expression(const std::vector<RoutePattern>& classes) {
 DropOrder::DropOrder(std::vector<RoutePattern> classes, bool drops) : classes_(std::move(classes)) {
   if (!drops) throw ConfigError("drop_order needs on_full=drop_oldest, and max_events or max_bytes");
   detail::require_valid_drop_order(classes_);
-  if (std::none_of(classes_.begin(), classes_.end(), [](const RoutePattern& one) { return one.covers({}); }))
-    classes_.emplace_back();
-  rank_ = rank_expression(classes_);
+  const std::vector<std::size_t> ranks = backends::complete_drop_classes(classes_);
+  rank_ = rank_expression(classes_, ranks);
   index_ = backends::render_sql(texts::drop_order_index, {{"stage", texts::drop_stage}, {"rank", rank_}});
 }
 

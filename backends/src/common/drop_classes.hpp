@@ -1,0 +1,24 @@
+#pragma once
+// The classes of a `drop_order`. The rank of a class is its position, and the rank 0 is dropped first.
+
+#include <algorithm>
+#include <vector>
+
+#include "waybill/routing.hpp"
+
+namespace waybill::backends {
+
+/// Adds the class of all other events, unless there is one. Returns the ranks in the order in which an event tries
+/// their patterns: narrower ones before wider ones, and otherwise later before earlier.
+[[nodiscard]] inline std::vector<std::size_t> complete_drop_classes(std::vector<RoutePattern>& classes) {
+  if (std::none_of(classes.begin(), classes.end(), [](const RoutePattern& one) { return one.covers({}); }))
+    classes.emplace_back();
+  std::vector<std::size_t> ranks;
+  for (std::size_t rank = classes.size(); rank-- > 0;) {
+    const auto is_wider = [&](std::size_t other) { return classes[other].covers(classes[rank]); };
+    ranks.insert(std::find_if(ranks.begin(), ranks.end(), is_wider), rank);
+  }
+  return ranks;
+}
+
+}  // namespace waybill::backends

@@ -1,0 +1,45 @@
+#pragma once
+// Finds the event that a full store in memory drops next.
+
+#include "common/drop_classes.hpp"
+#include "memory/id_set.hpp"
+#include "waybill/event.hpp"
+
+namespace waybill {
+
+/// The unfinished events of each class of a `drop_order`. Without an order it holds nothing.
+class MemoryDropOrder {
+ public:
+  struct Victim {
+    std::int64_t id;
+    const RoutePattern* pattern;  ///< The event's class, or null without an order.
+  };
+
+  /// Forgets all events.
+  void reset(std::vector<RoutePattern> classes) {
+    classes_ = std::move(classes);
+    tried_ = classes_.empty() ? std::vector<std::size_t>{} : backends::complete_drop_classes(classes_);
+    ids_ = std::vector<IdSet>(classes_.size());
+  }
+
+  void note(const Event& event, bool is_unfinished) {
+    for (const std::size_t rank : tried_)
+      if (classes_[rank].matches(event.publish_channel, event.topic ? *event.topic : std::string_view{}))
+        return is_unfinished ? void(ids_[rank].insert(event.id)) : ids_[rank].erase(event.id);
+  }
+
+  /// `waiting` has the unfinished events that are not in progress, and at least one.
+  [[nodiscard]] Victim first_of(const IdSet& waiting) const {
+    for (std::size_t rank = 0; rank < ids_.size(); ++rank)
+      for (const std::int64_t id : ids_[rank])
+        if (waiting.contains(id)) return {id, &classes_[rank]};
+    return {*waiting.begin(), nullptr};
+  }
+
+ private:
+  std::vector<RoutePattern> classes_;
+  std::vector<std::size_t> tried_;
+  std::vector<IdSet> ids_;
+};
+
+}  // namespace waybill
