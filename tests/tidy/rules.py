@@ -154,6 +154,7 @@ def check_includes(sources):
 
 _MAY_ALSO_INCLUDE = {
     "backends/include/waybill/backends/mysql_outbox.hpp": "mysql.h",  # Its interface takes the caller's connection.
+    "core/include/waybill/detail/typed_fields.hpp": "nlohmann/json.hpp",  # Only the optional typed.hpp includes it.
     "core/include/waybill/detail/cxx20.hpp": "Waybill needs C++20: compile with -std=c++20",  # a message, not a file
 }
 

@@ -6,7 +6,9 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <utility>
 
+#include "waybill/detail/typed_event.hpp"
 #include "waybill/transport.hpp"
 
 namespace waybill {
@@ -50,6 +52,13 @@ class HandlerMap {
   using Handler = std::function<void(const Event&)>;
   /// Throws ConfigError when the type has a handler already. The type "*" takes what no other handler does.
   void add(const std::string& event_type, Handler handler);
+  /// Adds a function that takes T, a struct of waybill/typed.hpp, and if it wishes the Event too. A payload that does
+  /// not fit is a failed attempt.
+  template <class T, class Function>
+  void add(Function handler) {
+    add(detail::TypedEvent<T>::type(), detail::TypedEvent<T>::handler(std::move(handler)));
+  }
+  [[nodiscard]] const std::map<std::string, Handler, std::less<>>& all() const { return handlers_; }
   [[nodiscard]] const Handler* find(const std::string& event_type) const;
   [[nodiscard]] bool empty() const { return handlers_.empty(); }
 
@@ -59,5 +68,8 @@ class HandlerMap {
 
 /// A type without a handler is rejected. An exception is an outcome, never an end.
 [[nodiscard]] std::unique_ptr<ITransport> make_handler_transport(std::shared_ptr<const HandlerMap> handlers);
+[[nodiscard]] inline std::unique_ptr<ITransport> make_handler_transport(HandlerMap handlers) {
+  return make_handler_transport(std::make_shared<const HandlerMap>(std::move(handlers)));
+}
 
 }  // namespace waybill

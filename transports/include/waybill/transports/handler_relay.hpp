@@ -50,6 +50,16 @@ class HandlerRelay {
   /// The type "*" takes what no other handler does. Throws ConfigError when the type has a handler already, and
   /// while the relay runs.
   HandlerRelay& on(const std::string& event_type, HandlerMap::Handler handler);
+  /// Does the same for a struct of waybill/typed.hpp; see HandlerMap::add().
+  template <class T, class Function>
+  HandlerRelay& on(Function handler) {
+    return on(detail::TypedEvent<T>::type(), detail::TypedEvent<T>::handler(std::move(handler)));
+  }
+  /// Does the same for each handler of a map, which a unit test can use too.
+  HandlerRelay& on(const HandlerMap& handlers) {
+    for (const auto& [event_type, handler] : handlers.all()) on(event_type, handler);
+    return *this;
+  }
 
   /// Delivers until nothing is due, and may be called again. Throws ConfigError without a handler or for a wrong
   /// option, StorageError when it can't connect; later errors of the store are dealt with as by RelayRunner::run().
