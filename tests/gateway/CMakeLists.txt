@@ -4,5 +4,6 @@ waybill_test(gateway QUICK_UNLESS "[slow]" LIBS waybill::waybill SQLiteCpp SOURC
   damage_test.cpp
   gateway.cpp
   growth_test.cpp
+  kit_rules_test.cpp
   kit_test.cpp
   ../support/process.cpp)

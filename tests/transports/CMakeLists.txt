@@ -13,6 +13,7 @@ waybill_test(transports QUICK LIBS waybill::backends waybill::transports nlohman
   test_kit_test.cpp
   transport_contract_test.cpp
   transport_trouble_test.cpp
+  typed_test.cpp
   ../support/process.cpp)
 
 if(WAYBILL_WITH_SUBSCRIPTIONS)

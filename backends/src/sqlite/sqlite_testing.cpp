@@ -1,27 +1,234 @@
+// No second connection can reach a `:memory:` database, and a test's rows have the times of the system's clock. So the
+// test relay works on a copy of the outbox in memory, and changes go both ways between its steps.
+
 #include "waybill/backends/sqlite_testing.hpp"
 
+#include "common/counters.hpp"
 #include "common/event_row.hpp"
+#include "common/schema/schema.hpp"
+#include "memory/memory_database.hpp"
+#include "sqlite/space/sqlite_drop_order.hpp"
 #include "sqlite/sqlite_statement.hpp"
+#include "waybill/detail/notes.hpp"
+#include "waybill/forwarding_repository.hpp"
 
 namespace waybill::testing {
+namespace {
 
-void SqliteTestRelay::create_tables(sqlite3* connection) {
-  sqlite::driver_of(connection).execute(sqlite_schema_sql({}), "create the tables");
-}
+// With these, a step reads only the rows that the connection has changed. An update hook would replace the program's.
+constexpr const char* kWatchRows = R"(
+CREATE TEMP TABLE IF NOT EXISTS waybill_test_changes (id INTEGER);
+CREATE TEMP TRIGGER IF NOT EXISTS waybill_test_insert AFTER INSERT ON main.biz_outbox_event
+  BEGIN INSERT INTO waybill_test_changes VALUES (NEW.id); END;
+CREATE TEMP TRIGGER IF NOT EXISTS waybill_test_update AFTER UPDATE ON main.biz_outbox_event
+  BEGIN INSERT INTO waybill_test_changes VALUES (OLD.id), (NEW.id); END;
+CREATE TEMP TRIGGER IF NOT EXISTS waybill_test_delete AFTER DELETE ON main.biz_outbox_event
+  BEGIN INSERT INTO waybill_test_changes VALUES (OLD.id); END;)";
+constexpr std::string_view kWriteState = R"(
+UPDATE biz_outbox_event SET publish_status = ?, retry_count = ?, max_retry_count = ?, version = ?, next_retry_time = ?,
+  locked_by = ?, lock_until = ?, last_publish_time = ?, published_time = ?, fail_reason = ?, update_time = ?
+WHERE id = ?)";
 
-std::vector<NewEvent> SqliteTestRelay::take_committed(sqlite3* connection) {
-  // A real relay has a connection of its own, and so sees nothing of a transaction that is still open.
-  if (sqlite3_get_autocommit(connection) == 0)
-    throw StorageError(ErrorCode::invalid, "a transaction is still open; commit or roll back before the relay runs");
+/// Keeps a database in memory equal to a connection's outbox. Where both have changed an event, the row counts. It
+/// holds no prepared statement between its calls, since that would keep the connection from closing.
+class OutboxMirror {
+ public:
+  OutboxMirror(sqlite3* connection, std::shared_ptr<MemoryDatabase> copy)
+      : connection_(connection), copy_(std::move(copy)) {
+    sqlite::driver_of(connection_).execute(kWatchRows, "watch the outbox");
+    copy_->table.changed.emplace();
+  }
+
+  /// Does nothing within a transaction, of which a real relay with its own connection would see nothing.
+  void sync() {
+    if (sqlite3_get_autocommit(connection_) == 0) return;
+    const std::lock_guard lock(copy_->mutex);
+    at_once([&] {
+      sqlite::Statements statements(sqlite::driver_of(connection_));
+      sync_rules(statements);
+      read_rows(statements);
+      write_rows(statements);
+      statements.get("DELETE FROM waybill_test_changes").run();
+    });
+    copy_->table.changed.emplace();
+    unsettled_ = copy_->table.unsettled();
+    total_changes_ = sqlite3_total_changes(connection_);
+  }
+
+  /// An outage has thousands of probes, and a commit for each would take seconds. So rows are written within a run only
+  /// when the program has changed the database, or when an event has finished, which makes room for an append.
+  void prepare_step() {
+    if (sqlite3_get_autocommit(connection_) == 0)
+      throw StorageError(ErrorCode::invalid, "a transaction is still open; commit or roll back before the relay runs");
+    if (total_changes_ != sqlite3_total_changes(connection_) || unsettled_ != copy_->table.unsettled() ||
+        purged_ != copy_->purged ||
+        version_ != sqlite::Statements(sqlite::driver_of(connection_)).integer("PRAGMA data_version"))
+      sync();
+  }
+
+  /// The table gives the ids, and its limits apply.
+  std::vector<AppendResult> append(std::span<const NewEvent> events) {
+    sync();
+    std::vector<AppendResult> results;
+    at_once([&] { results = SqliteOutbox(connection_, {.clock = copy_->options.clock}).append(events); });
+    for (std::size_t at = 0; at < events.size(); ++at)
+      if (events[at].create_time && results[at].status == AppendStatus::inserted) dated_.insert(results[at].id);
+    sync();
+    return results;
+  }
+
+ private:
+  void at_once(const std::function<void()>& work) {
+    const backends::Driver driver = sqlite::driver_of(connection_);
+    if (sqlite3_get_autocommit(connection_) == 0) return work();
+    driver.execute("BEGIN", "begin");
+    try {
+      work();
+      driver.execute("COMMIT", "commit");
+    } catch (...) {
+      sqlite3_exec(connection_, "ROLLBACK", nullptr, nullptr, nullptr);
+      throw;
+    }
+  }
+
+  void sync_rules(sqlite::Statements& statements) {
+    std::string& own = copy_->notes[std::string{notes::kRules}];
+    if (std::string stored = statements.note(notes::kRules).value_or(""); stored != rules_)
+      own = std::move(stored);
+    else if (own != rules_)
+      statements.set_note(notes::kRules, own);
+    rules_ = own;
+  }
+
+  void read_rows(sqlite::Statements& statements) {
+    IdSet ids;
+    for (const std::int64_t id : integers(statements.get("SELECT id FROM waybill_test_changes"))) ids.insert(id);
+    // Another connection has committed, and fired none of the triggers.
+    if (const auto version = statements.integer("PRAGMA data_version"); std::exchange(version_, version) != version) {
+      for (const std::int64_t id : integers(statements.get("SELECT id FROM biz_outbox_event"))) ids.insert(id);
+      for (const auto& known : rows_) ids.insert(known.first);
+    }
+    if (ids.empty()) return;
+    for (const std::int64_t id : ids) read_row(statements, id);
+    copy_->dropped = static_cast<std::uint64_t>(counter(statements, "dropped"));
+    for (const DroppedClass& one : sqlite::dropped_by_class(statements))
+      copy_->dropped_by_class[one.pattern] = one.events;
+    copy_->announce();
+  }
+
+  void read_row(sqlite::Statements& statements, std::int64_t id) {
+    std::optional<Event> row =
+        first_event(statements.get("SELECT {columns} FROM biz_outbox_event WHERE id = ? AND deleted = 0").add(id));
+    if (const auto known = rows_.find(id); known != rows_.end() && row == known->second) return;
+    const Timestamp now = copy_->options.clock->now();
+    const Event* old = copy_->table.find(id);
+    const Timestamp created = old != nullptr ? old->create_time : now;
+    forget(id);
+    if (!row) return;
+    if (const Event* replaced = copy_->find(row->event_no)) forget(replaced->id);  // INSERT OR REPLACE tells nobody.
+    rows_[id] = *row;
+    if (!dated_.contains(id)) row->create_time = created;
+    if (row->next_retry_time == row->update_time) row->next_retry_time = now;  // "At once", by the writer's clock.
+    row->update_time = now;
+    if (row->publish_status == Status::in_progress) row->lock_until = now;  // Its relay is gone.
+    copy_->table.insert(std::make_unique<MemoryTable::Row>(MemoryTable::Row{std::move(*row)}));
+    copy_->by_number.emplace(copy_->table.at(id).event_no, &copy_->table.at(id));
+    copy_->last_id = std::max(copy_->last_id, id);
+    copy_->table.changed->erase(id);
+  }
+
+  void forget(std::int64_t id) {
+    if (copy_->table.find(id) != nullptr) copy_->by_number.erase(copy_->table.take(id)->event.event_no);
+    if (copy_->archive.find(id) != nullptr) copy_->by_number.erase(copy_->archive.take(id)->event.event_no);
+    rows_.erase(id);
+  }
+
+  // An archived event keeps its row until it is purged, so that its number stays taken.
+  void write_rows(sqlite::Statements& statements) {
+    IdSet& ids = *copy_->table.changed;
+    if (std::exchange(purged_, copy_->purged) != copy_->purged)
+      for (const auto& known : rows_)
+        if (copy_->find(known.second.event_no) == nullptr) ids.insert(known.first);
+    for (const std::int64_t id : ids) {
+      const auto row = rows_.find(id);
+      if (row == rows_.end()) continue;
+      if (const Event* event = copy_->find(row->second.event_no)) {
+        backends::Statement& update = statements.get(kWriteState);
+        update.add(event->publish_status, event->retry_count, event->max_retry_count, event->version);
+        update.add(event->next_retry_time, event->locked_by, event->lock_until, event->last_publish_time);
+        update.add(event->published_time, event->fail_reason, event->update_time, id).run();
+        static_cast<DeliveryState&>(row->second) = *event;
+        row->second.update_time = event->update_time;
+      } else {
+        statements.get("DELETE FROM biz_outbox_event WHERE id = ?").add(id).run();
+        rows_.erase(row);
+      }
+    }
+  }
+
+  sqlite3* connection_;
+  std::shared_ptr<MemoryDatabase> copy_;
+  IdSet dated_;  ///< These events were appended with a create_time. All others get that of the relay's clock.
+  // The rest is as of the last sync().
+  std::map<std::int64_t, Event> rows_;
+  std::string rules_;
+  std::int64_t version_{-1};
+  int total_changes_{0};
+  std::size_t unsettled_{0};
+  std::uint64_t purged_{0};
+};
+
+/// A connection of TestRelay::store(). One that outlives the relay goes on with the copy alone.
+class MirroredRepository final : public ForwardingRepository {
+ public:
+  MirroredRepository(std::shared_ptr<MemoryDatabase> copy, std::weak_ptr<OutboxMirror> mirror)
+      : ForwardingRepository(make_memory_repository(std::move(copy))), mirror_(std::move(mirror)) {}
+
+  std::vector<AppendResult> append(std::span<const NewEvent> events) override {
+    const std::shared_ptr<OutboxMirror> mirror = mirror_.lock();
+    return mirror ? mirror->append(events) : inner_->append(events);
+  }
+  std::vector<AppendResult> append_if_room(std::span<const NewEvent> events) override { return append(events); }
+
+  // The program's next append must find the new limit, or the room.
+  bool replace_note(std::string_view name, std::string_view expected, std::string_view value) override {
+    const bool is_replaced = inner_->replace_note(name, expected, value);
+    if (name == notes::kRules) sync();
+    return is_replaced;
+  }
+  std::size_t cancel(const EventFilter& filter, std::string_view reason, std::size_t limit) override {
+    sync();
+    const std::size_t cancelled = inner_->cancel(filter, reason, limit);
+    sync();
+    return cancelled;
+  }
+
+ private:
+  void sync() {
+    if (const std::shared_ptr<OutboxMirror> mirror = mirror_.lock()) mirror->sync();
+  }
+
+  std::weak_ptr<OutboxMirror> mirror_;
+};
+
+}  // namespace
+
+TestRelay::Backing SqliteTestRelay::mirror_of(sqlite3* connection, const TestRelayOptions& options) {
+  const auto clock = std::make_shared<ManualClock>(options.start);
+  const std::shared_ptr<MemoryDatabase> copy = make_memory_database({.clock = clock});
   sqlite::Statements statements(sqlite::driver_of(connection));
-  const std::string pending = " WHERE publish_status = 0 AND deleted = 0";
-  std::vector<NewEvent> events;
-  const auto rows = statements.prepare("SELECT {columns} FROM biz_outbox_event" + pending + " ORDER BY id");
-  // The time of creation is left to the relay's clock.
-  for (const Event& row : rows_of(*rows, backends::read_event))
-    events.push_back({row, row.max_retry_count, row.next_retry_time, std::nullopt, row.id});
-  statements.driver().execute("UPDATE biz_outbox_event SET publish_status = 2" + pending, "take the events");
-  return events;
+  if (schema_version(statements) == 0) statements.driver().execute(sqlite_schema_sql({}), "create the tables");
+  require_current(statements, "this database");
+  if (const RuleValues changes = rules_of(options); !changes.empty()) {
+    StoreRules rules = StoreRules::from_note(statements.note(notes::kRules).value_or(""));
+    rules.change(changes, {.since = options.start}, {.file = "main", .default_attempts = {NewEvent{}.max_retry_count}});
+    statements.set_note(notes::kRules, rules.to_note());
+  }
+  const auto mirror = std::make_shared<OutboxMirror>(connection, copy);
+  mirror->sync();
+  return {clock,
+          Store([copy, weak = std::weak_ptr(mirror)] { return std::make_unique<MirroredRepository>(copy, weak); }),
+          [mirror] { mirror->sync(); }, [mirror] { mirror->prepare_step(); }};
 }
 
 }  // namespace waybill::testing

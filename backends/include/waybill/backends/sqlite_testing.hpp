@@ -1,7 +1,5 @@
 #pragma once
 // The kit of testing.hpp for code that appends within its own SQLite transactions. See docs/start/testing.md.
-//
-// Link waybill::backends, and SQLite for your own connection.
 
 #include <vector>
 
@@ -11,24 +9,21 @@
 namespace waybill::testing {
 
 /// A TestRelay that delivers what is committed to the outbox of your connection, by SqliteOutbox or by plain SQL. The
-/// connection may be one to `:memory:`, and must outlive the relay. Thread-confined.
+/// connection may be one to `:memory:`, and must outlive the relay. Thread-confined, and so is its store().
 ///
-/// Each run moves the committed events into the relay's own store, where event() and dead() find them. Their rows stay
-/// behind as succeeded, so that a number that is appended again is still a duplicate. A run within an open transaction
-/// throws StorageError `invalid`.
+/// It follows the database's rules, and writes each event's state to its row. A run within an open transaction throws
+/// StorageError `invalid`.
 class SqliteTestRelay : public TestRelay {
  public:
-  /// Creates Waybill's tables. Throws StorageError.
-  explicit SqliteTestRelay(sqlite3* connection, const TestRelayOptions& options = {}) : TestRelay(options) {
-    create_tables(connection);
-    before_step_ = [this, connection] { (void)repository().append(take_committed(connection)); };
-  }
+  /// Creates Waybill's tables unless they exist, and gives the database the preset and the rules of `options`. Adds a
+  /// temporary table and temporary triggers to the connection. Throws ConfigError and StorageError.
+  explicit SqliteTestRelay(sqlite3* connection, const TestRelayOptions& options = {})
+      : TestRelay(options, mirror_of(connection, options)) {}
   SqliteTestRelay(const SqliteTestRelay&) = delete;
   SqliteTestRelay& operator=(const SqliteTestRelay&) = delete;
 
  private:
-  static void create_tables(sqlite3* connection);
-  [[nodiscard]] static std::vector<NewEvent> take_committed(sqlite3* connection);
+  [[nodiscard]] static Backing mirror_of(sqlite3* connection, const TestRelayOptions& options);
 };
 
 }  // namespace waybill::testing

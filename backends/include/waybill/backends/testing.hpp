@@ -1,13 +1,10 @@
 #pragma once
 // A kit for an application's unit tests, with any test framework: the real relay on the in-memory store, with a manual
-// clock and a destination that records. Nothing here starts a thread or sleeps. See docs/start/embedding.md.
-//
-// All of the kit is inline, so that the libraries carry nothing of it. Link waybill::backends.
+// clock and a destination that records. Nothing here starts a thread or sleeps. See docs/start/testing.md.
 
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
-#include <deque>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -19,90 +16,16 @@
 #include <vector>
 
 #include "waybill/backends/memory.hpp"
-#include "waybill/in_order.hpp"
+#include "waybill/backends/recording_destination.hpp"
+#include "waybill/detail/stepped_service.hpp"
 #include "waybill/manual_clock.hpp"
 #include "waybill/new_event.hpp"
-#include "waybill/relay.hpp"
+#include "waybill/relay_service.hpp"
 #include "waybill/store.hpp"
 
 namespace waybill::testing {
 
-/// Event numbers, as in `CHECK(destination.delivered() == Numbers{"a", "b"})`.
-using Numbers = std::vector<std::string>;
-
-/// One event that was offered to a RecordingDestination.
-struct Delivery {
-  Event event;  ///< As it was offered: `retry_count` is the number of earlier failures.
-  Timestamp time;
-  Outcome outcome;
-};
-
-/// A destination that records what it is offered, and takes it unless it is told otherwise. Thread-confined.
-class RecordingDestination final : public ITransport {
- public:
-  using Answer = std::function<Outcome(const Event&)>;
-
-  explicit RecordingDestination(std::shared_ptr<const IClock> clock) : clock_(std::move(clock)) {}
-
-  /// The next `times` attempts, of whatever events, end with `outcome`. Calls queue up, and go before answer_with().
-  void fail_next(std::size_t times, Outcome outcome = Outcome::retry("the test made it fail")) {
-    if (times > 0) failures_.emplace_back(times, std::move(outcome));
-  }
-  /// From now on `answer` decides each attempt; an empty one takes all events again. As from any transport, a
-  /// TransportError means that the destination is down, and another std::exception is a failed attempt.
-  void answer_with(Answer answer) { answer_ = answer ? std::make_shared<Answer>(std::move(answer)) : nullptr; }
-  /// From now on `transport` gets the events, one at a time. make_handler_transport() makes one of your handlers.
-  void pass_to(std::shared_ptr<ITransport> transport) {
-    if (!transport) throw ConfigError("pass_to() needs a transport");
-    answer_with([to = std::move(transport)](const Event& event) {
-      return to->deliver({&event, 1}, RelayOptions{}.delivery_budget).at(0);
-    });
-  }
-
-  /// Returns every attempt in order, whatever its outcome.
-  [[nodiscard]] const std::vector<Delivery>& attempts() const { return attempts_; }
-  /// Returns the numbers of the events that have arrived, in that order.
-  [[nodiscard]] Numbers delivered() const {
-    Numbers numbers;
-    for (const Delivery& one : attempts_)
-      if (one.outcome.kind == Outcome::Kind::delivered) numbers.push_back(one.event.event_no);
-    return numbers;
-  }
-
-  [[nodiscard]] std::vector<Outcome> deliver(std::span<const Event> events, Duration /*budget*/) override {
-    return deliver_in_order(events, [this](const Event& event) {
-      const Timestamp time = clock_->now();
-      Outcome outcome = decide(event);
-      attempts_.push_back({event, time, outcome});
-      return outcome;
-    });
-  }
-
- private:
-  [[nodiscard]] Outcome decide(const Event& event) {
-    if (!failures_.empty()) {
-      Outcome outcome = failures_.front().second;
-      if (--failures_.front().first == 0) failures_.pop_front();
-      return outcome;
-    }
-    const std::shared_ptr<Answer> answer = answer_;  // The function may replace itself.
-    // The relay would catch these too, but the attempt would then be missing from the record.
-    try {
-      return answer ? (*answer)(event) : Outcome::delivered();
-    } catch (const TransportError& error) {
-      return Outcome::unavailable(error.what());
-    } catch (const std::exception& error) {
-      return Outcome::retry(error.what());
-    }
-  }
-
-  std::shared_ptr<const IClock> clock_;
-  std::deque<std::pair<std::size_t, Outcome>> failures_;  ///< Each outcome has the number of its remaining uses.
-  std::shared_ptr<Answer> answer_;
-  std::vector<Delivery> attempts_;
-};
-
-/// The first five are those of HandlerRelayOptions, with the same defaults.
+/// The first five are those of HandlerRelayOptions, with the same defaults, and give way to the same rules.
 struct TestRelayOptions {
   std::string pattern{"*"};  ///< `[CHANNEL:]TOPIC-GLOB`; other events stay pending.
   Ordering ordering{Ordering::none};
@@ -111,6 +34,8 @@ struct TestRelayOptions {
   std::size_t batch{100};
   Timestamp start{kStartTime};        ///< What the clock shows at first.
   std::size_t max_attempts{100'000};  ///< One run that claims events more often than this throws EndlessRun.
+  std::string preset{};               ///< The store gets this preset: `production` or `device`.
+  RuleValues rules{};                 ///< It also gets these rules, such as `{{"max_events", "100"}}`.
 };
 
 /// A run went past TestRelayOptions::max_attempts, as when each delivery appends another event.
@@ -120,26 +45,23 @@ class EndlessRun : public std::runtime_error {
 };
 
 /// A store, a clock, a destination and the relay between them, which works only within run() and run_for().
-/// Thread-confined. A destination's code may append events and move the clock, but not run the relay.
+/// Thread-confined. A destination's code may append events and move the clock, but not run the relay. The relay follows
+/// the store's rules as a HandlerRelay does, with their retention.
 class TestRelay {
  public:
   /// Throws ConfigError for a wrong option.
-  explicit TestRelay(const TestRelayOptions& options = {})
-      : max_attempts_(options.max_attempts),
-        clock_(std::make_shared<ManualClock>(options.start)),
-        store_([database = make_memory_database({.clock = clock_})] { return make_memory_repository(database); }),
-        repository_(store_.connect()),
-        relay_(*repository_, routes_of(options, clock_), relay_options_of(options), no_jitter, telemetry_) {}
+  explicit TestRelay(const TestRelayOptions& options = {}) : TestRelay(options, in_memory(options)) {}
 
   /// Give it to the code under test, in place of the one from open_store(). It may outlive the relay.
-  [[nodiscard]] const Store& store() const { return store_; }
+  [[nodiscard]] const Store& store() const { return backing_.store; }
   /// A connection to the store, for queries and for commands such as requeue().
-  [[nodiscard]] IEventRepository& repository() { return *repository_; }
+  [[nodiscard]] IEventRepository& repository() {
+    backing_.sync();
+    return *repository_;
+  }
   /// Moving the clock delivers nothing by itself.
   [[nodiscard]] ManualClock& clock() { return *clock_; }
-  [[nodiscard]] RecordingDestination& destination() {
-    return static_cast<RecordingDestination&>(*relay_.routes().front().transport);
-  }
+  [[nodiscard]] RecordingDestination& destination() { return destination_; }
 
   /// Has the form of SqliteOutbox::append(). Throws InvalidEvent.
   AppendResult append(const NewEvent& event) { return repository_->append({&event, 1}).front(); }
@@ -153,6 +75,7 @@ class TestRelay {
     const Timestamp end = clock_->now() + std::min(time, kLongestRun);
     for (std::size_t delivered = 0, attempts = 0;;) {
       if (before_step_) before_step_();
+      backing_.prepare_step();
       const StepResult step = relay_.step();
       delivered += step.delivered;
       if (step.claimed > 0 || step.more) {
@@ -161,14 +84,16 @@ class TestRelay {
       } else if (clock_->now() < end) {
         clock_->set(step.next_due > clock_->now() ? std::min(*step.next_due, end) : end);
       } else {
+        backing_.sync();
         return delivered;
       }
     }
   }
 
-  /// Returns the event as the store has it now. Throws std::out_of_range if there is none.
+  /// Returns the event as the store has it now. Throws std::out_of_range if there is none, also once it is dropped or
+  /// purged.
   [[nodiscard]] Event event(std::string_view event_no) {
-    if (std::optional<Event> found = repository_->find(event_no)) return *found;
+    if (std::optional<Event> found = repository().find(event_no)) return *found;
     throw std::out_of_range("the store has no event '" + std::string(event_no) + "'");
   }
   /// Returns the numbers of the events that were rejected or have used up their attempts, in the order of their ids.
@@ -177,7 +102,7 @@ class TestRelay {
     filter.dead = true;
     Numbers numbers;
     for (Page page;;) {
-      const std::vector<Event> events = repository_->query(filter, page);
+      const std::vector<Event> events = repository().query(filter, page);
       if (events.empty()) return numbers;
       for (const Event& one : events) numbers.push_back(one.event_no);
       page.after_id = events.back().id;
@@ -185,35 +110,55 @@ class TestRelay {
   }
 
  protected:
+  /// Where the events are.
+  struct Backing {
+    std::shared_ptr<ManualClock> clock;
+    Store store;
+    /// Exchanges changes with the program's own database, unless a transaction is open there.
+    std::function<void()> sync{[] {}};
+    /// Does so if the next step needs it. Throws StorageError while a transaction is open.
+    std::function<void()> prepare_step{[] {}};
+  };
+
+  TestRelay(const TestRelayOptions& options, Backing backing)
+      : max_attempts_(options.max_attempts),
+        backing_(std::move(backing)),
+        relay_(service_options_of(options, backing_.store), destination_) {}
+
+  [[nodiscard]] static RuleValues rules_of(const TestRelayOptions& options) {
+    RuleValues rules = options.rules;
+    if (!options.preset.empty()) rules["preset"] = options.preset;
+    return rules;
+  }
+
   std::function<void()> before_step_;  ///< It may append events.
 
  private:
   /// Keeps Duration::max() from overflowing the clock.
   static constexpr Duration kLongestRun = std::chrono::years{1000};
 
-  [[nodiscard]] static double no_jitter() { return 0; }
-
-  [[nodiscard]] static std::vector<Route> routes_of(const TestRelayOptions& options,
-                                                    std::shared_ptr<const IClock> clock) {
-    std::vector<Route> routes;
-    routes.push_back({.pattern = RoutePattern::parse(options.pattern),
-                      .name = "test",
-                      .transport = std::make_unique<RecordingDestination>(std::move(clock)),
-                      .retry = options.retry});
-    return routes;
+  [[nodiscard]] static Backing in_memory(const TestRelayOptions& options) {
+    const auto clock = std::make_shared<ManualClock>(options.start);
+    const Store store([database = make_memory_database({.clock = clock})] { return make_memory_repository(database); });
+    change_rules(*store.connect(), rules_of(options));
+    return {clock, store};
   }
 
-  [[nodiscard]] static RelayOptions relay_options_of(const TestRelayOptions& options) {
-    RelayOptions relay;
-    relay.claim.owner = "test";
-    relay.claim.limit = options.batch;
-    relay.claim.ordering = options.ordering;
-    relay.claim.dead_head = options.dead_head;
-    return relay;
+  [[nodiscard]] static ServiceOptions service_options_of(const TestRelayOptions& options, const Store& store) {
+    const RouteOptions route{.pattern = RoutePattern::parse(options.pattern), .url = "handler:", .label = "test"};
+    ServiceOptions service;
+    service.stores.push_back({.store = store, .routes = {route}});
+    service.owner = "test";
+    service.batch = options.batch;
+    service.ordering = options.ordering;
+    service.dead_head = options.dead_head;
+    service.retry = options.retry;
+    return service;
   }
 
   [[noreturn]] void give_up() {
     relay_.finish();  // The test may go on, and must find the last outcomes in the store.
+    backing_.sync();
     std::string message = "the run has not ended after " + std::to_string(max_attempts_) + " attempts (max_attempts)";
     if (const std::vector<Delivery>& all = destination().attempts(); !all.empty()) {
       const Delivery& last = all.back();
@@ -224,11 +169,11 @@ class TestRelay {
   }
 
   std::size_t max_attempts_;
-  std::shared_ptr<ManualClock> clock_;
-  Store store_;
-  std::unique_ptr<IEventRepository> repository_;
-  NoTelemetry telemetry_;
-  Relay relay_;
+  Backing backing_;
+  std::shared_ptr<ManualClock> clock_{backing_.clock};
+  std::unique_ptr<IEventRepository> repository_{backing_.store.connect()};
+  RecordingDestination destination_{clock_};
+  detail::SteppedService relay_;
 };
 
 }  // namespace waybill::testing

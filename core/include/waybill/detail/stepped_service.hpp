@@ -1,0 +1,33 @@
+#pragma once
+// What a RelayService does for one route, in steps and on the store's clock. The test kit runs on it.
+
+#include <memory>
+
+#include "waybill/relay.hpp"
+#include "waybill/store.hpp"
+
+namespace waybill {
+struct ServiceOptions;
+}
+
+namespace waybill::detail {
+
+/// A relay and its retention under the rules that the store has at each step. Thread-confined.
+class SteppedService {
+ public:
+  /// `options` has one store with one route, whose events `destination` gets. That must outlive this object. Throws
+  /// ConfigError.
+  SteppedService(ServiceOptions options, ITransport& destination);
+  ~SteppedService();
+
+  /// As Relay::step(), without jitter.
+  [[nodiscard]] StepResult step();
+  /// As Relay::finish().
+  void finish();
+
+ private:
+  class Impl;
+  std::unique_ptr<Impl> impl_;
+};
+
+}  // namespace waybill::detail

@@ -1,0 +1,98 @@
+#include "waybill/detail/stepped_service.hpp"
+
+#include <algorithm>
+
+#include "relay/shared_runs.hpp"
+#include "service/store_plan.hpp"
+#include "waybill/detail/notes.hpp"
+#include "waybill/outage.hpp"
+
+namespace waybill::detail {
+namespace {
+
+class BorrowedTransport final : public ITransport {
+ public:
+  explicit BorrowedTransport(ITransport& inner) : inner_(inner) {}
+  [[nodiscard]] std::vector<Outcome> deliver(std::span<const Event> events, Duration budget) override {
+    return inner_.deliver(events, budget);
+  }
+
+ private:
+  ITransport& inner_;
+};
+
+OutageWatch::Destination watched_route(const StorePlan& plan) {
+  const RouteOptions& route = plan.served.routes.front();
+  return {Outage::key_of_route(route.pattern), route.name(), plan.gates.front(), route.policy.pause_after,
+          [pattern = route.pattern](IEventRepository& store, const FailureUnit& unit, bool dead) {
+            return has_failed_events(store, pattern, unit, dead);
+          }};
+}
+
+}  // namespace
+
+// The plans are those of a RelayService, so that no rule is translated twice.
+class SteppedService::Impl {
+ public:
+  Impl(ServiceOptions options, ITransport& destination)
+      : options_(std::move(options)), connectors_{[&destination](const std::string&, const OpenContext&) {
+          return std::make_unique<BorrowedTransport>(destination);
+        }} {
+    follow_rules();
+  }
+
+  StepResult step() {
+    follow_rules();
+    remove_old_events();
+    (void)outages_.look(*store_, store_->now().time_since_epoch());
+    return relay_->step();
+  }
+
+  void finish() {
+    if (relay_) relay_->finish();
+  }
+
+ private:
+  void follow_rules() {
+    std::optional<std::string> note = store_->note(notes::kRules);
+    if (relay_ && note == rules_note_) return;
+    finish();
+    relay_.reset();
+    const StorePlan& plan = ruled_.emplace(plan_, *store_, false).plan();
+    std::vector<Route> routes = plan.open_routes(0);
+    routes.front().name = plan.served.routes.front().label;
+    const auto no_jitter = [] { return 0.0; };
+    relay_.emplace(*store_, std::move(routes), plan.runner_options().relay, no_jitter, *plan.served.telemetry);
+    rules_note_ = std::move(note);
+  }
+
+  // A pass reads all events. As in a service, one may stay a little longer than its retention.
+  void remove_old_events() {
+    const auto [archive_after, purge_after] = ruled_->plan().options.maintenance.retention;
+    const std::optional<Duration> shortest = archive_after ? archive_after : purge_after;
+    const Timestamp now = store_->now();
+    if (!shortest || std::chrono::abs(now - last_pass_) < std::min(*shortest / 10, JanitorOptions{}.every)) return;
+    last_pass_ = now;
+    if (purge_after) (void)store_->purge(now - *purge_after, SIZE_MAX);
+    if (archive_after) (void)store_->archive(now - *archive_after, SIZE_MAX);
+  }
+
+  const ServiceOptions options_;
+  const Connectors connectors_;
+  const StorePlan plan_{plan_stores(options_, connectors_).front()};
+  const std::unique_ptr<IEventRepository> store_{plan_.served.store.connect()};
+  OutageWatch outages_{{watched_route(plan_)}, plan_.log};
+  std::optional<std::string> rules_note_;
+  std::optional<RuledPlan> ruled_;
+  std::optional<Relay> relay_;
+  Timestamp last_pass_{};
+};
+
+SteppedService::SteppedService(ServiceOptions options, ITransport& destination)
+    : impl_(std::make_unique<Impl>(std::move(options), destination)) {}
+SteppedService::~SteppedService() = default;
+
+StepResult SteppedService::step() { return impl_->step(); }
+void SteppedService::finish() { impl_->finish(); }
+
+}  // namespace waybill::detail
