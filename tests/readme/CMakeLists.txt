@@ -8,7 +8,7 @@ function(readme_program name)
   waybill_target(${name})
   waybill_test_code(${name} -UNDEBUG)  # Examples of tests use assert().
   add_dependencies(readme_programs ${name})
-  target_link_libraries(${name} PRIVATE waybill::sources waybill::waybill SQLiteCpp)
+  target_link_libraries(${name} PRIVATE waybill::sources waybill::waybill SQLiteCpp nlohmann_json::nlohmann_json)
 endfunction()
 
 # The further arguments are the kinds of the private servers that the page starts.
