@@ -21,7 +21,7 @@ function(require_delivery program)
   foreach(file "a new file" "the same file again")
     execute_process(COMMAND "${program}" WORKING_DIRECTORY "${WORK}" OUTPUT_VARIABLE said ERROR_VARIABLE said
       RESULT_VARIABLE status)
-    if(NOT status EQUAL 0 OR NOT said STREQUAL "{\"customer\":\"Ada\"}\n")
+    if(NOT status EQUAL 0 OR NOT said STREQUAL "Ada has placed an order\n")
       message(FATAL_ERROR "on ${file}, ${program} ended with ${status} and said: ${said}")
     endif()
   endforeach()
