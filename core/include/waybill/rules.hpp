@@ -33,7 +33,7 @@ struct RuleSpec {
   std::string_view device;
   std::string_view help;
   std::string_view choices{};  ///< For Type::choice, as in `none|aggregate`.
-  bool needs_file{false};      ///< Only a SQLite store has the rule.
+  bool needs_file{false};      ///< No store on a server has the rule.
 };
 
 /// Returns all rules, in the order in which they are shown.
