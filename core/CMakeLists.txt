@@ -42,9 +42,10 @@ waybill_cold_sources(waybill_core control/ rules/ service/ activity counts cures
   runner_entry shared_library wording writer_findings /subscriptions.cpp subscription_runner driver_urls/
   /cause failure_groups /search drain_rounds heartbeat predecessors /expiry /url /notes /error /lease change_log
   shared_runs)
-waybill_feature_sources(waybill_core process src/process/child_process.cpp src/process/secret_command.cpp)
 waybill_feature_sources(waybill_core testing src/service/stepped_service.cpp)
 waybill_lightly_optimised(waybill_core_testing)
+waybill_feature_sources(waybill_core process src/process/child_process.cpp src/process/secret_command.cpp
+  src/process/temporary_file.cpp)
 if(WAYBILL_WITH_RECONCILE)
   waybill_feature_sources(waybill_core reconcile
     src/reconcile/expected.cpp src/reconcile/external_sort.cpp src/reconcile/reconcile.cpp src/reconcile/ways.cpp)

@@ -25,5 +25,6 @@ waybill_test(core QUICK LIBS waybill::core nlohmann_json::nlohmann_json SOURCES
   snowflake_test.cpp
   table_description_test.cpp
   table_model_test.cpp
+  temporary_file_test.cpp
   time_test.cpp
   url_test.cpp)

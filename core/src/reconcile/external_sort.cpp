@@ -1,14 +1,12 @@
 #include "waybill/detail/external_sort.hpp"
 
-#include <fcntl.h>
-#include <unistd.h>
-
 #include <algorithm>
 #include <array>
+#include <cerrno>
 #include <cstdio>
-#include <cstdlib>
-#include <filesystem>
 #include <system_error>
+
+#include "waybill/detail/temporary_file.hpp"
 
 namespace waybill::detail {
 namespace {
@@ -21,16 +19,8 @@ constexpr std::size_t kRunsOfLevel = 12;
 }
 
 std::FILE* open_unnamed_file() {
-  std::error_code error;
-  std::string path = std::filesystem::temp_directory_path(error) / "waybill-sort.XXXXXX";
-  if (error) fail_to_sort(error.value());
-  const int descriptor = ::mkostemp(path.data(), O_CLOEXEC);
-  if (descriptor < 0) fail_to_sort(errno);
-  ::unlink(path.c_str());
-  if (std::FILE* file = ::fdopen(descriptor, "w+")) return file;
-  const int code = errno;
-  ::close(descriptor);
-  fail_to_sort(code);
+  if (std::FILE* file = open_temporary_stream()) return file;
+  fail_to_sort(errno);
 }
 
 }  // namespace

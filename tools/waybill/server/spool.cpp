@@ -1,24 +1,15 @@
 #include "server/spool.hpp"
 
-#include <fcntl.h>
 #include <unistd.h>
 
 #include <cerrno>
-#include <cstdlib>
 #include <system_error>
 #include <utility>
 
+#include "waybill/detail/temporary_file.hpp"
+
 namespace waybill::server {
 namespace {
-
-/// Avoids O_TMPFILE, which the overlay file system of containers lacks on many kernels.
-int open_nameless_file() {
-  const char* folder = std::getenv("TMPDIR");
-  std::string name = std::string{folder != nullptr && *folder != '\0' ? folder : "/tmp"} + "/waybill-body.XXXXXX";
-  const int file = ::mkostemp(name.data(), O_CLOEXEC);
-  if (file >= 0) ::unlink(name.c_str());
-  return file;
-}
 
 /// A short write to a regular file means that its disk is full.
 bool write_whole(int file, std::string_view bytes) {
@@ -39,7 +30,7 @@ bool Spool::keep(std::string_view bytes) {
   if (size_ > kSmall) {
     if (space_.all > space_.most) return false;
     if (file_ < 0 && space_.in_memory + bytes.size() > space_.most_in_memory) {
-      file_ = open_nameless_file();
+      file_ = detail::open_temporary_file();
       if (file_ >= 0 && !write_whole(file_, take_memory())) return false;
     }
   }

@@ -6,9 +6,10 @@
 
 #include <cerrno>
 #include <chrono>
-#include <cstdlib>
 #include <system_error>
 #include <utility>
+
+#include "waybill/detail/temporary_file.hpp"
 
 namespace waybill::input {
 namespace {
@@ -80,20 +81,15 @@ void InputFile::read_head() {
 
 /// Goes on with a copy of the pipe.
 void InputFile::spool() {
-  const char* folder = std::getenv("TMPDIR");
-  std::string path = folder != nullptr && *folder != '\0' ? folder : "/tmp";
-  const std::string failure = "can't keep the piped input in " + path + " (set TMPDIR, or name a file)";
-  path += "/waybill-input.XXXXXX";
-  const int fd = ::mkstemp(path.data());
-  if (fd < 0) throw_errno(failure);
-  ::unlink(path.c_str());
-  File copy{::fdopen(fd, "w+")};
+  const std::string failure =
+      "can't keep the piped input in " + detail::temporary_folder() + " (set TMPDIR, or name a file)";
+  File copy{detail::open_temporary_stream()};
   if (!copy) throw_errno(failure);
   for (std::string_view piece = read(); !piece.empty(); piece = read())
     if (std::fwrite(piece.data(), 1, piece.size(), copy.get()) != piece.size()) throw_errno(failure);
   if (std::fflush(copy.get()) != 0) throw_errno(failure);
   file_ = std::move(copy);
-  fd_ = fd;
+  fd_ = ::fileno(file_.get());
   start_ = 0;
   head_.clear();
   rewind();

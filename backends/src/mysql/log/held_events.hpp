@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "mysql/log/binlog_events.hpp"
+#include "waybill/detail/temporary_file.hpp"
 
 namespace waybill::mysql {
 
@@ -20,7 +21,7 @@ class HeldEvents {
 
   void add(std::string_view event) {
     if (newest_.size() >= kMostInMemory) {
-      if (!file_) file_.reset(std::tmpfile());
+      if (!file_) file_.reset(detail::open_temporary_stream());
       require(file_ && seek(in_file_) && std::fwrite(newest_.data(), newest_.size(), 1, file_.get()) == 1);
       in_file_ += newest_.size();
       newest_.clear();
@@ -49,7 +50,8 @@ class HeldEvents {
 
   static void require(bool has_worked) {
     if (!has_worked)
-      throw StorageError(ErrorCode::full, "a large transaction with XA or savepoints needs room for a file in /tmp");
+      throw StorageError(ErrorCode::full, "a large transaction with XA or savepoints needs room for a file in " +
+                                              detail::temporary_folder());
   }
   [[nodiscard]] bool seek(std::uint64_t offset) {
     return ::fseeko(file_.get(), static_cast<off_t>(offset), SEEK_SET) == 0;
