@@ -46,6 +46,7 @@ waybill_feature_sources(waybill_core testing src/service/stepped_service.cpp)
 waybill_lightly_optimised(waybill_core_testing)
 waybill_feature_sources(waybill_core process src/process/child_process.cpp src/process/secret_command.cpp
   src/process/temporary_file.cpp)
+waybill_feature_sources(waybill_core secrets src/subscriptions/secrets.cpp)
 if(WAYBILL_WITH_RECONCILE)
   waybill_feature_sources(waybill_core reconcile
     src/reconcile/expected.cpp src/reconcile/external_sort.cpp src/reconcile/reconcile.cpp src/reconcile/ways.cpp)

@@ -23,6 +23,7 @@ waybill_test(core QUICK LIBS waybill::core nlohmann_json::nlohmann_json SOURCES
   routing_test.cpp
   shown_text_test.cpp
   snowflake_test.cpp
+  subscription_secrets_test.cpp
   table_description_test.cpp
   table_model_test.cpp
   temporary_file_test.cpp

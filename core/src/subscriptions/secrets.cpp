@@ -1,0 +1,69 @@
+#include <algorithm>
+#include <utility>
+
+#include "waybill/detail/wording.hpp"
+#include "waybill/error.hpp"
+#include "waybill/subscription_secrets.hpp"
+
+namespace waybill {
+namespace {
+
+constexpr std::string_view kSecretPrefix = "whsec_";
+constexpr std::string_view kSecretDigits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+constexpr int kNewSecretDigits = 44;  // They make 33 bytes, which need no padding.
+
+/// A relay could not open the destination with any other secret.
+void require_signing_secret(std::string_view secret) {
+  const std::string_view coded = secret.substr(std::min(secret.size(), kSecretPrefix.size()));
+  const std::string_view digits = coded.substr(0, coded.find_last_not_of('=') + 1);
+  const std::size_t bytes = digits.size() * 6 / 8;
+  if (!secret.starts_with(kSecretPrefix) || coded.size() % 4 != 0 || coded.size() - digits.size() > 2 ||
+      digits.find_first_not_of(kSecretDigits) != std::string_view::npos || bytes < 24 || bytes > 64)
+    throw ConfigError("secret: must be whsec_ and 24 to 64 bytes in base64");
+}
+
+void end_overlap(Subscription& subscription) {
+  subscription.old_secret.clear();
+  subscription.old_secret_until = {};
+}
+
+/// Two secrets sign at most, and nobody here knows which of them the receiver has.
+void require_no_overlap(const Subscription& subscription, Timestamp now) {
+  if (subscription.old_secret.empty() || subscription.old_secret_until <= now) return;
+  throw ConfigError("overlap: the secret before the last rotation signs until " +
+                    format_short(subscription.old_secret_until) +
+                    " UTC, and another rotation would end that. Wait until then. If the newest secret was lost, "
+                    "change the subscription to one of your own (--secret-file), which leaves the old one signing. An "
+                    "overlap of 0s ends both at once");
+}
+
+}  // namespace
+
+std::string new_webhook_secret(const std::function<std::uint32_t()>& random) {
+  std::string secret{kSecretPrefix};
+  for (int digit = 0; digit < kNewSecretDigits; ++digit) secret += kSecretDigits[random() % kSecretDigits.size()];
+  return secret;
+}
+
+void set_webhook_secret(Subscription& subscription, std::string secret) {
+  if (!secret.empty() && !subscription.is_webhook()) throw ConfigError("secret: only http and https are signed");
+  if (!secret.empty()) require_signing_secret(secret);
+  // Else the old one goes on for the time that its rotation has promised.
+  if (secret.empty() || secret == subscription.old_secret) end_overlap(subscription);
+  subscription.secret = std::move(secret);
+}
+
+void rotate_webhook_secret(Subscription& subscription, std::string secret, Duration overlap, Timestamp now) {
+  if (secret.empty()) throw ConfigError("secret: a rotation needs one; a change takes it away");
+  if (overlap < Duration{0}) throw ConfigError("overlap: must not be negative");
+  const std::string old = subscription.secret;
+  if (old == secret) return;  // A repeated request must not end the overlap.
+  if (overlap > Duration{0}) require_no_overlap(subscription, now);
+  set_webhook_secret(subscription, std::move(secret));
+  end_overlap(subscription);
+  if (old.empty() || overlap == Duration{0}) return;
+  subscription.old_secret = old;
+  subscription.old_secret_until = now + overlap;
+}
+
+}  // namespace waybill
