@@ -34,6 +34,7 @@ waybill_test_program(contract LIBS waybill::backends nlohmann_json::nlohmann_jso
   store_under_test.cpp
   subscription_attempts_test.cpp
   subscription_history_test.cpp
+  subscription_lifecycle_test.cpp
   subscription_rules_test.cpp
   subscription_test.cpp
   twins.cpp
