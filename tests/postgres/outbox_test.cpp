@@ -55,6 +55,42 @@ TEST_CASE_METHOD(PostgresSchema, "outbox and inbox find their schema without the
   CHECK(caller.value("SELECT COUNT(*) FROM pg_prepared_statements") == "0");
 }
 
+TEST_CASE_METHOD(PostgresDatabase, "outbox and inbox go on in a new session, but not without a transaction",
+                 "[outbox]") {
+  PostgresClient caller({.connection = options().connection});
+  PostgresOutbox outbox(caller.handle(), {.schema = options().schema});
+  PostgresInbox inbox(caller.handle(), options().schema);
+  const auto request = [&](const std::string& number) {
+    CHECK_THROWS_WITH(outbox.append(make_event("outside")), Catch::Contains("no transaction is open"));
+    CHECK_THROWS_WITH(inbox.consume_once("mail", "outside"), Catch::Contains("no transaction is open"));
+    caller.run("BEGIN");
+    CHECK(outbox.append(make_event(number)).status == AppendStatus::inserted);
+    CHECK(inbox.consume_once("mail", number));
+    caller.run("COMMIT");
+  };
+  const auto lose_connection_in = [&](const auto& call) {
+    caller.run("BEGIN");
+    run("SELECT pg_terminate_backend(" + std::to_string(PQbackendPID(caller.handle())) + ", 60000)");
+    for (int calls = 0; calls < 2; ++calls) CHECK_THROWS_WITH(call(), Catch::Contains("connection was lost"));
+    PQreset(caller.handle());
+  };
+  request("first");
+  caller.run("DISCARD ALL");
+  request("discarded");
+  PQreset(caller.handle());
+  request("reset");
+  lose_connection_in([&] { (void)outbox.append(make_event("lost")); });
+  request("lost by the outbox");
+  lose_connection_in([&] { (void)inbox.consume_once("mail", "lost"); });
+  CHECK(inbox.forget(Timestamp::max(), 10) == 4);
+  request("lost by the inbox");
+  CHECK(value(kCountEvents) == "5");
+
+  caller.run("BEGIN; SET client_encoding = LATIN1");
+  CHECK_THROWS_WITH(outbox.append(make_event("é")), Catch::Contains("UTF8"));
+  CHECK_THROWS_WITH(inbox.consume_once("mail", "é"), Catch::Contains("UTF8"));
+}
+
 /// Rows as a copy brings them, with their ids.
 std::string copying(const std::string& ids) {
   return "INSERT INTO biz_outbox_event (id, event_no, aggregate_type, aggregate_id, event_type, event_source, "

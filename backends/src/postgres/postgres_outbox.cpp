@@ -19,20 +19,25 @@ class Borrowed {
         pipeline_(connection),
         values_{.schema = schema_prefix(schema)},
         statements_(driver_of(pipeline_, values_)) {
-    const char* encoding = PQparameterStatus(connection, "client_encoding");
-    if (encoding == nullptr || std::string_view(encoding) != "UTF8")
-      throw StorageError(ErrorCode::invalid,
-                         "the connection is not open with the client encoding UTF8; call "
-                         "PQsetClientEncoding(connection, \"UTF8\") after connecting");
+    require_utf8();
     require_current(statements_, schema.empty() ? "this database" : "the schema '" + schema + "'");
   }
 
   [[nodiscard]] Statements& statements() noexcept { return statements_; }
 
+  /// Each call begins with this, because the caller may have reset the connection since the last. It sends nothing.
+  void follow_session() {
+    if (PQstatus(connection_) != CONNECTION_OK) throw lost_connection(PQerrorMessage(connection_));
+    require_utf8();
+    // A pipeline remembers a lost connection for good. In an aborted transaction it still has to tell the cause.
+    if (PQtransactionStatus(connection_) != PQTRANS_INERROR) pipeline_ = Pipeline(connection_);
+  }
+
   /// Above READ COMMITTED, a duplicate that the snapshot does not show is an error, so a savepoint is set. It is left
   /// out otherwise, because many subtransactions slow down a whole server.
   template <class Work>
   auto in_transaction(const char* doing, Work work) {
+    follow_session();
     if (PQtransactionStatus(connection_) == PQTRANS_IDLE) backends::refuse_without_transaction(doing, "BEGIN");
     if (statements_.integer(sql::postgres::reads_committed) != 0) return work();
     pipeline_.execute("SAVEPOINT waybill_append");
@@ -48,6 +53,14 @@ class Borrowed {
   }
 
  private:
+  void require_utf8() const {
+    const char* encoding = PQparameterStatus(connection_, "client_encoding");
+    if (encoding == nullptr || std::string_view(encoding) != "UTF8")
+      throw StorageError(ErrorCode::invalid,
+                         "the connection is not open with the client encoding UTF8; call "
+                         "PQsetClientEncoding(connection, \"UTF8\") after connecting, and after each reset");
+  }
+
   PGconn* connection_;
   Pipeline pipeline_;
   SessionValues values_;
@@ -96,6 +109,7 @@ bool PostgresInbox::consume_once(std::string_view consumer, std::string_view eve
 
 std::size_t PostgresInbox::forget(Timestamp before, std::size_t limit) {
   const auto most = std::min<std::uint64_t>(limit, INT64_MAX);
+  impl_->follow_session();
   return impl_->statements().get(sql::postgres::inbox_forget).add(before, most).run();
 }
 

@@ -17,7 +17,7 @@ namespace waybill {
 
 /// Appends within the caller's transaction, which it never begins or ends. It is thread-confined like its connection.
 /// That must outlive it, have the client encoding UTF8, not be in pipeline mode, and have no result waiting to be read.
-/// It leaves nothing in the session, so it works behind a pooler.
+/// It leaves nothing in the session, so it works behind a pooler, and after DISCARD ALL or PQreset().
 class PostgresOutbox {
  public:
   struct Options {
