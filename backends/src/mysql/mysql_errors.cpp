@@ -14,7 +14,6 @@ struct Row {
   const char* advice;
 };
 
-constexpr unsigned kServerLost = 2013;
 constexpr const char* kExpired = "the password has expired; give the user a new one: ALTER USER … IDENTIFIED BY";
 constexpr const char* kLockedOut = "the account is locked; ALTER USER … ACCOUNT UNLOCK";
 

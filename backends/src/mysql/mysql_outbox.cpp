@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <limits>
+#include <utility>
 
 #include "common/requests.hpp"
 #include "common/schema/schema.hpp"
@@ -11,6 +12,8 @@
 #include "mysql/mysql_digits.hpp"
 #include "mysql/mysql_writer.hpp"
 #include "mysql/mysql_zone.hpp"
+#include "waybill/detail/notes.hpp"
+#include "waybill/detail/text.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill {
@@ -32,31 +35,160 @@ void require_transaction(MYSQL* connection, const char* what) {
   backends::refuse_without_transaction(what, "START TRANSACTION");
 }
 
-/// The server is asked: its init_connect may have changed what the client library believes.
-void require_utf8mb4(mysql::Statements& statements) {
-  const mysql::Query row(statements.get(texts::session_charset));
-  const std::string_view name = row->next() ? row->text(0) : "unknown";
-  if (name != "utf8mb4")
-    throw StorageError(ErrorCode::invalid, "the connection's character set is " + std::string(name) +
-                                               ", which can't carry every event; call mysql_set_character_set(mysql, "
-                                               "\"utf8mb4\") after connecting");
+bool ends_transaction(const mysql::ServerError& error) noexcept {
+  return error.number() == mysql::kDeadlock ||
+         (error.code() == ErrorCode::unavailable && error.number() != mysql::kUnreadResult);
 }
+
+/// Sets the library's automatic reconnect, and returns what it was. Oracle's mysql_options() would print a warning.
+template <class Handle>
+bool exchange_reconnect(Handle& handle, bool is_on) noexcept {
+  if constexpr (requires { handle.options.reconnect; }) return std::exchange(handle.options.reconnect, is_on) != 0;
+  if constexpr (requires { handle.reconnect; }) return std::exchange(handle.reconnect, is_on);
+  return false;
+}
+
+/// With autocommit off, a library reconnects silently until the transaction has used a table. The new session would
+/// have autocommit on, and commit our row at once.
+class WithoutReconnect {
+ public:
+  explicit WithoutReconnect(MYSQL* connection) : handle_(*connection), was_on_(exchange_reconnect(handle_, false)) {}
+  ~WithoutReconnect() { exchange_reconnect(handle_, was_on_); }
+  WithoutReconnect(const WithoutReconnect&) = delete;
+  WithoutReconnect& operator=(const WithoutReconnect&) = delete;
+
+ private:
+  MYSQL& handle_;
+  bool was_on_;
+};
 
 }  // namespace
 
+namespace mysql {
+
+/// A connection of the caller's, which may have another session or database at each call.
+class Borrowed {
+ public:
+  /// `time_zone` is that of MysqlOutbox::Options. It is unset for the inbox, whose table is always in UTC.
+  Borrowed(MYSQL* connection, std::optional<std::string> time_zone)
+      : connection_(connection), time_zone_(std::move(time_zone)), statements_(driver_in_utc()) {
+    check_database();
+  }
+  Borrowed(const Borrowed&) = delete;
+  Borrowed& operator=(const Borrowed&) = delete;
+
+  [[nodiscard]] MYSQL* handle() const noexcept { return connection_; }
+  [[nodiscard]] InsertFacts insert_facts() const noexcept { return InsertFacts(max_packet_); }
+  /// Each call begins with this. Its answer says whether a transaction is open, which that of a failure (a deadlock in
+  /// a statement of the caller's) does not.
+  void execute(const char* sql, const char* doing) const { statements_.driver().execute(sql, doing); }
+
+  /// Gives `work` the statements of the present session. It never repeats the work.
+  template <class Work>
+  auto with_statements(Work work) {
+    const WithoutReconnect in_one_session(connection_);
+    try {
+      follow_session();
+      return work(statements_);
+    } catch (const StorageError& error) {
+      // A proxy may have lost the statements without the library's knowledge.
+      if (error.code() == ErrorCode::unavailable) witness_ = {};
+      throw;
+    }
+  }
+
+ private:
+  [[nodiscard]] backends::Driver driver_in_utc() { return driver_of(connection_, &witness_); }
+  [[nodiscard]] std::string_view database() const { return connection_->db != nullptr ? connection_->db : ""; }
+
+  void follow_session() {
+    if (database() != checked_database_) return check_database();
+    if (witness_.is_same_session()) return;
+    begin_anew(statements_.driver());
+    check_session();
+  }
+
+  void begin_anew(backends::Driver driver) {
+    statements_ = Statements(std::move(driver));
+    witness_ = {};
+  }
+
+  /// Returns the two columns of the query's row, with "" for NULL. Preparing it would take three round trips.
+  [[nodiscard]] std::pair<std::string, std::string> ask(const std::string& query) const {
+    constexpr const char* kDoing = "check the connection";
+    execute(query.c_str(), kDoing);
+    const std::unique_ptr<MYSQL_RES, void (*)(MYSQL_RES*)> result(mysql_store_result(connection_), mysql_free_result);
+    if (result == nullptr) throw_last_error(connection_, kDoing);
+    const MYSQL_ROW row = mysql_fetch_row(result.get());
+    const auto text = [&](int column) { return row != nullptr && row[column] != nullptr ? row[column] : ""; };
+    return {text(0), text(1)};
+  }
+
+  /// The server is asked, since its init_connect or a reset may have changed what the client library believes.
+  void check_session() {
+    const auto [charset, max_packet] = ask(std::string(texts::callers_session));
+    if (charset != "utf8mb4")
+      throw StorageError(ErrorCode::invalid, "the connection's character set is " +
+                                                 (charset.empty() ? "unknown" : charset) +
+                                                 ", which can't carry every event; call mysql_set_character_set(mysql, "
+                                                 "\"utf8mb4\") after connecting, and after each reset");
+    max_packet_ = detail::parse_number<std::size_t>(max_packet).value_or(0);
+  }
+
+  /// One query settles the usual case: current tables in UTC. Any other is looked into step by step.
+  void check_database() {
+    begin_anew(driver_in_utc());
+    checked_database_.reset();
+    check_session();  // First, since reading a table may begin a snapshot, which a refusal should not leave behind.
+    const std::string zone_query =
+        backends::replaced_everywhere(std::string(texts::note), "?", "'" + std::string(notes::kTimeZone) + "'");
+    const auto [version, zone] = backends::tolerating({ErrorCode::schema, ErrorCode::denied}, [&] {
+      return ask(backends::render_sql(texts::callers_tables, {{"schema_version", texts::schema_version},
+                                                              {"zone_note", time_zone_ ? zone_query : "NULL"}}));
+    });
+    const bool is_current = version == std::to_string(statements_.driver().migrations);
+    if (!is_current) require_current(statements_, "this database");
+    const bool is_in_utc = !time_zone_ || (time_zone_->empty() && is_current && zone.empty());
+    begin_anew(is_in_utc ? driver_in_utc() : driver_in_zone(connection_, *time_zone_, SystemClock{}.now(), &witness_));
+    checked_database_ = database();
+  }
+
+  MYSQL* connection_;
+  std::optional<std::string> time_zone_;
+  SessionWitness witness_;
+  Statements statements_;
+  std::optional<std::string> checked_database_;
+  std::size_t max_packet_{0};
+};
+
+}  // namespace mysql
+
 struct MysqlOutbox::Impl {
-  MYSQL* connection;
-  mysql::Statements statements;
+  Impl(MYSQL* handle, Options options)
+      : connection(handle, std::move(options.time_zone)),
+        limits(options.limits),
+        next_id(std::move(options.next_id)),
+        digits(std::move(options.log)) {}
+
+  mysql::Borrowed connection;
   Limits limits;
   IdGenerator next_id;
   mysql::DigitWatch digits;
-  std::optional<mysql::InsertFacts> facts{};
   bool lost{false};  ///< the server took the caller's transaction away
+
+  void set_savepoint() {
+    try {
+      connection.execute(kSavepoint, "append");
+    } catch (const mysql::ServerError& error) {
+      lost = ends_transaction(error);
+      throw;
+    }
+  }
 
   /// An append that fails leaves nothing behind, so that the caller's transaction may go on without it.
   void undo() noexcept {
     try {
-      statements.driver().execute(kBackToSavepoint, "append");
+      connection.execute(kBackToSavepoint, "append");
     } catch (const StorageError&) {
       lost = true;
     }
@@ -64,13 +196,7 @@ struct MysqlOutbox::Impl {
 };
 
 MysqlOutbox::MysqlOutbox(MYSQL* connection, Options options)
-    : impl_(std::make_unique<Impl>(Impl{connection, mysql::Statements(mysql::driver_of(connection)), options.limits,
-                                        std::move(options.next_id), mysql::DigitWatch(std::move(options.log))})) {
-  require_utf8mb4(impl_->statements);
-  require_current(impl_->statements, "this database");
-  impl_->statements = mysql::Statements(mysql::driver_in_zone(connection, options.time_zone, SystemClock{}.now()));
-  impl_->facts.emplace(impl_->statements);
-}
+    : impl_(std::make_unique<Impl>(connection, std::move(options))) {}
 
 MysqlOutbox::~MysqlOutbox() = default;
 MysqlOutbox::MysqlOutbox(MysqlOutbox&&) noexcept = default;
@@ -84,18 +210,20 @@ std::vector<AppendResult> MysqlOutbox::append(std::span<const NewEvent> events) 
     throw StorageError(ErrorCode::invalid,
                        "append: a deadlock or a broken connection has rolled this transaction back; roll back, call "
                        "rolled_back() and begin again with everything that was in it");
-  require_transaction(impl.connection, "append");
+  require_transaction(impl.connection.handle(), "append");
   if (events.empty()) return {};
   std::vector<NewEvent> copies;
   backends::Batch batch{backends::prepared(events, impl.limits, impl.next_id, copies)};
-  impl.statements.driver().execute(kSavepoint, "append");
+  impl.set_savepoint();
   // Once more: a failure (a deadlock in a statement of the caller's) says nothing of the transaction, an answer does.
-  require_transaction(impl.connection, "append");
+  require_transaction(impl.connection.handle(), "append");
   try {
-    impl.digits.look(impl.statements, events);
-    return insert_batch(impl.statements, batch, *impl.facts);
+    return impl.connection.with_statements([&](mysql::Statements& statements) {
+      impl.digits.look(statements, events);
+      return insert_batch(statements, batch, impl.connection.insert_facts());
+    });
   } catch (const mysql::ServerError& error) {
-    impl.lost = error.number() == mysql::kDeadlock || error.code() == ErrorCode::unavailable;
+    impl.lost = ends_transaction(error);
     if (!impl.lost) impl.undo();
     throw;
   } catch (const StorageError&) {
@@ -106,35 +234,34 @@ std::vector<AppendResult> MysqlOutbox::append(std::span<const NewEvent> events) 
 
 void MysqlOutbox::rolled_back() noexcept { impl_->lost = false; }
 
-struct MysqlInbox::Impl {
-  MYSQL* connection;
-  mysql::Statements statements;
+struct MysqlInbox::Impl : mysql::Borrowed {
+  using Borrowed::Borrowed;
 };
 
-MysqlInbox::MysqlInbox(MYSQL* connection)
-    : impl_(std::make_unique<Impl>(Impl{connection, mysql::Statements(mysql::driver_of(connection))})) {
-  require_utf8mb4(impl_->statements);
-  require_current(impl_->statements, "this database");
-}
+MysqlInbox::MysqlInbox(MYSQL* connection) : impl_(std::make_unique<Impl>(connection, std::nullopt)) {}
 
 MysqlInbox::~MysqlInbox() = default;
 
 bool MysqlInbox::consume_once(std::string_view consumer, std::string_view event_no) {
-  // Asked afresh: after a failure (a deadlock in a statement of the caller's) the library does not know.
-  impl_->statements.driver().execute("DO 0", "consume_once");
-  require_transaction(impl_->connection, "consume_once");
+  impl_->execute("DO 0", "consume_once");
+  require_transaction(impl_->handle(), "consume_once");
   backends::require_inbox_key(consumer, event_no);
-  try {
-    return impl_->statements.get(texts::inbox_add).add(consumer).add(event_no).run() == 1;
-  } catch (const mysql::ServerError& error) {
-    if (error.number() != mysql::kDuplicateEntry) throw;
-    return false;  // the server undid this statement only
-  }
+  return impl_->with_statements([&](mysql::Statements& statements) {
+    try {
+      return statements.get(texts::inbox_add).add(consumer).add(event_no).run() == 1;
+    } catch (const mysql::ServerError& error) {
+      if (error.number() != mysql::kDuplicateEntry) throw;
+      return false;  // the server undid this statement only
+    }
+  });
 }
 
 std::size_t MysqlInbox::forget(Timestamp before, std::size_t limit) {
   const auto most = std::min<std::uint64_t>(limit, std::numeric_limits<std::int64_t>::max());
-  return impl_->statements.get(texts::inbox_forget).add(before).add(static_cast<std::int64_t>(most)).run();
+  impl_->execute("DO 0", "forget");
+  return impl_->with_statements([&](mysql::Statements& statements) {
+    return statements.get(texts::inbox_forget).add(before).add(static_cast<std::int64_t>(most)).run();
+  });
 }
 
 }  // namespace waybill

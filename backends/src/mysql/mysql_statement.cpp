@@ -93,7 +93,8 @@ bool is_still_in_transaction(MYSQL* mysql) {
 
 class Prepared final : public Statement {
  public:
-  Prepared(MYSQL* mysql, const std::string& sql, std::shared_ptr<const backends::TimeZone> zone = {});
+  Prepared(MYSQL* mysql, const std::string& sql, std::shared_ptr<const backends::TimeZone> zone,
+           SessionWitness* witness);
 
   /// The same 64 bits without a sign, as ids are in the tables: see id_before().
   Statement& add_id(std::int64_t id) override {
@@ -119,7 +120,9 @@ class Prepared final : public Statement {
 
  private:
   struct Close {
-    void operator()(MYSQL_STMT* statement) const noexcept { mysql_stmt_close(statement); }
+    void operator()(MYSQL_STMT* statement) const noexcept {
+      if (statement != nullptr) mysql_stmt_close(statement);
+    }
   };
   struct Parameter {
     std::int64_t number{0};
@@ -156,7 +159,7 @@ class Prepared final : public Statement {
   void bind_result();
   [[nodiscard]] const Field& field(int column) const { return fields_[static_cast<std::size_t>(column)]; }
 
-  std::unique_ptr<MYSQL_STMT, Close> handle_;
+  std::shared_ptr<MYSQL_STMT> handle_;
   std::shared_ptr<const backends::TimeZone> zone_;  ///< nullptr: UTC
   std::vector<MYSQL_BIND> binds_;
   std::vector<Parameter> parameters_;
@@ -165,10 +168,11 @@ class Prepared final : public Statement {
   bool streamed_{false};
 };
 
-Prepared::Prepared(MYSQL* mysql, const std::string& sql, std::shared_ptr<const backends::TimeZone> zone)
-    : handle_(mysql_stmt_init(mysql)), zone_(std::move(zone)) {
+Prepared::Prepared(MYSQL* mysql, const std::string& sql, std::shared_ptr<const backends::TimeZone> zone,
+                   SessionWitness* witness)
+    : handle_(mysql_stmt_init(mysql), Close{}), zone_(std::move(zone)) {
   if (handle_ == nullptr) throw_last_error(mysql, "prepare");
-  const bool in_transaction = was_in_transaction(mysql) && is_still_in_transaction(mysql);
+  const bool in_transaction = was_in_transaction(mysql) && (witness != nullptr || is_still_in_transaction(mysql));
   if (mysql_stmt_prepare(handle_.get(), sql.data(), static_cast<unsigned long>(sql.size())) != 0)
     throw_last_error(handle_.get(), "prepare");
   // A Galera node that rolls a transaction back for another node's sake reports no error if it is preparing a statement
@@ -178,6 +182,7 @@ Prepared::Prepared(MYSQL* mysql, const std::string& sql, std::shared_ptr<const b
   const std::size_t count = mysql_stmt_param_count(handle_.get());
   binds_.resize(count);
   parameters_.resize(count);
+  if (witness != nullptr && !witness->first_statement) witness->first_statement = handle_;
 }
 
 std::size_t Prepared::place(enum_field_types kind) {
@@ -305,9 +310,15 @@ bool has_lost_race_to_create(MYSQL* mysql, std::string_view statement) noexcept 
 
 }  // namespace
 
+// Both libraries detach their statements at a reset and a change of user. At a reconnect Oracle's does so too, and
+// MariaDB's gives them this error.
+bool SessionWitness::is_same_session() const noexcept {
+  return first_statement && first_statement->mysql != nullptr && mysql_stmt_errno(first_statement.get()) != kServerLost;
+}
+
 std::unique_ptr<Statement> prepare_in(MYSQL* mysql, const std::string& sql,
-                                      std::shared_ptr<const backends::TimeZone> zone) {
-  return std::make_unique<Prepared>(mysql, sql, std::move(zone));
+                                      std::shared_ptr<const backends::TimeZone> zone, SessionWitness* witness) {
+  return std::make_unique<Prepared>(mysql, sql, std::move(zone), witness);
 }
 
 bool is_mariadb(MYSQL* mysql) noexcept {
@@ -315,7 +326,7 @@ bool is_mariadb(MYSQL* mysql) noexcept {
   return version != nullptr && std::string_view(version).find("MariaDB") != std::string_view::npos;
 }
 
-backends::Driver driver_of(MYSQL* mysql) {
+backends::Driver driver_of(MYSQL* mysql, SessionWitness* witness) {
   // The binary log keeps DDL as it was sent, and its readers, such as Debezium, stop at versioned comments.
   const auto execute = [mysql](const std::string& for_both, const std::string& doing) {
     const std::string text = without_comments(for_both, is_mariadb(mysql));
@@ -323,7 +334,7 @@ backends::Driver driver_of(MYSQL* mysql) {
       if (tries == kMostTriesToCreate || !has_lost_race_to_create(mysql, text)) throw_last_error(mysql, doing);
   };
   return {.dialect = &dialect(),
-          .prepare = [mysql](const std::string& text) { return std::make_unique<Prepared>(mysql, text); },
+          .prepare = [mysql, witness](const std::string& text) { return prepare_in(mysql, text, nullptr, witness); },
           .execute = execute,
           .text = [](std::string_view name) { return backends::text_among(sql::mysql::kQueries, name); },
           .migrations = sql::mysql::kSchema.size(),

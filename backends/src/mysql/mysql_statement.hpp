@@ -16,10 +16,21 @@ using backends::Statements;
   return static_cast<std::uint64_t>(a) < static_cast<std::uint64_t>(b);
 }
 
-[[nodiscard]] backends::Driver driver_of(MYSQL* mysql);
+/// Tells whether a connection of the caller's still has the session in which its statements were prepared. The
+/// session's id can't: a reset keeps it, and a restarted server gives it again.
+struct SessionWitness {
+  /// Asks the client library only. Returns false while no statement has been prepared.
+  [[nodiscard]] bool is_same_session() const noexcept;
+  std::shared_ptr<MYSQL_STMT> first_statement{};
+};
+
+/// A `witness` must outlive the driver. Its owner begins each piece of work with a statement that is not prepared, so
+/// the library knows whether a transaction is open, and preparing takes one round trip less.
+[[nodiscard]] backends::Driver driver_of(MYSQL* mysql, SessionWitness* witness = nullptr);
 /// A statement whose DATETIMEs are on the zone's steady clock: it converts the times that it is given, and gives.
 [[nodiscard]] std::unique_ptr<Statement> prepare_in(MYSQL* mysql, const std::string& sql,
-                                                    std::shared_ptr<const backends::TimeZone> zone);
+                                                    std::shared_ptr<const backends::TimeZone> zone,
+                                                    SessionWitness* witness);
 
 [[nodiscard]] bool is_mariadb(MYSQL* mysql) noexcept;
 

@@ -9,6 +9,7 @@ namespace waybill::mysql {
 /// What a connection says once about inserting.
 struct InsertFacts {
   explicit InsertFacts(Statements& statements);
+  explicit InsertFacts(std::size_t packet) noexcept : max_packet(packet) {}
   /// Throws InvalidEvent for one that no statement can carry.
   void require_room(const NewEvent& event) const;
   std::size_t max_packet;  ///< bytes a statement with its values may have

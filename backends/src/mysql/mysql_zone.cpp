@@ -80,8 +80,8 @@ std::optional<std::string> noted_zone(Statements& statements) {
   }
 }
 
-backends::Driver driver_in_zone(MYSQL* mysql, const std::string& asked, Timestamp now) {
-  backends::Driver driver = driver_of(mysql);
+backends::Driver driver_in_zone(MYSQL* mysql, const std::string& asked, Timestamp now, SessionWitness* witness) {
+  backends::Driver driver = driver_of(mysql, witness);
   Statements in_utc(driver);
   driver.writers_zone = TimeZone::named(asked);
   const std::optional<std::string> noted = noted_zone(in_utc);
@@ -89,8 +89,8 @@ backends::Driver driver_in_zone(MYSQL* mysql, const std::string& asked, Timestam
   driver.own_zone = noted.value_or("").empty() ? driver.writers_zone : TimeZone::named(*noted);
   if (!driver.own_zone || driver.own_zone->is_utc()) return driver;
   const auto phrases = std::make_shared<const Phrases>(phrases_in(*driver.own_zone, now));
-  driver.prepare_in_zone = [mysql, phrases, zone = driver.own_zone](std::string sql) {
-    return prepare_in(mysql, with_phrases(std::move(sql), *phrases), zone);
+  driver.prepare_in_zone = [mysql, witness, phrases, zone = driver.own_zone](std::string sql) {
+    return prepare_in(mysql, with_phrases(std::move(sql), *phrases), zone, witness);
   };
   return driver;
 }

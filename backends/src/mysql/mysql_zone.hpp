@@ -14,7 +14,8 @@ using Zone = std::shared_ptr<const backends::TimeZone>;
 
 /// Like driver_of(), for the zone that the database records, or else the `asked` one. Throws ConfigError for an unknown
 /// zone, and StorageError `denied` if the tables have a zone that this user may not read.
-[[nodiscard]] backends::Driver driver_in_zone(MYSQL* mysql, const std::string& asked, Timestamp now);
+[[nodiscard]] backends::Driver driver_in_zone(MYSQL* mysql, const std::string& asked, Timestamp now,
+                                              SessionWitness* witness = nullptr);
 
 /// Returns the recorded zone's name, an empty one if there is none, or nullopt if this user may not read it.
 [[nodiscard]] std::optional<std::string> noted_zone(Statements& statements);

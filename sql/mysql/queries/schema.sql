@@ -56,10 +56,15 @@ SET time_zone = '+00:00', autocommit = 1, completion_type = 'NO_CHAIN', innodb_l
     unique_checks = 1, character_set_client = utf8mb4, character_set_results = utf8mb4,
     collation_connection = IF(@@character_set_connection = 'utf8mb4', @@collation_connection, 'utf8mb4_general_ci')
 
--- name: session_charset
--- utf8mb4, or another character set that text passes on its way to a table or back.
+-- name: callers_session
+-- First utf8mb4, or another character set that text passes on its way to a table or back.
 SELECT COALESCE(NULLIF(@@character_set_client, 'utf8mb4'), NULLIF(@@character_set_connection, 'utf8mb4'),
-                NULLIF(NULLIF(@@character_set_results, 'binary'), ''), 'utf8mb4')
+                NULLIF(NULLIF(@@character_set_results, 'binary'), ''), 'utf8mb4'),
+       @@max_allowed_packet
+
+-- name: callers_tables
+-- Two queries in one round trip.
+SELECT ({schema_version}), ({zone_note})
 
 -- name: galera_switch
 -- No row on a server that was built without Galera.

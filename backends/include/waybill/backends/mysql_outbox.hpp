@@ -20,6 +20,9 @@ namespace waybill {
 /// Appends within the caller's transaction: the outbox pattern. Bound to one open connection, thread-confined like it.
 /// Never begins, commits or rolls back. The tables must be there (`waybill init`). The connection needs utf8mb4
 /// (`SET NAMES utf8mb4`), no result may be waiting to be read, and it must outlive this object.
+///
+/// Keep one with each connection of a pool. Between two transactions the connection may be reset, reconnected, or
+/// changed to another user or database: the next call checks it as the constructor does, and prepares again.
 class MysqlOutbox {
  public:
   struct Options {
@@ -42,7 +45,8 @@ class MysqlOutbox {
   ///
   /// After a deadlock (`busy`) the server has rolled the whole transaction back, and what is written next would be
   /// committed without what came before. So every further append is refused until rolled_back() is called. The same
-  /// holds when MariaDB's innodb_snapshot_isolation meets a duplicate that is newer than the transaction.
+  /// holds after a lost connection (`unavailable`), and when MariaDB's innodb_snapshot_isolation meets a duplicate that
+  /// is newer than the transaction.
   [[nodiscard]] AppendResult append(const NewEvent& event);
   [[nodiscard]] std::vector<AppendResult> append(std::span<const NewEvent> events);
 
@@ -54,7 +58,8 @@ class MysqlOutbox {
   std::unique_ptr<Impl> impl_;
 };
 
-/// The consumer's side: exactly-once effects. All within the caller's transaction.
+/// The consumer's side: exactly-once effects. All within the caller's transaction. It follows a reset or a reconnect as
+/// MysqlOutbox does.
 class MysqlInbox {
  public:
   explicit MysqlInbox(MYSQL* connection);
