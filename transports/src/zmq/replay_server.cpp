@@ -5,6 +5,7 @@
 
 #include "waybill/binary_body.hpp"
 #include "waybill/codec.hpp"
+#include "waybill/detail/long_texts.hpp"
 #include "waybill/detail/write_once_table.hpp"
 #include "waybill/error.hpp"
 #include "waybill/memory_budget.hpp"
@@ -190,6 +191,7 @@ bool ReplayServer::serve_page(const std::string& peer, Session& session, const H
   session.wanted.limit =
       session.skipping ? session.rows : std::min(session.rows, static_cast<std::size_t>(session.credit));
   PublishedPage page = store_->published(session.wanted);
+  if (auto whole = detail::with_long_texts(page.events)) page.events = *std::move(whole);
   session.skipping = page.events.empty();
   session.rows =
       bytes_of(page) > kPageBytes ? std::max<std::size_t>(session.rows / 2, 1) : std::min(session.rows * 2, kPage);
