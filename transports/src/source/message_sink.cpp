@@ -7,6 +7,7 @@
 #include "source/log_rows.hpp"
 #include "source/unreadable.hpp"
 #include "waybill/detail/hash.hpp"
+#include "waybill/detail/long_texts.hpp"
 #include "waybill/detail/wording.hpp"
 #include "waybill/fitted.hpp"
 #include "waybill/origin.hpp"
@@ -152,6 +153,7 @@ void MessageSink::pass_new_events() {
     static_cast<EventContent&>(shown) = event;
     shown.create_time = event.create_time.value_or(SystemClock{}.now());
   }
+  if (auto whole = detail::with_long_texts(passed)) passed = *std::move(whole);
   if (!passed.empty()) options_.on_new(passed);
   const std::vector<std::string> numbers(fresh.begin(), fresh.end());
   if (!numbers.empty()) retry([&] { consuming_->mark_consumed(options_.inbox, numbers); });
