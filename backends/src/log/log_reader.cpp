@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "log/row_lookup.hpp"
+#include "waybill/detail/log_advice.hpp"
 #include "waybill/detail/source_notes.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/owner.hpp"
@@ -74,10 +75,8 @@ void LogReader::choose_position(const std::string& given) {
   const bool is_others = !is_unnamed && recorded_->store != feed_.store;
   if (is_others && !recorded_->store.empty() && !feed_.adopts)
     throw StorageError(ErrorCode::schema,
-                       "slot " + options_.slot + " feeds another store, " + recorded_->store +
-                           (recorded_->store_file.empty() ? "" : " in " + recorded_->store_file) +
-                           ". If this store is to take its place, run `waybill consume URL --store STORE --adopt`; if "
-                           "both are to get the events, give this source another slot=");
+                       "slot " + options_.slot +
+                           detail::feeds_another_store({.store = recorded_->store, .file = recorded_->store_file}));
   const bool is_newer =
       recorded_->reader != feed_.reader && recorded_->turn >= std::max<std::uint64_t>(position_.turn, 1);
   is_from_record_ = given.empty() || (is_newer && (is_others || keeper_ == PositionKeeper::log));

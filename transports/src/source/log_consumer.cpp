@@ -4,6 +4,7 @@
 
 #include "source/log_rows.hpp"
 #include "source/source_health.hpp"
+#include "waybill/detail/log_advice.hpp"
 #include "waybill/owner.hpp"
 
 namespace waybill::input {
@@ -189,11 +190,7 @@ void LogConsumer::note_rival(const LogFeed& rival) {
   note_replaced();
   if (rival.reader.empty() || rival.store.empty() || rival.store == feed_.store) return;
   failure_ = ErrorCode::schema;
-  throw TransportError(
-      sink().source() + ": the log feeds another store, " + rival.store +
-      (rival.file.empty() ? "" : " in " + rival.file) + ", through the relay " + rival.reader +
-      ". If this store is to take its place, stop that relay and run `waybill consume URL --store STORE "
-      "--adopt`; if both are to get the events, give this source another slot=");
+  throw TransportError(sink().source() + ": the log" + detail::feeds_another_store(rival));
 }
 
 void LogConsumer::renew_lease() {
