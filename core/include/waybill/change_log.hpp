@@ -75,6 +75,7 @@ struct LogBatch {
   std::string trouble{};                ///< Says why new commits do not reach this server's log, or is empty.
   std::optional<LogLag> lag{};          ///< The lag behind these rows is not set if the reader can't measure it.
   std::vector<LogEvent> events{};       ///< ILogReader::read_events() puts the rows here.
+  std::string obstacle{};               ///< Says why one of several tables can't be followed, or is empty.
 };
 
 /// Who reads, and for which store.

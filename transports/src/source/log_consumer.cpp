@@ -83,6 +83,7 @@ std::vector<LogEvent> LogConsumer::receive_rows(Duration wait) {
 std::vector<LogEvent> LogConsumer::take(LogBatch batch) {
   has_caught_up_ = batch.has_caught_up;
   trouble_ = std::move(batch.trouble);
+  obstacle_ = std::move(batch.obstacle);
   lag_ = batch.lag;
   for (const std::string& warning : batch.warnings) context().log(LogLevel::warning, warning);
   for (std::string& reason : batch.losses) losses_.push_back({std::nullopt, std::move(reason)});
@@ -115,13 +116,15 @@ void LogConsumer::keep_alive() {
 }
 
 std::string LogConsumer::trouble() const {
-  if (context().drain || trouble_.empty()) return {};  // A drain tells of it in finish(), and does not fail for it.
-  return sink().source() + ": " + trouble_;
+  const std::string& worst = trouble_.empty() ? obstacle_ : trouble_;
+  if (context().drain || worst.empty()) return {};  // A drain tells of it in finish(), and does not fail for it.
+  return sink().source() + ": " + worst;
 }
 
 void LogConsumer::finish() {
   const Raised receiving(is_receiving_);
   if (context().drain && !trouble_.empty()) context().log(LogLevel::warning, trouble_);
+  if (context().drain && !obstacle_.empty()) context().log(LogLevel::warning, obstacle_);
   if (steady_time() - read_at_ >= kLongestUnread) reader_.reset();
   save_last();
   const LogProgress& safe = positions().safe();

@@ -107,6 +107,7 @@ class LogConsumer : public brokers::IConsumer {
   // What its batches have said.
   std::vector<brokers::Loss> losses_;
   std::string trouble_;
+  std::string obstacle_;  ///< It is shown like trouble_, but is no reason to doubt the server.
   std::optional<LogLag> lag_;
   bool has_caught_up_{false};
   bool reads_backlog_{false};  ///< This connection has not caught up yet.
