@@ -20,6 +20,7 @@ void for_each_line(Position& position, Visit visit) {
   visit("seen", position.seen), visit("horizon", position.horizon), visit("table", position.table);
   visit("table_oid", position.table_oid), visit("floors", position.floors), visit("members", position.members);
   visit("unread", position.unread), visit("single", position.single), visit("refilled", position.refilled);
+  visit("deferred", position.deferred), visit("resumed", position.resumed);
 }
 constexpr std::size_t kFirstLines = 5;
 

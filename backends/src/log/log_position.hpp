@@ -74,6 +74,10 @@ struct LogPosition {
   std::string single{};            ///< The table that was followed alone before there was a pattern.
   std::string refilled{};          ///< Names the last transaction that may have emptied or replaced a table.
 
+  // PostgreSQL: the tables that lag behind `at`, each with the LSN from which its logged rows are still owed.
+  std::map<std::string, std::uint64_t> deferred{};  ///< They wait for the rows that only the table has.
+  std::map<std::string, std::uint64_t> resumed{};   ///< The log is being read again for them.
+
   [[nodiscard]] std::string text() const;
   /// Returns whether the text begins as text() has begun in every release.
   [[nodiscard]] static bool is_position(std::string_view lines);

@@ -187,19 +187,7 @@ LogBatch LogReader::read_events(Duration wait, std::size_t most_bytes) {
     server_time_ = look_at_end();
     looked_at_ = steady_time();
   }
-  Duration until = steady_time() + wait;
-  while (!batch_.is_milestone && batch_.events.size() < options_.settings.in_flight && batch_bytes_ < most_bytes) {
-    const Duration now = steady_time();
-    if (table_read_) {
-      if (now >= until + kLongestGathering) break;
-      read_table_row();
-      continue;
-    }
-    if (!std::exchange(is_streaming_, true)) open_stream();
-    if (!batch_.events.empty()) until = std::min(until, now + kLongestGathering);
-    const bool may_end = !batch_.events.empty() && !is_in_transaction();
-    if (now >= until || !advance(may_end ? Duration{0} : until - now)) break;
-  }
+  fill_batch(wait, most_bytes);
   has_unchecked_rows_ = has_unchecked_rows_ || !batch_.events.empty();
   follow_delayed_rows();
   batch_.has_caught_up = note_place() && !table_read_ && is_streaming_;
@@ -209,12 +197,32 @@ LogBatch LogReader::read_events(Duration wait, std::size_t most_bytes) {
     position_.table = tables_.label();
   }
   batch_.trouble = trouble_;
+  batch_.obstacle = obstacle_;
   batch_.lag = measure_lag();
   batch_.position = returned_ = position_.text();
   batch_bytes_ = 0;
   LogBatch batch = std::exchange(batch_, {});
   batch_.events.reserve(batch.events.size());
   return batch;
+}
+
+// A table that is read beside the log gets every other batch, and neither waits long for the other.
+void LogReader::fill_batch(Duration wait, std::size_t most_bytes) {
+  is_tables_turn_ = !is_tables_turn_;
+  Duration until = steady_time() + wait;
+  while (!batch_.is_milestone && batch_.events.size() < options_.settings.in_flight && batch_bytes_ < most_bytes) {
+    const Duration now = steady_time();
+    const bool has_table_row = table_read_ && !table_read_->is_waiting();
+    if (has_table_row && (is_tables_turn_ || !table_read_->is_beside_log())) {
+      if (now >= until + kLongestGathering) break;
+      read_table_row();
+      continue;
+    }
+    if (!std::exchange(is_streaming_, true)) open_stream();
+    if (!batch_.events.empty() || table_read_) until = std::min(until, now + kLongestGathering);
+    const bool may_end = (!batch_.events.empty() || has_table_row) && !is_in_transaction();
+    if (now >= until || !advance(may_end ? Duration{0} : until - now)) break;
+  }
 }
 
 LogLag LogReader::measure_lag() {
@@ -227,7 +235,7 @@ LogLag LogReader::measure_lag() {
 
 void LogReader::read_table(TableRead::Snapshot snapshot, std::string gap_condition) {
   table_read_.emplace(std::move(snapshot), tables_, position_,
-                      TableRead::Choice{std::move(gap_condition), options_.reads_existing});
+                      TableRead::Choice{std::move(gap_condition), options_.reads_existing, is_streaming_});
 }
 
 void LogReader::read_table_row() {
@@ -275,7 +283,8 @@ bool LogReader::add_row(LogTable& table, std::span<const Value> values, std::str
   position_.committed = committed_;
   position_.rows = ordinal_;
   MappedRow row = table.row_of(values, committed_, position_.generation);
-  if (std::binary_search(read_from_table_.begin(), read_from_table_.end(), row.mark.fingerprint)) return false;
+  if (!table_read_ && std::binary_search(read_from_table_.begin(), read_from_table_.end(), row.mark.fingerprint))
+    return false;
   const std::string ordinal = std::to_string(ordinal_);
   row.row.place.reserve(transaction_.size() + 1 + ordinal.size());
   row.row.place.append(transaction_).append(1, ' ').append(ordinal);

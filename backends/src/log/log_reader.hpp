@@ -72,12 +72,15 @@ class LogReader : public ILogReader {
   /// Returns whether the position asks for read_table().
   [[nodiscard]] bool owes_table_rows();
   [[nodiscard]] bool is_reading_table() const noexcept { return table_read_.has_value(); }
+  /// The log waits for these rows, unless its stream is open already.
   void read_table(TableRead::Snapshot snapshot, std::string gap_condition = {});
   /// Says to which transaction the following rows belong. It may be repeated.
   void begin_rows(const std::string& transaction, Timestamp committed);
   /// Takes a row with the columns that the table is bound to. With a `flaw` it is kept, but gives no event. Returns
   /// whether it is a delayed event.
   bool add_row(LogTable& table, std::span<const Value> values, std::string_view flaw = {});
+  /// Counts a row that another pass over the log takes, so that all rows have the same places in both.
+  void skip_row() noexcept { ++ordinal_; }
   /// Keys may come again from this time on, so the event numbers that are made of them get a new suffix.
   void renumber(Timestamp time);
   /// The database has lost commits that were read, as by a restore.
@@ -104,7 +107,8 @@ class LogReader : public ILogReader {
   bool is_from_record_{false};  ///< position_ was taken from the record, not from the caller.
   bool keeps_record_{false};
   bool has_signed_off_{false};
-  std::string trouble_;  ///< For LogBatch::trouble.
+  std::string trouble_;   ///< For LogBatch::trouble.
+  std::string obstacle_;  ///< For LogBatch::obstacle.
 
  private:
   void choose_position(const std::string& given);
@@ -112,6 +116,7 @@ class LogReader : public ILogReader {
   void follow_other_table();
   void follow_other_pattern(const std::string& former);
   void record_floor(const std::string& name);
+  void fill_batch(Duration wait, std::size_t most_bytes);
   void read_table_row();
   [[nodiscard]] LogLag measure_lag();
   bool push(LogTable& table, std::span<const Value> values, MappedRow& row, Timestamp written);
@@ -137,6 +142,7 @@ class LogReader : public ILogReader {
   Timestamp server_time_{};            ///< and what it returned.
   bool has_unchecked_rows_{false};
   bool is_streaming_{false};
+  bool is_tables_turn_{false};
   bool was_replaced_{false};
   bool has_warned_of_zone_{false};
   bool has_warned_of_order_{false};

@@ -56,6 +56,8 @@ void LogReader::follow_other_pattern(const std::string& former) {
   carry_over(position_.shapes, tables_, kept);
   carry_over(position_.floors, tables_, kept);
   carry_over(position_.members, tables_, kept);
+  carry_over(position_.deferred, tables_, kept);
+  carry_over(position_.resumed, tables_, kept);
   position_.rows = 0;  // Other rows of a transaction count now.
   position_.after.clear();
   // They may be the former tables under new names, whose rows were sent.

@@ -1,5 +1,6 @@
 #include "log/table_read.hpp"
 
+#include <fcntl.h>
 #include <sys/socket.h>
 
 #include "common/text_lists.hpp"
@@ -8,6 +9,7 @@ namespace waybill::logs {
 
 TableRead::TableRead(Snapshot snapshot, LogTables& tables, LogPosition& position, Choice choice)
     : snapshot_(std::move(snapshot)),
+      socket_(::fcntl(snapshot_.socket, F_DUPFD_CLOEXEC, 0)),
       tables_(tables),
       position_(position),
       choice_(std::move(choice)),
@@ -21,7 +23,7 @@ TableRead::TableRead(Snapshot snapshot, LogTables& tables, LogPosition& position
 
 TableRead::~TableRead() {
   // The client library would fetch all the remaining rows first.
-  if (may_have_more_) (void)::shutdown(snapshot_.socket, SHUT_RDWR);
+  if (first_row_.valid() || rows_) (void)::shutdown(socket_.get(), SHUT_RDWR);
 }
 
 bool TableRead::step(const Take& take) {
@@ -30,8 +32,10 @@ bool TableRead::step(const Take& take) {
     position_.seen = comparison_->confirmed();
     at_ = 0;
   }
-  if (!rows_) open_table();
-  if (!rows_ || !fetch()) {
+  if (!first_row_.valid() && !rows_) {
+    open_table();
+    if (!first_row_.valid()) ++at_;
+  } else if (!fetch()) {
     rows_.reset();
     ++at_;
   } else if (is_comparing_) {
@@ -67,9 +71,12 @@ void TableRead::open_table() {
     sql = table_->select(order_.terms) + " WHERE " + backends::list_of(conditions, " AND ") + " ORDER BY " +
           backends::list_of(terms);
   }
-  statement_ = snapshot_.connection->statements().driver().prepare(sql);
-  for (const std::optional<std::string>& one : parameters_) statement_->add(one);
-  rows_.emplace(statement_->streamed());
+  first_row_ = std::async(is_beside_log() ? std::launch::async : std::launch::deferred, [this, sql] {
+    statement_ = snapshot_.connection->statements().driver().prepare(sql);
+    for (const std::optional<std::string>& one : parameters_) statement_->add(one);
+    rows_.emplace(statement_->streamed());
+    return statement_->next();
+  });
 }
 
 // A row comes later if its first term does, or if that is equal and the rest comes later.
@@ -92,12 +99,11 @@ std::string TableRead::condition_after(std::string_view words) {
 }
 
 bool TableRead::fetch() {
-  may_have_more_ = false;  // After an error the library may have closed the socket.
-  may_have_more_ = statement_->next();
+  if (!(first_row_.valid() ? first_row_.get() : statement_->next())) return false;
   values_.clear();
-  for (int column = 0; may_have_more_ && column < statement_->columns(); ++column)
+  for (int column = 0; column < statement_->columns(); ++column)
     values_.push_back(statement_->is_null(column) ? Value{} : statement_->text(column));
-  return may_have_more_;
+  return true;
 }
 
 // A server that knows which rows lie in the gap needs no floor.

@@ -3,6 +3,9 @@
 // gap in the log those that may have been missed. The position says how far it has come, so that another reader can go
 // on there.
 
+#include <future>
+
+#include "common/file_descriptor.hpp"
 #include "log/log_tables.hpp"
 #include "remote/remote_connection.hpp"
 
@@ -19,6 +22,7 @@ class TableRead {
   struct Choice {
     std::string condition{};    ///< If the server knows which rows lie in the gap, the SQL selects them.
     bool wants_existing{true};  ///< The source does not skip existing rows.
+    bool is_beside_log{false};  ///< The log is read meanwhile, so a thread waits while the server sorts the rows.
   };
   using Take = std::function<void(LogTable&, std::span<const Value>, MappedRow)>;
 
@@ -28,8 +32,13 @@ class TableRead {
   TableRead(const TableRead&) = delete;
   TableRead& operator=(const TableRead&) = delete;
 
-  /// Fetches one row, and passes it on if it is wanted. Returns false at the end.
+  /// Begins a query, or fetches one row and passes it on if it is wanted. Returns false at the end.
   bool step(const Take& take);
+  [[nodiscard]] bool is_beside_log() const noexcept { return choice_.is_beside_log; }
+  /// Returns whether step() would have to wait for that thread.
+  [[nodiscard]] bool is_waiting() const {
+    return first_row_.valid() && first_row_.wait_for(Duration{0}) == std::future_status::timeout;
+  }
   [[nodiscard]] const std::vector<std::string>& names() const noexcept { return names_; }
   /// Returns the text for LogPosition::after.
   [[nodiscard]] const std::string& place() const noexcept { return place_; }
@@ -45,6 +54,7 @@ class TableRead {
   void pass_on(const Take& take);
 
   const Snapshot snapshot_;
+  const backends::FileDescriptor socket_;  ///< A duplicate, since the library closes its own after an error.
   LogTables& tables_;
   LogPosition& position_;
   const Choice choice_;
@@ -62,7 +72,7 @@ class TableRead {
   std::vector<Value> values_;  ///< The table's columns, and behind them the terms of order_.
   std::string place_;
   std::uint64_t taken_{0};
-  bool may_have_more_{false};
+  std::future<bool> first_row_;  ///< Until it is ready, its thread has the query. It is destroyed first.
 };
 
 }  // namespace waybill::logs

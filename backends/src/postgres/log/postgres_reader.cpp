@@ -41,6 +41,11 @@ bool has_ended(std::uint32_t xid, std::string_view snapshot) {
   return true;
 }
 
+Lsn earliest(Lsn place, const std::map<std::string, Lsn>& others) {
+  for (const auto& one : others) place = std::min(place, one.second);
+  return place;
+}
+
 }  // namespace
 
 Lsn end_of_log(Connection& connection) {
@@ -50,13 +55,14 @@ Lsn end_of_log(Connection& connection) {
 void PostgresReader::open_stream() {
   if (stream_->is_streaming()) return;
   end_ = parse_lsn(stream_->run("IDENTIFY_SYSTEM").at(2));
-  stream_->stream(slot_.name(), slot_.publication(), at_);
+  stream_->stream(slot_.name(), slot_.publication(), earliest(at_, position_.resumed));
 }
 
 // A status that confirms nothing still lets the server shut down, which waits for all that it has sent to arrive.
 bool PostgresReader::advance(Duration wait) try {
   if (has_unpublished_ && at_ >= end_ && !is_in_transaction_) return fill_unpublished(false), true;
-  if (awaits_newcomers_ && at_ >= end_ && !is_in_transaction_) return read_newcomers(), true;
+  if (awaits_newcomers_ && at_ >= end_ && !is_in_transaction_ && !is_reading_table() && position_.resumed.empty())
+    return continue_joining(), true;
   if (steady_time() - asked_at_ >= options_.settings.timeout / 8) {
     stream_->send_status(received_, 0, true);
     asked_at_ = steady_time();
@@ -83,12 +89,19 @@ void PostgresReader::take_message(std::string_view bytes) {
     message.bytes(16);
     take_change(message);
   } else if (kind == 'k') {
-    if (!is_in_transaction_) at_ = std::max(at_, sent);
+    if (!is_in_transaction_) reach(sent);
     message.bytes(8);
     if (message.byte() != 0) stream_->send_status(received_, 0, false);
   } else {
     logs::refuse_message("a message is of the unknown kind " + std::to_string(kind));
   }
+}
+
+/// The stream has brought all transactions before that place.
+void PostgresReader::reach(Lsn place) {
+  if (place >= at_) position_.resumed.clear();
+  for (auto& [name, from] : position_.resumed) from = std::max(from, place);
+  at_ = std::max(at_, place);
 }
 
 void PostgresReader::take_change(ByteReader& message) {
@@ -100,7 +113,7 @@ void PostgresReader::take_change(ByteReader& message) {
     is_in_transaction_ = true;
   } else if (kind == 'C') {
     message.bytes(9);
-    at_ = std::max(at_, message.big_endian(8));
+    reach(message.big_endian(8));
     is_in_transaction_ = false;
   } else if (kind == 'R') {
     Relation relation = read_relation(message);
@@ -117,6 +130,9 @@ void PostgresReader::take_change(ByteReader& message) {
 
 // The keys of a child may come again too, but the table's other rows are still there.
 void PostgresReader::take_truncation(std::uint64_t oid) {
+  if (!relations_.is_table(oid) && !relations_.is_child(oid)) return;
+  const LoggedRelations::Followed* followed = relations_.of_row(oid);
+  if (followed != nullptr && !takes_change_of(followed->name)) return;
   const Timestamp time = kServerEpoch + Duration{begun_.time};
   if (relations_.is_table(oid)) note_truncation(time);
   if (relations_.is_child(oid)) renumber(time);
@@ -126,6 +142,7 @@ void PostgresReader::take_insert(ByteReader& message) {
   const LoggedRelations::Followed* found = relations_.of_row(message.big_endian(4));
   if (found == nullptr) return;
   const LoggedRelations::Followed& followed = *found;
+  if (!takes_change_of(followed.name)) return skip_row();
   read_new_tuple(message, values_);
   if (values_.size() != followed.columns.size()) logs::refuse_message("a row has other columns than its table");
   logs::LogTable& table = tables_.at(followed.name);
@@ -139,6 +156,7 @@ void PostgresReader::take_insert(ByteReader& message) {
 void PostgresReader::fill_unpublished(bool skips_log) {
   connect_for_log(stream_, login_, session().is_pooled());
   if (skips_log) at_ = std::max(at_, ServerIdentity::of(*stream_).end);
+  if (skips_log) position_.deferred = position_.resumed = {};
   await_open_transactions();
   has_unpublished_ = is_in_transaction_ = false;
   relations_.clear();
@@ -146,6 +164,7 @@ void PostgresReader::fill_unpublished(bool skips_log) {
   position_.publication = coverage_.text();
   begin_again("table '" + tables_.label() + "' was not in its publication for a while, as after one was made anew");
   take_sample();
+  awaits_newcomers_ = is_joining();
   if (position_.reads_existing) open_snapshot({});
 }
 
@@ -163,9 +182,15 @@ void PostgresReader::check() {
   relations_.look();
   take_sample();
   const ReplicationSlot::Coverage now = slot_.coverage(tables_);
-  if (now.missing.empty() && !now.is_later_than(coverage_.text())) return look_for_newcomers();
-  samples_.clear();
-  throw StorageError(ErrorCode::schema, "table '" + tables_.label() + "' is no longer in its publication as it was");
+  if (!now.missing.empty() || now.is_later_than(coverage_.text())) {
+    samples_.clear();
+    throw StorageError(ErrorCode::schema, "table '" + tables_.label() + "' is no longer in its publication as it was");
+  }
+  if (has_unpublished_) return;
+  tables_.pattern().empty() ? position_.unread.clear() : look_for_newcomers();
+  if (!is_joining()) return;
+  samples_.clear();  // The horizon must stay before the rows that are owed.
+  if (!std::exchange(awaits_newcomers_, true)) end_ = end_of_log(session());
 }
 
 void PostgresReader::take_sample() {
@@ -194,7 +219,7 @@ Timestamp PostgresReader::last_commit() const {
 }
 
 void PostgresReader::release(const logs::LogPosition& safe) {
-  const Lsn lsn = parse_lsn(safe.at);
+  const Lsn lsn = earliest(earliest(parse_lsn(safe.at), safe.deferred), safe.resumed);
   if (!may_release(safe, position_, first_)) return;
   if (std::exchange(has_marker_, false)) slot_.drop_marker();
   open_stream();

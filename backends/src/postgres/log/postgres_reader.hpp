@@ -52,8 +52,14 @@ class PostgresReader final : public logs::LogReader {
   void look_for_newcomers();
   void publish_newcomer(const std::string& name, Newcomer& newcomer);
   void meet_logged_table(const std::string& name);
-  void read_newcomers();
-  [[nodiscard]] bool await_early_writers(const std::string& name, Duration until);
+  [[nodiscard]] bool is_joining() const;
+  [[nodiscard]] bool waits_for_table(const std::string& name) const;
+  [[nodiscard]] bool takes_change_of(const std::string& name);
+  void continue_joining();
+  void admit_ready_newcomers();
+  [[nodiscard]] bool has_early_writers(const std::string& name, std::int64_t before);
+  [[nodiscard]] bool resume_deferred();
+  void reach(Lsn place);
   void admit(const std::string& name);
   void forget_dropped_members();
   [[nodiscard]] bool has_gap_ahead() const override { return has_unpublished_; }
@@ -88,7 +94,7 @@ class PostgresReader final : public logs::LogReader {
   bool has_unpublished_{false};
   LoggedRelations relations_{connection_->statements(), options_, tables_, position_, [this] { await_own_commit(); }};
   std::map<std::string, Newcomer> newcomers_;
-  bool awaits_newcomers_{false};  ///< They are to be read when the stream has reached end_.
+  bool awaits_newcomers_{false};  ///< continue_joining() is due when the stream has reached end_.
   std::vector<logs::Value> values_;
   std::vector<std::string> rooms_;
   std::deque<Sample> samples_;

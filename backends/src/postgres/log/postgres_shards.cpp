@@ -1,7 +1,6 @@
 // How a new table of a pattern joins, while the stream goes on for the others. It is published first. What it had got
-// until then is read from the table, once the transactions that wrote it have ended.
-
-#include <thread>
+// until then is read from the table, once the transactions that wrote it have ended. Its logged rows must not
+// overtake those, so they are deferred: the slot keeps them, and that part of the log is read again for them alone.
 
 #include "common/text_lists.hpp"
 #include "postgres/log/postgres_reader.hpp"
@@ -10,8 +9,6 @@
 
 namespace waybill::postgres {
 namespace {
-
-constexpr Duration kBriefWait = std::chrono::milliseconds{200};
 
 constexpr std::string_view kOidsOfNames = R"(
 SELECT COALESCE(to_regclass(name)::oid::bigint, 0)
@@ -66,7 +63,6 @@ void PostgresReader::choose_members(bool goes_on) {
 
 // Only check() calls this, when it has found the members published as they were.
 void PostgresReader::look_for_newcomers() {
-  if (tables_.pattern().empty() || has_unpublished_) return;
   const std::map<std::string, std::uint64_t> present = matching_relations();
   std::erase_if(newcomers_, [&](const auto& one) { return !present.contains(one.first); });
   const std::size_t members_before = position_.members.size();
@@ -77,11 +73,10 @@ void PostgresReader::look_for_newcomers() {
     if (!newcomer.published_before) publish_newcomer(name, newcomer);
   }
   if (position_.members.size() != members_before) forget_dropped_members();
-  if (newcomers_.empty()) return;
-  samples_.clear();  // The horizon must stay before their rows.
-  if (!std::exchange(awaits_newcomers_, true)) end_ = end_of_log(session());
+  std::erase_if(position_.unread, [&](const std::string& name) { return !present.contains(name); });
+  obstacle_.clear();
   for (const auto& [name, newcomer] : newcomers_)
-    if (!newcomer.obstacle.empty()) trouble_ = newcomer.obstacle;
+    if (!newcomer.obstacle.empty()) obstacle_ = newcomer.obstacle;
 }
 
 /// Admits the table at once if none of its rows has to be read.
@@ -101,7 +96,11 @@ void PostgresReader::publish_newcomer(const std::string& name, Newcomer& newcome
     });
   const auto has_its_oid = [&](const auto& member) { return member.second == newcomer.oid; };
   const auto former = std::find_if(position_.members.begin(), position_.members.end(), has_its_oid);
-  if (was_published && former != position_.members.end()) return admit(name);  // It was only renamed.
+  const bool is_renamed = former != position_.members.end();
+  if (is_renamed && position_.unread.contains(former->first))
+    position_.unread.insert(name);
+  else if (is_renamed && was_published)
+    return admit(name);
   const std::string table = dialect().quoted_table(name);
   if (!position_.unread.contains(name) &&
       first_integer(statements.get(kIsLoggedWhole).add(slot_.publication(), table)) == 1)
@@ -109,29 +108,52 @@ void PostgresReader::publish_newcomer(const std::string& name, Newcomer& newcome
   // A standby neither gives ids nor shows the locks of its primary.
   newcomer.published_before = session().is_read_only() ? 0 : statements.integer(kNewTransaction);
 } catch (const ServerError& error) {
-  if (!error.traits().lock_timeout) throw;  // The next look tries again.
+  if (error.traits().lock_timeout) return;  // The next look tries again.
+  if (error.code() != ErrorCode::denied) throw;
+  newcomer.obstacle = "the new table " + name + " can't be published: " + error.what() +
+                      "; as the owner: ALTER PUBLICATION " + dialect().quoted(slot_.publication()) + " ADD TABLE " +
+                      dialect().quoted_table(name);
 }
 
-// The log describes a table before its first row. That row must not overtake those that only the table has.
+// The log describes a table before its first row.
 void PostgresReader::meet_logged_table(const std::string& name) {
-  if (tables_.pattern().empty() || position_.members.contains(name) || !tables_.covers(tables_.pattern(), name)) return;
-  check();
-  const auto found = newcomers_.find(name);
-  if (found == newcomers_.end()) return;
-  if (!found->second.obstacle.empty()) throw StorageError(ErrorCode::schema, found->second.obstacle);
-  if (!await_early_writers(name, steady_time() + options_.settings.timeout * 4 / 5))
-    throw StorageError(ErrorCode::busy, "a transaction that wrote to " + name +
-                                            " before it was published outlasts timeout=, and later rows wait for it");
-  read_newcomers();
+  if (!position_.members.contains(name) && tables_.covers(tables_.pattern(), name)) check();
 }
 
-void PostgresReader::read_newcomers() {
+bool PostgresReader::is_joining() const {
+  return !newcomers_.empty() || !position_.unread.empty() || !position_.deferred.empty() || !position_.resumed.empty();
+}
+
+bool PostgresReader::waits_for_table(const std::string& name) const {
+  return newcomers_.contains(name) || position_.unread.contains(name);
+}
+
+/// Returns false if the open transaction's changes of that table were taken before, or are deferred.
+bool PostgresReader::takes_change_of(const std::string& name) {
+  if (!position_.resumed.empty() && begun_.commit < at_) {
+    const auto resumed = position_.resumed.find(name);
+    return resumed != position_.resumed.end() && resumed->second <= begun_.commit;
+  }
+  position_.resumed.clear();
+  if (!waits_for_table(name) && !position_.deferred.contains(name)) return true;
+  Lsn& from = position_.deferred.try_emplace(name, begun_.commit).first->second;
+  from = std::min(from, begun_.commit);  // A restart of the server may have set the stream back.
+  return false;
+}
+
+// One step is taken each time the stream has caught up, so the earlier events of other tables come first.
+void PostgresReader::continue_joining() {
   check();
-  awaits_newcomers_ = false;
-  const Duration until = steady_time() + kBriefWait;
+  if (resume_deferred()) return;
+  if (!owes_table_rows()) admit_ready_newcomers();
+  awaits_newcomers_ = owes_table_rows();
+  if (awaits_newcomers_) open_snapshot({});
+}
+
+void PostgresReader::admit_ready_newcomers() {
   std::vector<std::string> ready;
   for (auto& [name, newcomer] : newcomers_) {
-    if (await_early_writers(name, until))
+    if (newcomer.published_before && !has_early_writers(name, *newcomer.published_before))
       ready.push_back(name);
     else if (newcomer.obstacle.empty() && !std::exchange(newcomer.is_told, true))
       warn("the new table " + name + " is followed once the open transactions that hold it have ended");
@@ -143,20 +165,30 @@ void PostgresReader::read_newcomers() {
                   "' was not in its publication from its first row on; the rows that are still in it are read");
     admit(name);
   }
+  position_.after.clear();
   forget_dropped_members();
-  open_snapshot({});
 }
 
-/// Returns whether the table is published, and shows all rows that the log lacks.
-bool PostgresReader::await_early_writers(const std::string& name, Duration until) {
-  const std::optional<std::int64_t> before = newcomers_.at(name).published_before;
-  if (!before) return false;
+bool PostgresReader::has_early_writers(const std::string& name, std::int64_t before) {
   const std::string table = dialect().quoted_table(name);
-  const std::string xid = std::to_string(*before);
-  while (first_integer(connection_->statements().get(kEarlyWriters).add(table, xid)) != 0) {
-    if (steady_time() >= until) return false;
-    std::this_thread::sleep_for(std::chrono::milliseconds{20});
-  }
+  const std::string xid = std::to_string(before);
+  return first_integer(connection_->statements().get(kEarlyWriters).add(table, xid)) != 0;
+}
+
+/// Sets the stream back for the tables that wait no longer. Returns false if there is none.
+bool PostgresReader::resume_deferred() {
+  for (const auto& one : std::exchange(position_.deferred, {}))
+    (waits_for_table(one.first) ? position_.deferred : position_.resumed).insert(one);
+  if (position_.resumed.empty()) return false;
+  // The last transaction comes again, and other rows of it count now.
+  position_.rows = 0;
+  begin_rows({}, {});
+  received_ = 0;
+  relations_.clear();
+  connect_for_log(stream_, login_, session().is_pooled());
+  if (ServerIdentity::of(*stream_).started != server_.started)
+    throw StorageError(ErrorCode::unavailable, "the URL has led to two servers, as during a failover");
+  open_stream();
   return true;
 }
 

@@ -74,6 +74,7 @@ void PostgresReader::locate() {
   is_sought ? seek(state) : void(gap = has_run ? follow_position(state) : begin_without_position(state));
   if (position_.node != server_.started && !position_.node.empty()) position_.has_outlasted = gap.empty();
   if (!gap.empty()) begin_again(gap);
+  if (is_sought || !gap.empty()) position_.deferred = position_.resumed = {};
   position_.server = server_.text();
   position_.node = server_.started;
   position_.version = major_version(session());
@@ -96,7 +97,7 @@ void PostgresReader::locate() {
   const std::string snapshot = is_new ? create_slot() : "";
   if (!is_new && !state.fails_over && position_.version >= kFailoverSlotsFrom && !session().is_read_only())
     stream_->run("ALTER_REPLICATION_SLOT \"" + slot_.name() + "\" (FAILOVER true)");
-  if (owes_table_rows()) open_snapshot(snapshot);
+  if (position_.reads_existing) open_snapshot(snapshot);
 }
 
 std::string PostgresReader::follow_position(const ReplicationSlot::State& state) {
