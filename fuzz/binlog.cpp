@@ -59,6 +59,8 @@ void check(std::string_view input) {
                           }).has_value();
   must(!is_printed || !utf8_length(text) || !json_fault(text), "binary JSON is printed as JSON");
   (void)mysql::effect_on({"shop", "outbox", true}, "shop", input);
+  (void)mysql::FollowedTable{"shop", "outbox"}.follow_renames("shop", input);
+  (void)mysql::actions_in("shop", input);
 }
 
 }  // namespace waybill::fuzz

@@ -21,6 +21,7 @@ void for_each_line(Position& position, Visit visit) {
   visit("table_oid", position.table_oid), visit("floors", position.floors), visit("members", position.members);
   visit("unread", position.unread), visit("single", position.single), visit("refilled", position.refilled);
   visit("deferred", position.deferred), visit("resumed", position.resumed);
+  visit("renamed", position.renamed), visit("strayed", position.strayed);
 }
 constexpr std::size_t kFirstLines = 5;
 
@@ -42,6 +43,11 @@ std::pair<std::string, bool> line_rest(const std::map<std::string, std::uint64_t
   for (const auto& [name, number] : numbers) words += ' ' + word_of(name) + ' ' + std::to_string(number);
   return {words, !numbers.empty()};
 }
+std::pair<std::string, bool> line_rest(const std::map<std::string, std::string>& names) {
+  std::string words;
+  for (const auto& [name, other] : names) words += ' ' + word_of(name) + ' ' + word_of(other);
+  return {words, !names.empty()};
+}
 
 std::string cut_table_name(std::string_view& words) { return value_of_word(detail::cut_word(words)).value_or(""); }
 
@@ -61,6 +67,12 @@ void read_rest(std::string_view rest, std::map<std::string, std::uint64_t>& numb
   while (!rest.empty()) {
     std::uint64_t& number = numbers[cut_table_name(rest)];
     read_rest(detail::cut_word(rest), number);
+  }
+}
+void read_rest(std::string_view rest, std::map<std::string, std::string>& names) {
+  while (!rest.empty()) {
+    std::string& other = names[cut_table_name(rest)];
+    other = cut_table_name(rest);
   }
 }
 

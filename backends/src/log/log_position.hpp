@@ -78,6 +78,11 @@ struct LogPosition {
   std::map<std::string, std::uint64_t> deferred{};  ///< They wait for the rows that only the table has.
   std::map<std::string, std::uint64_t> resumed{};   ///< The log is being read again for them.
 
+  /// MySQL: the names that followed tables have been given, each with the followed name that it has left vacant.
+  std::map<std::string, std::string> renamed{};
+  /// The shards that have got rows under a name outside the pattern: by that vacant name, or on PostgreSQL by OID.
+  std::set<std::string> strayed{};
+
   [[nodiscard]] std::string text() const;
   /// Returns whether the text begins as text() has begun in every release.
   [[nodiscard]] static bool is_position(std::string_view lines);

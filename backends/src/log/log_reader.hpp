@@ -88,6 +88,8 @@ class LogReader : public ILogReader {
   void note_truncation(Timestamp time);
   void warn(std::string text) { batch_.warnings.push_back(std::move(text)); }
   void report_loss(std::string reason);
+  /// One of LogPosition::strayed is back in the pattern, under this name.
+  void report_stray_rows(const std::string& name);
   /// Reports a gap in the log, which is then filled from the table as far as the rows are still there. Throws if
   /// they can't be told from those that the source was to leave out.
   void begin_again(std::string reason);

@@ -99,6 +99,11 @@ void LogReader::require_floors(const std::string& gap) {
   }
 }
 
+void LogReader::report_stray_rows(const std::string& name) {
+  report_loss("table '" + name + "' got rows while its name did not fit tables=" + tables_.pattern() +
+              "; `waybill consume URL --store STORE --seek table` reads those that are still there");
+}
+
 void LogReader::begin_again(std::string reason) {
   const bool is_exact = position_.horizon != 0;
   if (!is_exact) require_floors(reason);
@@ -112,6 +117,7 @@ void LogReader::begin_again(std::string reason) {
   report_loss(std::move(reason));
   position_.after.clear();
   position_.transaction.clear();
+  position_.renamed.clear();
   read_from_table_.clear();
   is_streaming_ = false;
 }

@@ -98,9 +98,7 @@ void BinlogParser::take(std::string_view event) {
   } else if (type == query || type == compressed_query || type == load_query) {
     take_query(type, body);
   } else if (type == table_map) {
-    const TableName name = read_table_name(body);
-    is_followed_[name.id] = table_.is(name.database, name.table);
-    if (is_followed_[name.id]) hold(event);
+    take_map(event, read_table_name(body));
   } else if (is_insert(type)) {
     take_insert(event, body.little_endian(6));
   } else if (type == xid || type == xa_prepare) {
@@ -115,16 +113,25 @@ void BinlogParser::take(std::string_view event) {
   }
 }
 
+void BinlogParser::take_map(std::string_view event, const TableName& name) {
+  Mapped& mapped = mapped_[name.id] = {table_.is(name.database, name.table)};
+  if (mapped.is_followed) return hold(event);
+  if (table_.renamed.empty()) return;
+  const auto found = table_.renamed.find(table_.whole_name(name.database, name.table));
+  if (found != table_.renamed.end()) mapped.vacant = found->second;
+}
+
 void BinlogParser::take_insert(std::string_view event, std::uint64_t table_id) {
-  const auto table = is_followed_.find(table_id);
-  if (table == is_followed_.end()) logs::refuse_message("rows of " + transaction_name() + " have no table map");
-  if (table->second) hold(event);
+  const auto table = mapped_.find(table_id);
+  if (table == mapped_.end()) logs::refuse_message("rows of " + transaction_name() + " have no table map");
+  if (table->second.is_followed) hold(event);
+  if (!table->second.vacant.empty()) table_.strayed.insert(table->second.vacant);
 }
 
 void BinlogParser::begin(const EventHeader& header, ByteReader body) {
   if (open_ && open_->rows.size() > 0) logs::refuse_message(transaction_name() + " has rows, and no end");
   Transaction& next = open_.emplace(Transaction{});
-  is_followed_.clear();
+  mapped_.clear();
   next.time = Timestamp{std::chrono::seconds{header.seconds}};
   if (header.type == EventType::tagged_gtid) {
     next.gtid = Gtid::of_tagged(body);
@@ -177,7 +184,11 @@ void BinlogParser::take_query(EventType type, ByteReader body) {
   } else {
     const Effect effect = effect_on(table_, database, sql);
     if (effect.kind != StatementEffect::none) handler_.take_statement(effect, transaction_name(), open.time);
-    if (effect.is_opaque_write) handler_.take_opaque_write(transaction_name());
+    if (effect.is_opaque_write)
+      handler_.take_opaque_write(actions_in(database, sql), transaction_name());
+    else
+      handler_.take_other_statement();
+    for (const std::string& name : table_.follow_renames(database, sql)) handler_.take_strayed_table(name);
     if (!open.has_begin) end_transaction();
   }
 }

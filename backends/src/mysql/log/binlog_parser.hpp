@@ -32,7 +32,11 @@ class BinlogParser {
     virtual void take_rows(EventType type, std::string_view body, const std::string& transaction, Timestamp time) = 0;
     virtual void take_statement(const Effect& effect, const std::string& transaction, Timestamp time) = 0;
     /// A write to another table is logged as a statement, which does not show what its triggers have inserted.
-    virtual void take_opaque_write(const std::string& /*transaction*/) {}
+    virtual void take_opaque_write(const std::set<Action>& /*actions*/, const std::string& /*transaction*/) {}
+    /// Any other statement may have changed a trigger, a routine, a view or a privilege.
+    virtual void take_other_statement() {}
+    /// A shard is back in the pattern, with rows that were passed over.
+    virtual void take_strayed_table(const std::string& /*name*/) {}
   };
 
   /// The server was asked for the events from `start` on. `end` is where its log ended then.
@@ -42,6 +46,7 @@ class BinlogParser {
   void aim_at(BinlogPlace end);
   /// Handles one event. Returns false if none has come within `wait`.
   bool advance(Duration wait);
+  [[nodiscard]] const FollowedTable& table() const noexcept { return table_; }
   [[nodiscard]] bool is_in_transaction() const noexcept { return open_.has_value(); }
   [[nodiscard]] bool has_caught_up() const noexcept { return has_reached_end_ && !open_; }
   /// Returns where to start again, so that no row is missed that the handler has not had.
@@ -62,6 +67,10 @@ class BinlogParser {
     HeldEvents rows{};
     std::vector<std::pair<std::uint64_t, std::uint64_t>> savepoints{};  ///< The hash of a name, and rows.size() then.
   };
+  struct Mapped {
+    bool is_followed{false};
+    std::string vacant{};  ///< The name that it had in the pattern, if it is a shard that has left it.
+  };
   struct Prepared {
     std::string xid;
     HeldEvents rows;
@@ -73,6 +82,7 @@ class BinlogParser {
   void take(std::string_view event);
   void begin(const EventHeader& header, ByteReader body);
   void take_query(EventType type, ByteReader body);
+  void take_map(std::string_view event, const TableName& name);
   void take_insert(std::string_view event, std::uint64_t table_id);
   void take_xa(std::string_view sql);
   void hold(std::string_view event);
@@ -81,7 +91,7 @@ class BinlogParser {
   [[nodiscard]] std::string transaction_name() const;
 
   Handler& handler_;
-  const FollowedTable table_;
+  FollowedTable table_;
   BinlogPlace place_;  ///< The place is behind the last transaction that has ended.
   BinlogPlace end_;
   std::uint32_t offset_{0};  ///< The end of the last event in place_.file.
@@ -90,7 +100,7 @@ class BinlogParser {
   bool has_checksums_{false};
   bool has_reached_end_{false};
   bool is_releasing_{false};
-  std::map<std::uint64_t, bool> is_followed_;  ///< By the ids of the tables that the open transaction has mapped.
+  std::map<std::uint64_t, Mapped> mapped_;  ///< By the ids of the tables that the open transaction has mapped.
   std::optional<TransactionPayload> payload_;
   std::optional<Transaction> open_;
   std::list<Prepared> prepared_;  ///< The oldest is first. Only those with rows of the table are here.

@@ -38,7 +38,11 @@ std::string_view cut_token(std::string_view& sql) {
   if (is_quote(sql.front())) {
     const char quote = sql.front();
     sql.remove_prefix(1);
-    return detail::cut_word(sql, quote);
+    std::size_t end = 0;
+    while (end < sql.size() && sql[end] != quote) end += sql[end] == '\\' && quote != '`' ? 2U : 1U;
+    const std::string_view text = sql.substr(0, end);
+    sql.remove_prefix(std::min(end + 1, sql.size()));
+    return text;
   }
   const auto is_in_name = [](unsigned char c) { return c >= 0x80 || c == '_' || c == '$' || std::isalnum(c) != 0; };
   const auto length = static_cast<std::size_t>(std::find_if_not(sql.begin(), sql.end(), is_in_name) - sql.begin());
@@ -92,8 +96,7 @@ Wording wording_of(const FollowedTable& table, std::string_view database, std::s
       sql = rest;
     }
     if (table.is(in_database, name)) {
-      const std::string whole = std::string(in_database) + '.' + std::string(name);
-      wording.tables.push_back(table.ignores_case ? detail::folded(whole) : whole);
+      wording.tables.push_back(table.whole_name(in_database, name));
       wording.is_target = wording.is_target || is_first;
     }
     is_first = false;
@@ -124,16 +127,125 @@ std::string_view cut_verb(std::string_view& sql) {
   return verb;
 }
 
+/// Cuts off the next token if it is one of these keywords or signs.
+bool skip_one_of(std::string_view& sql, std::string_view words) {
+  skip_comments(sql);
+  std::string_view rest = sql;
+  if (sql.empty() || is_quote(sql.front()) || !is_one_of(cut_token(rest), words)) return false;
+  sql = rest;
+  return true;
+}
+
+/// Cuts off all up to and including the first of them. Returns false if there is none.
+bool skip_past_one_of(std::string_view& sql, std::string_view words) {
+  for (; !sql.empty(); cut_token(sql))
+    if (skip_one_of(sql, words)) return true;
+  return false;
+}
+
+struct ObjectName {
+  std::string_view database{};
+  std::string_view name{};
+};
+
+ObjectName cut_object_name(std::string_view& sql, std::string_view database) {
+  const std::string_view first = cut_token(sql);
+  return skip_one_of(sql, " . ") ? ObjectName{first, cut_token(sql)} : ObjectName{database, first};
+}
+
+/// Returns each table's name before and after, in order. A new table has none before, and a dropped one none after.
+std::vector<std::pair<ObjectName, ObjectName>> name_changes(std::string_view database, std::string_view sql) {
+  const std::string verb = detail::folded(cut_verb(sql));
+  while (skip_one_of(sql, " or replace online ignore ")) continue;
+  if (!is_one_of(verb, " alter create drop rename ") || !skip_one_of(sql, " table tables ")) return {};
+  while (skip_one_of(sql, " if not exists ")) continue;
+  std::vector<std::pair<ObjectName, ObjectName>> changes;
+  do {
+    const ObjectName table = cut_object_name(sql, database);
+    if (verb == "create") return {{ObjectName{}, table}};
+    if (verb == "drop") changes.emplace_back(table, ObjectName{});
+    if (verb == "rename" && skip_past_one_of(sql, " to ")) changes.emplace_back(table, cut_object_name(sql, database));
+    while (verb == "alter" && skip_past_one_of(sql, " rename ")) {
+      if (skip_one_of(sql, " column index key ")) continue;
+      skip_one_of(sql, " to as = ");
+      changes = {{table, cut_object_name(sql, database)}};
+    }
+  } while (skip_one_of(sql, " , "));
+  return changes;
+}
+
+bool is_followed_name(const FollowedTable& table, ObjectName object) {
+  const auto fits = [&](const std::string& wanted, std::string_view given) {
+    if (!table.ignores_case) return table.is_pattern ? glob_match(wanted, given) : wanted == given;
+    const std::string lower = detail::folded(wanted);
+    return table.is_pattern ? glob_match(lower, detail::folded(given)) : lower == detail::folded(given);
+  };
+  return !object.name.empty() && (fits(table.table, object.name) || fits(table.former, object.name)) &&
+         fits(table.database, object.database) && object.name != "waybill_log_position";
+}
+
 }  // namespace
 
 bool FollowedTable::is(std::string_view in_database, std::string_view name) const {
-  const auto fits = [&](const std::string& wanted, std::string_view given) {
-    if (!ignores_case) return is_pattern ? glob_match(wanted, given) : wanted == given;
-    const std::string lower = detail::folded(wanted);
-    return is_pattern ? glob_match(lower, detail::folded(given)) : lower == detail::folded(given);
+  return is_followed_name(*this, {in_database, name}) ||
+         (!is_pattern && !renamed.empty() && renamed.contains(whole_name(in_database, name)));
+}
+
+std::string FollowedTable::whole_name(std::string_view in_database, std::string_view name) const {
+  const std::string whole = std::string(in_database) + '.' + std::string(name);
+  return ignores_case ? detail::folded(whole) : whole;
+}
+
+std::vector<std::string> FollowedTable::follow_renames(std::string_view in_database, std::string_view sql) {
+  std::vector<std::string> returned;
+  for (const auto& [from, to] : name_changes(in_database, sql)) {
+    const std::string before = whole_name(from.database, from.name);
+    const std::string after = whole_name(to.database, to.name);
+    const auto known = renamed.extract(before);
+    const std::string vacant = known ? known.mapped() : is_followed_name(*this, from) ? before : "";
+    if (is_followed_name(*this, to)) {
+      if (strayed.erase(vacant) != 0) returned.push_back(after);
+      std::erase_if(renamed, [&](const auto& one) { return !is_pattern || one.second == after; });
+      strayed.erase(after);
+    } else if (to.name.empty()) {
+      strayed.erase(vacant);
+    } else if (!vacant.empty()) {
+      renamed[after] = vacant;
+    }
+  }
+  return returned;
+}
+
+std::set<Action> actions_in(std::string_view database, std::string_view sql) {
+  std::set<Action> actions;
+  const auto add = [&](const std::string& verb, ObjectName object) {
+    actions.insert({verb, std::string(object.database), std::string(object.name)});
   };
-  return (fits(table, name) || (!former.empty() && fits(former, name))) && fits(database, in_database) &&
-         name != "waybill_log_position";
+  ObjectName target;
+  while (!sql.empty()) {
+    std::string_view start = sql;
+    if (skip_one_of(sql, " key ")) {
+      if (skip_one_of(sql, " update ")) add("update", target);
+    } else if (skip_one_of(sql, " insert replace load update delete call ")) {
+      const std::string verb = detail::folded(cut_token(start));
+      if (verb == "load") skip_past_one_of(sql, " into ");
+      while (skip_one_of(sql, " low_priority delayed high_priority quick ignore into table from ")) continue;
+      if (skip_one_of(sql, " ( ) ; ")) continue;  // It was a function of texts, or FOR UPDATE.
+      target = cut_object_name(sql, database);
+      add(is_one_of(verb, " replace load ") ? "insert" : verb, target);
+      if (verb == "replace") add("delete", target);
+    } else if (!skip_one_of(sql, " , ( = values ")) {
+      if (const ObjectName object = cut_object_name(sql, database); skip_one_of(sql, " ( ")) add("call", object);
+    }
+  }
+  return actions;
+}
+
+Action action_behind_view(const Action& on_view, std::string_view definition) {
+  skip_past_one_of(definition, " from ");
+  while (skip_one_of(definition, " ( ")) continue;
+  const ObjectName table = cut_object_name(definition, on_view.database);
+  return {on_view.verb, std::string(table.database), std::string(table.name)};
 }
 
 Effect effect_on(const FollowedTable& table, std::string_view database, std::string_view sql) {

@@ -2,20 +2,31 @@
 // What a statement in a binary log means for the followed tables. The log has DDL as text, and so it has the inserts of
 // a session that has left the row format.
 
+#include <map>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
 namespace waybill::mysql {
 
+/// A table stays the followed one through its renames, until it is dropped or another takes its name. So the copy that
+/// an online migration fills counts only from the swap on, and the original only until then.
 struct FollowedTable {
   std::string database{};
   std::string table{};
-  bool ignores_case{false};  ///< The server's lower_case_table_names is set.
-  bool is_pattern{false};    ///< The two names are globs.
-  std::string former{};      ///< The table has had this name too.
+  bool ignores_case{false};                      ///< The server's lower_case_table_names is set.
+  bool is_pattern{false};                        ///< The two names are globs.
+  std::string former{};                          ///< The table has had this name too.
+  std::map<std::string, std::string> renamed{};  ///< These two are those of LogPosition.
+  std::set<std::string> strayed{};
 
+  /// A shard is not followed outside its pattern, where it may be an archive or belong to another source.
   [[nodiscard]] bool is(std::string_view in_database, std::string_view name) const;
+  /// Returns DATABASE.TABLE, as `renamed` has it.
+  [[nodiscard]] std::string whole_name(std::string_view in_database, std::string_view name) const;
+  /// Takes any statement of the log. Returns the new names of the `strayed` shards that it brings back.
+  std::vector<std::string> follow_renames(std::string_view in_database, std::string_view sql);
 };
 
 enum class StatementEffect {
@@ -39,5 +50,19 @@ struct Effect {
 
 /// `database` is the default one of the statement's session.
 [[nodiscard]] Effect effect_on(const FollowedTable& table, std::string_view database, std::string_view sql);
+
+/// A write to a table or a view, or the call of a routine.
+struct Action {
+  std::string verb;  ///< insert, update, delete or call
+  std::string database;
+  std::string name;
+
+  auto operator<=>(const Action&) const = default;
+};
+
+/// Takes a statement, or the body of a trigger or a routine. Of a write to several tables it returns the first.
+[[nodiscard]] std::set<Action> actions_in(std::string_view database, std::string_view sql);
+/// Returns what a write to a view does to the first table of its definition.
+[[nodiscard]] Action action_behind_view(const Action& on_view, std::string_view definition);
 
 }  // namespace waybill::mysql

@@ -82,10 +82,19 @@ FollowedTable MysqlReader::followed() {
     return first_text(connection_->statements().get(kLowerCase).add(name)).value_or(name);
   };
   std::string_view pattern = tables_.pattern();
-  if (pattern.empty())
-    return {as_logged(login_.database), as_logged(tables_.label()), ignores_case, false, as_logged(position_.table)};
-  const std::string database(detail::cut_word(pattern, '.'));
-  return {database, std::string(pattern), ignores_case, true};
+  FollowedTable table{.ignores_case = ignores_case, .is_pattern = !pattern.empty()};
+  table.database = table.is_pattern ? std::string(detail::cut_word(pattern, '.')) : as_logged(login_.database);
+  table.table = table.is_pattern ? std::string(pattern) : as_logged(tables_.label());
+  if (!table.is_pattern) table.former = as_logged(position_.table);
+  // The source may have been given other tables since the position.
+  std::erase_if(position_.renamed, [&](const auto& one) {
+    std::string_view vacant = one.second;
+    const std::string_view database = detail::cut_word(vacant, '.');
+    return !table.is(database, vacant);
+  });
+  table.renamed = position_.renamed;
+  table.strayed = position_.strayed;
+  return table;
 }
 
 void MysqlReader::open_stream() {
@@ -100,6 +109,7 @@ BinlogStart MysqlReader::reached() const { return parser_ ? BinlogStart{parser_-
 bool MysqlReader::advance(Duration wait) try { return parser_->advance(wait); } catch (const ServerError& error) {
   const DumpEnd end = dump_end_of(error);
   if (end != DumpEnd::purged && end != DumpEnd::anonymous) throw;
+  (void)note_place();
   const BinlogPlace place = reached().place;
   parser_.reset();
   stream_.reset();
@@ -127,7 +137,7 @@ void MysqlReader::take_table_map(const TableName& logged, std::string_view body)
   if (body == decoder.map && !shape.may_be_altered) return;
   logs::LogTable& table = tables_.described(name);
   TableMap map = read_table_map(ByteReader(body));
-  FollowedTable alone = followed();
+  FollowedTable alone = parser_->table();
   if (!name.empty()) alone = {std::string(logged.database), std::string(logged.table), alone.ignores_case};
   const auto moves_later = [&] { return history_.moves_columns(reached(), alone); };
   shape = {columns_of(map, shape, table.facts(), backends::split_at(options_.given.text("columns"), ","), moves_later)};
@@ -158,7 +168,7 @@ void MysqlReader::take_rows(EventType type, std::string_view body, const std::st
   }
 }
 
-// The position must not pass the table's rename, since its rows have another name from there on.
+// The position must not pass a rename for good, since the table's definition is looked up by its name.
 void MysqlReader::require_table() {
   // MySQL logs a statement before its catalogue shows the effect. Opening the table waits for the statement's lock.
   const std::string open = "DO (SELECT 1 FROM " + tables_.at("").quoted_name() + " LIMIT 0)";
@@ -185,7 +195,11 @@ void MysqlReader::take_statement(const Effect& effect, const std::string& transa
 }
 
 // Tools such as checksums and heartbeats log statements all the time, so this is no loss by itself.
-void MysqlReader::take_opaque_write(const std::string& transaction) {
+void MysqlReader::take_opaque_write(const std::set<Action>& actions, const std::string& transaction) {
+  if (programs_.lead_to_insert(actions, parser_->table()))
+    return report_loss(
+        "the log lacks the rows that " + transaction +
+        " may have inserted through a trigger, a stored function or a view, as its session's binlog_format is not ROW");
   if (std::exchange(has_warned_of_statements_, true)) return;
   warn(transaction +
        " is logged as a statement; if such a session inserts events through a trigger, a stored function "
@@ -217,7 +231,10 @@ LogLag MysqlReader::lag() const {
 
 bool MysqlReader::note_place() {
   position_.at = reached().place.text();
-  return parser_ && parser_->has_caught_up();
+  if (!parser_) return false;
+  position_.renamed = parser_->table().renamed;
+  position_.strayed = parser_->table().strayed;
+  return parser_->has_caught_up();
 }
 
 }  // namespace waybill::mysql

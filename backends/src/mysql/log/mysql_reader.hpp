@@ -4,6 +4,7 @@
 
 #include "mysql/log/binlog_history.hpp"
 #include "mysql/log/binlog_stream.hpp"
+#include "mysql/log/stored_programs.hpp"
 
 namespace waybill::mysql {
 
@@ -63,7 +64,9 @@ class MysqlReader final : public logs::LogReader, BinlogParser::Handler {
   void take_rows(EventType type, std::string_view body, const std::string& transaction, Timestamp time) override;
   void require_table();
   void take_statement(const Effect& effect, const std::string& transaction, Timestamp time) override;
-  void take_opaque_write(const std::string& transaction) override;
+  void take_opaque_write(const std::set<Action>& actions, const std::string& transaction) override;
+  void take_other_statement() override { programs_.forget(); }
+  void take_strayed_table(const std::string& name) override { report_stray_rows(name); }
   [[nodiscard]] bool is_in_transaction() const override { return parser_->is_in_transaction(); }
   bool note_place() override;
   bool aim_at_end() override;
@@ -77,6 +80,7 @@ class MysqlReader final : public logs::LogReader, BinlogParser::Handler {
   const MysqlOptions login_;
   BinlogServer server_;
   BinlogHistory history_{login_, server_};
+  StoredPrograms programs_{connection_->statements()};
   const bool was_read_only_;
   bool is_behind_{false};  ///< The server is a replica that lacks some of what was read.
   bool has_warned_of_statements_{false};

@@ -29,6 +29,7 @@ void MysqlReader::locate() {
   if (!feed_.seek.empty() && feed_.seek != "table") {
     start_ = history_.seek(feed_.seek);
     position_.transaction.clear();
+    position_.renamed.clear();
     position_.shapes.clear();
     // MariaDB logs whole seconds.
     if (server_.uuid().empty()) position_.not_before = std::chrono::floor<std::chrono::seconds>(position_.not_before);

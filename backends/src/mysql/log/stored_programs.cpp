@@ -1,0 +1,56 @@
+#include "mysql/log/stored_programs.hpp"
+
+#include "waybill/limits.hpp"
+
+namespace waybill::mysql {
+namespace {
+
+constexpr std::size_t kMostKnownActions = 10'000;
+
+constexpr std::string_view kBodiesOfTriggers = R"(
+SELECT COALESCE(action_statement, '') FROM information_schema.triggers
+WHERE event_object_schema = ? AND event_object_table = ? AND LOWER(event_manipulation) = ?)";
+constexpr std::string_view kBodiesOfRoutines = R"(
+SELECT COALESCE(routine_definition, '') FROM information_schema.routines
+WHERE routine_schema = ? AND routine_name = ?)";
+constexpr std::string_view kBodyOfView =
+    "SELECT COALESCE(view_definition, '') FROM information_schema.views WHERE table_schema = ? AND table_name = ?";
+
+/// The catalogue has only characters of up to three bytes, and a comparison with others is an error.
+bool may_be_in_catalogue(const std::string& name) {
+  return utf8_length(name).value_or(0) != 0 &&
+         std::none_of(name.begin(), name.end(), [](unsigned char c) { return c >= 0xF0; });
+}
+
+}  // namespace
+
+bool StoredPrograms::lead_to_insert(std::set<Action> actions, const FollowedTable& table) {
+  if (consequences_.size() > kMostKnownActions) forget();
+  for (std::vector<Action> open(actions.begin(), actions.end()); !open.empty();) {
+    const Action action = std::move(open.back());
+    open.pop_back();
+    if (action.verb == "insert" && table.is(action.database, action.name)) return true;
+    for (const Action& next : consequences_of(action))
+      if (actions.insert(next).second) open.push_back(next);
+  }
+  return false;
+}
+
+const std::set<Action>& StoredPrograms::consequences_of(const Action& action) {
+  const auto [known, is_new] = consequences_.try_emplace(action);
+  std::set<Action>& all = known->second;
+  if (!is_new || !may_be_in_catalogue(action.database) || !may_be_in_catalogue(action.name)) return all;
+  const auto bodies = [&](std::string_view sql, const auto&... more) {
+    return backends::tolerating({ErrorCode::denied, ErrorCode::schema}, [&] {
+      return backends::texts_of(statements_.get(sql).add(action.database, action.name, more...));
+    });
+  };
+  const bool is_call = action.verb == "call";
+  for (const std::string& body : is_call ? bodies(kBodiesOfRoutines) : bodies(kBodiesOfTriggers, action.verb))
+    all.merge(actions_in(action.database, body));
+  if (is_call) return all;
+  for (const std::string& body : bodies(kBodyOfView)) all.insert(action_behind_view(action, body));
+  return all;
+}
+
+}  // namespace waybill::mysql

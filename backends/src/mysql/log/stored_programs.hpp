@@ -1,0 +1,26 @@
+#pragma once
+// A write that is logged as a statement does not show what its triggers, functions and views have inserted. Their
+// definitions do, as they are now and as far as the account may see them.
+
+#include "common/statements.hpp"
+#include "mysql/log/binlog_statements.hpp"
+
+namespace waybill::mysql {
+
+/// Remembers what the catalogue has answered. Confined to the thread of its connection. Throws StorageError.
+class StoredPrograms {
+ public:
+  explicit StoredPrograms(backends::Statements& statements) : statements_(statements) {}
+
+  /// Returns whether an insert into the table follows from one of the actions, at any depth.
+  [[nodiscard]] bool lead_to_insert(std::set<Action> actions, const FollowedTable& table);
+  void forget() { consequences_.clear(); }
+
+ private:
+  [[nodiscard]] const std::set<Action>& consequences_of(const Action& action);
+
+  backends::Statements& statements_;
+  std::map<Action, std::set<Action>> consequences_;
+};
+
+}  // namespace waybill::mysql
