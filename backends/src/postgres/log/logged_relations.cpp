@@ -1,6 +1,7 @@
 #include "postgres/log/logged_relations.hpp"
 
 #include "common/text_lists.hpp"
+#include "postgres/postgres_binary.hpp"
 #include "waybill/routing.hpp"
 
 namespace waybill::postgres {
@@ -43,6 +44,19 @@ WITH /* report */ unread(oldest) AS (
 SELECT own.attname::text FROM pg_attribute AS own JOIN pg_attribute AS created USING (attrelid), unread
 WHERE attrelid = ?::bigint::oid AND own.attnum > 0 AND created.attnum = -1
     AND ((own.xmin = created.xmin AND own.cmin = created.cmin) OR age(own.xmin) NOT BETWEEN 0 AND oldest))";
+// Returns a row if one of the plain tables has got a new row in pg_class since a transaction. It tells whether that may
+// be the work of ANALYZE: one has run since, and the writer has left none of the marks of DDL or of a GRANT.
+constexpr std::string_view kChangedSince = R"(
+SELECT /* report */ (GREATEST(pg_stat_get_last_analyze_time(oid), pg_stat_get_last_autoanalyze_time(oid))
+        >= ?::text::timestamptz) IS TRUE
+    AND NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = own.oid AND xmin = own.xmin)
+    AND NOT EXISTS (SELECT FROM pg_class WHERE oid <> own.oid AND xmin = own.xmin)
+    AND NOT EXISTS (SELECT FROM pg_type WHERE oid = own.reltype AND xmin = own.xmin)
+    AND NOT EXISTS (SELECT FROM pg_depend WHERE refobjid = own.oid AND xmin = own.xmin)
+    AND NOT EXISTS (SELECT FROM pg_shdepend WHERE objid = own.oid AND xmin = own.xmin)
+FROM pg_class AS own
+WHERE oid = ANY (string_to_array(?, ' ')::oid[]) AND relkind = 'r' AND age(xmin) BETWEEN 0 AND age(?::text::xid)
+ORDER BY 1 DESC LIMIT 1)";
 constexpr std::string_view kIsPartitionOf =
     "SELECT count(*) FROM pg_partition_ancestors(?::bigint::oid) WHERE relid = ?::bigint::oid";
 
@@ -67,12 +81,8 @@ bool resembles(const logs::LogTable& table, const Relation& relation) {
 }  // namespace
 
 LoggedRelations::LoggedRelations(Statements& statements, const logs::LogOptions& options, logs::LogTables& tables,
-                                 logs::LogPosition& position, std::function<void()> await_commit)
-    : statements_(statements),
-      options_(options),
-      tables_(tables),
-      position_(position),
-      await_commit_(std::move(await_commit)) {}
+                                 logs::LogPosition& position, Reader reader)
+    : statements_(statements), options_(options), tables_(tables), position_(position), reader_(std::move(reader)) {}
 
 // A single table is the relation that has last had its name: it is followed through a rename, until another one takes
 // its place. The server describes a relation again after each change, also after it was attached or detached.
@@ -120,7 +130,7 @@ std::optional<std::string> LoggedRelations::parent_of(const Relation& relation) 
   const std::uint64_t oid = relation.oid;
   const bool is_shard = !tables_.pattern().empty() && roots_.contains(oid);
   if (!is_child(oid) && !is_shard && resembles(tables_.any(), relation)) {
-    await_commit_();
+    reader_.await_commit();
     look();
   }
   return is_child(oid) ? std::optional(children_.at(oid).table) : std::nullopt;
@@ -144,9 +154,24 @@ std::optional<std::string> LoggedRelations::table_of(const Relation& relation) {
 bool LoggedRelations::may_have_had_events(const Relation& relation) {
   if (first_integer(statements_.get(kIsPartitionOf).add(as_bigint(position_.table_oid), as_bigint(relation.oid))) != 0)
     return true;
-  if (!logs_children_ && children_.empty()) return false;
   const std::vector<std::string> shared = mapped_columns(tables_.any(), relation, true);
-  return std::ranges::find_first_of(shared, settled_columns(relation.oid)) == shared.end();
+  if (std::ranges::find_first_of(shared, settled_columns(relation.oid)) != shared.end()) return false;
+  return logs_children_ || !children_.empty() || may_have_been_last_child(relation);
+}
+
+// ANALYZE clears relhassubclass once the last child is gone. All that remains is a new version of the parent's row, so
+// an older one proves that there was no child. After DDL on the parent nothing tells, but migrations and pg_repack
+// drop copies of the table and must not stop the source.
+bool LoggedRelations::may_have_been_last_child(const Relation& relation) {
+  std::string oids;
+  for (const std::uint64_t oid : roots_) oids += (oids.empty() ? "" : " ") + std::to_string(oid);
+  const std::string time = format_time(kServerEpoch + Duration{reader_.transaction.time});
+  const std::string xid = std::to_string(reader_.transaction.xid);
+  const auto is_by_analyze = first_integer(statements_.get(kChangedSince).add(time, oids, xid));
+  if (is_by_analyze == 0 && !is_listed_in("other_tables", relation))
+    reader_.warn("the rows of " + relation.name + " are passed over: it was like '" + tables_.label() +
+                 "', but nothing shows that it inherited from it");
+  return is_by_analyze == 1;
 }
 
 bool LoggedRelations::is_listed_in(const char* option, const Relation& relation) const {

@@ -23,10 +23,16 @@ class LoggedRelations {
     std::string flaw{};  ///< Says why its rows can't become events, or is empty.
   };
 
-  /// It keeps `table_oid` and `children` of the position up to date. `await_commit` returns when the transaction that
-  /// is being read is visible.
+  /// What it needs of the log's reader.
+  struct Reader {
+    const Begin& transaction;            ///< The one that is being read.
+    std::function<void()> await_commit;  ///< Returns when that is visible.
+    std::function<void(std::string)> warn;
+  };
+
+  /// It keeps `table_oid` and `children` of the position up to date.
   LoggedRelations(Statements& statements, const logs::LogOptions& options, logs::LogTables& tables,
-                  logs::LogPosition& position, std::function<void()> await_commit);
+                  logs::LogPosition& position, Reader reader);
 
   /// Takes a Relation message. `single` is SCHEMA.TABLE of the followed table, unless there is a pattern.
   void describe(Relation relation, const std::string& single);
@@ -56,6 +62,7 @@ class LoggedRelations {
 
   [[nodiscard]] std::optional<std::string> table_of(const Relation& relation);
   [[nodiscard]] bool may_have_had_events(const Relation& relation);
+  [[nodiscard]] bool may_have_been_last_child(const Relation& relation);
   [[nodiscard]] bool is_listed_in(const char* option, const Relation& relation) const;
   [[nodiscard]] Followed follow(const Relation& relation, const std::string& name);
   [[nodiscard]] std::vector<std::string> settled_columns(std::uint64_t oid);
@@ -67,7 +74,7 @@ class LoggedRelations {
   const logs::LogOptions& options_;
   logs::LogTables& tables_;
   logs::LogPosition& position_;
-  const std::function<void()> await_commit_;
+  const Reader reader_;
   std::map<std::uint64_t, Described> described_;
   std::map<std::string, std::vector<Relation::Column>> bound_;  ///< The columns that each table is bound to.
   std::set<std::uint64_t> roots_;                               ///< The followed tables at the last look.

@@ -139,8 +139,9 @@ void PostgresReader::take_truncation(std::uint64_t oid) {
 }
 
 void PostgresReader::take_insert(ByteReader& message) {
-  const LoggedRelations::Followed* found = relations_.of_row(message.big_endian(4));
-  if (found == nullptr) return;
+  const std::uint64_t oid = message.big_endian(4);
+  const LoggedRelations::Followed* found = relations_.of_row(oid);
+  if (found == nullptr) return meet_other_row(oid);
   const LoggedRelations::Followed& followed = *found;
   if (!takes_change_of(followed.name)) return skip_row();
   read_new_tuple(message, values_);

@@ -34,6 +34,7 @@ class PostgresReader final : public logs::LogReader {
     bool is_told{false};                             ///< The source has said that the table waits.
   };
 
+  void warn_of_unlogged_rows(const std::vector<Finding>& findings);
   void locate() override;
   /// These return why rows may be missing between the position and what the slot will send, or nothing.
   [[nodiscard]] std::string follow_position(const ReplicationSlot::State& state);
@@ -52,6 +53,7 @@ class PostgresReader final : public logs::LogReader {
   void look_for_newcomers();
   void publish_newcomer(const std::string& name, Newcomer& newcomer);
   void meet_logged_table(const std::string& name);
+  void meet_other_row(std::uint64_t oid);
   [[nodiscard]] bool is_joining() const;
   [[nodiscard]] bool waits_for_table(const std::string& name) const;
   [[nodiscard]] bool takes_change_of(const std::string& name);
@@ -92,7 +94,13 @@ class PostgresReader final : public logs::LogReader {
   ReplicationSlot::Coverage coverage_;
   /// The table was out of the publication for a while. What lies before that is read first, and then the table.
   bool has_unpublished_{false};
-  LoggedRelations relations_{connection_->statements(), options_, tables_, position_, [this] { await_own_commit(); }};
+  Begin begun_{};
+  LoggedRelations relations_{
+      connection_->statements(),
+      options_,
+      tables_,
+      position_,
+      {begun_, [this] { await_own_commit(); }, [this](std::string text) { warn(std::move(text)); }}};
   std::map<std::string, Newcomer> newcomers_;
   bool awaits_newcomers_{false};  ///< continue_joining() is due when the stream has reached end_.
   std::vector<logs::Value> values_;
@@ -105,7 +113,6 @@ class PostgresReader final : public logs::LogReader {
   Lsn seen_end_{0};  ///< The end of the log at the last look.
   std::optional<std::uint64_t> held_bytes_;
   Lsn received_{0};
-  Begin begun_{};
   Duration asked_at_{};
   bool is_in_transaction_{false};
   bool has_marker_{false};

@@ -67,6 +67,7 @@ void PostgresReader::look_for_newcomers() {
   std::erase_if(newcomers_, [&](const auto& one) { return !present.contains(one.first); });
   const std::size_t members_before = position_.members.size();
   for (const auto& [name, oid] : present) {
+    if (position_.strayed.erase(std::to_string(oid)) != 0) report_stray_rows(name);
     if (position_.members.contains(name)) continue;
     Newcomer& newcomer = newcomers_[name];
     if (newcomer.oid != oid) newcomer = {oid};
@@ -85,9 +86,11 @@ void PostgresReader::publish_newcomer(const std::string& name, Newcomer& newcome
   logs::LogTables alone(statements, options_, log_server().table);
   alone.keep_to({{name, newcomer.oid}});
   newcomer.obstacle.clear();
-  for (const Finding& one : slot_.requirements(alone, true))
+  const std::vector<Finding> findings = slot_.requirements(alone, true);
+  for (const Finding& one : findings)
     if (one.level == Finding::Level::error) newcomer.obstacle = one.detail + "; " + one.advice;
   if (!newcomer.obstacle.empty()) return;
+  warn_of_unlogged_rows(findings);
   const bool was_published = slot_.coverage(alone).missing.empty();
   if (!was_published)
     change_schema(session(), [&] {
@@ -118,6 +121,13 @@ void PostgresReader::publish_newcomer(const std::string& name, Newcomer& newcome
 // The log describes a table before its first row.
 void PostgresReader::meet_logged_table(const std::string& name) {
   if (!position_.members.contains(name) && tables_.covers(tables_.pattern(), name)) check();
+}
+
+// A shard is not followed outside its pattern, where it may be an archive or belong to another source. Each look tells
+// whether it has come back.
+void PostgresReader::meet_other_row(std::uint64_t oid) {
+  if (std::ranges::none_of(position_.members, [&](const auto& member) { return member.second == oid; })) return;
+  if (position_.strayed.insert(std::to_string(oid)).second) awaits_newcomers_ = true;
 }
 
 bool PostgresReader::is_joining() const {

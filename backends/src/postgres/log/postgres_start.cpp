@@ -48,7 +48,9 @@ PostgresReader::PostgresReader(PostgresOptions login, const logs::LogOptions& op
                                 "begin a session");
   const std::optional<logs::LogPosition> recorded = record_.read();
   if (recorded) tables_.keep_to(recorded->members);  // What a new table lacks is no reason to stop the others.
-  logs::require_no_error(slot_.requirements(tables_, recorded.has_value()));
+  const std::vector<Finding> findings = slot_.requirements(tables_, recorded.has_value());
+  logs::require_no_error(findings);
+  warn_of_unlogged_rows(findings);
   tables_.keep_to({});
   if (!take_reader_lock(session(), slot_.name())) refuse_rival();
   connect_for_log(stream_, login_, session().is_pooled());
@@ -58,6 +60,12 @@ PostgresReader::PostgresReader(PostgresOptions login, const logs::LogOptions& op
   const std::string table = tables_.any().quoted_name();
   for (const Query row(statements.get(kRelationName).add(table)); row->next();)
     wanted_ = {row->count(0), std::string(row->text(1))};
+}
+
+// The server sends nothing in place of such rows, and their owner may want it so.
+void PostgresReader::warn_of_unlogged_rows(const std::vector<Finding>& findings) {
+  for (const Finding& one : findings)
+    if (one.name == "log-row-filter" || one.name == "log-foreign") warn(one.detail);
 }
 
 void PostgresReader::locate() {
