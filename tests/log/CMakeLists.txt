@@ -71,6 +71,14 @@ endforeach()
 waybill_quick(log.shards.postgres)
 waybill_quick(log.shards.mariadb)
 
+if(WAYBILL_WITH_ZMQ)
+  foreach(kind postgres mariadb mysql9)
+    waybill_log_test(accounting ${kind} ${CMAKE_CURRENT_SOURCE_DIR}/accounting_test.py)
+  endforeach()
+  waybill_quick(log.accounting.postgres)
+  waybill_quick(log.accounting.mariadb)
+endif()
+
 waybill_log_test(trial mysql9 ${CMAKE_CURRENT_SOURCE_DIR}/trial.py mysql9 --events 6000 --relay-kills 3 --server-kills 1
   --seed 1)
 

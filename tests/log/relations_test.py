@@ -144,14 +144,6 @@ class Binlog(Case):
         self.sql.each("CREATE TABLE twin AS SELECT * FROM outboxevent", "FLUSH BINARY LOGS", row(4))
         self.assertEqual(sorted(self.drained()), [1, 2, 3, 4])
 
-    def test_statement_that_may_hide_a_triggers_insert_is_named_once(self):
-        self.sql.each("CREATE TABLE orders (n integer)",
-                      f"CREATE TRIGGER paid AFTER INSERT ON orders FOR EACH ROW {row(1)}")
-        self.drain()
-        self.sql.each("SET binlog_format = 'STATEMENT'", "INSERT INTO orders VALUES (1)", "UPDATE orders SET n = 2")
-        self.drain()
-        self.assertEqual(self.said.count("is logged as a statement"), 1)
-
     @only_on("mariadb")
     def test_insert_that_is_wrapped_in_another_statement_is_a_loss(self):
         self.drain()

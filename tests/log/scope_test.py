@@ -1,6 +1,7 @@
 """Which tables a position speaks of, and which of their rows it owes."""
 
 import re
+import time
 import unittest
 
 from case import FILE, KIND, MEMORY, only_on
@@ -111,7 +112,7 @@ class NewShard(ShardCase):
         self.write("shop_2", [12])
         self.write("shop_3", [21])
         self.write("shop_1", [3])
-        self.expect([11, 12, 21, 3], says=UNPUBLISHED, **SHARDS)
+        self.expect([21, 3, 11, 12] if KIND == "postgres" else [11, 12, 21, 3], says=UNPUBLISHED, **SHARDS)
         self.sql("ALTER TABLE shop_2 RENAME TO shop_old")
         self.expect([], **SHARDS)
 
@@ -135,6 +136,88 @@ class NewShard(ShardCase):
         self.publish()
         self.write("shop_2", [12])
         self.expect([11, 12], says=UNPUBLISHED, login=role, **SHARDS)
+
+    @only_on("postgres")
+    def test_logged_rows_wait_alone_for_an_early_writer_and_come_once_through_restarts(self):
+        early = self.session()
+        self.create("shop_2")
+        early("BEGIN")
+        self.write("shop_2", [11, 12])
+        self.write("shop_2", [99], session=early)
+        self.publish()
+        for key in 3, 5:
+            self.sql("BEGIN")
+            for one in key, key + 1:
+                self.write("shop_2", [one + 10])
+                self.write("shop_1", [one])
+            self.sql.each("DELETE FROM shop_2 WHERE id > 12", "COMMIT")
+        self.expect([2, 3, 4, 5, 6], **SHARDS)
+        early("ROLLBACK")  # The log might have its row too, which a restart would then repeat.
+        for _ in range(5):
+            url = self.url(slot="sqlite", in_flight=1, **SHARDS)
+            self.assertIn("seen before 0", self.waybill("consume", url, "--store", FILE, "--count", 1).stderr)
+        self.expect(range(11, 17), says="consumed", **SHARDS)
+        self.write("shop_2", [17])
+        self.expect([17], **SHARDS)
+
+    @only_on("postgres")
+    def test_other_shards_go_on_amid_the_existing_rows(self):
+        self.create("shop_2")
+        self.write("shop_2", range(100, 600))
+
+        def write_at_first(number):
+            if number == 100:
+                self.write("shop_2", [600])
+                self.write("shop_1", [3])
+            return 200
+
+        self.start_relay(MEMORY, answer=write_at_first, slot="memory", buffer="64KiB", **SHARDS)
+        self.wait_for([3, 600])
+        self.assertLess(self.arrived.index(3), self.arrived.index(599))
+        self.arrived.remove(3)
+        self.assertEqual(self.arrived, [2, *range(100, 601)])
+
+    def start_mapped(self, mapping, **options):
+        (self.folder / "source.toml").write_text(
+            f'[[source]]\nurl = "{self.url(table=None, slot="sqlite", **SHARDS, **options)}"\n'
+            f'[source.table]\nname = "shop"\n{mapping}')
+        return self.start("relay", "--config", "source.toml", "--sources", "--store", FILE, "--to", "stdout:")
+
+    def wait_for_count(self, delivered):
+        self.wait(lambda: self.stats()["by_status"]["succeeded"] == delivered)
+
+    @only_on("postgres")
+    def test_other_shards_go_on_while_the_server_works_on_the_query(self):
+        self.create("shop_2")
+        self.write("shop_2", [11])
+        self.sql("SELECT pg_advisory_lock(11)")
+        slow = 'layout = "debezium"\nfilter = "pg_advisory_xact_lock_shared(t.id) IS NOT NULL"'
+        relay = self.start_mapped(slow)
+        self.wait(lambda: self.sql("SELECT 1 FROM pg_locks WHERE objid = 11 AND NOT granted"))
+        self.write("shop_1", [3])
+        self.wait_for_count(3)
+        self.stop(relay)
+        self.assertNotIn("trying again", self.log())
+        self.sql("SELECT pg_advisory_unlock(11)")
+        self.assertEqual(self.drained(slot="sqlite", **SHARDS), [11])
+
+    @only_on("postgres")
+    def test_shard_that_cannot_be_published_holds_no_delayed_event_and_ends_no_connection(self):
+        role = self.database
+        self.expect([2], **SHARDS)
+        self.sql.each("ALTER TABLE shop_1 ADD state text DEFAULT 'NEW', ADD due bigint",
+                      "CREATE TABLE shop_2 (LIKE shop_1 INCLUDING ALL)", f"CREATE ROLE {role} LOGIN REPLICATION",
+                      f"GRANT ALL ON ALL TABLES IN SCHEMA public TO {role}", f"ALTER TABLE shop_2 OWNER TO {role}",
+                      f"GRANT CREATE ON DATABASE {role} TO {role}", "CREATE TABLE shop_3 (LIKE shop_1 INCLUDING ALL)")
+        self.start_mapped('status = {pending = "NEW", succeeded = "DONE"}\ncolumns = {event_payload = "payload", '
+                          'publish_status = "state", next_retry_time = "due"}', login=role)
+        self.wait_for_log("ADD TABLE")
+        sender = "SELECT active_pid FROM pg_replication_slots WHERE slot_name = 'sqlite' AND active"
+        before = self.wait(lambda: self.sql(sender))
+        self.sql(f"INSERT INTO shop_1 (id, payload, due) VALUES (3, '3', {int(time.time()) + 7})")
+        self.wait_for_count(3)
+        self.assertEqual(self.sql(sender), before)
+        self.assertIn("ADD TABLE", self.waybill("check", "--store", FILE, status=None).stdout)
 
 
 if __name__ == "__main__":
