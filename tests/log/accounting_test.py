@@ -32,7 +32,7 @@ class Renames(ShardCase):
         self.rename("further", "shop")
         self.create("further")
         self.write("further", [99])
-        self.waybill("consume", self.url(slot="sqlite", in_flight=1, **ONE), "--store", FILE, "--count", 1)
+        self.waybill("consume", self.url(slot="sqlite", in_flight=1, **ONE), "--store", FILE, "--count", 1, "--drain")
         self.expect([1, 2, 3], **ONE)
         self.rename("shop", "aside")
         self.write("aside", [4])

@@ -155,7 +155,8 @@ class NewShard(ShardCase):
         early("ROLLBACK")  # The log might have its row too, which a restart would then repeat.
         for _ in range(5):
             url = self.url(slot="sqlite", in_flight=1, **SHARDS)
-            self.assertIn("seen before 0", self.waybill("consume", url, "--store", FILE, "--count", 1).stderr)
+            done = self.waybill("consume", url, "--store", FILE, "--count", 1, "--drain")
+            self.assertIn("consumed 1 event, dropped as seen before 0", done.stderr)
         self.expect(range(11, 17), says="consumed", **SHARDS)
         self.write("shop_2", [17])
         self.expect([17], **SHARDS)
