@@ -1,5 +1,5 @@
 #pragma once
-// How a relay on a server slows down while nothing comes. docs/concepts/delivery.md states these times.
+// How a relay on a server slows down while nothing comes. docs/operating/relays.md states these times.
 
 #include <algorithm>
 #include <cstddef>
