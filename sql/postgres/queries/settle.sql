@@ -68,10 +68,10 @@ FROM biz_outbox_event WHERE id IN ({list}) AND publish_status = 1 AND deleted + 
 ORDER BY lock_until, id
 
 -- name: waits
--- The planner keeps one branch of the CASE.
+-- The planner keeps one branch of the CASE. By the row value, the index finds a page among many rows of one time.
 SELECT {end}, 0, id, update_time, last_publish_time, fail_reason IS NOT NULL FROM biz_outbox_event
 WHERE CASE WHEN {status} = 1 THEN {is_leased} AND id + 0 >= $open_floor ELSE {is_waiting} END
-  AND publish_status + 0 = {status} AND {end} > $1 AND {end} <= $2 AND ({end} < $2 OR id < $7)
+  AND publish_status + 0 = {status} AND {end} > $1 AND ({end}, id) < ($2, $7)
 ORDER BY {end} DESC, id DESC LIMIT $8
 
 -- name: restart_wait
