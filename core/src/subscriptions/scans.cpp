@@ -11,6 +11,7 @@ namespace waybill::subscribed {
 namespace {
 
 constexpr std::size_t kScannedRows = 1000;
+constexpr std::size_t kFirstDueRows = 32;  ///< Usually few events are due, and delayed ones fill the page.
 constexpr std::size_t kScannedIds = 2000;
 constexpr std::size_t kScannedSubscriptions = 32;
 
@@ -29,7 +30,7 @@ void scan_all(IEventRepository& store, Catalog& catalog, bool first = false) {
   Scan scan;
   for (bool more = true; more;) {
     Ids found;
-    more = scan_step(store, catalog, scan, found, first);
+    more = scan_step(store, catalog, scan, found, first).more;
     fan_out_found(store, catalog, found, first);
   }
 }
@@ -42,6 +43,17 @@ bool PendingScan::step(Transaction& txn, Ids& found) {
   const Ids ids = txn.tables.unoffered(place_, kScannedRows);
   found.insert(found.end(), ids.begin(), ids.end());
   return place_.has_value();
+}
+
+bool DueScan::step(Transaction& txn, Ids& found) {
+  const auto read_page = [&](std::size_t rows) {
+    const Ids ids = txn.tables.unoffered(place_, rows);
+    found.insert(found.end(), ids.begin(), ids.end());
+    if (place_ && place_->due <= txn.now) return true;
+    has_left_some_ = std::exchange(place_, std::nullopt).has_value();
+    return false;
+  };
+  return (place_ || read_page(kFirstDueRows)) && read_page(kScannedRows);
 }
 
 bool DeliveryScan::step(Transaction& txn, Ids& found) {

@@ -2,7 +2,10 @@
 // These scans find the ids that fan_out() must look at but that are neither after the tail nor listed as changed.
 //
 // Each search reads a bounded part of the store with one step(), within a read transaction, and adds to `found`. It
-// returns false at its end, and then begins again.
+// returns false at its end, and then begins again. is_within_list() says that a step has read a full page, and
+// that the next one goes on behind it.
+
+#include <algorithm>
 
 #include "transaction.hpp"
 
@@ -12,10 +15,23 @@ namespace waybill::subscribed {
 class PendingScan {
  public:
   bool step(Transaction& txn, Ids& found);
-  [[nodiscard]] bool is_at_start() const noexcept { return !place_; }
+  [[nodiscard]] bool is_within_list() const noexcept { return place_.has_value(); }
 
  private:
   std::optional<Tables::PendingPlace> place_;
+};
+
+/// Does the same, but ends at the first page that reaches events whose time has not come.
+class DueScan {
+ public:
+  bool step(Transaction& txn, Ids& found);
+  [[nodiscard]] bool is_within_list() const noexcept { return place_.has_value(); }
+  /// Returns whether the last search has ended before the last pending event.
+  [[nodiscard]] bool has_left_some() const noexcept { return has_left_some_; }
+
+ private:
+  std::optional<Tables::PendingPlace> place_;
+  bool has_left_some_{false};
 };
 
 /// Finds the deliveries that no claim comes across, and whose events were deleted, replaced, cancelled or given another
@@ -23,6 +39,7 @@ class PendingScan {
 class DeliveryScan {
  public:
   bool step(Transaction& txn, Ids& found);
+  [[nodiscard]] bool is_within_list() const noexcept { return after_.has_value(); }
 
  private:
   std::size_t subscription_{0};  ///< The number is an index into the catalog.
@@ -35,6 +52,7 @@ class DeliveryScan {
 class TableScan {
  public:
   bool step(Transaction& txn, Ids& found);
+  [[nodiscard]] bool is_within_list() const noexcept { return after_.has_value(); }
 
  private:
   bool in_marks_{false};
@@ -42,17 +60,26 @@ class TableScan {
   std::optional<Id> after_;
 };
 
-/// Runs one step in a transaction of its own. Returns false at the end of the search.
+struct ScanStep {
+  bool more{false};
+  bool was_needed{false};  ///< It has found an id that is not after the tail.
+};
+
+/// Runs one step in a transaction of its own.
 template <class Scan>
-bool scan_step(IEventRepository& store, Catalog& catalog, Scan& scan, Ids& found, bool first = false) {
+ScanStep scan_step(IEventRepository& store, Catalog& catalog, Scan& scan, Ids& found, bool first = false) {
   Scan next;
   Ids ids;
-  bool more = false;
-  const auto step = [&](Transaction& txn) { more = (next = scan).step(txn, ids = {}); };
+  ScanStep result;
+  const auto step = [&](Transaction& txn) {
+    result.more = (next = scan).step(txn, ids = {});
+    const auto is_passed = [&](Id id) { return txn.head.tail && !txn.tables.is_before(*txn.head.tail, id); };
+    result.was_needed = std::any_of(ids.begin(), ids.end(), is_passed);
+  };
   read_txn(store, catalog, step, first);
   scan = next;
   found.insert(found.end(), ids.begin(), ids.end());
-  return more;
+  return result;
 }
 
 /// Offers all events that are there now, as a relay would, in short transactions.

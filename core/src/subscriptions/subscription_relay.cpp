@@ -21,7 +21,8 @@ constexpr std::size_t kClaimsAtOnce = 32;  // so that a transaction stays short
 constexpr Duration kPeriodicInterval = std::chrono::minutes{1};
 constexpr Duration kLongestPause = std::chrono::seconds{5};
 constexpr Pacing kRefreshPacing{10, std::chrono::milliseconds{50}, kLongestPause};
-constexpr Pacing kPendingPacing{10, std::chrono::milliseconds{100}, kLongestPause};
+constexpr Pacing kDuePacing{10, std::chrono::milliseconds{100}, kLongestPause};
+constexpr Pacing kPendingPacing{50, std::chrono::milliseconds{1500}, kLongestPause};
 constexpr Pacing kDeliveryPacing{20, std::chrono::milliseconds{500}, kLongestPause};
 constexpr Pacing kTablePacing{50, std::chrono::milliseconds{1500}, kLongestPause};
 
@@ -69,7 +70,8 @@ class SubscriptionRelay::Impl {
   [[nodiscard]] Duration time() const { return stopwatch_(); }
   template <class Visit>
   void for_each_scan(Visit visit) {
-    visit(pending_scan_);
+    visit(due_scan_);
+    if (due_scan_.scan().has_left_some()) visit(pending_scan_);
     visit(delivery_scan_);
     visit(table_scan_);
   }
@@ -110,6 +112,7 @@ class SubscriptionRelay::Impl {
   subscribed::Ids found_;    ///< Scans have found these ids for fan_out().
   std::optional<std::int64_t> commits_;
   const Stopwatch& stopwatch_{context_.options.relay.stopwatch};
+  subscribed::Paced<subscribed::DueScan> due_scan_{subscribed::kDuePacing, stopwatch_};
   subscribed::Paced<subscribed::PendingScan> pending_scan_{subscribed::kPendingPacing, stopwatch_};
   subscribed::Paced<subscribed::DeliveryScan> delivery_scan_{subscribed::kDeliveryPacing, stopwatch_};
   subscribed::Paced<subscribed::TableScan> table_scan_{subscribed::kTablePacing, stopwatch_};
