@@ -28,6 +28,8 @@ TEST_CASE("counting rests a hundred times as long as it took, but not long after
   CHECK(server::pause_after_count(milliseconds{1}) == seconds{1});
   CHECK(server::pause_after_count(milliseconds{30}) == seconds{3});
   CHECK(server::pause_after_count(milliseconds{900}) == seconds{10});
+  CHECK(server::pause_after_count(milliseconds{900}, 1'000'000) == seconds{90});
+  CHECK(server::pause_after_count(milliseconds{30}, 1'000'000) == seconds{3});
   CHECK(server::pause_after_count(seconds{2}) == seconds{200});
 }
 

@@ -56,6 +56,14 @@ std::shared_ptr<Figures> read_figures(IEventRepository& store, std::span<const s
   return figures;
 }
 
+std::uint64_t rows_counted(const Figures* figures) {
+  if (figures == nullptr) return 0;
+  std::uint64_t rows = figures->stats.archived;
+  for (const std::uint64_t events : figures->stats.by_status) rows += events;
+  for (const SubscriptionStats& one : figures->subscriptions) rows += one.waiting + one.retrying + one.dead;
+  return rows;
+}
+
 void write_verdict(HealthLevel level, MetricsPage& page) {
   page.metric("waybill_delivery_status", Type::gauge,
               "It says whether events arrive, as `waybill check` does: 0 ok, 1 warning, 2 critical, 3 unknown.",
@@ -95,12 +103,17 @@ StoreFigures::StoreFigures(OpenRepository open, StoreFile file, LogSink log, Mem
     look();
     const Duration took = steady_time() - begun;
     // One slow count does not show that counting is costly, but is not repeated at once either.
-    return std::max(pause_after_count(cost_.add(took)), std::min<Duration>(took, kLongestDoubt));
+    return std::max(pause_after_count(cost_.add(took), rows_counted(last_count().get())),
+                    std::min<Duration>(took, kLongestDoubt));
   });
 }
 
-Duration pause_after_count(Duration took) {
-  const Duration longest = std::chrono::seconds{took < std::chrono::seconds{1} ? 10 : 600};
+Duration pause_after_count(Duration took, std::uint64_t rows) {
+  constexpr std::uint64_t kRowsPerSecond = 2000;
+  constexpr std::uint64_t kMostSeconds = 600;
+  const Duration longest = std::chrono::seconds(took < std::chrono::seconds{1}
+                                                    ? std::clamp<std::uint64_t>(rows / kRowsPerSecond, 10, kMostSeconds)
+                                                    : kMostSeconds);
   return Pacing{100, std::chrono::seconds{1}, longest}.pause_after(took);
 }
 

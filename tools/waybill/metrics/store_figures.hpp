@@ -101,9 +101,9 @@ class StoreFigures {
   PeriodicTask counting_;          ///< The task comes last, so that it ends first.
 };
 
-/// Returns the pause after a count that took so long: a hundred times as long and 10 minutes at most. After less than a
-/// second, which any count may take on a busy machine, it is 10 seconds at most.
-[[nodiscard]] Duration pause_after_count(Duration took);
+/// Returns the pause after a count of so many rows: a hundred times as long as it took, and 10 minutes at most. A count
+/// may take up to a second only because the server is far or busy. Then few rows keep the pause as short as 10 seconds.
+[[nodiscard]] Duration pause_after_count(Duration took, std::uint64_t rows = 0);
 
 /// Writes this process's memory, open files, processor time and written bytes, under Prometheus' usual names.
 void write_process(MetricsPage& page);
