@@ -26,4 +26,4 @@ WHERE 1 = 1{unowed} ORDER BY id LIMIT ?
 -- name: adopted_finish_times
 -- ? limit.
 SELECT {key_bound}, CASE WHEN {finished_by_key} AND {visible} THEN {finished_time} END FROM {source} AS t{by_key}
-WHERE {key} IS NOT NULL{unowed} ORDER BY {key} LIMIT ?
+WHERE {has_key}{unowed} ORDER BY {key_order} LIMIT ?

@@ -16,5 +16,5 @@ case("unfinished_ids", rows(unsettled, lambda e: (e.id, e.publish_status)), [], 
 case("finish_times", rows(lambda e: True, lambda e: (e.id, e.update_time if is_final(e) else None), limit=LIMIT),
      [LIMIT], columns=2)
 case("adopted_finish_times", rows(lambda t: t.id != 7, lambda t: (t.id, t.update_time if live(t) else None), "archive"),
-     [99], columns=2, names={"key": "nullif(t.id, 7)", "key_bound": "t.id"})
+     [99], columns=2, names={"key_order": "t.id", "key_bound": "t.id"})
 MAKES_NO_DIFFERENCE["finish_times"] = "without 1 = 1"

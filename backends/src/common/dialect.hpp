@@ -40,6 +40,7 @@ class Dialect {
     bool index_names_per_table;  ///< Two tables may have indexes of the same name.
     bool unsigned_ids;           ///< The ids of waybill's tables are unsigned.
     bool reuses_highest_key;     ///< A new row may get the key of the newest row after that was deleted.
+    bool seeks_row_values;       ///< An index finds the first row with `(a, b) > (?, ?)`.
   };
 
   Dialect(const Dialect&) = delete;

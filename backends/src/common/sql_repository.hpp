@@ -17,6 +17,7 @@
 #include "common/times/stored_ages.hpp"
 #include "common/times/time_zone.hpp"
 #include "common/times/zone_watch.hpp"
+#include "common/upkeep/block_rollup.hpp"
 #include "common/upkeep/due_rows.hpp"
 #include "reconcile/event_walk.hpp"
 #include "waybill/consuming_store.hpp"
@@ -217,10 +218,16 @@ class SqlRepository final : public IEventRepository,
     });
   }
   RollupResult rollup(std::size_t limit) override {
-    if (limit == 0) return {};
+    const bool rests = priority_ == Priority::background;
+    if (limit == 0 || (rests && rollup_rest_.lasts_at(now()))) return {};
     times_->before_rollup();
     const RollupResult result = roll_up(store_, limit, priority_, !rollup_has_more_);
     rollup_has_more_ = result.more;
+    if (rests && !result.more) {
+      const Timestamp time = now();
+      const std::string blocks = note(notes::kCountBlocks).value_or("");
+      rollup_rest_.begin(time, rows_of_each_rollup(blocks, time), std::chrono::hours{1});
+    }
     return result;
   }
 
@@ -394,6 +401,7 @@ class SqlRepository final : public IEventRepository,
   Unclaimed write_once_table_{store_, ages_, refused_};
   SavedCursor saved_cursor_{store_, [this]() -> NewEventCursor& { return store_.scanner().cursor(); }};
   DueRows due_rows_{store_, *this};
+  RereadRest rollup_rest_;
   Priority priority_{Priority::foreground};
   bool rollup_has_more_{false};  ///< A series of calls audits once.
   bool replayed_{false};

@@ -118,8 +118,8 @@ class Table {
                                                    std::size_t /*most*/) {
     return 0;
   }
-  /// Returns whether the key is one column. If not, a KeyBounds must have no bounds.
-  [[nodiscard]] virtual bool has_single_key() const { return true; }
+  /// Returns the number of values in a KeyBound, or 0 if the key allows no bounds.
+  [[nodiscard]] virtual std::size_t bound_columns() const { return 1; }
   /// Returns a query of the first keys, each with the time at which its row finished, or nullptr if there is an
   /// archive.
   [[nodiscard]] virtual Statement* finish_times(const KeyBounds& /*keys*/, std::size_t /*limit*/) { return nullptr; }

@@ -154,7 +154,8 @@ class MysqlDialect final : public backends::Dialect {
         .exact_table_names = true,
         .index_names_per_table = true,
         .unsigned_ids = true,
-        .reuses_highest_key = false};
+        .reuses_highest_key = false,
+        .seeks_row_values = false};
     return kTraits;
   }
 

@@ -96,7 +96,8 @@ class PostgresDialect final : public backends::Dialect {
         .exact_table_names = true,
         .index_names_per_table = false,
         .unsigned_ids = false,
-        .reuses_highest_key = false};
+        .reuses_highest_key = false,
+        .seeks_row_values = true};
     return kTraits;
   }
 

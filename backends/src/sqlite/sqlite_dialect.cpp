@@ -78,7 +78,8 @@ class SqliteDialect final : public backends::Dialect {
         .exact_table_names = false,
         .index_names_per_table = false,
         .unsigned_ids = false,
-        .reuses_highest_key = true};
+        .reuses_highest_key = true,
+        .seeks_row_values = true};
     return kTraits;
   }
 

@@ -31,6 +31,12 @@ bool is_whole_number(const TableFacts& facts, const Columns& key) {
   return key.size() == 1 && (first.copies_integers || contains(first.type, "int"));
 }
 
+/// MySQL sorts an ENUM by its numbers, but compares it as text. The text of a floating-point number may be rounded.
+bool can_be_bound(const TableFacts::Column& column) {
+  const auto types = {"enum", "set", "bit", "float", "double", "real"};
+  return std::none_of(types.begin(), types.end(), [&](const char* type) { return column.type.starts_with(type); });
+}
+
 }  // namespace
 
 Columns key_of(const TableFacts& facts, const TableModel& model) {
@@ -156,6 +162,20 @@ std::string AdoptedTable::is_same_row() const {
   return is_old + "COALESCE(d.remark, '') NOT LIKE '" + front + "%' OR d.remark = " + text + ")";
 }
 
+void AdoptedTable::name_key_bounds() {
+  const TableFacts::Index* index = key_.size() == 1 ? nullptr : index_of_key(facts_, key_);
+  Columns in_table, values;
+  bool has_bounds = true;
+  for (const std::string& name : index != nullptr ? index->columns : key_) {
+    in_table.push_back(in_row(*column(name)));
+    values.push_back(key_is_id_ ? in_table.back() : dialect_->as_parameter(*column(name)));
+    has_bounds = has_bounds && can_be_bound(*column(name));
+  }
+  parts_["key_order"] = list_of(in_table);
+  parts_["key_bound"] = list_of(values);
+  if (has_bounds) bounded_key_ = std::move(in_table);
+}
+
 void AdoptedTable::name_key() {
   Columns names, in_table, beside, links, lookups, places, texts;
   for (const std::string& name : key_) {
@@ -180,7 +200,7 @@ void AdoptedTable::name_key() {
   parts_["key_column"] = list_of(beside);
   parts_["key_is"] = list_of(places, " AND ");
   parts_["key_text"] = list_of(texts);
-  parts_["key_bound"] = key_is_id_ ? in_table.front() : texts.front();
+  name_key_bounds();
   parts_["key_name"] = key_.size() == 1 ? names.front() : "(" + list_of(names) + ")";
   // Where ids are unsigned, a negative key is kept as its 64 bits. Both forms of the join let both indexes work.
   const bool recast = dialect_->traits().unsigned_ids && has_signed_ids();

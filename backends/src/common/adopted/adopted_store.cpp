@@ -94,13 +94,13 @@ Statement& AdoptedStore::finished_rows(std::string_view name, const KeyBounds& r
   // If the highest key were given again, its mark would hide the new event.
   if (!free.empty() && table_.key_is_id() && rows_.driver().dialect->traits().reuses_highest_key)
     free += " AND {key} < (SELECT max({key_name}) FROM {source})";
-  return search_within(*this, {rows_, text(name), table_.render(free), table_.render("{key}")}, range, before, limit);
+  return search_within(*this, {rows_, text(name), table_.render(free), table_.bounded_key()}, range, before, limit);
 }
 
 Statement* AdoptedStore::finish_times(const KeyBounds& range, std::size_t limit) {
   if (traits().archive) return nullptr;
   table_.require_finished_time();
-  return &search_within(*this, {rows_, text("adopted_finish_times"), {}, table_.render("{key}")}, range, {}, limit);
+  return &search_within(*this, {rows_, text("adopted_finish_times"), {}, table_.bounded_key()}, range, {}, limit);
 }
 
 std::optional<std::vector<std::int64_t>> AdoptedStore::unmarked_rows() {

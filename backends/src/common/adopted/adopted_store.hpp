@@ -85,7 +85,7 @@ class AdoptedStore : public Table {
   std::size_t remove_finished(const KeyBounds& range, Timestamp before, std::size_t limit) override;
   std::optional<Timestamp> latest_change() final;
   std::size_t count_finished(const KeyBounds& range, Timestamp before, std::size_t most) final;
-  bool has_single_key() const final { return table_.key().size() == 1; }
+  std::size_t bound_columns() const final { return table_.bounded_key().size(); }
   Statement* finish_times(const KeyBounds& range, std::size_t limit) final;
   std::size_t redate(const WrongTimes& wrong, Timestamp time, std::size_t most) final;
 

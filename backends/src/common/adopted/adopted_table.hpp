@@ -42,6 +42,8 @@ class AdoptedTable {
   /// adopted_key_reuse.hpp.
   [[nodiscard]] bool is_numbered_by_key() const noexcept { return is_numbered_by_key_; }
   [[nodiscard]] const std::vector<std::string>& key() const noexcept { return key_; }
+  /// Returns the key's columns as SQL, in the order of their index, or none if a range of them can't be searched.
+  [[nodiscard]] const std::vector<std::string>& bounded_key() const noexcept { return bounded_key_; }
   [[nodiscard]] const TableFacts& facts() const noexcept { return facts_; }
   [[nodiscard]] const ColumnTimes& times() const noexcept { return *times_; }
   /// The key is the id, and may be negative.
@@ -119,6 +121,7 @@ class AdoptedTable {
   using Column = TableFacts::Column;
   void find_key();
   void name_key();
+  void name_key_bounds();
   [[nodiscard]] const Column& first_key() const { return *column(key_.front()); }
   [[nodiscard]] std::string key_as_text() const;
   /// Returns SQL for the table's name, followed by the suffix.
@@ -173,6 +176,7 @@ class AdoptedTable {
   const Dialect* dialect_;
   std::map<std::string, Column, std::less<>> in_json_;  ///< the fields that have a path, but for payload and headers
   std::vector<std::string> key_;
+  std::vector<std::string> bounded_key_;
   std::vector<std::string> named_by_;  ///< the key that users know a row by
   bool key_is_id_{false};
   bool is_numbered_by_key_{false};

@@ -33,6 +33,10 @@ std::uint64_t hash_of_counts(const KeyCounts& counts) {
 
 Day day_of_key(const CountKey& key) { return Day{std::chrono::days{key.day}}; }
 
+bool has_scattered_ids(const CountBlocks& all, std::int64_t now) {
+  return now < all.scattered_until && all.scattered_until <= now + 2 * kBetweenAudits;
+}
+
 class BlockRollup {
  public:
   BlockRollup(Table& table, Timestamp now, std::int64_t cursor)
@@ -192,9 +196,8 @@ class BlockRollup {
 
   /// Reads all blocks, which alone finds an event with an old id that was written and finished between two rollups.
   void audit() {
-    const bool is_scattered = now_ < all_.scattered_until && all_.scattered_until <= now_ + 2 * kBetweenAudits;
     const bool is_due = std::abs(now_ - all_.audit_begun) >= kBetweenAudits;
-    if (all_.audited == kLastRank && (is_due || is_scattered)) {
+    if (all_.audited == kLastRank && (is_due || has_scattered_ids(all_, now_))) {
       all_.audited = kFirstRank;
       if (is_due) all_.audit_begun = now_;
     }
@@ -247,6 +250,14 @@ class BlockRollup {
 
 RollupPlan plan_rollup_by_blocks(Table& table, Timestamp now, std::int64_t cursor, std::size_t limit) {
   return BlockRollup(table, now, cursor).plan(limit);
+}
+
+std::int64_t rows_of_each_rollup(std::string_view note, Timestamp now) {
+  const CountBlocks all = CountBlocks::from_note(note);
+  const bool audits = has_scattered_ids(all, now.time_since_epoch().count());
+  std::int64_t rows = 0;
+  for (const CountBlock& block : all.blocks) rows += block.unfinished + (audits ? block.rows : 0);
+  return rows;
 }
 
 }  // namespace waybill::backends

@@ -13,15 +13,24 @@ namespace {
 constexpr std::size_t kMostDueRanges = 64;
 /// Where due rows are far apart, one transaction searches so many pages for them at most.
 constexpr std::size_t kMostPagesOfStretch = 20;
+/// To read so many rows for each one that is due calls for no rest.
+constexpr std::int64_t kRowsWorthOneDue = 10;
 
 Statement& finish_times_of(Table& table, const KeyBounds& keys) {
   if (Statement* theirs = table.finish_times(keys, kUpkeepPage)) return *theirs;
   return search_within(table, {table.upkeep(), table.upkeep().text("finish_times")}, keys, std::nullopt, kUpkeepPage);
 }
 
-KeyValue key_of_row(const Statement& row) {
-  const Statement::Type type = row.type(0);
-  return {type, type == Statement::Type::integer ? std::to_string(row.integer(0)) : std::string(row.text(0))};
+KeyBound key_of_row(const Statement& row, std::size_t columns) {
+  KeyBound key(columns);
+  int column = 0;
+  for (KeyValue& value : key) {
+    value.type = row.type(column);
+    value.text =
+        value.type == Statement::Type::integer ? std::to_string(row.integer(column)) : std::string(row.text(column));
+    ++column;
+  }
+  return key;
 }
 
 }  // namespace
@@ -30,13 +39,13 @@ std::string DueRows::note() const { return notes::named(notes::kDueRanges, doing
 
 bool DueRows::has_any(Removal removal, Timestamp before) {
   begin(removal, before);
-  return is_walking_ = has_ranges_ ? find_stretch() || can_remove({std::nullopt}) : can_remove({});
+  return is_walking_ = columns_ != 0 ? find_stretch() || can_remove({std::nullopt}) : can_remove({});
 }
 
 std::size_t DueRows::step(Removal removal, Timestamp before, std::size_t limit, const Remove& remove) {
   // An error ends the walk too.
   if (!std::exchange(is_walking_, false) || removal != removal_ || before != before_) begin(removal, before);
-  if (!has_ranges_) return remove({}, limit);
+  if (columns_ == 0) return remove({}, limit);
   std::size_t removed = 0;
   while (removed == 0 && (in_batch_ != 0 || !due_.empty() || find_stretch())) {
     if (in_batch_ == 0) {
@@ -60,11 +69,12 @@ void DueRows::begin(Removal removal, Timestamp before) {
   begun_ = front_.now();
   next_ = in_batch_ = 0;
   due_.clear();
-  has_ranges_ = store_.guarded(doing(), [&] {
+  reread_ = 0;
+  columns_ = store_.guarded(doing(), [&] {
     if (removal == Removal::archive) store_.table().require(Table::Use::archive);
-    return store_.table().has_single_key();
+    return store_.table().bound_columns();
   });
-  if (!has_ranges_) return;
+  if (columns_ == 0 || rest().lasts_at(before_)) return;
   load();
   if (ranges_.size() == 1) return;
   // The first page is a sample. If it contradicts the note, then times were set back by hand, or a subscription has
@@ -83,10 +93,15 @@ void DueRows::load() {
   noted_ = front_.note(note()).value_or("");
   ranges_.clear();
   for (NoteWords words(noted_); words.has_more();) {
-    Range range{{static_cast<Statement::Type>(words.number()), words.bytes()}};
+    Range range{KeyBound(columns_)};
+    bool has_null = false;
+    for (KeyValue& value : range.last) {
+      value = {static_cast<Statement::Type>(words.number()), words.bytes()};
+      has_null = has_null || value.is_null();
+    }
     range.rows = std::clamp<std::int64_t>(words.number(), 0, std::numeric_limits<std::int32_t>::max());
     range.oldest = Timestamp{Duration{words.number()}};
-    if (!words.is_sound() || range.last.is_null()) break;
+    if (!words.is_sound() || has_null) break;
     if (is_ahead(range.oldest, begun_)) range.oldest = Timestamp::min();  // The clock was wrong.
     ranges_.push_back(std::move(range));
   }
@@ -98,9 +113,11 @@ void DueRows::save() {
   std::int64_t rows = 0;
   for (const Range& range : ranges_) {
     rows += range.rows;
-    if (range.last.is_null()) break;
-    put_number(text, static_cast<std::int64_t>(range.last.type));
-    put_bytes(text, range.last.text);
+    if (range.last.empty()) break;
+    for (const KeyValue& value : range.last) {
+      put_number(text, static_cast<std::int64_t>(value.type));
+      put_bytes(text, value.text);
+    }
     put_number(text, range.rows);
     put_number(text, range.oldest.time_since_epoch().count());
   }
@@ -115,12 +132,12 @@ DueRows::Page DueRows::read_page(const KeyBounds& keys) {
     page = {{keys.last, 0, begun_}};
     std::int64_t rows = 0;
     for (const Query row(finish_times_of(store_.table(), keys)); row->next();) {
-      const Timestamp finished = row->optional_time(1).value_or(Timestamp::max());
+      const Timestamp finished = row->optional_time(static_cast<int>(columns_)).value_or(Timestamp::max());
       Timestamp& oldest = finished < before_ ? page.oldest_due : page.kept.oldest;
       oldest = std::min(oldest, finished);
-      if (finished < before_) page.due.push_back(key_of_row(*row));
+      if (finished < before_) page.due.push_back(key_of_row(*row, columns_));
       if (++rows < kUpkeepPage) continue;
-      KeyValue last = key_of_row(*row);
+      KeyBound last = key_of_row(*row, columns_);
       page.is_full = last != keys.last && last != keys.after;
       if (page.is_full) page.kept.last = std::move(last);
     }
@@ -134,6 +151,7 @@ bool DueRows::can_remove(const RemovalScope& scope) {
 }
 
 bool DueRows::find_stretch() {
+  if (rest().lasts_at(before_)) return false;
   for (merge_passed(); next_ < ranges_.size(); merge_passed()) {
     if (ranges_[next_].oldest >= before_) {
       ++next_;
@@ -146,17 +164,20 @@ bool DueRows::find_stretch() {
     due_.clear();
   }
   save();
+  rest().begin(before_, reread_, longest_delay());
   return false;
 }
 
 void DueRows::read_stretch() {
-  const auto passed = [&] { return next_ == 0 ? KeyValue{} : ranges_[next_ - 1].last; };
+  const auto passed = [&] { return next_ == 0 ? KeyBound{} : ranges_[next_ - 1].last; };
   stretch_ = next_;
   batch_.last = passed();
   oldest_due_ = Timestamp::max();
   do {
     Page page = read_page({passed(), ranges_[next_].last});
-    for (KeyValue& key : page.due) due_.push_back(std::move(key));
+    if (ranges_[next_].oldest != Timestamp::min()) reread_ += page.kept.rows;
+    reread_ -= kRowsWorthOneDue * std::ssize(page.due);
+    for (KeyBound& key : page.due) due_.push_back(std::move(key));
     oldest_due_ = std::min(oldest_due_, page.oldest_due);
     if (page.is_full) ranges_.emplace(ranges_.begin() + static_cast<std::ptrdiff_t>(next_));
     ranges_[next_++] = std::move(page.kept);
@@ -167,8 +188,7 @@ void DueRows::read_stretch() {
 // Rows that are due but owed to a subscription, or locked, may stay for long. They are tried again after as long as
 // they are overdue, and after a tenth of the retention at the latest.
 void DueRows::put_off_stretch(std::size_t rows) {
-  const Duration longest = (std::max(begun_, before_) - before_) / 10;
-  const Timestamp again = before_ + (before_ - std::max(oldest_due_, before_ - longest));
+  const Timestamp again = before_ + (before_ - std::max(oldest_due_, before_ - longest_delay()));
   for (std::size_t at = stretch_; at < next_; ++at) ranges_[at].oldest = std::min(ranges_[at].oldest, again);
   ranges_[stretch_].rows += static_cast<std::int64_t>(rows);
 }

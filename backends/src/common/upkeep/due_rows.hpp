@@ -6,8 +6,11 @@
 // finished afterwards, by any program and with any key, is younger. So a range is not read again until that time is
 // due. The note only says where to look. The statement that removes a row still tests all of its conditions.
 
+#include <array>
+
 #include "common/open_store.hpp"
 #include "common/upkeep/removal_scope.hpp"
+#include "common/upkeep/reread_rest.hpp"
 #include "waybill/store_care.hpp"
 
 namespace waybill::backends {
@@ -28,19 +31,21 @@ class DueRows {
  private:
   /// It begins behind the range before it. The last one has no end.
   struct Range {
-    KeyValue last{};
+    KeyBound last{};
     std::int64_t rows{0};
     Timestamp oldest{Timestamp::min()};
   };
   struct Page {
     Range kept{};  ///< The page as it will be without its due rows.
-    std::vector<KeyValue> due{};
+    std::vector<KeyBound> due{};
     Timestamp oldest_due{Timestamp::max()};
     bool is_full{false};
   };
 
   [[nodiscard]] const char* doing() const { return removal_ == Removal::purge ? "purge" : "archive"; }
   [[nodiscard]] std::string note() const;
+  [[nodiscard]] RereadRest& rest() { return rests_[removal_ == Removal::purge ? 0 : 1]; }
+  [[nodiscard]] Duration longest_delay() const { return (std::max(begun_, before_) - before_) / 10; }
   void begin(Removal removal, Timestamp before);
   void load();
   void save();
@@ -57,7 +62,10 @@ class DueRows {
   Timestamp before_{};
   Timestamp begun_{};
   bool is_walking_{false};
-  bool has_ranges_{true};  ///< It is false for a key of several columns.
+  std::size_t columns_{1};  ///< See Table::bound_columns().
+  /// With random keys, every range soon has a row that is due. These rests, one for each Removal, go by `before`.
+  std::array<RereadRest, 2> rests_{};
+  std::int64_t reread_{0};  ///< The walk has read so many rows again, less those that its due rows were worth.
   std::string noted_{};
   std::vector<Range> ranges_{};
   std::size_t next_{0};  ///< The ranges before this one have been passed.
@@ -65,7 +73,7 @@ class DueRows {
   // A stretch is the pages that were read last, which are ranges_[stretch_] up to ranges_[next_ - 1].
   std::size_t stretch_{0};
   Timestamp oldest_due_{};
-  std::vector<KeyValue> due_{};  ///< These keys of the stretch are in no batch yet.
+  std::vector<KeyBound> due_{};  ///< These keys of the stretch are in no batch yet.
   KeyBounds batch_{};
   std::size_t in_batch_{0};  ///< So many due rows of the batch are left.
 };

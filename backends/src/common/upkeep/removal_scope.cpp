@@ -14,9 +14,64 @@ void add_key_bound(const Table& table, Statement& statement, const KeyValue& key
     table.add_key(statement, std::strtoll(key.text.c_str(), nullptr, 10));
   else if (key.type == Statement::Type::bytes)
     statement.add_bytes(key.text);
-  else if (!key.is_null())
+  else
     statement.add(key.text);
 }
+
+/// The conditions for a range of keys, in the form for which the database reads only that range of the index.
+class RangeConditions {
+ public:
+  RangeConditions(const KeySearch& search, const KeyBounds& keys, bool is_numbered)
+      : key_(search.key), is_numbered_(is_numbered) {
+    const bool by_rows = search.statements.driver().dialect->traits().seeks_row_values;
+    // PostgreSQL may end a scan only by the first column of a row value, so columns that are equal stand apart.
+    const std::size_t columns = by_rows ? std::min(keys.after.size(), keys.last.size()) : 0;
+    for (; equal_ + 1 < columns && keys.after[equal_] == keys.last[equal_]; ++equal_)
+      compare(" AND ", equal_, " = ", keys.last);
+    for (const KeyBound* bound : {&keys.after, &keys.last})
+      if (!bound->empty()) by_rows ? add_row(*bound, bound == &keys.last) : add_columns(*bound, bound == &keys.last);
+  }
+
+  [[nodiscard]] const std::string& text() const { return text_; }
+  [[nodiscard]] const std::vector<const KeyValue*>& values() const { return values_; }
+  [[nodiscard]] std::size_t equal_columns() const { return equal_; }
+
+ private:
+  void add_place(const KeyValue& value) {
+    text_ += '?';
+    if (is_numbered_) text_ += std::to_string(3 + values_.size());
+    values_.push_back(&value);
+  }
+  void compare(const char* before, std::size_t column, const char* sign, const KeyBound& bound) {
+    text_.append(before).append(key_[column]).append(sign);
+    add_place(bound[column]);
+  }
+  /// Adds `(a, b) > (?, ?)`.
+  void add_row(const KeyBound& bound, bool is_last) {
+    for (std::size_t at = equal_; at < key_.size(); ++at) text_.append(at == equal_ ? " AND (" : ", ").append(key_[at]);
+    text_ += is_last ? ") <= (" : ") > (";
+    for (std::size_t at = equal_; at < key_.size(); ++at) {
+      add_place(bound[at]);
+      text_ += at + 1 < key_.size() ? ", " : ")";
+    }
+  }
+  /// Adds `(a > ? OR a = ? AND (b > ?))`.
+  void add_columns(const KeyBound& bound, bool is_last) {
+    const std::size_t innermost = key_.size() - 1;
+    for (std::size_t at = 0; at < innermost; ++at) {
+      compare(" AND (", at, is_last ? " < " : " > ", bound);
+      compare(" OR ", at, " = ", bound);
+    }
+    compare(" AND (", innermost, is_last ? " <= " : " > ", bound);
+    text_.append(key_.size(), ')');
+  }
+
+  const std::vector<std::string>& key_;
+  bool is_numbered_;
+  std::size_t equal_{0};
+  std::string text_;
+  std::vector<const KeyValue*> values_;
+};
 
 }  // namespace
 
@@ -24,22 +79,16 @@ Statement& search_within(const Table& table, const KeySearch& search, const KeyB
                          std::optional<Timestamp> before, std::size_t limit) {
   // Where the query numbers its own two parameters, the bounds come after them.
   const bool is_numbered = before && search.statements.driver().dialect->traits().numbered_parameters;
-  std::string conditions;
-  char place = '3';
-  for (const KeyValue* bound : {&keys.after, &keys.last}) {
-    if (bound->is_null()) continue;
-    conditions.append(" AND ").append(search.key).append(bound == &keys.after ? " > ?" : " <= ?");
-    if (is_numbered) conditions += place++;
-  }
+  const RangeConditions range(search, keys, is_numbered);
+  std::string conditions = range.text();
   if (!search.unowed.empty()) conditions.append(" AND ").append(search.unowed);
-  const std::size_t form =
-      (search.unowed.empty() ? 0U : 1U) | (keys.after.is_null() ? 0U : 2U) | (keys.last.is_null() ? 0U : 4U);
+  const std::size_t form = (search.unowed.empty() ? 0U : 1U) | (keys.after.empty() ? 0U : 2U) |
+                           (keys.last.empty() ? 0U : 4U) | (range.equal_columns() << 3U);
   Statement& query =
       search.statements.get(search.text, kMainTable, {{"unowed", conditions}, {"table", kMainTable}}, form);
   if (before) query.add(*before);
   if (is_numbered) query.add(limit);
-  add_key_bound(table, query, keys.after);
-  add_key_bound(table, query, keys.last);
+  for (const KeyValue* value : range.values()) add_key_bound(table, query, *value);
   return is_numbered ? query : query.add(limit);
 }
 

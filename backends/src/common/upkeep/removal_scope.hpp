@@ -5,7 +5,7 @@
 
 namespace waybill::backends {
 
-/// A value of a key, with its type: SQLite finds no bytes by a text. As a bound, null means that there is none.
+/// A value of a key's column, with its type: SQLite finds no bytes by a text.
 struct KeyValue {
   Statement::Type type{Statement::Type::null};
   std::string text{};
@@ -14,10 +14,13 @@ struct KeyValue {
   bool operator==(const KeyValue&) const = default;
 };
 
+/// A value for each column of the key. An empty one is no bound.
+using KeyBound = std::vector<KeyValue>;
+
 /// The keys behind `after`, up to and including `last`. By default these are all.
 struct KeyBounds {
-  KeyValue after{};
-  KeyValue last{};
+  KeyBound after{};
+  KeyBound last{};
 };
 
 /// Where one call looks for finished events. By default that is everywhere.
@@ -30,8 +33,8 @@ struct RemovalScope {
 struct KeySearch {
   Statements& statements;
   std::string_view text;
-  std::string unowed{};   ///< See unless_owed().
-  std::string key{"id"};  ///< The key's column, as the query must name it.
+  std::string unowed{};                ///< See unless_owed().
+  std::vector<std::string> key{"id"};  ///< The key's columns, as the query must name them.
 };
 
 /// Returns the query for the rows of `keys`, with all its parameters. `keys` must outlive the reading of its rows.
