@@ -1,17 +1,22 @@
 """maintenance_test.py WAYBILL sqlite|mariadb|mysql9|postgres [TEST...]: what a pass of maintenance reads at two sizes
-of the store, and that it misses nothing for all that it skips. Each pass is a new process."""
+of the store, and that it misses nothing for all that it skips. Each pass is a new process, except in running()."""
 
+import contextlib
 import functools
 import os
 import subprocess
 import sys
 import tempfile
+import time
 import unittest
 from collections import Counter
 from datetime import datetime, timedelta, timezone
 from pathlib import Path
 
 import meters
+
+sys.path.append(str(Path(__file__).parents[1] / "support"))
+from testkit import eventually  # noqa: E402
 
 COMMAND, KIND = sys.argv[1:3]
 SIZES = 6_000, 60_000  # A table below 5,000 rows is always read whole.
@@ -20,8 +25,8 @@ EVENTS = "biz_outbox_event"
 
 
 def days_ago(days, as_text=KIND != "sqlite"):
-    time = NOW - timedelta(days=days)
-    return f"{'' if KIND == 'sqlite' else 'TIMESTAMP '}'{time:%F %T}'" if as_text else int(time.timestamp()) * 10**6
+    then = NOW - timedelta(days=days)
+    return f"{'' if KIND == 'sqlite' else 'TIMESTAMP '}'{then:%F %T}'" if as_text else int(then.timestamp()) * 10**6
 
 
 def numbers(first, count):
@@ -33,16 +38,16 @@ class Maintenance(unittest.TestCase):
     database = None
     stores = 0
 
-    def create(self, existing_key=None):
+    def create(self, existing_key=None, primary="id"):
         Maintenance.stores += 1
         self.url, self.next = self.database.create(f"kept_{self.stores}"), 1
         self.sql = self.database.run
         if KIND != "sqlite":
             self.sql("SET TIME ZONE 'UTC'" if KIND == "postgres" else "SET time_zone = '+00:00'")
         if existing_key:
-            self.sql(f"CREATE TABLE outbox (id {existing_key} PRIMARY KEY, business_id VARCHAR(64), message_type "
+            self.sql(f"CREATE TABLE outbox (id {existing_key}, business_id VARCHAR(64), message_type "
                      "VARCHAR(64), payload TEXT, status VARCHAR(16) NOT NULL, retry_count INT DEFAULT 0, "
-                     "create_time TIMESTAMP, update_time TIMESTAMP)")
+                     f"create_time TIMESTAMP, update_time TIMESTAMP, PRIMARY KEY ({primary}))")
             self.sql("CREATE INDEX by_status ON outbox (status)")
             self.url += "&table=outbox" if "?" in self.url else "?table=outbox"
         self.waybill("init")
@@ -58,6 +63,38 @@ class Maintenance(unittest.TestCase):
         self.assertEqual(process.returncode, 0, said)
         self.assertNotIn("it is tried again every", said)
         return cost
+
+    @contextlib.contextmanager
+    def running(self, flags):
+        self.database.settle()
+        with subprocess.Popen([COMMAND, "relay", "--to", "stdout:", *flags.split(), "--store", self.url],
+                              stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as relay:
+            try:
+                yield relay
+                self.assertIsNone(relay.poll())
+            finally:
+                relay.kill()
+
+    def create_paused(self):
+        """A paused route claims nothing, so what is read is not for delivery."""
+        self.create()
+        self.make_pass("--upkeep-every never")
+        self.waybill("pause --all")
+
+    def assert_calms_down(self, relay, **most_per_second):
+        """Waits for two seconds in which the relay reads little, though others commit. Load only lowers the rate."""
+        rates = []
+
+        def is_calm():
+            begun, before = time.monotonic(), self.database.read(relay.pid)
+            for _ in range(4):
+                self.database.forget()
+                time.sleep(0.5)
+            rates.append(round((self.database.read(relay.pid) - before) / (time.monotonic() - begun)))
+            return rates[-1] < most_per_second[self.database.unit]
+
+        eventually(is_calm, lambda: f"fewer {self.database.unit} a second than {rates}", step=lambda: None)
+        print(self.id(), *rates, self.database.unit, "a second", flush=True)
 
     def make_pass(self, flags="--purge-after 7d"):
         return self.waybill(f"relay --to stdout: --drain {flags}")
@@ -75,9 +112,9 @@ class Maintenance(unittest.TestCase):
                 {days_ago(-1) if status == 0 else 'NULL'}, {days_ago(age)}, {days_ago(age)} FROM numbers""")
         self.next += count
 
-    def add_existing(self, count, time, key="n"):
+    def add_existing(self, count, when, key="n"):
         self.sql(f"INSERT INTO outbox {numbers(self.next, count)} "
-                 f"SELECT {key}, 'a', 'PAID', '{{}}', 'SENT', 0, {time}, {time} FROM numbers")
+                 f"SELECT {key}, 'a', 'PAID', '{{}}', 'SENT', 0, {when}, {when} FROM numbers")
         self.next += count
 
     def count(self, table=EVENTS):
@@ -151,6 +188,31 @@ class Maintenance(unittest.TestCase):
             self.make_pass()
             self.assertEqual(self.count("outbox"), 5880, column)
 
+    def test_a_key_of_several_columns_is_read_where_rows_are_due(self):
+        costs = []
+        for size in SIZES:
+            self.create("BIGINT, tenant VARCHAR(8)", "tenant, id")
+            for tenant in "ab":
+                self.add_existing(size // 2, days_ago(1, True), f"n, '{tenant}'")
+                self.add_existing(150, days_ago(12, True), f"n, '{tenant}'")
+            self.make_pass("--purge-after 30d")
+            idle = self.make_pass("--purge-after 30d")
+            costs.append(self.make_pass() - idle)
+            self.assertEqual(self.count("outbox"), size)
+        self.assert_flat(costs)
+
+    def test_due_rows_are_found_all_over_a_table_with_a_key_of_several_columns(self):
+        parts = {"INT": "n % 3 - 1", "VARCHAR(8)": "CASE n % 3 WHEN 0 THEN 'z' WHEN 1 THEN 'a' ELSE 'A' END"}
+        if KIND in ("mariadb", "mysql9"):
+            parts["ENUM('z', 'a')"] = "1 + n % 2"
+        for column, part in parts.items():
+            self.create(f"BIGINT, part {column}", "part, create_time, id" if column == "INT" else "part, id")
+            self.add_existing(6000, f"CASE WHEN n % 25 = 0 THEN {days_ago(12, True)} ELSE {days_ago(1, True)} END",
+                              f"n + {2**60}, {part}")
+            self.make_pass("--purge-after 30d")
+            self.make_pass()
+            self.assertEqual(self.count("outbox"), 5760, column)
+
     def test_the_table_of_jobs_is_purged_and_counted_in_the_same_way(self):
         self.create()
         for first, count, age in ((1, 300, 12), (301, 6000, 1)):
@@ -213,6 +275,44 @@ class Maintenance(unittest.TestCase):
                 self.add(2, age=3)
                 self.make_pass()
                 self.assert_counted()
+
+    def test_a_running_relay_does_not_search_random_keys_in_each_pass(self):
+        self.create("BIGINT")
+        self.add_existing(SIZES[1], days_ago(1, True))
+        due = (NOW - datetime.now(timezone.utc)) / timedelta(days=1) + 7
+        for second in range(200):  # In each second, rows all over the table become due.
+            ids = ", ".join(map(str, range(second + 1, SIZES[1], 2000)))
+            self.sql(f"UPDATE outbox SET update_time = {days_ago(due - second / 86400, True)} WHERE id IN ({ids})")
+        with self.running("--purge-after 7d --upkeep-every 200ms") as relay:
+            eventually(lambda: not self.sql("SELECT id FROM outbox WHERE id = 1"), "the first purge")
+            self.assert_calms_down(relay, rows=8000, pages=150)
+
+    def test_a_running_relay_does_not_list_a_large_backlog_in_each_pass(self):
+        self.create_paused()
+        self.add(SIZES[1], status=0)
+        with self.running("--upkeep-every 200ms") as relay:
+            eventually(lambda: self.count("biz_event_stat"), "the first rollup")
+            self.assert_calms_down(relay, rows=10_000, pages=250)
+
+    def test_the_check_of_the_clock_does_not_reread_events_of_one_due_time(self):
+        self.create()
+        empty = self.make_pass("--upkeep-every never")
+        self.add(10_000, status=0)
+        self.database.settle()
+        self.assertLess(self.make_pass("--upkeep-every never") - empty, 15 * self.database.size(10_000))
+
+    def test_scans_for_subscriptions_slow_down_and_still_find_everything(self):
+        self.create_paused()
+        self.add(6000, status=0)
+        self.waybill("subscriptions add billing --to stdout:")
+        self.waybill("subscriptions pause billing")
+        with self.running("--upkeep-every never --allow-destination stdout:") as relay:
+            self.add(1)
+            eventually(lambda: self.count("waybill_subscription_queue") == 1, "the first delivery")
+            self.assert_calms_down(relay, rows=12_000, pages=250)
+            self.add(1, first=7001)  # Another program has finished it.
+            self.sql(f"UPDATE {EVENTS} SET event_no = 'takes a used id' WHERE id = 9000")
+            eventually(lambda: self.count("waybill_subscription_queue") == 3, "the late events")
 
     def make_audit_due(self):
         words = self.sql("SELECT value FROM waybill_note WHERE name = 'count blocks'")[0][0].split(" ")
