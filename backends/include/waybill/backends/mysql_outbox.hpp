@@ -15,6 +15,13 @@
 #include "waybill/new_event.hpp"
 #include "waybill/telemetry.hpp"
 
+// The CMake package says which client library Waybill was built with. A MYSQL* of the other has another layout.
+#if defined(WAYBILL_MYSQL_OF_MARIADB) && !defined(MARIADB_PACKAGE_VERSION)
+#error "This <mysql.h> is Oracle's, but Waybill was built with MariaDB's client library. Build both with the same."
+#elif defined(WAYBILL_MYSQL_OF_ORACLE) && defined(MARIADB_PACKAGE_VERSION)
+#error "This <mysql.h> is MariaDB's, but Waybill was built with Oracle's client library. Build both with the same."
+#endif
+
 namespace waybill {
 
 /// Appends within the caller's transaction: the outbox pattern. Bound to one open connection, thread-confined like it.
