@@ -9,6 +9,10 @@ if(NOT PROJECT_IS_TOP_LEVEL AND outer_version STREQUAL "")
   endforeach()
 endif()
 
+include(tools/cmake/WaybillComponents.cmake)
+if(WAYBILL_COMPONENTS)
+  waybill_choose_components()
+endif()
 option(WAYBILL_WITH_SQLITE "Build the SQLite store" ON)
 option(WAYBILL_WITH_MYSQL "Build the MySQL and MariaDB store" ON)
 # A build that has not asked for PostgreSQL must not fail for want of libpq, and an outer project must not get it.
@@ -44,11 +48,13 @@ endforeach()
 option(WAYBILL_INSTALL "Add install rules" ${exportable})
 option(WAYBILL_STRICT "Compile our own targets with many warnings, as errors" ${PROJECT_IS_TOP_LEVEL})
 option(WAYBILL_UNITY_BUILD "Compile several of our sources as one, which is much faster" ON)
+option(WAYBILL_LINK_BY_COMPONENT "Let a program link single stores and transports of the installed library" OFF)
 set(WAYBILL_SANITIZE "" CACHE STRING
   "Sanitizers for our own targets: address,undefined or thread; with clang also fuzzer-no-link, for fuzz/")
 
 list(PREPEND CMAKE_MODULE_PATH "${CMAKE_CURRENT_SOURCE_DIR}/tools/cmake")
 include(WaybillEmbed)
+include(WaybillMysqlClient)
 include(WaybillTarget)
 
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/bin")
@@ -72,6 +78,14 @@ add_library(waybill_libraries INTERFACE)
 add_library(waybill::waybill ALIAS waybill_libraries)
 set_target_properties(waybill_libraries PROPERTIES EXPORT_NAME waybill)
 target_link_libraries(waybill_libraries INTERFACE waybill::backends waybill::transports)
+
+# An outer project chooses what is built, so here each component's target stands for all of that.
+get_target_property(stores waybill_backends WAYBILL_BUILT_COMPONENTS)
+get_target_property(transports waybill_transports WAYBILL_BUILT_COMPONENTS)
+set(waybill_built memory ${stores} ${transports})
+foreach(component IN LISTS waybill_built)
+  add_library(waybill::${component} ALIAS waybill_libraries)
+endforeach()
 
 if(WAYBILL_BUILD_COMMAND)
   add_subdirectory(tools)

@@ -57,9 +57,9 @@ if(WAYBILL_WITH_MYSQL OR WAYBILL_WITH_POSTGRES)
 endif()
 
 if(WAYBILL_WITH_MYSQL)
-  # Oracle's library or MariaDB's under either name.
   find_package(PkgConfig REQUIRED)
-  pkg_search_module(WAYBILL_MYSQL REQUIRED IMPORTED_TARGET mysqlclient libmariadb)
+  waybill_find_mysql_client(maker)
+  set(waybill_mysql_maker ${maker} PARENT_SCOPE)
   waybill_sources_in(waybill_backends src/mysql mysql_application_table mysql_backup mysql_cluster mysql_connection
     mysql_diagnose mysql_dialect mysql_digits mysql_errors mysql_init_lease mysql_list mysql_options mysql_outbox
     mysql_schema mysql_setup mysql_shape mysql_statement mysql_store mysql_times mysql_tls mysql_writer mysql_zone)
@@ -141,4 +141,8 @@ if(WAYBILL_WITH_HANDLERS)
 endif()
 if(WAYBILL_WITH_RECONCILE)
   waybill_feature_sources(waybill_backends reconcile src/reconcile/event_walk.cpp src/reconcile/inbox_arrivals.cpp)
+  if(WAYBILL_LINK_BY_COMPONENT)  # Every store calls the first, and the second calls every store.
+    set_target_properties(waybill_backends_reconcile PROPERTIES UNITY_BUILD OFF)
+  endif()
 endif()
+waybill_list_components(backends)

@@ -5,17 +5,9 @@
 #include <mutex>
 
 #include "common/shared_options.hpp"
+#include "components.hpp"
 #include "waybill/backends/memory.hpp"
 #include "waybill/detail/notes.hpp"
-#ifdef WAYBILL_WITH_MYSQL
-#include "waybill/backends/mysql.hpp"
-#endif
-#ifdef WAYBILL_WITH_POSTGRES
-#include "waybill/backends/postgres.hpp"
-#endif
-#ifdef WAYBILL_WITH_SQLITE
-#include "waybill/backends/sqlite.hpp"
-#endif
 
 namespace waybill {
 namespace {
@@ -103,24 +95,8 @@ void register_builtin_backends(BackendRegistry& registry) {
                 },
                 "memory:[NAME]", "a store in this process's memory, shared by all code that opens the same NAME",
                 kMemoryOptions});
-#ifdef WAYBILL_WITH_SQLITE
-  registry.add("sqlite",
-               {[](const Url& url, const OpenContext& context) { return open_sqlite(sqlite_options(url, context)); },
-                "sqlite:PATH", "a file on this machine, shared by any number of processes", sqlite_option_specs()});
-#endif
-#ifdef WAYBILL_WITH_MYSQL
-  for (const char* scheme : {"mysql", "mariadb"})
-    registry.add(scheme,
-                 {[](const Url& url, const OpenContext& context) { return open_mysql(mysql_options(url, context)); },
-                  std::string(scheme) + "://USER@HOST[:PORT]/DATABASE", "MySQL or MariaDB", mysql_option_specs()});
-#endif
-#ifdef WAYBILL_WITH_POSTGRES
-  for (const char* scheme : {"postgres", "postgresql"})
-    registry.add(scheme, {[](const Url& url, const OpenContext& context) {
-                            return open_postgres(postgres_options(url, context));
-                          },
-                          std::string(scheme) + "://USER@HOST[:PORT]/DATABASE", "PostgreSQL", postgres_option_specs()});
-#endif
+  backends::Components components{registry};
+  backends::waybill_backends_components(components);
 }
 
 }  // namespace waybill

@@ -18,6 +18,8 @@ run(git -C waybill -c user.name=test -c user.email=test@localhost commit --quiet
 build_project("${CMAKE_CURRENT_LIST_DIR}/embedded" "-DREPOSITORY=file://${WORK}/waybill"
   -DCMAKE_UNITY_BUILD_BATCH_SIZE=0)
 require_delivery("${WORK}/build/shop")
+run("${CMAKE_COMMAND}" -S "${CMAKE_CURRENT_LIST_DIR}/embedded" -B switches -G "${GENERATOR}"
+  "-DCMAKE_CXX_COMPILER=${CXX}" "-DREPOSITORY=file://${WORK}/waybill" -DBY_SWITCHES=ON)
 
 run("${CMAKE_COMMAND}" --install build --prefix whole)
 if(NOT EXISTS "${WORK}/whole/share/shop/shop.cmake" OR NOT EXISTS "${WORK}/whole/include/waybill/event.hpp")

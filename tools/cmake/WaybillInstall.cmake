@@ -16,6 +16,13 @@ if(TARGET waybill_sources)
 endif()
 install(TARGETS waybill_libraries ${archives} ${sources_archive} EXPORT waybill
   ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR} INCLUDES DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
+if(WAYBILL_LINK_BY_COMPONENT)
+  waybill_library(named SOURCES
+    "${PROJECT_BINARY_DIR}/backends/named_backends.cpp" "${PROJECT_BINARY_DIR}/transports/named_transports.cpp")
+  set_target_properties(waybill_named PROPERTIES UNITY_BUILD OFF)  # A program may take one of the two.
+  add_dependencies(waybill_backends waybill_named)  # Whoever has built the command can install.
+  install(TARGETS waybill_named EXPORT waybill ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR})
+endif()
 install(DIRECTORY core/include/ backends/include/ transports/include/ DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
 install(EXPORT waybill NAMESPACE waybill:: DESTINATION ${waybill_cmake_dir} FILE waybill-targets.cmake)
 configure_package_config_file(tools/cmake/waybill-config.cmake.in "${PROJECT_BINARY_DIR}/waybill-config.cmake"
@@ -23,7 +30,7 @@ configure_package_config_file(tools/cmake/waybill-config.cmake.in "${PROJECT_BIN
 # A program written for an earlier minor version still builds, so a request for that version is satisfied.
 write_basic_package_version_file("${PROJECT_BINARY_DIR}/waybill-config-version.cmake" COMPATIBILITY SameMajorVersion)
 install(FILES "${PROJECT_BINARY_DIR}/waybill-config.cmake" "${PROJECT_BINARY_DIR}/waybill-config-version.cmake"
-  DESTINATION ${waybill_cmake_dir})
+  tools/cmake/WaybillImport.cmake tools/cmake/WaybillMysqlClient.cmake DESTINATION ${waybill_cmake_dir})
 include(WaybillPkgConfig)
 waybill_install_pkg_config(${archives})
 # A component of its own: Debian's packages have it under another name.

@@ -8,10 +8,8 @@
 #include <utility>
 
 #include "common/event_line.hpp"
+#include "components.hpp"
 #include "waybill/detail/child_process.hpp"
-#ifdef WAYBILL_WITH_HTTP
-#include "http/http_factory.hpp"
-#endif
 #ifdef WAYBILL_WITH_SHAPING
 #include "shaping/shaping.hpp"
 #endif
@@ -22,9 +20,6 @@
 #include "waybill/transports/exec.hpp"
 #include "waybill/transports/stdout.hpp"
 #include "waybill/transports/trial.hpp"
-#ifdef WAYBILL_WITH_ZMQ
-#include "zmq/zmq_factory.hpp"
-#endif
 
 namespace waybill {
 namespace {
@@ -144,16 +139,12 @@ TransportRegistry::Entry subscriptions_entry() {
 }
 
 /// Those that send a payload somewhere.
-void register_senders(TransportRegistry& registry, [[maybe_unused]] const WouldListen& trial) {
+void register_senders(TransportRegistry& registry, const WouldListen& trial) {
   registry.add("exec", exec_entry());
   registry.add("stdout", stdout_entry());
   for (const brokers::Broker* broker : brokers::builtin_brokers()) brokers::register_broker(registry, *broker);
-#ifdef WAYBILL_WITH_HTTP
-  transports::register_http(registry);
-#endif
-#ifdef WAYBILL_WITH_ZMQ
-  transports::register_zmq(registry, trial);
-#endif
+  if (const auto add = transports::linked().register_http) add(registry);
+  if (const auto add = transports::linked().register_zmq) add(registry, trial);
 }
 
 void register_all(TransportRegistry& registry, std::shared_ptr<const HandlerMap> handlers, const WouldListen& trial) {

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "aws/pasted_address.hpp"
 #include "broker/durability.hpp"
+#include "components.hpp"
 #include "waybill/transports/exec.hpp"
 
 namespace waybill {
@@ -53,7 +53,7 @@ Connectors connectors_of(TransportRegistry transports, [[maybe_unused]] const Al
     return shared->open(url, context);
   };
   connectors.check_url = [shared](const std::string& url) {
-    brokers::aws::refuse_pasted_address(url, *shared);
+    transports::refuse_pasted_address(url, *shared);
     shared->check(url);
   };
   connectors.check_address = [shared](const std::string& url, const Event& event) {

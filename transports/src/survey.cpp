@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "aws/pasted_address.hpp"
 #include "broker/connector.hpp"
 #include "broker/durability.hpp"
+#include "components.hpp"
 #include "waybill/detail/text.hpp"
 #include "waybill/transports/trial.hpp"
 #ifdef WAYBILL_WITH_HTTP
@@ -137,7 +137,7 @@ DestinationSurvey survey_destination(std::string_view text, bool has_topic, Open
   const brokers::Broker* broker = brokers::find_broker(url.scheme);
   if (broker != nullptr) complete_topic(*broker, has_topic, url, survey.findings);
   survey.url = url.to_string();
-  brokers::aws::refuse_pasted_address(survey.url, registry);
+  transports::refuse_pasted_address(survey.url, registry);
   const std::string* exchange = broker != nullptr ? url.option(broker->topic_option) : nullptr;
   const std::string& place = exchange != nullptr ? *exchange : url.path;
   if (!has_topic && (is_web || broker != nullptr) && place.find("{topic}") != std::string::npos)

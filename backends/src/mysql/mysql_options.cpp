@@ -4,6 +4,7 @@
 #include <cstdlib>
 #include <tuple>
 
+#include "components.hpp"
 #include "remote/remote_options.hpp"
 #include "waybill/backends/mysql.hpp"
 #include "waybill/detail/password_file.hpp"
@@ -129,6 +130,13 @@ MysqlOptions mysql_options(const Url& url, const OpenContext& context) {
   options.convert = given.boolean("convert");
   backends::read_shared_options(url, given, context, options);
   return options;
+}
+
+extern "C" void waybill_component_mysql(backends::Components& components) {
+  for (const char* scheme : {"mysql", "mariadb"})
+    components.registry.add(
+        scheme, {[](const Url& url, const OpenContext& context) { return open_mysql(mysql_options(url, context)); },
+                 std::string(scheme) + "://USER@HOST[:PORT]/DATABASE", "MySQL or MariaDB", mysql_option_specs()});
 }
 
 }  // namespace waybill

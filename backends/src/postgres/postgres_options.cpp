@@ -5,6 +5,7 @@
 
 #include "common/sql_template.hpp"
 #include "common/text_lists.hpp"
+#include "components.hpp"
 #include "remote/remote_options.hpp"
 #include "waybill/backends/postgres.hpp"
 #include "waybill/detail/password_file.hpp"
@@ -92,6 +93,14 @@ PostgresOptions postgres_options(const Url& url, const OpenContext& context) {
   options.convert = given.boolean("convert");
   backends::read_shared_options(url, given, context, options);
   return options;
+}
+
+extern "C" void waybill_component_postgres(backends::Components& components) {
+  for (const char* scheme : {"postgres", "postgresql"})
+    components.registry.add(
+        scheme,
+        {[](const Url& url, const OpenContext& context) { return open_postgres(postgres_options(url, context)); },
+         std::string(scheme) + "://USER@HOST[:PORT]/DATABASE", "PostgreSQL", postgres_option_specs()});
 }
 
 }  // namespace waybill

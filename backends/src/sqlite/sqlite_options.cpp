@@ -4,6 +4,7 @@
 
 #include "common/shared_options.hpp"
 #include "common/text_lists.hpp"
+#include "components.hpp"
 #include "sqlite/space/sqlite_drop_order.hpp"
 #include "waybill/backends/sqlite.hpp"
 #include "waybill/detail/text.hpp"
@@ -93,6 +94,12 @@ SqliteOptions sqlite_options(const Url& url, const OpenContext& context) {
   if ((options.max_bytes != 0 || options.profile == SqliteProfile::device) && !given.given("attempts"))
     options.attempts = 0;
   return options;
+}
+
+extern "C" void waybill_component_sqlite(backends::Components& components) {
+  components.registry.add(
+      "sqlite", {[](const Url& url, const OpenContext& context) { return open_sqlite(sqlite_options(url, context)); },
+                 "sqlite:PATH", "a file on this machine, shared by any number of processes", sqlite_option_specs()});
 }
 
 }  // namespace waybill

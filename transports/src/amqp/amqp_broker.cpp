@@ -8,6 +8,7 @@
 #include "amqp/amqp_connection.hpp"
 #include "amqp/watchdog.hpp"
 #include "broker/client_support.hpp"
+#include "components.hpp"
 #include "waybill/quoting.hpp"
 
 namespace waybill::brokers {
@@ -257,6 +258,10 @@ const Broker& amqp_broker() {
                    check_amqp_consumer},
   };
   return broker;
+}
+
+extern "C" void waybill_component_amqp(transports::Components& components) {
+  components.brokers.push_back(&amqp_broker());
 }
 
 }  // namespace waybill::brokers

@@ -3,6 +3,8 @@
 #include "aws/aws_credentials.hpp"
 #include "aws/aws_entry.hpp"
 #include "aws/aws_producer.hpp"
+#include "aws/pasted_address.hpp"
+#include "components.hpp"
 
 namespace waybill::brokers {
 namespace {
@@ -59,6 +61,12 @@ const Broker& sqs_broker() {
   static const Broker broker =
       aws_broker<aws::Service::sqs>("Amazon SQS", "sqs", "sqs.REGION.amazonaws.com/ACCOUNT/QUEUE");
   return broker;
+}
+
+extern "C" void waybill_component_aws(transports::Components& components) {
+  components.brokers.push_back(&sns_broker());
+  components.brokers.push_back(&sqs_broker());
+  components.refuse_aws_address = aws::refuse_pasted_address;
 }
 
 }  // namespace waybill::brokers

@@ -6,11 +6,7 @@
 
 namespace waybill::brokers::aws {
 
-#ifdef WAYBILL_WITH_AWS
 /// Throws ConfigError with Waybill's spelling if this is an ARN, or a queue's URL as the AWS console shows it.
 void refuse_pasted_address(std::string_view text, const TransportRegistry& registry);
-#else
-inline void refuse_pasted_address(std::string_view /*text*/, const TransportRegistry& /*registry*/) {}
-#endif
 
 }  // namespace waybill::brokers::aws

@@ -1,37 +1,12 @@
 
 #include <string>
-#include <vector>
 
+#include "components.hpp"
 #include "waybill/transports/broker.hpp"
 
 namespace waybill::brokers {
 
-std::span<const Broker* const> builtin_brokers() {
-  static const auto& kBuilt = *new std::vector<const Broker*>{
-#ifdef WAYBILL_WITH_AMQP
-      &amqp_broker(),
-#endif
-#ifdef WAYBILL_WITH_KAFKA
-      &kafka_broker(),
-#endif
-#ifdef WAYBILL_WITH_MQTT
-      &mqtt_broker(),
-#endif
-#ifdef WAYBILL_WITH_NATS
-      &nats_broker(),
-#endif
-#ifdef WAYBILL_WITH_REDIS
-      &redis_broker(),
-#endif
-#ifdef WAYBILL_WITH_ROCKETMQ
-      &rocketmq_broker(),
-#endif
-#ifdef WAYBILL_WITH_AWS
-      &sns_broker(),      &sqs_broker(),
-#endif
-  };
-  return kBuilt;
-}
+std::span<const Broker* const> builtin_brokers() { return transports::linked().brokers; }
 
 const Broker* find_broker(std::string_view scheme) {
   for (const Broker* broker : builtin_brokers())

@@ -1,10 +1,7 @@
 #include "waybill/transports/confined.hpp"
 
-#include "aws/pasted_address.hpp"
+#include "components.hpp"
 #include "confined/web_scheme.hpp"
-#ifdef WAYBILL_WITH_HTTP
-#include "http/http_factory.hpp"
-#endif
 #ifdef WAYBILL_WITH_SHAPING
 #include "shaping/shaping.hpp"
 #endif
@@ -40,9 +37,7 @@ void require_sound_address(const Url& url, const TransportRegistry::Entry& entry
   if (transports::is_web(url)) {
     if (Options(url, entry.options).integer("concurrency") > kMostConfinedRequests)
       throw ConfigError("concurrency may be at most " + std::to_string(kMostConfinedRequests) + " here");
-#ifdef WAYBILL_WITH_HTTP
-    transports::check_confined_http(url);
-#endif
+    if (const auto check = transports::linked().check_confined_http) check(url);
   } else if (url.scheme == "exec") {
     if (url.has_authority || url.path.empty()) throw ConfigError("exec: names no program; write exec:PROGRAM");
   } else if ((url.scheme == "stdout" || url.scheme == "handler") && (url.has_authority || !url.path.empty())) {
@@ -53,7 +48,7 @@ void require_sound_address(const Url& url, const TransportRegistry::Entry& entry
 }  // namespace
 
 void check_confined(const TransportRegistry& registry, std::string_view url, const AllowedDestinations* allowed) {
-  brokers::aws::refuse_pasted_address(url, registry);
+  transports::refuse_pasted_address(url, registry);
   registry.check(url);
   Url parsed = Url::parse(url);
   require_harmless_options(parsed);  // first: what follows would read the files that options name

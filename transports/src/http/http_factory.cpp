@@ -7,6 +7,7 @@
 #include <mutex>
 
 #include "common/store_origin.hpp"
+#include "components.hpp"
 #include "http/http_message.hpp"
 #include "http/http_options.hpp"
 #include "http/http_sender.hpp"
@@ -147,6 +148,11 @@ void check_confined_http(const Url& url) {
 void register_http(TransportRegistry& registry) {
   registry.add("http", entry("http"));
   registry.add("https", entry("https"));
+}
+
+extern "C" void waybill_component_http(Components& components) {
+  components.register_http = register_http;
+  components.check_confined_http = check_confined_http;
 }
 
 }  // namespace waybill::transports

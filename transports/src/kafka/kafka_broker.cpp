@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <array>
 
+#include "components.hpp"
 #include "kafka/bearer_token.hpp"
 #include "kafka/kafka_client.hpp"
 
@@ -79,6 +80,10 @@ const Broker& kafka_broker() {
                              .consumer = {"[USER@]HOST[:PORT][,HOST...]/TOPIC[,TOPIC...]", kKafkaConsumerOptions,
                                           connect_kafka_consumer, check_kafka_consumer}};
   return broker;
+}
+
+extern "C" void waybill_component_kafka(transports::Components& components) {
+  components.brokers.push_back(&kafka_broker());
 }
 
 }  // namespace waybill::brokers

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "broker/client_support.hpp"
+#include "components.hpp"
 #include "mqtt/mqtt_session.hpp"
 
 namespace waybill::brokers {
@@ -208,6 +209,10 @@ const Broker& mqtt_broker() {
       .lacks_headers = speaks_mqtt_3,
   };
   return broker;
+}
+
+extern "C" void waybill_component_mqtt(transports::Components& components) {
+  components.brokers.push_back(&mqtt_broker());
 }
 
 }  // namespace waybill::brokers

@@ -9,6 +9,7 @@
 
 #include "broker/client_support.hpp"
 #include "common/http_text.hpp"
+#include "components.hpp"
 #include "nats/nats_connection.hpp"
 #include "nats/nats_inbox.hpp"
 #include "waybill/json.hpp"
@@ -167,6 +168,10 @@ const Broker& nats_broker() {
       .default_key_suffix = "~{delivery}",
   };
   return broker;
+}
+
+extern "C" void waybill_component_nats(transports::Components& components) {
+  components.brokers.push_back(&nats_broker());
 }
 
 }  // namespace waybill::brokers

@@ -7,6 +7,7 @@
 #include <optional>
 #include <utility>
 
+#include "components.hpp"
 #include "redis/redis_primary.hpp"
 
 namespace waybill::brokers {
@@ -226,6 +227,10 @@ const Broker& redis_broker() {
                              .producer = {"[USER@]HOST[:PORT][,HOST...]/STREAM", redis::kStreamOptions,
                                           connect_to_any<IProducer, redis::StreamProducer>, redis::check_stream_url}};
   return broker;
+}
+
+extern "C" void waybill_component_redis(transports::Components& components) {
+  components.brokers.push_back(&redis_broker());
 }
 
 }  // namespace waybill::brokers

@@ -1,6 +1,7 @@
 
 #include <array>
 
+#include "components.hpp"
 #include "rocketmq/remoting.hpp"
 
 namespace waybill::brokers {
@@ -39,6 +40,10 @@ const Broker& rocketmq_broker() {
                              .producer = {kForm, kRocketmqProducerOptions, rocketmq::connect_producer, check_rocketmq},
                              .consumer = {kForm, kRocketmqConsumerOptions, rocketmq::connect_consumer, check_rocketmq}};
   return broker;
+}
+
+extern "C" void waybill_component_rocketmq(transports::Components& components) {
+  components.brokers.push_back(&rocketmq_broker());
 }
 
 }  // namespace waybill::brokers

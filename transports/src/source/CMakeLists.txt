@@ -1,7 +1,9 @@
 # waybill::sources reads files and messages, for which it needs libraries that nothing else of ours does. The command
-# must have it; otherwise it is built where they are found.
-if(WAYBILL_BUILD_COMMAND)
+# must have it; otherwise it is built where they are found, unless a list of components leaves it out.
+if(WAYBILL_BUILD_COMMAND OR "sources" IN_LIST WAYBILL_COMPONENTS)
   set(required REQUIRED)
+elseif(WAYBILL_COMPONENTS)
+  return()
 endif()
 find_package(ZLIB ${required})
 find_package(Iconv ${required})

@@ -3,6 +3,7 @@
 #include <array>
 #include <sstream>
 
+#include "components.hpp"
 #include "waybill/transports/zmq.hpp"
 #include "zmq/listener.hpp"
 #include "zmq/replay_server.hpp"
@@ -134,5 +135,7 @@ void register_zmq(TransportRegistry& registry, const WouldListen& trial) {
   registry.add("zmq+pub", pub_entry("zmq+pub://HOST:PORT?OPTIONS", trial));
   registry.add("zmq+pub+ipc", pub_entry("zmq+pub+ipc:///PATH?OPTIONS", trial));
 }
+
+extern "C" void waybill_component_zmq(Components& components) { components.register_zmq = register_zmq; }
 
 }  // namespace waybill::transports

@@ -1,0 +1,17 @@
+# Finds Oracle's client library or MariaDB's, as the target PkgConfig::WAYBILL_MYSQL, and sets `maker` to Oracle or
+# MariaDB. The module's name does not tell: on Debian, mysqlclient is MariaDB's. Needs the package PkgConfig.
+function(waybill_find_mysql_client maker)
+  if(NOT WAYBILL_MYSQL_CLIENT)
+    set(WAYBILL_MYSQL_CLIENT mysqlclient libmariadb)
+  endif()
+  pkg_search_module(WAYBILL_MYSQL REQUIRED IMPORTED_TARGET ${WAYBILL_MYSQL_CLIENT})
+  set(${maker} Oracle PARENT_SCOPE)
+  foreach(folder IN LISTS WAYBILL_MYSQL_INCLUDE_DIRS WAYBILL_MYSQL_INCLUDEDIR)
+    if(EXISTS "${folder}/mysql.h")
+      if(EXISTS "${folder}/mariadb_version.h")
+        set(${maker} MariaDB PARENT_SCOPE)
+      endif()
+      break()
+    endif()
+  endforeach()
+endfunction()
