@@ -75,6 +75,12 @@ if(WAYBILL_WITH_SQLITE AND WAYBILL_INSTALL)
     -P ${CMAKE_CURRENT_SOURCE_DIR}/consumer/run_embedded.cmake)
   set_tests_properties(consumer.embedded PROPERTIES COST 100)
   set_tests_properties(consumer consumer.embedded PROPERTIES LABELS consumer)
+  if(WAYBILL_BUILD_COMMAND AND WAYBILL_WITH_MYSQL AND WAYBILL_WITH_ZMQ AND WAYBILL_WITH_MQTT)
+    add_test(NAME consumer.examples COMMAND ${outside} -DWORK=${CMAKE_CURRENT_BINARY_DIR}/examples
+      -DBUILD=${PROJECT_BINARY_DIR} -DFLAGS=${consumer_flags} -DBY_COMPONENT=${WAYBILL_LINK_BY_COMPONENT}
+      -DMYSQL_MAKER=${waybill_mysql_maker} -P ${CMAKE_CURRENT_SOURCE_DIR}/consumer/run_examples.cmake)
+    set_tests_properties(consumer.examples PROPERTIES LABELS consumer)
+  endif()
 endif()
 
 # A test's folder is its subject, by which `tools/test SUBJECT` chooses. subjects.txt says what each one needs.

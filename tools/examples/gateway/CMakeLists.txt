@@ -1,0 +1,13 @@
+cmake_minimum_required(VERSION 3.25)
+project(gateway LANGUAGES CXX)
+
+find_package(waybill 0.3 REQUIRED COMPONENTS sqlite zmq mqtt)
+
+add_executable(gateway main.cpp)
+target_link_libraries(gateway PRIVATE waybill::sqlite waybill::zmq waybill::mqtt)
+
+enable_testing()
+add_executable(gateway_test test.cpp)
+target_link_libraries(gateway_test PRIVATE waybill::sqlite waybill::zmq)
+add_test(NAME outage COMMAND gateway_test)
+set_tests_properties(outage PROPERTIES TIMEOUT 300)
