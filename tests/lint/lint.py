@@ -88,7 +88,8 @@ def commands(files: list[str]) -> Iterator[list[str]]:
     for script in sorted(Path("tests/clients").glob("*/run")):
         yield [str(script), "lint", os.path.abspath(f"build/clients/{script.parent.name}")]
     others = [name for name in files if not name.startswith(CLIENTS)]
-    sources = [name for name in others if not name.startswith(("tests/", "fuzz/")) or name == "tests/lint/lint.py"]
+    tests = ("tests/", "fuzz/", "tools/packaging/conan/test_package/")
+    sources = [name for name in others if not name.startswith(tests) or name == "tests/lint/lint.py"]
     yield tsc([name for name in sources if language(name) == ".js"])
     for suffix, among, command in [
         (".sh", files, "shellcheck"),

@@ -31,3 +31,9 @@ if(is_whole AND WAYBILL_BUILD_COMMAND AND NOT WAYBILL_SANITIZE AND CMAKE_SYSTEM_
 else()
   waybill_packages(package)
 endif()
+
+# The Conan recipe compiles the libraries once more, so it is tried before a release, and not by ctest.
+waybill_python_packages(conan ${CMAKE_CURRENT_BINARY_DIR}/conan)
+add_custom_target(conan_trial
+  COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/conan_test.sh ${CMAKE_CURRENT_BINARY_DIR}/conan USES_TERMINAL VERBATIM)
+add_dependencies(conan_trial conan_packages)
