@@ -48,7 +48,8 @@ endforeach()
 option(WAYBILL_INSTALL "Add install rules" ${exportable})
 option(WAYBILL_STRICT "Compile our own targets with many warnings, as errors" ${PROJECT_IS_TOP_LEVEL})
 option(WAYBILL_UNITY_BUILD "Compile several of our sources as one, which is much faster" ON)
-option(WAYBILL_LINK_BY_COMPONENT "Let a program link single stores and transports of the installed library" OFF)
+option(WAYBILL_LINK_BY_COMPONENT "Let a program link single stores and transports of the installed library"
+  ${PROJECT_IS_TOP_LEVEL})
 set(WAYBILL_SANITIZE "" CACHE STRING
   "Sanitizers for our own targets: address,undefined or thread; with clang also fuzzer-no-link, for fuzz/")
 

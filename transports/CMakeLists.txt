@@ -62,8 +62,7 @@ function(waybill_broker name)
   if(WAYBILL_WITH_${name})
     add_subdirectory(src/${scheme})
     target_include_directories(waybill_transports SYSTEM PRIVATE ${WAYBILL_${name}_INCLUDE_DIR})
-    set_property(SOURCE src/broker/catalog.cpp src/broker/durability.cpp
-      APPEND PROPERTY COMPILE_DEFINITIONS WAYBILL_WITH_${name}=1)
+    set_property(SOURCE src/broker/durability.cpp APPEND PROPERTY COMPILE_DEFINITIONS WAYBILL_WITH_${name}=1)
   endif()
 endfunction()
 
@@ -157,7 +156,6 @@ if(WAYBILL_WITH_ZMQ)
     src/zmq/publisher.cpp
     src/zmq/replay_server.cpp
     src/zmq/zmq_factory.cpp)
-  target_compile_definitions(waybill_transports PRIVATE WAYBILL_WITH_ZMQ=1)
   target_link_libraries(waybill_transports PUBLIC waybill::subscriber PRIVATE PkgConfig::WAYBILL_ZMQ)
 endif()
 
