@@ -41,12 +41,14 @@ class Store final : public backends::OpenStore {
     Reserve reserve;
     std::unique_ptr<backends::Table> table;
     ClaimScanner scanner;
-    std::int64_t seen_version{-1};     ///< The data_version at the last claim.
-    int seen_changes{0};               ///< The rows that this connection had changed by then.
-    std::size_t claim_room{SIZE_MAX};  ///< On a full disk, a few more events than fitted last time.
-    bool published_index{false};       ///< The index is known to exist.
-    bool changed{true};                ///< This connection has changed something since its last claim.
-    bool cut_off{false};               ///< The file had a WAL when it was opened, so it had not been closed.
+    std::int64_t seen_version{-1};            ///< The data_version at the last claim.
+    int seen_changes{0};                      ///< The rows that this connection had changed by then.
+    std::size_t claim_room{SIZE_MAX};         ///< On a full disk, a few more events than fitted last time.
+    bool published_index{false};              ///< The index is known to exist.
+    bool changed{true};                       ///< This connection has changed something since its last claim.
+    bool cut_off{false};                      ///< The file had a WAL when it was opened, so it had not been closed.
+    std::int64_t id_at_last_part{INT64_MAX};  ///< The newest id when maintenance last removed events.
+    std::size_t removals_owed{0};             ///< So many more must be removed to stay ahead of the writers.
     DeferredWrites deferred{};
     DropRisk drop_risk{};
   };

@@ -7,6 +7,7 @@
 #include "common/subscription_changes.hpp"
 #include "common/subscription_tables.hpp"
 #include "common/times/stored_ages.hpp"
+#include "sqlite/recovery/sqlite_losses.hpp"
 #include "sqlite/space/sqlite_buffer.hpp"
 #include "sqlite/sqlite_operations.hpp"
 #include "waybill/lifecycle.hpp"
@@ -25,9 +26,11 @@ constexpr std::int64_t kBytesReturned = 8 << 20;
 constexpr std::size_t kPartEvents = 1000;
 constexpr std::size_t kPartBytes = 4U << 20;
 constexpr std::size_t kBackgroundEvents = 500;
+constexpr std::size_t kFewestBackgroundEvents = 64;
 constexpr std::size_t kBackgroundBytes = 256U << 10;
-constexpr int kBackgroundWalPages = 200;
-constexpr std::chrono::milliseconds kOthersTurn{5};
+constexpr int kBackgroundWalPages = 100;
+/// SQLite's busy handler sleeps so long at most in the first 18 ms of a wait, so such a waiter wakes within the pause.
+constexpr std::chrono::milliseconds kOthersTurn{10};
 
 struct Found {
   std::int64_t id;
@@ -50,11 +53,25 @@ void make_way(Store& store) {
   store.connection().try_checkpoint(kOthersTurn);
 }
 
+/// The application waits for a whole part. So in the background a part is only as large as it must be to keep up: each
+/// event that is written lets two go. Call it in the transaction of a part of `count` events.
+void note_background_part(Store& store, std::size_t count) {
+  Store::Session& session = store.session();
+  const std::int64_t id = last_event_id(store.rows());
+  const auto written = static_cast<std::size_t>(id - std::min(id, std::exchange(session.id_at_last_part, id)));
+  session.removals_owed -= std::min(session.removals_owed, count);
+  session.removals_owed = std::min(session.removals_owed + 2 * written, 2 * kPartEvents);
+}
+
+std::size_t events_of_next_part(Store& store, Priority priority) {
+  if (priority == Priority::foreground) return kPartEvents;
+  return std::clamp(store.session().removals_owed / 2, kFewestBackgroundEvents, kPartEvents);
+}
+
 std::size_t change_in_parts(Store& store, const Chore& chore, std::span<const Found> found) {
   std::size_t changed = 0;
   const bool background = chore.priority == Priority::background;
-  const std::size_t most_events = background ? kBackgroundEvents : kPartEvents;
-  std::size_t most = most_events;
+  std::size_t most = events_of_next_part(store, chore.priority);
   const std::size_t most_bytes = background ? kBackgroundBytes : kPartBytes;
   do {
     Ids ids;
@@ -64,10 +81,13 @@ std::size_t change_in_parts(Store& store, const Chore& chore, std::span<const Fo
     }
     const std::size_t done = store.fitting(ids.size(), chore.last_resort, [&](std::size_t count) {
       ids.resize(count);
-      changed += store.write_for(chore.purpose, chore.doing, [&] { return chore.change(ids); });
+      changed += store.write_for(chore.purpose, chore.doing, [&] {
+        if (background) note_background_part(store, count);
+        return chore.change(ids);
+      });
     });
     found = found.subspan(done);
-    most = std::min(most_events, 2 * done);
+    most = std::min(events_of_next_part(store, chore.priority), 2 * done);
     if (background) make_way(store);
     if (background && !found.empty()) std::this_thread::sleep_for(kOthersTurn);
   } while (!found.empty());
