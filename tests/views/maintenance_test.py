@@ -314,6 +314,15 @@ class Maintenance(unittest.TestCase):
             self.sql(f"UPDATE {EVENTS} SET event_no = 'takes a used id' WHERE id = 9000")
             eventually(lambda: self.count("waybill_subscription_queue") == 3, "the late events")
 
+    def test_a_first_subscription_costs_the_same_for_each_waiting_event(self):
+        costs = []
+        for size in 2000, 10_000:
+            self.create()
+            self.add(size, status=0)
+            self.database.settle()
+            costs.append(self.waybill("subscriptions add billing --to stdout:") / size)
+        self.assertLess(costs[1], 1.5 * costs[0])
+
     def make_audit_due(self):
         words = self.sql("SELECT value FROM waybill_note WHERE name = 'count blocks'")[0][0].split(" ")
         text = " ".join([words[0], str(days_ago(1.1, False)), *words[2:-1], ""])

@@ -1,5 +1,8 @@
 -- Subscriptions. sql/mysql/queries describes the tables and the parameters. `subscription + 0` and `subscription * 1`
 -- choose an index of waybill_subscription_held, as sql/postgres/schema/0001_outbox.sql explains.
+--
+-- Each id of a list is looked up by itself. For `event_id IN (…)`, a planner that takes the table for small searches by
+-- the key's first column alone, and so reads all rows.
 
 -- name: create_subscription_tables
 CREATE TABLE IF NOT EXISTS waybill_subscription (
@@ -63,7 +66,10 @@ WHERE {is_unsettled} AND aggregate_type = ? AND aggregate_id = ? AND publish_sta
 ORDER BY id + 0 DESC LIMIT ?
 
 -- name: marks_among
-SELECT event_id, takers FROM waybill_subscription_mark WHERE event_table = ? AND event_id IN ({list})
+SELECT found.* FROM (SELECT ? AS one) AS given, (SELECT DISTINCT unnest(ARRAY[{list}])) AS ids (wanted),
+    LATERAL (SELECT event_id, takers FROM waybill_subscription_mark
+             WHERE event_table = one AND event_id = wanted LIMIT 1) AS found
+ORDER BY wanted
 
 -- name: marks_walk
 SELECT event_id FROM waybill_subscription_mark
@@ -74,28 +80,38 @@ INSERT INTO waybill_subscription_mark VALUES {rows}
 ON CONFLICT (event_table, event_id) DO UPDATE SET takers = excluded.takers
 
 -- name: marks_erase
-DELETE FROM waybill_subscription_mark WHERE event_table = ? AND event_id IN ({list})
+DELETE FROM waybill_subscription_mark WHERE ctid = ANY (ARRAY(
+    SELECT (SELECT ctid FROM waybill_subscription_mark WHERE event_table = one AND event_id = wanted)
+    FROM (SELECT ? AS one) AS given, unnest(ARRAY[{list}]) AS wanted))
 
 -- name: queue_walk
 SELECT event_id, queued FROM waybill_subscription_queue
 WHERE subscription = ? AND event_id {onwards} ? ORDER BY event_id {direction} LIMIT ?
 
 -- name: queue_among
-SELECT event_id FROM waybill_subscription_queue WHERE subscription = ? AND event_id IN ({list})
+SELECT found.* FROM (SELECT ? AS one) AS given, (SELECT DISTINCT unnest(ARRAY[{list}])) AS ids (wanted),
+    LATERAL (SELECT event_id FROM waybill_subscription_queue
+             WHERE subscription = one AND event_id = wanted LIMIT 1) AS found
+ORDER BY wanted
 
 -- name: queue_put
 INSERT INTO waybill_subscription_queue VALUES {rows} ON CONFLICT DO NOTHING
 
 -- name: queue_erase
-DELETE FROM waybill_subscription_queue WHERE subscription = ? AND event_id IN ({list})
+DELETE FROM waybill_subscription_queue WHERE ctid = ANY (ARRAY(
+    SELECT (SELECT ctid FROM waybill_subscription_queue WHERE subscription = one AND event_id = wanted)
+    FROM (SELECT ? AS one) AS given, unnest(ARRAY[{list}]) AS wanted))
 
 -- name: held_walk
 SELECT event_id, aggregate, due, dead, attempts, reason, queued, changed FROM waybill_subscription_held
 WHERE subscription = ? AND event_id {onwards} ? ORDER BY event_id {direction} LIMIT ?
 
 -- name: held_among
-SELECT event_id, aggregate, due, dead, attempts, reason, queued, changed FROM waybill_subscription_held
-WHERE subscription = ? AND event_id IN ({list})
+-- The range and its order choose the primary key, since the other indexes have event_id too.
+SELECT found.* FROM (SELECT ? AS one) AS given, (SELECT DISTINCT unnest(ARRAY[{list}])) AS ids (wanted),
+    LATERAL (SELECT event_id, aggregate, due, dead, attempts, reason, queued, changed FROM waybill_subscription_held
+             WHERE subscription = one AND event_id BETWEEN wanted AND wanted ORDER BY event_id LIMIT 1) AS found
+ORDER BY wanted
 
 -- name: held_before
 SELECT event_id, aggregate, due, dead, attempts, reason, queued, changed FROM waybill_subscription_held
@@ -120,7 +136,10 @@ VALUES {rows} ON CONFLICT (subscription, event_id) DO UPDATE SET aggregate = exc
     changed = excluded.changed
 
 -- name: held_erase
-DELETE FROM waybill_subscription_held WHERE subscription = ? AND event_id IN ({list})
+DELETE FROM waybill_subscription_held WHERE ctid = ANY (ARRAY(
+    SELECT (SELECT ctid FROM waybill_subscription_held
+            WHERE subscription = one AND event_id BETWEEN wanted AND wanted ORDER BY event_id LIMIT 1)
+    FROM (SELECT ? AS one) AS given, unnest(ARRAY[{list}]) AS wanted))
 
 -- name: held_free
 UPDATE waybill_subscription_held SET due = ? WHERE subscription + 0 = ? AND due = ? AND dead = 0
