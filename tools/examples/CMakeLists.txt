@@ -15,5 +15,6 @@ if(WAYBILL_WITH_SQLITE)
   waybill_target(waybill_example_first_program)
   waybill_quick_to_build(waybill_example_first_program)
   waybill_lightly_optimised(waybill_example_first_program)
-  target_link_libraries(waybill_example_first_program PRIVATE waybill::backends waybill::transports SQLiteCpp)
+  target_link_libraries(waybill_example_first_program PRIVATE waybill::backends waybill::transports SQLiteCpp
+    nlohmann_json::nlohmann_json)
 endif()
