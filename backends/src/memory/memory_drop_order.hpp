@@ -1,7 +1,7 @@
 #pragma once
 // Finds the event that a full store in memory drops next.
 
-#include "common/drop_classes.hpp"
+#include "common/rules/drop_classes.hpp"
 #include "memory/id_set.hpp"
 #include "waybill/event.hpp"
 

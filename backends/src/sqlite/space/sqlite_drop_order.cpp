@@ -1,7 +1,7 @@
 #include "sqlite/space/sqlite_drop_order.hpp"
 
 #include "common/counters.hpp"
-#include "common/drop_classes.hpp"
+#include "common/rules/drop_classes.hpp"
 #include "waybill/detail/rule_values.hpp"
 #include "waybill_sql_sqlite.hpp"
 
