@@ -16,7 +16,7 @@ constexpr std::string_view kFirstHomeNote = "waybill.first_home";
 
 std::mutex& mutex_of_store(IEventRepository& store) {
   static auto& mutexes = *new std::array<std::mutex, 61>;
-  return mutexes.at(detail::fnv1a(store.note(kOriginNote).value_or("")) % mutexes.size());
+  return mutexes.at(static_cast<std::size_t>(detail::fnv1a(store.note(kOriginNote).value_or("")) % mutexes.size()));
 }
 
 /// The event that has a number, in the store or earlier in the batch.
