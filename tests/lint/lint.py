@@ -63,7 +63,8 @@ def clang_tidy(files: list[str]) -> Iterator[list[str]]:
     for path in map(os.path.abspath, files):
         _, nearest = max((len(os.path.commonprefix([path, source])), source) for source in known)
         text = Path(path).read_text()
-        is_own_program = (path not in known and "int main(" in text) or "\nvoid check(std::string_view input)" in text
+        stands_apart = path not in known or "/tools/examples/" in path
+        is_own_program = (stands_apart and "int main(" in text) or "\nvoid check(std::string_view input)" in text
         units[known[nearest], path if is_own_program else ""].append(path)
     only = "|".join(re.escape(name) + "$" for name in files)
     # A neighbour may belong to a target that uses fewer of the libraries.
