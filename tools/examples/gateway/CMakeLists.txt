@@ -1,7 +1,7 @@
 cmake_minimum_required(VERSION 3.25)
 project(gateway LANGUAGES CXX)
 
-find_package(waybill 0.3 REQUIRED COMPONENTS sqlite zmq mqtt)
+find_package(waybill 0.4 REQUIRED COMPONENTS sqlite zmq mqtt)
 
 add_executable(gateway main.cpp)
 target_link_libraries(gateway PRIVATE waybill::sqlite waybill::zmq waybill::mqtt)

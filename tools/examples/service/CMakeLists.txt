@@ -1,7 +1,7 @@
 cmake_minimum_required(VERSION 3.25)
 project(service LANGUAGES CXX)
 
-find_package(waybill 0.3 REQUIRED COMPONENTS mysql)
+find_package(waybill 0.4 REQUIRED COMPONENTS mysql)
 find_package(nlohmann_json REQUIRED)
 
 add_executable(service service.cpp)

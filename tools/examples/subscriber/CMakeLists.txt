@@ -1,7 +1,7 @@
 cmake_minimum_required(VERSION 3.25)
 project(subscriber LANGUAGES CXX)
 
-find_package(waybill 0.3 REQUIRED COMPONENTS subscriber)
+find_package(waybill 0.4 REQUIRED COMPONENTS subscriber)
 
 add_executable(subscriber main.cpp)
 target_link_libraries(subscriber PRIVATE waybill::subscriber)

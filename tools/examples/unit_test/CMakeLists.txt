@@ -3,7 +3,7 @@
 cmake_minimum_required(VERSION 3.25)
 project(unit_test LANGUAGES CXX)
 
-find_package(waybill 0.3 REQUIRED COMPONENTS memory)
+find_package(waybill 0.4 REQUIRED COMPONENTS memory)
 find_package(nlohmann_json REQUIRED)
 find_package(Catch2 REQUIRED)
 
