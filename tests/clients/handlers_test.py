@@ -3,6 +3,7 @@
 import argparse
 import base64
 import contextlib
+import itertools
 import json
 import os
 import random
@@ -189,9 +190,14 @@ def new_type_goes_to_the_new_instance(world):
     old, new = world.start().ready(), world.start(types=["PAID", "SHIPPED"]).ready()
     put(world.url, [event(f"{kind}-{n}", event_type=kind) for n in range(100) for kind in ("PAID", "SHIPPED")])
     new.expect(lambda: world.undelivered() == 0, "all events")
-    for service in (old, new):
-        service.expect(lambda service=service: any("not the same event types" in line for line in service.heard["log"]),
-                       "why it holds no partitions")
+    assert not any(one["no"].startswith("SHIPPED") for one in old.heard["event"])
+    numbers = itertools.count(100)
+
+    def is_explained():
+        # Only a busy instance wants partitions, and the old one may get no event at all.
+        put(world.url, [event(f"SHIPPED-{next(numbers)}", event_type="SHIPPED")])
+        return any("not the same event types" in line for line in new.heard["log"])
+    new.expect(is_explained, "why it holds no partitions")
 
 
 def messages_in_new_tables(world):
