@@ -3,7 +3,9 @@
 #include <sqlite3.h>
 
 #include "backends/sqlite_fixture.hpp"
+#include "backends/statement_trace.hpp"
 #include "waybill/rules.hpp"
+#include "waybill/store_care.hpp"
 
 namespace waybill::test {
 namespace {
@@ -162,6 +164,39 @@ TEST_CASE_METHOD(LimitedFile, "a configured connection keeps file and WAL within
     database.exec("COMMIT");
   }
   CHECK(bytes_on_disk() <= 2U << 20U);
+}
+
+TEST_CASE("a background purge sizes its transactions by the rows that are written, whatever their ids") {
+  const std::int64_t gap = GENERATE(as<std::int64_t>{}, 1, std::int64_t{1} << 22);
+  const int written = GENERATE(1, 200);
+  StatementTrace trace;
+  StoreFile file;
+  const auto store = file.create();
+  append_many(*store, "E", 600);
+  SQLite::Database application = file.other_program();
+  application.exec("UPDATE biz_outbox_event SET publish_status = 2");
+  file.clock->advance(2h);
+  store->care()->work_in_background();
+  const auto writer = file.open();
+  std::int64_t id = 600;
+  int left = 600;
+  int largest = 0;
+  const std::function<void()> between_transactions = [&] {
+    const int now_left = application.execAndGet("SELECT count(*) FROM biz_outbox_event WHERE id <= 600").getInt();
+    largest = std::max(largest, std::exchange(left, now_left) - now_left);
+    std::vector<NewEvent> events;
+    for (int i = 0; i < written; ++i) {
+      id += gap;
+      events.emplace_back(make_event("N" + std::to_string(id))).id = id;
+    }
+    (void)writer->append(events);
+    if (left != 0) trace.before_next_write(between_transactions);
+  };
+  between_transactions();
+  while (store->purge(file.clock->now() - 1h, 1000) != 0) continue;
+  trace.before_next_write({});
+  CHECK(largest >= 64);
+  CHECK((largest > 64) == (written > 1));
 }
 
 }  // namespace

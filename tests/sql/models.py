@@ -472,5 +472,6 @@ case("latest_change", latest(lambda e: e.id <= ONE, lambda e: e.update_time - 14
 case("count_finished", counts(lambda e: is_final(e) and e.update_time < NOW), [NOW, 99])
 case("count_finished", counts(lambda e: is_final(e) and e.update_time < NOW), mysql=[NOW, 99],
      after="UPDATE biz_outbox_event SET published_time = update_time, update_time = update_time - INTERVAL 8 HOUR")
+case("count_newer", counts(lambda e: e.id > ONE), sqlite=[ONE, 9999])
 case("finished_between", rows(lambda e: e.id > ONE and is_final(e) and PAST <= e.update_time < LATER, limit=LIMIT),
      [ONE, PAST, LATER, LIMIT])

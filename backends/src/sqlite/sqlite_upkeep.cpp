@@ -57,8 +57,9 @@ void make_way(Store& store) {
 /// event that is written lets two go. Call it in the transaction of a part of `count` events.
 void note_background_part(Store& store, std::size_t count) {
   Store::Session& session = store.session();
-  const std::int64_t id = last_event_id(store.rows());
-  const auto written = static_cast<std::size_t>(id - std::min(id, std::exchange(session.id_at_last_part, id)));
+  const std::int64_t id = std::exchange(session.id_at_last_part, last_event_id(store.rows()));
+  Statement& newer = store.table().upkeep().get(texts::count_newer).add(id, kPartEvents);
+  const auto written = static_cast<std::size_t>(first_integer(newer).value_or(0));
   session.removals_owed -= std::min(session.removals_owed, count);
   session.removals_owed = std::min(session.removals_owed + 2 * written, 2 * kPartEvents);
 }
