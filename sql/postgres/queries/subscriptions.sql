@@ -145,12 +145,13 @@ DELETE FROM waybill_subscription_held WHERE ctid = ANY (ARRAY(
 UPDATE waybill_subscription_held SET due = ? WHERE subscription + 0 = ? AND due = ? AND dead = 0
 
 -- name: unowed
--- A condition: no subscription needs the event any more.
+-- A condition: no subscription needs the event any more. The range chooses the index, as in held_among.
 ({event_deleted} <> 0 OR (SELECT true FROM waybill_subscription_mark AS mark
                           WHERE mark.event_table = {event_table} AND mark.event_id = {event_id}))
 AND (SELECT 1 FROM waybill_subscription_queue AS listed
      WHERE listed.subscription = {changed_queue} AND listed.event_id = {event_id}) IS NULL
 AND (SELECT 1 FROM waybill_subscription AS one WHERE one.event_table = {event_table} AND (one.catching_up = 1
-     OR (SELECT true FROM waybill_subscription_held WHERE subscription = one.id AND event_id = {event_id})
+     OR (SELECT true FROM waybill_subscription_held
+         WHERE subscription = one.id AND event_id BETWEEN {event_id} AND {event_id} ORDER BY event_id LIMIT 1)
      OR (SELECT true FROM waybill_subscription_queue WHERE subscription = one.id AND event_id = {event_id}))
      LIMIT 1) IS NULL
