@@ -67,6 +67,10 @@ constexpr Measure kMeasures[] = {
 #endif
 #ifdef WAYBILL_WITH_SERVE
     {{"ingest", "waybill serve with 32 connections versus 32 threads that append directly"}, measure_ingest, kSqlite},
+    {{"trouble", "the delay of good events while a webhook is slow, hangs or fails; only when named"},
+     measure_trouble,
+     "sqlite:, mysql: or postgres:",
+     true},
     {{"views", "monitoring with 4,000,000 pending events versus 4,000; only when named"},
      measure_views,
      "sqlite:, mysql: or postgres:",

@@ -6,6 +6,7 @@
 #include "interrupt.hpp"
 #include "server.hpp"
 #include "waybill/backends/builtin.hpp"
+#include "waybill/backends/open.hpp"
 #include "workspace.hpp"
 
 namespace waybill::bench {
@@ -86,6 +87,14 @@ void OurStore::create(const std::filesystem::path& file) const {
   context.mode = OpenMode::create;
   if (server_) server_->create(file);
   if (is_sqlite() || server_) static_cast<void>(make_registry().open(url_of(file), context));
+}
+
+void OurStore::create_with_preset(const std::filesystem::path& file) const {
+  if (server_ != nullptr) server_->create(file);
+  Url url = Url::parse(url_of(file));
+  if (std::none_of(url.query.begin(), url.query.end(), [](const auto& option) { return option.first == "preset"; }))
+    url.query.emplace_back("preset", "production");
+  (void)init_store(url.to_string());
 }
 
 void OurStore::remove(const std::filesystem::path& file) const noexcept {

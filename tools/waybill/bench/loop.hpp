@@ -55,6 +55,8 @@ class OurStore {
   [[nodiscard]] Server* server() const noexcept { return server_.get(); }
   [[nodiscard]] std::string url_of(const std::filesystem::path& file) const;
   void create(const std::filesystem::path& file) const;
+  /// The preset is `production`, unless the URL names another.
+  void create_with_preset(const std::filesystem::path& file) const;
   void remove(const std::filesystem::path& file) const noexcept;
   [[nodiscard]] std::unique_ptr<IEventRepository> open(const std::filesystem::path& file) const;
   /// Returns a copy for one relay on one file, whose connections write each row once if `write_once` is set.

@@ -42,7 +42,10 @@ void measure_brokers(Context& context);
 void measure_ingest(Context& context);  // Measuring ingest also needs HTTP.
 
 void measure_steady(Context& context);  // This one runs on any SQL store, in a build with SQLite.
-void measure_views(Context& context);   // This one runs on any store, in a build with SQLite, HTTP and `serve`.
+
+// These run on any SQL store, in a build with SQLite, HTTP and `serve`:
+void measure_trouble(Context& context);
+void measure_views(Context& context);
 
 // These need ZeroMQ and a SQLite store:
 void measure_zmq(Context& context);

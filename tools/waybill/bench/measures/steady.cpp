@@ -137,14 +137,9 @@ class SteadyLoad {
 Store store_with_history(Context& context, const std::filesystem::path& file, unsigned slices, std::uint64_t of_slice) {
   constexpr std::uint64_t kBytesPerRow = 1000;
   Server* const server = context.store.server();
-  if (server != nullptr)
-    server->create(file);
-  else
+  if (server == nullptr)
     context.workspace.require_room(kBytesPerRow * (context.sizes.finished + 2 * of_slice * slices));
-  Url url = Url::parse(context.store.url_of(file));
-  if (std::none_of(url.query.begin(), url.query.end(), [](const auto& option) { return option.first == "preset"; }))
-    url.query.emplace_back("preset", "production");
-  (void)init_store(url.to_string());
+  context.store.create_with_preset(file);
   std::uint64_t first = 1;
   const auto add = [&](std::uint64_t count, std::chrono::days age) {
     context.progress("steady: writing the history from row " + std::to_string(first));
