@@ -2,7 +2,8 @@
 //
 // Events are made on one thread and freed on another, which costs glibc's allocator a quarter of a relay's time. So the
 // command takes mimalloc. But mimalloc maps 32 MiB for each thread, which count against `ulimit -d` and `ulimit -v`
-// whether they are used or not. Under such a limit the command keeps glibc's.
+// whether they are used or not. Under such a limit the command keeps glibc's. tcmalloc and glibc's tunables gain
+// little, and jemalloc hangs under libfaketime, which the tests of clocks use.
 
 #include <dlfcn.h>
 #include <malloc.h>
