@@ -177,20 +177,23 @@ TEST_CASE("a background purge sizes its transactions by the rows that are writte
   application.exec("UPDATE biz_outbox_event SET publish_status = 2");
   file.clock->advance(2h);
   store->care()->work_in_background();
-  const auto writer = file.open();
-  std::int64_t id = 600;
+  SQLite::Statement insert(application, R"(
+      INSERT INTO biz_outbox_event (id, event_no, aggregate_type, aggregate_id, event_type, event_source,
+                                    publish_channel, event_payload)
+      SELECT max(id) + ?, 'N' || max(id), 'ORDER', '1', 'PAID', 'shop', 'MQ', '{}' FROM biz_outbox_event)");
+  insert.bind(1, gap);
   int left = 600;
   int largest = 0;
   const std::function<void()> between_transactions = [&] {
     const int now_left = application.execAndGet("SELECT count(*) FROM biz_outbox_event WHERE id <= 600").getInt();
     largest = std::max(largest, std::exchange(left, now_left) - now_left);
-    std::vector<NewEvent> events;
+    application.exec("BEGIN");
     for (int i = 0; i < written; ++i) {
-      id += gap;
-      events.emplace_back(make_event("N" + std::to_string(id))).id = id;
+      insert.exec();
+      insert.reset();
     }
-    (void)writer->append(events);
-    if (left != 0) trace.before_next_write(between_transactions);
+    application.exec("COMMIT");
+    trace.before_next_write(between_transactions);
   };
   between_transactions();
   while (store->purge(file.clock->now() - 1h, 1000) != 0) continue;
