@@ -119,11 +119,20 @@ class ReadTest(unittest.TestCase):
         stats = self.world.get("stats")
         self.assertRegex(stats.pop("counted_at"), r"^\d{4}-.*Z$")
         self.assertIn("delivery", stats.pop("verdict"))
+        self.assertEqual(stats.pop("backlog_age_s"), stats["oldest_pending_age_s"])
         expected = self.world.lines("stats")[0]
         for one in (stats, expected):
             self.assertLess(one.pop("oldest_pending_age_s"), time.time() - begun + 1)
         self.assertEqual(stats, expected)
         self.assertEqual((stats["by_status"]["succeeded"], stats["unroutable"]), (9, 1))
+
+    def test_an_event_that_waits_for_a_retry_ages_the_backlog(self):
+        self.world.put([event(1, create_time="2020-01-01T00:00:00Z")])
+        self.world.waybill("relay", "--to", "exec:false", "--retry", "1h", "--drain")
+        self.world.serve()
+        stats = self.world.get("stats")
+        self.assertIsNone(stats["oldest_pending_age_s"])
+        self.assertGreater(stats["backlog_age_s"], 5 * 365 * 86400)
 
     def until_sum_is(self, **expected):
         def is_so(by):

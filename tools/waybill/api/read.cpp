@@ -11,6 +11,7 @@
 #include "parameters.hpp"
 #include "subscriptions/report.hpp"
 #include "waybill/codec.hpp"
+#include "waybill/detail/wording.hpp"
 #include "waybill/error.hpp"
 #include "waybill/lifecycle.hpp"
 #include "waybill/limits.hpp"
@@ -171,6 +172,8 @@ HttpResponse stats(const Context& context, const Call& call) {
   Json object = stats_json(facts, facts.health, figures->losses);
   object["verdict"] = verdict_json(context.figures.judge(facts));
   object["counted_at"] = format_time(figures->time);
+  if (const auto oldest = facts.backlog.oldest)
+    object["backlog_age_s"] = age_of(*oldest, facts.time) / std::chrono::seconds{1};
   if (const std::string problem = context.figures.problem(); !problem.empty()) object["count_error"] = problem;
   return object_response(object);
 }

@@ -74,7 +74,7 @@ const kTexts = {
 
   // Now
   backlog: ["Backlog", "积压"],
-  oldest: ["Oldest pending", "最久等待"],
+  oldest: ["Longest wait", "最久等待"],
   accepted: ["Accepted", "接收"],
   delivered: ["Delivered", "送达"],
   still_failed: ["Failed", "失败"],

@@ -96,10 +96,10 @@ function setFigures(figures, stats, trend) {
   const unwritten = stats.unwritten && t("unwritten", { n: stats.unwritten });
   const parts = [waiting > 0 && amount(stats.backlog, waiting), remark, unwritten];
   figures.backlog.set(count(stats.backlog + waiting), parts.filter(Boolean).join("; "));
-  const ages = [stats.oldest_pending_age_s, ...(stats.subscriptions ?? []).map((one) => one.figures.oldest_age_s)];
+  const ages = [stats.backlog_age_s, ...(stats.subscriptions ?? []).map((one) => one.figures.oldest_age_s)];
   const age = Math.max(...ages.map((one) => one ?? -1));
   const isFed = !stats.problems?.some(({ kind }) => kind.startsWith("source_"));
-  const isEmpty = age < 0 && stats.backlog + waiting === 0; // An event that waits for a retry is not pending.
+  const isEmpty = age < 0 && stats.backlog + waiting === 0;
   figures.oldest.set(age < 0 ? "–" : duration(age), isEmpty ? t(isFed ? "nothing_waits" : "nothing_in_store") : "");
   const deliveries = ofSubscriptions(stats, (one) => one.dead);
   const dead = stats.dead + deliveries;
