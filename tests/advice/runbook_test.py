@@ -99,6 +99,8 @@ class Operator(Shop):
         self.put(2)
         self.start()
         self.see('"kind":"no_route"')
+        # `stats` takes the routes from the file. A search by route needs those that the relay records at its start.
+        self.see("E1", "waybill list --status waiting --route none")
 
     def endpoint_gone(self):
         self.route(path="{topic}")
