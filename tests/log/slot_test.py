@@ -10,6 +10,18 @@ class Slot(Case):
     def slots(self):
         return [name for (name,) in self.sql("SELECT slot_name FROM pg_replication_slots")]
 
+    def test_lock_of_a_reader_that_is_ending_is_awaited(self):
+        """A real session can't be ended in time on a busy machine, so the lock's function refuses every other call."""
+        self.sql(f"""
+            CREATE SEQUENCE tries;
+            CREATE FUNCTION pg_try_advisory_lock(integer, integer) RETURNS boolean LANGUAGE sql
+                AS $$SELECT mod(nextval('tries'), 2) = 0$$;
+            ALTER DATABASE {self.database} SET search_path = public, pg_catalog""")
+        self.insert([1])
+        self.assertEqual(self.drained(), [1])
+        self.waybill("consume", self.url(), "--store", FILE, "--remove")
+        self.assertEqual((self.slots(), self.sql("SELECT last_value FROM tries")), ([], [(4,)]))
+
     def test_removing_the_source_leaves_nothing(self):
         self.insert(range(30))
         self.waybill("consume", self.url(in_flight=5), "--store", FILE, "--count", 5)

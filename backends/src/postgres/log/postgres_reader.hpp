@@ -118,7 +118,7 @@ class PostgresReader final : public logs::LogReader {
   bool has_marker_{false};
 };
 
-/// Returns false if another session has the lock that makes it the slot's reader.
+/// Returns false if another session keeps the lock that makes it the slot's reader. Waits for a reader that is ending.
 [[nodiscard]] bool take_reader_lock(Connection& connection, const std::string& slot);
 [[nodiscard]] Lsn end_of_log(Connection& connection);
 /// Throws with advice unless the server takes a connection for replication. A pooler may not pass one on.

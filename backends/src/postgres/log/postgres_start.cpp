@@ -10,6 +10,8 @@ namespace waybill::postgres {
 namespace {
 
 constexpr std::string_view kReaderLock = "SELECT pg_try_advisory_lock(1463899469, hashtext(?))";
+constexpr std::string_view kSlotIsFree =
+    "SELECT NOT EXISTS (SELECT 1 FROM pg_replication_slots WHERE slot_name = ? AND active)";
 constexpr std::string_view kRelationName = R"(
 SELECT pg_class.oid::bigint, nspname || '.' || relname
 FROM pg_class JOIN pg_namespace ON pg_namespace.oid = relnamespace WHERE pg_class.oid = to_regclass(?))";
@@ -17,12 +19,23 @@ constexpr std::string_view kRecordCameWithFiles =
     "SELECT xmin::text = written_in FROM waybill_log_position WHERE slot = ?";
 constexpr std::string_view kOldestTransaction = "SELECT pg_snapshot_xmin(pg_current_snapshot())::text::bigint";
 
+/// Asks for about a second, because the server frees a lock or a slot only some time after its holder has disconnected.
+bool soon_answers_yes(Connection& connection, std::string_view question, const std::string& slot) {
+  for (std::chrono::milliseconds pause{10};; pause *= 4) {
+    if (first_integer(connection.statements().get(question).add(slot)) == 1) return true;
+    if (pause > std::chrono::seconds{1}) return false;
+    std::this_thread::sleep_for(pause);
+  }
+}
+
 }  // namespace
 
 // A lock or a setting would stay in a session that the pooler gives to the application next. There the slot and the
 // record keep two readers apart.
 bool take_reader_lock(Connection& connection, const std::string& slot) {
-  return connection.is_pooled() || first_integer(connection.statements().get(kReaderLock).add(slot)) == 1;
+  if (!connection.is_pooled() && !soon_answers_yes(connection, kReaderLock, slot)) return false;
+  (void)soon_answers_yes(connection, kSlotIsFree, slot);  // A slot that stays active is refused where it is used.
+  return true;
 }
 
 void connect_for_log(std::optional<ReplicationConnection>& stream, const PostgresOptions& login, bool is_pooled) try {
