@@ -36,6 +36,17 @@ TEST_CASE("stats counts by status, dead events, backlog and the oldest pending e
   CHECK_THAT(text, Contains("no relay has run yet"));
 }
 
+TEST_CASE("stats tells the age of a backlog in which all events wait for a retry") {
+  const Cli cli;
+  cli.init();
+  Json old = event_json("old");
+  old["create_time"] = "2020-01-01T00:00:00Z";
+  cli.put({old});
+  cli.fail_all("boom", std::chrono::hours{1});
+  CHECK_THAT(cli.ok({"stats"}), Contains("pending           0\n") && Contains("backlog           1  oldest "));
+  CHECK_THAT(cli.ok({"stats", "--topic", "other"}), Contains("backlog           0\n"));
+}
+
 TEST_CASE("stats can be asked by type, topic and time") {
   const Cli cli;
   cli.init();

@@ -100,21 +100,24 @@ void print_sources(const std::vector<SourceState>& sources, Timestamp now) {
   table.print();
 }
 
-void print_events(const StoreCounts& counts, std::optional<std::uint64_t> unroutable) {
+void print_events(const StoreCounts& counts, std::optional<std::uint64_t> unroutable, bool is_filtered) {
   const Stats& stats = counts.stats;
   Table table{{{"", 0}, {"EVENTS", 0, true}, {"", 0}}};
   const auto row = [&table](std::string_view name, std::uint64_t count, std::string remark = {}) {
     table.add({std::string{name}, std::to_string(count), std::move(remark)});
   };
+  const auto oldest = [&counts](std::optional<Timestamp> since) {
+    return since ? "oldest " + format_age(age_of(*since, counts.time)) + " ago" : "";
+  };
   for (const Status status : kAllStatuses) {
     std::string remark;
-    if (status == Status::pending && stats.oldest_pending)
-      remark = "oldest " + format_age(age_of(*stats.oldest_pending, counts.time)) + " ago";
+    if (status == Status::pending) remark = oldest(stats.oldest_pending);
     if (status == Status::failed && stats.dead > 0) remark = std::to_string(stats.dead) + " of them dead";
     row(to_string(status), stats.of(status), remark);
   }
   if (counts.unwritten > 0) row("unwritten", counts.unwritten, "of the pending: delivered, but not yet written");
-  row("backlog", backlog_of(counts));
+  // The backlog's age is known only for the whole store.
+  row("backlog", backlog_of(counts), is_filtered ? "" : oldest(counts.backlog.oldest));
   if (unroutable)
     row("unroutable", *unroutable, *unroutable > 0 ? "no route takes them" : "");
   else
@@ -156,7 +159,8 @@ void print_stats(const StatsOptions& options, const Session& session) {
     print_json_line(stats_json(counts, health, losses).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
     return;
   }
-  print_events(counts, health.unroutable);
+  print_events(counts, health.unroutable,
+               request.event_type || request.topic || request.created_from || request.created_until);
   print_binding_rules(health.rules);
   print_sources(health.sources, now);
   print_routes(health.routes);
