@@ -10,7 +10,7 @@ import re
 import sys
 from pathlib import Path
 
-from blocks import ROOT, Fault, manual, name_of, pages, read_blocks, read_prose
+from blocks import ROOT, Fault, contributing, manual, name_of, pages, read_blocks, read_prose
 from transcripts import steps_of
 
 FOLDERS = ("backends", "core", "docs", "fuzz", "sql", "tests", "tools", "transports")
@@ -53,11 +53,18 @@ def check_page(page):
                 yield f"{where}: no file {path}"
 
 
+def check_contents(index: Path, expected: list[Path]) -> list[str]:
+    """A link to a section does not count, because the site's navigation leaves it out."""
+    links = LINK.findall(read_prose(index) if index.exists() else "")
+    linked = {(index.parent / path).resolve() for path, anchor in links if not anchor}
+    return [f"{index.relative_to(ROOT)}: no link to {page.relative_to(ROOT)}" for page in expected
+            if page.is_relative_to(MANUAL) and page not in linked | {index}]
+
+
 def check_index():
-    index = MANUAL / "README.md"
-    linked = {(MANUAL / path).resolve() for path, _ in LINK.findall(read_prose(index) if index.exists() else "")}
-    yield from (f"docs/README.md: no link to {page.relative_to(ROOT)}" for page in pages()
-                if page.is_relative_to(MANUAL) and page not in linked | {index})
+    for_contributors = MANUAL / "contributing/README.md"
+    yield from check_contents(MANUAL / "README.md", [*manual(), for_contributors])
+    yield from check_contents(for_contributors, contributing())
     rows = [line for line in read_prose(ROOT / "README.md").splitlines() if line.startswith("|")]
     if (count := "".join(rows).count("](")) > README_LINKS:
         yield f"README.md: {count} links in its table; more than {README_LINKS} belong in docs/README.md"

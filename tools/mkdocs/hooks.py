@@ -11,11 +11,11 @@ FENCE = re.compile(r"^(```\w*)[^\n]*(\n.*?^```)$", re.MULTILINE | re.DOTALL)
 CONTRIBUTORS_WEIGHT = 0.3
 
 
-def _entries(section: str) -> list[dict[str, Any]]:
+def _entries(section: str, folder: str = "") -> list[dict[str, Any]]:
     """A row of a table whose first cell has no link becomes a group."""
     entries: list[dict[str, Any]] = []
     for line in section.splitlines():
-        pages = [{_label(title): path} for title, path in LINK.findall(line)]
+        pages = [{_label(title): folder + path} for title, path in LINK.findall(line)]
         group = re.match(r"\| ([^[|]+) \|", line)
         entries += [{_label(group[1]): pages}] if pages and group else pages
     return entries
@@ -26,9 +26,12 @@ def _label(text: str) -> str:
 
 
 def on_config(config: Any) -> None:
-    """The navigation has a tab for each section of the contents page."""
+    """The navigation has a tab for each section of the contents page that lists whole pages."""
     _, *sections = Path(config.docs_dir, "README.md").read_text(encoding="utf-8").split("\n## ")
-    config.nav = [{"Contents": "README.md"}, *({text.splitlines()[0]: _entries(text)} for text in sections)]
+    tabs = {text.splitlines()[0]: _entries(text) for text in sections}
+    for_contributors = Path(config.docs_dir, "contributing/README.md").read_text(encoding="utf-8")
+    tabs["Contributing"] += _entries(for_contributors, "contributing/")
+    config.nav = [{"Contents": "README.md"}, *({title: entries} for title, entries in tabs.items() if entries)]
 
 
 def _adapt_prose(text: str) -> str:
