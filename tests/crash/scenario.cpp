@@ -22,6 +22,9 @@ std::map<std::string, std::size_t> deliver_each_once(const Site& site) {
   for (const std::string& name : names)
     relays.push_back(std::make_unique<Process>(
         site.relay(name, {"--order", "aggregate", "--batch", "10", "--poll", "50ms", "--workers", "2"})));
+  // Otherwise one may deliver everything before the other has started, or listens for SIGTERM.
+  const auto listed = [&] { return nlohmann::json::parse(site.run({"who", "--json"})).at("relays").size(); };
+  REQUIRE(eventually([&] { return listed() == names.size(); }));
   site.run({"put", "--batch", "25"}, to_lines(input_events(kEvents, 40)));
   wait_for_books(site, "all delivered", [&](const Books& books) { return books.succeeded == kEvents; });
   std::vector<Delivery> all;
