@@ -38,15 +38,21 @@ TEST_CASE("a busy relay that is told to stop ends well, and nothing is delivered
     const int signal = round % 2 == 0 ? SIGINT : SIGTERM;
     CAPTURE(round, signal);
     const std::string name = "relay-" + std::to_string(round);
-    Process relay{site.relay(name, {"--batch", "20", "--order", round % 3 == 0 ? "aggregate" : "none", "--workers",
-                                    std::to_string(chance.between(1, 3))})};
+    Pipe pipe;  // Into a file, the relay could deliver all events while the test is held up.
+    ProcessOptions options = site.relay(name, {"--batch", "20", "--order", round % 3 == 0 ? "aggregate" : "none",
+                                               "--workers", std::to_string(chance.between(1, 3))});
+    options.output_fd = pipe.writer();
+    Process relay{options};
+    pipe.close_writer();
     const auto wanted = static_cast<std::uintmax_t>(chance.between(1, 60'000));  // of some MB in all
-    REQUIRE(eventually([&] { return std::filesystem::file_size(site.output_of(name)) >= wanted; }));
+    std::string received;
+    while (received.size() < wanted) REQUIRE(pipe.read_some(received, patience()));
     relay.signal(signal);
+    received += pipe.read_rest();
     const ProcessEnd end = relay.wait();
     INFO(read_file(site.errors_of(name)));
     CHECK(end.exit_code == 0);
-    take(read_file(site.output_of(name)));
+    take(received);
     CHECK(site.books().succeeded == all.size());
     check_given_back(site);
   }
