@@ -21,11 +21,20 @@ class Collisions : protected OnSharedServers {
   void wait_until_stuck() {
     REQUIRE(eventually([&] { return database.client().other_sessions(writes_events).size() == 1; }));
   }
-  /// `call` waits for what the other program holds; then that one runs `wanted`, and is done a little later.
+  /// A statement is in the process list before it has locked anything, so this looks for its uncommitted row.
+  void wait_until_written(const std::string& condition) {
+    PlainClient reader(database.options());
+    reader.run("SET SESSION TRANSACTION ISOLATION LEVEL READ UNCOMMITTED");
+    const std::string look = "SELECT id FROM biz_outbox_event FORCE INDEX (PRIMARY) WHERE " + condition;
+    REQUIRE(eventually([&] { return !reader.value(look).empty(); }));
+  }
+  /// `call` writes a row that meets the condition `written`, and waits for what the other program holds; then that one
+  /// runs `wanted`, and is done a little later.
   template <class Call>
-  auto in_deadlock(const std::string& wanted, Call call) {
+  auto in_deadlock(const std::string& written, const std::string& wanted, Call call) {
     const std::string before = deadlocks();
     auto called = std::async(std::launch::async, call);
+    wait_until_written(written);
     wait_until_stuck();
     REQUIRE(other.attempt(wanted) == 0);
     CHECK(deadlocks() != before);
@@ -45,8 +54,9 @@ TEST_CASE_METHOD(Collisions, "settle that a deadlock rolls back is repeated, and
     done.push_back(settlement_of(event, Command::succeed));
   REQUIRE(done.size() == 2);
   other.run("UPDATE biz_outbox_event SET remark = 'x' WHERE event_no = 'e2'");
-  const auto statuses = in_deadlock("UPDATE biz_outbox_event SET remark = 'x' WHERE event_no = 'e1'",
-                                    [&] { return store->settle(done); });
+  const auto statuses =
+      in_deadlock("publish_status = 2", "UPDATE biz_outbox_event SET remark = 'x' WHERE event_no = 'e1'",
+                  [&] { return store->settle(done); });
   CHECK(statuses == std::vector<SettleStatus>(2, SettleStatus::applied));
   CHECK(database.value("SELECT COUNT(*) FROM biz_outbox_event WHERE publish_status = 2 AND retry_count = 0 AND "
                        "version = 1") == "2");
@@ -64,7 +74,9 @@ TEST_CASE_METHOD(Collisions, "append that a deadlock rolls back is repeated, and
   REQUIRE(append(*store, known) == AppendStatus::inserted);
   other.run(insert_of("z"));
   const std::vector<NewEvent> batch{make_event("a"), known, make_event("z")};
-  const auto results = in_deadlock(insert_of("a"), [&] { return store->append(batch); });
+  // A first INSERT fails at `known` and frees "a" again. The second one writes "z" before it waits at the unique index.
+  const auto results =
+      in_deadlock("event_no = 'z' AND aggregate_type = 'ORDER'", insert_of("a"), [&] { return store->append(batch); });
   CHECK(results[0].status == AppendStatus::inserted);
   CHECK(results[1].status == AppendStatus::duplicate);
   CHECK(results[2].status == AppendStatus::inserted);
