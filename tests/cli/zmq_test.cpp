@@ -100,16 +100,17 @@ TEST_CASE("a subscriber that is killed loses nothing that it had not printed") {
   reader->signal(SIGKILL);
   (void)reader->wait();
   auto before = site.numbers("one");
+  site.cli.put(numbered(2001, 2001));  // The first subscriber may have finished all the others before the kill.
   reader = site.subscribe("two", {"--state", site.path("state")});
   REQUIRE(eventually([&] {
     const auto now = site.numbers("two");
-    return !now.empty() && now.back() == "E2000";
+    return !now.empty() && now.back() == "E2001";
   }));
   const auto after = site.numbers("two");
   // The last lines before the kill may come again; none is missing.
   const int again = std::stoi(after.front().substr(1));
   CHECK(again <= static_cast<int>(before.size()) + 1);
-  CHECK(after == names(again, 2000));
+  CHECK(after == names(again, 2001));
 }
 
 TEST_CASE("a relay that is killed and started again: every event once behind the subscriber's filter") {
