@@ -43,8 +43,9 @@ class TwoRoutes {
 
 TEST_CASE_METHOD(TwoRoutes, "rate: a route gets no more events a second, whatever its workers, the others do") {
   put(30);
+  const Timestamp begun = SystemClock{}.now();
   REQUIRE(drain("stdout:", "rate = '20/s'\nworkers = 2\n") == 0);
-  const auto took = [&](const std::string& topic) {
+  const auto claim_times = [&](const std::string& topic) {
     Timestamp first = Timestamp::max();
     Timestamp last = Timestamp::min();
     for (int number = 1; number <= 30; ++number) {
@@ -53,10 +54,14 @@ TEST_CASE_METHOD(TwoRoutes, "rate: a route gets no more events a second, whateve
       first = std::min(first, time);
       last = std::max(last, time);
     }
-    return last - first;
+    return std::make_pair(first, last);
   };
-  CHECK(took("special") >= 400ms);  // twenty at once, the other ten at 20 a second
-  CHECK(took("plain") == 0ms);      // one claim
+  const auto special = claim_times("special");
+  const auto plain = claim_times("plain");
+  // The rate counts from before the first claim, which gets its time only when it has the store's lock.
+  CHECK(special.second - begun >= 500ms);  // twenty at once, the other ten at 20 a second
+  CHECK(special.second - special.first > 0ms);
+  CHECK(plain.second - plain.first == 0ms);  // one claim
 }
 
 TEST_CASE_METHOD(TwoRoutes, "retry: when a route's failed events are tried again") {
