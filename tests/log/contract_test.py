@@ -1,6 +1,7 @@
 """What holds for the log of every server: the contract of sources (tests/brokers/source_contract.py) in the terms of
 rows, and the rule for the position."""
 
+import contextlib
 import json
 import os
 import re
@@ -121,7 +122,8 @@ class Source(Case):
         processes = [self.server.pid(), *map(int, run("pgrep", "-P", self.server.pid(), status=None).stdout.split())]
         for sent in signal.SIGSTOP, signal.SIGCONT:
             for process in processes:
-                os.kill(process, sent)
+                with contextlib.suppress(ProcessLookupError):  # The session that has read the table may just be ending.
+                    os.kill(process, sent)
             self.wait_for_log(f"{self.database}_debezium: .*trying again")
         self.insert([1])
         self.wait_for([1])

@@ -61,9 +61,9 @@ class Health(Case):
         self.assert_all_is_well(port)
         self.wait(lambda: [source["status"] for source in self.stats().get("sources", [])] == ["up"])
         name = self.stats()["sources"][0]["source"]
-        for end in self.stop, subprocess.Popen.kill:
+        for number, end in (2, self.stop), (3, subprocess.Popen.kill):
             end(relay)
-            self.insert([len(self.arrived) + 1])
+            self.insert([number])
             self.await_verdict(("--store", FILE), 1, f"source {name} is not read.*--forget")
             self.assertRegex(self.waybill("stats", "--store", FILE).stdout, f"{name} .*not read")
             relay, port = self.watched_relay(FILE)

@@ -223,6 +223,7 @@ class Shards(Case):
                       step=lambda: counts.extend(self.sql(sessions)[0][0] for _ in range(50)))
             for name in reversed(names if count == 64 else []):
                 self.write(name, 2)
+        counts.append(self.sql(sessions)[0][0])  # A wait that ends at its first look has counted nothing.
         self.stop(consumer)
         self.assertLessEqual(max(counts), 4)
         self.assertEqual(self.follow(), [f"{name}:1" for name in names] + [f"{name}:2" for name in reversed(names)])

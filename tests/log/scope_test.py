@@ -170,6 +170,9 @@ class NewShard(ShardCase):
             if number == 100:
                 self.write("shop_2", [600])
                 self.write("shop_1", [3])
+                [(end,)] = self.sql("SELECT pg_current_wal_flush_lsn()")
+                self.wait(lambda: self.sql("SELECT 1 FROM pg_stat_replication WHERE sent_lsn >= %s", end),
+                          "the server to send the rows")
             return 200
 
         self.start_relay(MEMORY, answer=write_at_first, slot="memory", buffer="64KiB", **SHARDS)
