@@ -120,7 +120,8 @@ Reader::Reader(const std::string& url, SubscriberOptions wanted) {
     events.push_back(event);
   };
   callbacks.gap = [this](const Gap& gap) { gaps.push_back(gap); };
-  callbacks.progress = [this](const Bookmark& bookmark) {
+  callbacks.progress = [this, acknowledges = url.starts_with("zmq+ack")](const Bookmark& bookmark) {
+    if (acknowledges && bookmark == bookmark_) return;  // A duplicate is acknowledged too.
     if (bookmark.epoch == bookmark_.epoch && bookmark_.position.id != 0) CHECK(bookmark.position > bookmark_.position);
     bookmark_ = bookmark;
   };
