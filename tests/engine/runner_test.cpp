@@ -80,6 +80,8 @@ TEST_CASE_METHOD(Running, "a delivery that does not end gives its events back if
 }
 
 TEST_CASE_METHOD(Running, "the heartbeat keeps a slow delivery's lease") {
+  const auto clock = std::make_shared<ManualClock>();  // so that a stalled thread does not cost the lease
+  database = make_memory_database({.clock = clock});
   append(1);
   options.relay.claim.lease = 60ms;
   options.relay.delivery_budget = 50ms;
@@ -92,8 +94,10 @@ TEST_CASE_METHOD(Running, "the heartbeat keeps a slow delivery's lease") {
   std::thread running([&] { summary = runner.run(); });
   REQUIRE(eventually([&] { return sink.somebody_waits(); }));
   const auto store = make_memory_repository(database);
-  const Timestamp first = *store->find("e0")->lock_until;
-  REQUIRE(eventually([&] { return *store->find("e0")->lock_until > first + 300ms; }));
+  for (int beat = 0; beat < 10; ++beat) {
+    clock->advance(30ms);
+    REQUIRE(eventually([&] { return store->find("e0")->lock_until == clock->now() + 60ms; }));
+  }
   sink.open();
   REQUIRE(eventually([&] { return stats().of(Status::succeeded) == 1; }));
   runner.stop();
