@@ -1,6 +1,5 @@
 """A primary and its standby, both named in the store's URL. No relay is restarted."""
 
-import json
 import unittest
 
 from case import SHORT_LEASE, Case
@@ -23,9 +22,7 @@ class Failover(Case):
         self.first.require_standby()
         self.start_relay(self.url)
         self.start_relay(self.url, "--overlap")
-        # One relay may deliver all, and the other would not outlast the loss of its database while it starts.
-        self.relays.wait_until("both relays to start",
-                               lambda: len(json.loads(waybill("who", self.url, "--json").stdout)["relays"]) == 2)
+        self.relays.await_start(self.url, 2)
         writer = Writer.inserting(self.stack, self.url, self.events, batch=2, allowed=400)
         self.relays.await_count(40)
         self.first.kill()

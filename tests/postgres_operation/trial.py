@@ -9,7 +9,6 @@ of the events, without order and with it. Fails also if the last tenth is less t
 
 import argparse
 import contextlib
-import json
 import random
 import shlex
 import sys
@@ -76,9 +75,7 @@ def failover(stack, folder, options):
     url, chance, begin = url_of_primary(primary, standby), random.Random(options.seed), time.monotonic()
     waybill("init", url)
     load = Load(stack, folder, url, options, "aggregate")
-    # A relay does not outlast the loss of its database while it starts.
-    load.relays.wait_until("all relays to start",
-                           lambda: len(json.loads(waybill("who", url, "--json").stdout)["relays"]) == options.relays)
+    load.relays.await_start(url, options.relays)
     failures = options.kills + 1
     for number in range(failures):
         load.advance_to(int(options.events * (number + 0.5 + chance.random()) / (failures + 1)))

@@ -1,12 +1,13 @@
 """The relays of a trial, as processes that can be killed and started again."""
 
+import json
 import os
 import select
 import socket
 import subprocess
 from pathlib import Path
 
-from .commands import WAYBILL
+from .commands import WAYBILL, waybill
 from .connections import sql
 from .judge import Judge
 from .waiting import PATIENCE, eventually
@@ -88,6 +89,11 @@ class Relays:
             if process.poll() is not None:
                 log = self._logs[process].read_text(errors="replace")
                 raise AssertionError(f"a relay has ended by itself, with status {process.returncode}:\n{log[-3000:]}")
+
+    def await_start(self, url, count):
+        """Call it before a server is killed: a relay ends if it loses its database while it starts."""
+        self.wait_until(f"{count} relays to start",
+                        lambda: len(json.loads(waybill("who", url, "--json").stdout)["relays"]) == count)
 
     def wait_until(self, what, condition):
         """Fails at once if a relay ends, and shows their log if the time runs out."""
