@@ -5,48 +5,70 @@
 #include "common/counters.hpp"
 #include "common/subscription_changes.hpp"
 #include "waybill/detail/notes.hpp"
+#include "waybill/lifecycle.hpp"
 
 namespace waybill::backends {
 namespace {
-
-StatKey key_at(const Statement& row, int column) {
-  return {std::string(row.text(column)), static_cast<Status>(row.integer(column + 1))};
-}
 
 DailyCount count_at(const Statement& row) {
   return {day_at(row), std::string(row.text(1)), static_cast<Status>(row.integer(2)), row.count(3)};
 }
 
-std::vector<StatChange> changes_of(Statements& statements, DaySearch& search, Day day) {
-  struct Counts {
-    std::uint64_t stored{0};
-    std::uint64_t found{0};  ///< purged, or in the store
-  };
-  std::map<StatKey, Counts> all;
+std::vector<StatChange> recount(Statements& statements, DaySearch& search, Day day) {
+  std::map<StatKey, Recount> all;
   for (const Query rows(statements.named("stat_of_day").add(day_number(day))); rows->next();)
-    all[key_at(*rows, 0)] = {rows->count(2), rows->count(3)};
+    all[{std::string(rows->text(0)), static_cast<Status>(rows->integer(1))}] = {rows->count(2), rows->count(3)};
   // What else than a status a foreign program may have written is not counted, as in stats().
   for (const Query rows(search.counting(day)); rows->next();)
-    if (rows->count(1) < kAllStatuses.size()) all[key_at(*rows, 0)].found += rows->count(2);
-  std::vector<StatChange> changes;
-  for (const auto& [key, counts] : all)
-    if (counts.found != counts.stored) changes.push_back({key, counts.found});
-  return changes;
+    if (rows->count(1) < kAllStatuses.size())
+      all[{counted_type(statements, rows->text(0)), static_cast<Status>(rows->integer(1))}].found += rows->count(2);
+  return changes_of(all);
 }
 
+void add_purged(Statements& statements, Day day, const StatKey& key, std::uint64_t events) {
+  statements.named("book_purged").add(day_number(day), key.first, key.second, events).add_now().run();
+}
+
+// A table that grows without end does harm, and a gap in the statistics does not. The rollup meets the same error, and
+// reports it. Once that is mended, it takes these events for deleted ones.
 void book_purged(Statements& statements, const char* table, std::int64_t cursor, std::span<const std::int64_t> ids,
                  std::optional<Status> as = std::nullopt) {
-  Statement& groups = statements.named_list("purge_counts", ids.size(), table).add_list(ids);
-  const auto read = [](const Statement& row) { return std::pair{count_at(row), row.integer(4)}; };
-  for (const auto& [group, highest_id] : rows_of(groups, read)) {
-    const auto& [day, type, status, events] = group;
-    statements.named("book_purged").add(day_number(day), type, as.value_or(status), events).add_now().run();
-    // A day that has events from behind the cursor was perhaps not counted yet.
-    if (statements.driver().id_before(cursor, highest_id)) statements.named("queue_day").add(day_number(day)).run();
-  }
+  tolerating({ErrorCode::schema, ErrorCode::denied, ErrorCode::invalid}, [&] {
+    Statement& groups = statements.named_list("purge_counts", ids.size(), table).add_list(ids);
+    const auto read = [](const Statement& row) { return std::pair{count_at(row), row.integer(4)}; };
+    for (const auto& [group, highest_id] : rows_of(groups, read)) {
+      const auto& [day, type, status, events] = group;
+      add_purged(statements, day, {counted_type(statements, type), as.value_or(status)}, events);
+      // A day that has events from behind the cursor was perhaps not counted yet.
+      if (statements.driver().id_before(cursor, highest_id)) statements.named("queue_day").add(day_number(day)).run();
+    }
+  });
 }
 
 }  // namespace
+
+// A finished event that is sent again only changes its status, so it is missing from the finished ones but not from the
+// day's total. An unfinished one that is dropped is missing from the total, but not from the finished ones. Only what
+// is missing from both was deleted.
+std::vector<StatChange> changes_of(const std::map<StatKey, Recount>& day) {
+  std::int64_t missing = 0;
+  std::int64_t missing_finished = 0;
+  for (const auto& [key, one] : day) {
+    const auto fewer = static_cast<std::int64_t>(one.stored - one.found);
+    missing += fewer;
+    if (is_final(key.second)) missing_finished += fewer;
+  }
+  auto deleted = static_cast<std::uint64_t>(std::max<std::int64_t>(std::min(missing, missing_finished), 0));
+  std::vector<StatChange> changes;
+  for (const auto& [key, one] : day) {
+    if (one.found == one.stored) continue;
+    const std::uint64_t kept =
+        is_final(key.second) && one.found < one.stored ? std::min(deleted, one.stored - one.found) : 0;
+    deleted -= kept;
+    changes.push_back({key, one.found + kept, kept, one.found + kept != one.stored});
+  }
+  return changes;
+}
 
 std::set<Day> days_of(Statement& statement) {
   const std::vector<Day> days = rows_of(statement, day_at);
@@ -78,7 +100,7 @@ RollupPlan plan_rollup(Statements& statements, DaySearch& search, std::int64_t c
   plan.left.merge(days_of(statements.named("changed_days")));
   while (!plan.left.empty() && plan.counted.size() < limit) {
     const Day day = *plan.left.begin();
-    plan.counted.emplace(day, changes_of(statements, search, day));
+    plan.counted.emplace(day, recount(statements, search, day));
     plan.left.erase(day);
   }
   return plan;
@@ -97,13 +119,15 @@ RollupResult write_rollup(Statements& statements, const RollupPlan& plan) {
   RollupResult result;
   for (const auto& [day, changes] : plan.counted) {
     for (const StatChange& change : changes) {
+      if (change.deleted != 0) add_purged(statements, day, change.key, change.deleted);
+      if (!change.is_visible) continue;
       Statement& row = statements.named(change.events == 0 ? "drop_stat" : "set_stat");
       row.add(day_number(day), change.key.first, change.key.second);
       if (change.events != 0) row.add(change.events).add_now();
       row.run();
     }
     if (plan.queued.count(day) != 0) statements.named("unqueue_day").add(day_number(day)).run();
-    if (!changes.empty()) ++result.days;
+    if (std::any_of(changes.begin(), changes.end(), std::mem_fn(&StatChange::is_visible))) ++result.days;
   }
   for (const Day day : plan.left)
     if (plan.queued.count(day) == 0) statements.named("queue_day").add(day_number(day)).run();

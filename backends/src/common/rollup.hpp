@@ -22,8 +22,22 @@ using StatKey = std::pair<std::string, Status>;
 
 struct StatChange {
   StatKey key;
-  std::uint64_t events{0};  ///< 0: the row goes
+  std::uint64_t events{0};   ///< 0: the row goes
+  std::uint64_t deleted{0};  ///< So many of them have left the store unbooked, and count as purged from now on.
+  bool is_visible{true};     ///< `events` differs from the stored number.
 };
+
+/// A number of the daily counts, and what a recount has found for it.
+struct Recount {
+  std::uint64_t stored{0};
+  std::uint64_t found{0};  ///< The events that are booked as purged, and those in the store.
+};
+/// Returns what to write after a recount of one day. Finished events that were counted stay so, whoever deleted them.
+[[nodiscard]] std::vector<StatChange> changes_of(const std::map<StatKey, Recount>& day);
+/// Returns the type under which events are counted. The table of events may have been widened, unlike the counts'.
+[[nodiscard]] inline std::string counted_type(const Statements& statements, std::string_view type) {
+  return statements.driver().kept_name(std::string(type));
+}
 
 /// Days are numbers since 1970 in parameters and rows.
 [[nodiscard]] inline std::int64_t day_number(Day day) { return day.time_since_epoch().count(); }
@@ -71,7 +85,7 @@ RollupResult write_rollup(Statements& statements, const RollupPlan& plan);
 void queue_days_of(Statements& statements, std::span<const std::int64_t> ids);
 /// Before finished events leave their table: a replay tells who asks for them, and subscriptions forget their ids.
 void note_gone(Statements& statements, std::span<const std::int64_t> ids);
-/// Removes finished events for good; they stay in their days' numbers. `cursor` is the rollup's.
+/// Removes finished events for good, even if the daily counts can't be written. `cursor` is the rollup's.
 void purge_rows(Statements& statements, EventTable table, std::int64_t cursor, std::span<const std::int64_t> ids);
 /// Does the same for delivered events whose rows still say pending. `last` is the latest of their replay positions.
 void purge_delivered_rows(Statements& statements, std::int64_t cursor, std::span<const std::int64_t> ids,

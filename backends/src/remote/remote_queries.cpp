@@ -64,7 +64,7 @@ std::vector<DailyCount> daily_counts(Store& store, const DailyStatsRequest& requ
   conditions.add("event_count > 0");
   if (request.from) conditions.add("stat_date >= {date}", backends::day_number(*request.from));
   if (request.until) conditions.add("stat_date < {date}", backends::day_number(*request.until));
-  conditions.add_if("event_type = ?", request.event_type);
+  if (request.event_type) conditions.add("event_type = ?", counted_type(statements, *request.event_type));
   return daily_counts_of(
       conditions.bind(*statements.prepare(statements.text("daily_stats"), {{"conditions", conditions.sql()}})));
 }

@@ -44,10 +44,9 @@ class BlockRollup {
         statements_(table.upkeep()),
         now_(now.time_since_epoch().count()),
         sign_(table.traits().signed_ids || statements_.driver().id_before(-1, 0) ? 0 : INT64_MIN),
-        cursor_(cursor) {}
+        plan_{.cursor = cursor, .counted = {}, .left = {}, .queued = {}} {}
 
   RollupPlan plan(std::size_t limit) && {
-    plan_.cursor = cursor_;
     plan_.queued = days_of(statements_.named("queued_days"));
     read_daily_counts();
     const std::string noted = statements_.note(note_name(table_, notes::kCountBlocks)).value_or("");
@@ -98,7 +97,7 @@ class BlockRollup {
       const std::size_t table = row.integer(4) == 0 ? 0 : 1;
       highest[table] = std::max(highest[table], rank);
       if (++seen[table] == kUpkeepPage) page.last = std::min(page.last, highest[table]);
-      return Row{rank, {row.integer(1), row.integer(3), std::string(row.text(2))}, !row.is_null(1)};
+      return Row{rank, {row.integer(1), row.integer(3), counted_type(statements_, row.text(2))}, !row.is_null(1)};
     });
     for (const Row& row : rows)
       if (row.rank <= page.last) count(row, page);
@@ -107,11 +106,9 @@ class BlockRollup {
   }
 
   void count(const Row& row, CountBlock& page) {
-    const auto id_before = statements_.driver().id_before;
     const std::int64_t id = row.rank ^ sign_;
     ++page.rows;
-    plan_.cursor = std::max(plan_.cursor, id, id_before);
-    if (id_before(cursor_, id)) changed_days_.insert(day_of_key(row.key));
+    plan_.cursor = std::max(plan_.cursor, id, statements_.driver().id_before);
     if (row.key.status < 0 || row.key.status >= std::ssize(kAllStatuses)) return;
     if (row.has_day) ++page.counts[row.key];
     if (row.key.is_finished()) return;
@@ -212,21 +209,20 @@ class BlockRollup {
   void compare_days(std::size_t limit) {
     for (const CountBlock& block : all_.blocks)
       for (const auto& [key, count] : block.counts) found_[key] += count;
-    CountsByDay surplus;
-    std::set<Day> days = plan_.queued;
-    for (const auto& [key, count] : found_) surplus[key.day] += count - stored_[key];
-    // Fewer finished events are no reason: a day's numbers outlive events that were deleted by hand.
+    std::map<Day, std::map<StatKey, Recount>> days;
+    for (const Day day : plan_.queued) days[day] = {};
     for (const auto& [key, count] : found_)
-      if (count != stored_[key] &&
-          (!key.is_finished() || surplus[key.day] >= 0 || changed_days_.contains(day_of_key(key))))
-        days.insert(day_of_key(key));
+      if (count != stored_[key])
+        days[day_of_key(key)][{key.type, static_cast<Status>(key.status)}] = {static_cast<std::uint64_t>(stored_[key]),
+                                                                              static_cast<std::uint64_t>(count)};
     plan_.more = days.size() > limit;
-    for (const Day day : days)
-      if (plan_.counted.size() < limit) plan_.counted[day] = {};
-    for (const auto& [key, count] : found_) {
-      const auto day = plan_.counted.find(day_of_key(key));
-      if (day != plan_.counted.end() && std::exchange(stored_[key], count) != count)
-        day->second.push_back({{key.type, static_cast<Status>(key.status)}, static_cast<std::uint64_t>(count)});
+    for (const auto& [day, recounts] : days) {
+      if (plan_.counted.size() == limit) break;
+      for (const StatChange& change : plan_.counted[day] = changes_of(recounts)) {
+        const auto& [type, status] = change.key;
+        stored_[{day_number(day), static_cast<std::int64_t>(status), type}] = static_cast<std::int64_t>(change.events);
+        purged_[day_number(day)] += static_cast<std::int64_t>(change.deleted);
+      }
     }
   }
 
@@ -234,13 +230,11 @@ class BlockRollup {
   Statements& statements_;
   const std::int64_t now_;
   const std::int64_t sign_;  ///< An exclusive or with it turns an id into its rank, and back.
-  const std::int64_t cursor_;
-  KeyCounts stored_;  ///< The daily counts, in the end with the plan's changes.
-  KeyCounts found_;   ///< The purged events, in the end with those of the blocks.
+  KeyCounts stored_;         ///< The daily counts, in the end with the plan's changes.
+  KeyCounts found_;          ///< The purged events, in the end with those of the blocks.
   CountsByDay purged_;
   CountBlocks all_;
-  std::set<Day> changed_days_;  ///< These have events beyond the cursor.
-  IdRank recent_{kFirstRank};   ///< A new row in a block that ends before this is more than a late commit.
+  IdRank recent_{kFirstRank};  ///< A new row in a block that ends before this is more than a late commit.
   std::int64_t rows_read_{0};
   bool has_all_{true};  ///< The blocks reach to the table's end.
   RollupPlan plan_;
