@@ -40,6 +40,46 @@ TEST_CASE("relays conflict if their patterns overlap and they do not write once 
   }
 }
 
+TEST_CASE("relays conflict if one event could go to different destinations") {
+  using Routes = std::vector<std::pair<std::string, std::string>>;
+  const auto relay = [](const char* owner, const Routes& routes) {
+    ListedRelay one{.owner = owner};
+    for (const auto& [pattern, url] : routes) one.routes.push_back({pattern + "=" + url, pattern, 1});
+    return one;
+  };
+  const auto diverge = [&](const Routes& first, const Routes& second) {
+    const std::string conflict = conflict_between(relay("a", first), relay("b", second));
+    CHECK(conflict.empty() == conflict_between(relay("b", second), relay("a", first)).empty());
+    CHECK(contains(cure_for_conflict(relay("a", first), relay("b", second)), "subscriptions") == !conflict.empty());
+    return conflict.empty() ? "" : conflict.substr(conflict.find(": ") + 2);
+  };
+  CHECK(diverge({{"*", "billing"}}, {{"*", "mail"}}) == "*=billing and *=mail");
+  CHECK(diverge({{"order.*", "billing"}}, {{"*.paid", "mail"}}) == "order.*=billing and *.paid=mail");
+  CHECK(diverge({{"order.*", "billing"}, {"*", "mail"}}, {{"*", "mail"}}) == "order.*=billing and *=mail");
+  CHECK(diverge({{"a*", "x"}, {"*b", "y"}}, {{"*b", "y"}, {"a*", "x"}}) == "a*=x and *b=y");
+  CHECK(diverge({{"order.*", "billing"}}, {{"user.*", "mail"}}).empty());
+  CHECK(diverge({{"order.*", "billing"}}, {{"*", "billing"}}).empty());
+  CHECK(diverge({{"order.*", "billing"}}, {{"order.*", "billing"}, {"*", "mail"}}).empty());
+  CHECK(diverge({{"a*", "x"}, {"*b", "y"}}, {{"a*", "x"}, {"*b", "y"}, {"*", "z"}}).empty());
+}
+
+TEST_CASE_METHOD(ServiceFixture, "services that take different event types may have different destinations") {
+  options.stores.front().routes.front().event_types = {"PAID"};
+  RelayService service(options, connectors);
+  start_and_settle(service);
+  const ListedRelay own = listed_relays(*plain).at(0);
+  stop_and_wait(service);
+  const auto conflicts_with = [&](std::set<std::string> types) {
+    return !conflict_between(own,
+                             {.owner = "b", .routes = {{"*=mail", "*", 1, std::move(types)}}, .partition_owner = "b"})
+                .empty();
+  };
+  CHECK_FALSE(conflicts_with({"SIGNED_UP"}));
+  CHECK(conflicts_with({"PAID", "SIGNED_UP"}));
+  CHECK(conflicts_with({"*"}));
+  CHECK(conflicts_with({}));
+}
+
 TEST_CASE_METHOD(WatchedStore, "leases are counted by their holders, over several pages") {
   REQUIRE(plain->append(make_events("e", 502)).size() == 502);
   REQUIRE(plain->claim(claim_request(501, "a")).events.size() == 501);

@@ -91,8 +91,11 @@ ListedRelay relay_in(const nlohmann::json& entry, const std::string& file, Times
                     .pid = count_at(entry, "pid"),
                     .version = text_at(entry, "version"),
                     .started = time_at(entry, "started").value_or(Timestamp{})};
-  for (const nlohmann::json& route : member_at(entry, "routes"))
+  for (const nlohmann::json& route : member_at(entry, "routes")) {
     relay.routes.push_back({text_at(route, "route"), text_at(route, "pattern"), count_at(route, "workers")});
+    for (const nlohmann::json& type : member_at(route, "types"))
+      if (type.is_string()) relay.routes.back().event_types.insert(type.get<std::string>());
+  }
   for (const nlohmann::json& source : member_at(entry, "sources")) {
     const auto number = [&](const char* key) {
       return source.contains(key) ? std::optional{count_at(source, key)} : std::nullopt;
@@ -131,7 +134,10 @@ nlohmann::json relay_entry(const ListedRelay& relay) {
                    {"order", relay.ordering == Ordering::aggregate ? "aggregate" : "none", relay.ordering.has_value()},
                    {"routes", nlohmann::json::array()}});
   for (const ListedRoute& route : relay.routes)
-    push_object(entry["routes"], {{"route", route.name}, {"pattern", route.pattern}, {"workers", route.workers}});
+    push_object(entry["routes"], {{"route", route.name},
+                                  {"pattern", route.pattern},
+                                  {"workers", route.workers},
+                                  {"types", route.event_types, !route.event_types.empty()}});
   for (const ListedSource& source : relay.sources)
     push_object(entry["sources"], {{"source", source.name},
                                    {"trouble", source.trouble},
@@ -176,15 +182,56 @@ bool globs_overlap(std::string_view a, std::string_view b) {
   return reached.back() != 0;
 }
 
+bool patterns_overlap(const ListedRoute& one, const ListedRoute& other) {
+  if (one.pattern.empty() || other.pattern.empty()) return false;
+  const RoutePattern a = RoutePattern::parse(one.pattern);
+  const RoutePattern b = RoutePattern::parse(other.pattern);
+  return globs_overlap(a.channel, b.channel) && globs_overlap(a.topic, b.topic);
+}
+
 bool routes_overlap(const ListedRelay& one, const ListedRelay& other) {
   for (const ListedRoute& ours : one.routes)
-    for (const ListedRoute& theirs : other.routes) {
-      if (ours.pattern.empty() || theirs.pattern.empty()) continue;
-      const RoutePattern a = RoutePattern::parse(ours.pattern);
-      const RoutePattern b = RoutePattern::parse(theirs.pattern);
-      if (globs_overlap(a.channel, b.channel) && globs_overlap(a.topic, b.topic)) return true;
-    }
+    for (const ListedRoute& theirs : other.routes)
+      if (patterns_overlap(ours, theirs)) return true;
   return false;
+}
+
+bool types_overlap(const ListedRoute& one, const ListedRoute& other) {
+  const auto takes_all = [](const ListedRoute& route) {
+    return route.event_types.empty() || route.event_types.contains("*");
+  };
+  const auto is_others = [&](const std::string& type) { return other.event_types.contains(type); };
+  return takes_all(one) || takes_all(other) || std::any_of(one.event_types.begin(), one.event_types.end(), is_others);
+}
+
+/// Returns the route's label or URL. A program's own RelayRunner may give it any name, or none.
+std::string_view destination_in(const ListedRoute& route) {
+  return std::string_view(route.name)
+      .substr(route.name.starts_with(route.pattern + "=") ? route.pattern.size() + 1 : 0);
+}
+
+/// Returns whether a route before `own` takes all the events that `foreign` could share with it.
+bool is_taken_earlier(const ListedRelay& relay, const ListedRoute& own, const ListedRoute& foreign) {
+  return std::any_of(relay.routes.data(), &own, [&](const ListedRoute& earlier) {
+    return !earlier.pattern.empty() &&
+           RoutePattern::parse(earlier.pattern).covers(RoutePattern::parse(foreign.pattern));
+  });
+}
+
+/// Names a route of each relay such that one event could take either, to different destinations, or returns "".
+std::string routes_that_diverge(const ListedRelay& one, const ListedRelay& other) {
+  const auto is_same = [](const ListedRoute& a, const ListedRoute& b) {
+    return a.pattern == b.pattern && a.name == b.name;
+  };
+  if (std::equal(one.routes.begin(), one.routes.end(), other.routes.begin(), other.routes.end(), is_same)) return {};
+  for (const ListedRoute& ours : one.routes)
+    for (const ListedRoute& theirs : other.routes) {
+      if (ours.name.empty() || theirs.name.empty() || destination_in(ours) == destination_in(theirs)) continue;
+      if (types_overlap(ours, theirs) && patterns_overlap(ours, theirs) && !is_taken_earlier(one, ours, theirs) &&
+          !is_taken_earlier(other, theirs, ours))
+        return ours.name + " and " + theirs.name;
+    }
+  return {};
 }
 
 bool have_same_patterns(const ListedRelay& one, const ListedRelay& other) {
@@ -207,6 +254,9 @@ bool are_rivals(const ListedRelay& one, const ListedRelay& other) {
 }
 
 std::string conflict_between(const ListedRelay& one, const ListedRelay& other) {
+  if (const std::string routes = routes_that_diverge(one, other); !routes.empty())
+    return "the relays " + one.owner + " and " + other.owner +
+           " send the same events to different destinations, so each gets only a part of them: " + routes;
   if (differ_in_order(one, other))
     return "the relays " + one.owner + " and " + other.owner + " may deliver events out of order: only " +
            (one.ordering == Ordering::aggregate ? one : other).owner + " has --order aggregate";
@@ -218,6 +268,9 @@ std::string conflict_between(const ListedRelay& one, const ListedRelay& other) {
 }
 
 const char* cure_for_conflict(const ListedRelay& one, const ListedRelay& other) {
+  if (!routes_that_diverge(one, other).empty())
+    return "if each destination needs all events, use `waybill subscriptions add`; if one replaces the other, stop the "
+           "old relay; if they are one and the same, give both routes the same name";
   return differ_in_order(one, other) ? "`waybill rules order=aggregate` makes all relays keep the order"
                                      : kCureForConflict;
 }

@@ -46,7 +46,8 @@ ListedRelay listed_relay(const StorePlan& plan, const std::string& owner, bool w
   relay.ordering = plan.options.ordering;
   relay.serves_subscriptions = kWithSubscriptions && plan.connectors.open_subscription;
   for (const RouteOptions& route : plan.served.routes)
-    relay.routes.push_back({route.name(), route.pattern.to_string(), plan.workers[relay.routes.size()]});
+    relay.routes.push_back(
+        {route.name(), route.pattern.to_string(), plan.workers[relay.routes.size()], route.event_types});
   return relay;
 }
 

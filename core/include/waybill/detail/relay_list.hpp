@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -15,6 +16,7 @@ struct ListedRoute {
   std::string name;
   std::string pattern;
   std::uint64_t workers{0};
+  std::set<std::string> event_types{};  ///< See RouteOptions::event_types.
 };
 
 /// A source as its service wrote it down, a few seconds ago at most. See SourceStatus.
@@ -78,8 +80,8 @@ struct RelayList {
 [[nodiscard]] RelayList read_relay_list(IEventRepository& store);
 /// Returns whether the relays take the same events, and one would do so without claims that the other could see.
 [[nodiscard]] bool are_rivals(const ListedRelay& one, const ListedRelay& other);
-/// Returns why the two relays may both deliver an event, or may break its order, when they run side by side. Returns an
-/// empty text if they can't.
+/// Returns why the two relays may send an event to different destinations, break its order, or both deliver it, when
+/// they run side by side. Returns an empty text if they can't.
 [[nodiscard]] std::string conflict_between(const ListedRelay& one, const ListedRelay& other);
 /// Says what to do about relays that may both deliver an event.
 inline constexpr const char* kCureForConflict =
