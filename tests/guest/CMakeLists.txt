@@ -21,6 +21,16 @@ if(WAYBILL_WITH_HANDLERS)
   endforeach()
 endif()
 
+foreach(test IN ITEMS replica.mariadb replica.mysql9 replica.postgres frozen.mariadb frozen.mysql9 frozen.postgres
+    frozen.pgbouncer)
+  string(REPLACE "." "_test.py;" arguments ${test})
+  add_test(NAME guest.${test} COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/${arguments})
+  set_tests_properties(guest.${test} PROPERTIES ENVIRONMENT "WAYBILL_COMMAND=$<TARGET_FILE:waybill_command>" TIMEOUT 900)
+endforeach()
+set_tests_properties(guest.replica.mysql9 guest.frozen.mysql9 PROPERTIES LABELS mysql9)
+waybill_quick(guest.replica.mariadb)
+waybill_quick(guest.frozen.mariadb)
+
 waybill_python_packages(guest ${CMAKE_CURRENT_BINARY_DIR}/python)
 add_test(NAME guest.sqlite_file COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/sqlite_file_test.py)
 set_tests_properties(guest.sqlite_file PROPERTIES TIMEOUT 1200

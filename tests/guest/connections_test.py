@@ -1,16 +1,19 @@
-"""connections_test.py postgres|mariadb|mysql9: the connections of a relay for handlers, counted at the server."""
+"""connections_test.py postgres|mariadb|mysql9: the connections of a relay and of `serve`, counted at the server."""
 
 import json
+import re
 import subprocess
 import sys
 import time
 import unittest
-from contextlib import ExitStack
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, suppress
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
 from testkit import NO_SYNC_OPTIONS, WAYBILL, Events, Server, Session, changed, eventually, unique_name  # noqa: E402
-from testkit import waybill  # noqa: E402
+from testkit import Receiver, new_folder, waybill  # noqa: E402
+from testkit.prometheus import get  # noqa: E402
 
 
 class Connections(unittest.TestCase):
@@ -85,6 +88,63 @@ class Connections(unittest.TestCase):
             opened = self.count_opened()
             eventually(lambda: self.ask_for_status() or self.count_opened() > opened)
         self.assert_three_that_stay()
+
+    def run_verb(self, verb, *words):
+        """Returns a function that reads its log."""
+        log = new_folder(self.enterContext(ExitStack())) / "log"
+        process = self.enterContext(subprocess.Popen([WAYBILL, verb, "--store", self.url, *words],
+                                                     stderr=self.enterContext(log.open("w"))))
+        self.addCleanup(process.kill)
+        return log.read_text
+
+    def end_all_connections(self):
+        if kind == "postgres":
+            return admin(f"SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = '{self.database}'")
+        for session, in admin(f"SELECT id FROM information_schema.processlist WHERE db = '{self.database}'"):
+            with suppress(*admin.errors):  # It may have ended by itself.
+                admin(f"KILL {session}")
+
+    def test_many_routes_and_subscriptions_share_a_few_also_after_failures(self):
+        routes, customers = 40, 30
+        receiver = self.enterContext(Receiver())
+        waybill("init", self.url, "--preset", "production")
+        for n in range(customers):
+            waybill("subscriptions", self.url, "add", f"c{n}", "--to", f"{receiver.url}/c{n}", "--topic", f"t{n}")
+        # Every fourth route only leaves its events to the subscriptions, and asks the store whether there are any.
+        to = [f"--to=t{n}={f'{receiver.url}/r{n}' if n % 4 else 'subscriptions:'}" for n in range(routes)]
+        said = self.run_verb("relay", *to, "--allow-destination", receiver.url + "/*", "--lease", "5s")
+        eventually(lambda: json.loads(waybill("who", self.url, "--json").stdout)["relays"], said)
+        paths = [f"/r{n}" for n in range(routes) if n % 4] + [f"/c{n}" for n in range(customers)]
+        for turn in range(3):
+            opened = self.count_opened()
+            waybill("put", self.url, stdin="".join(
+                json.dumps({"event_no": f"{turn}-{n}", "aggregate_type": "ORDER", "aggregate_id": str(n), "topic": f"t{n}",
+                            "event_type": "PAID", "event_payload": {}}) + "\n" for n in range(routes)))
+            expected = {(path, f"{turn}-{path[2:]}") for path in paths}
+            eventually(lambda expected=expected: expected <= {(one.path, one.headers["ce-id"]) for one in receiver.requests},
+                       said)
+            self.assertLess(self.count_opened() - opened, customers)
+            # Eight for the workers, and one each for heartbeat, maintenance, subscriptions and destinations.
+            eventually(lambda: self.count_open() <= 12, lambda: f"12 connections, not {self.count_open()}")
+            self.end_all_connections()
+
+    def test_a_burst_of_requests_waits_for_sixteen(self):
+        waybill("init", self.url)
+        said = self.run_verb("serve", "--listen", "0", "--upkeep-every", "never")
+        port = eventually(lambda: re.search(r"listening on \S+:(\d+)", said()), said)[1]
+        eventually(lambda: get(port, "/api/v1/stats")[0] == 200, said)
+        opened = self.count_opened()
+        with ThreadPoolExecutor(40) as clients:
+            with Session(self.url) as other:
+                other.each("BEGIN", "LOCK TABLE biz_outbox_event" + ("" if kind == "postgres" else " WRITE"))
+                answers = [clients.submit(get, port, "/readyz") for _ in range(40)]
+                eventually(lambda: self.count_open(waiting=True) >= 16)
+                eventually(lambda: all(answer.running() for answer in answers))
+                self.assertEqual(get(port, "/livez")[0], 200)
+                self.assertLessEqual(self.count_opened() - opened, 16 + 1)  # The one is the test's own.
+            self.assertEqual({answer.result()[0] for answer in answers}, {200})
+        # Eight stay, beside one for appends and one for the counts.
+        eventually(lambda: self.count_open() <= 10)
 
 
 if __name__ == "__main__":

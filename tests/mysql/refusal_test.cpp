@@ -71,6 +71,22 @@ TEST_CASE_METHOD(OnPrivateServers, "a server that becomes read-only within a tra
   CHECK(store->claim(claim_request()).events.size() == 3);
 }
 
+TEST_CASE_METHOD(OnPrivateServers, "an administrator commits nothing on a server that has become read-only since BEGIN",
+                 "[refusal]") {
+  Proxy proxy(options.port);
+  MysqlOptions by_proxy = options;
+  by_proxy.port = proxy.port();
+  by_proxy.tls = MysqlTls::off;
+  const auto store = open_mysql(by_proxy);
+  deliver_one(*store, "e1");
+  std::unique_ptr<GlobalSetting> read_only;
+  proxy.before("BEGIN", [&] { read_only = std::make_unique<GlobalSetting>(server, "read_only", "1"); });
+  CHECK(is(error_of([&] { store->set_note("n", "v"); }), ErrorCode::unavailable, {"read-only"}));
+  CHECK_FALSE(store->note("n"));
+  read_only.reset();
+  deliver_one(*store, "e2");
+}
+
 TEST_CASE_METHOD(OnPrivateServers, "a server without a connection left: unavailable, until one is free", "[refusal]") {
   const MysqlOptions user = user_with(kDelivery);
   const auto store = open_mysql(user);

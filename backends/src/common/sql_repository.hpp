@@ -21,6 +21,7 @@
 #include "common/upkeep/due_rows.hpp"
 #include "reconcile/event_walk.hpp"
 #include "waybill/consuming_store.hpp"
+#include "waybill/detail/connection_pool.hpp"
 #include "waybill/detail/deferred_index.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/limits.hpp"
@@ -45,8 +46,9 @@ class SqlRepository final : public IEventRepository,
 #endif
                             public IOriginStore,
                             public IConsumingStore,
+                            public detail::IServerConnection,
                             public IStoreCare {
-  static constexpr bool kCanDoze = requires(Store & store) { store.has_news(); };
+  static constexpr bool kIsOnServer = requires(Store & store) { store.has_news(); };
 
  public:
   explicit SqlRepository(const typename Store::Options& options)
@@ -256,15 +258,24 @@ class SqlRepository final : public IEventRepository,
     else
       return nullptr;
   }
-  bool can_doze() const noexcept override { return kCanDoze; }
+  bool can_doze() const noexcept override { return kIsOnServer; }
   void doze([[maybe_unused]] Duration timeout) override {
-    if constexpr (kCanDoze) store_.doze(timeout);
+    if constexpr (kIsOnServer) store_.doze(timeout);
   }
   bool has_news() override {
-    if constexpr (kCanDoze)
+    if constexpr (kIsOnServer)
       return store_.has_news();
     else
       return true;
+  }
+  void limit_transactions([[maybe_unused]] Duration lease) override {
+    if constexpr (kIsOnServer) store_.limit_transactions(lease);
+  }
+  std::shared_ptr<void> share_connection([[maybe_unused]] std::shared_ptr<void> other) override {
+    if constexpr (kIsOnServer)
+      return store_.share_connection(std::move(other));
+    else
+      return nullptr;
   }
   bool has_undated() override { return ages_.has_undated(); }
   std::vector<Finding> writer_findings() override {

@@ -116,6 +116,7 @@ std::string PositionRecord::write_row(const std::string& text) try {
 std::string PositionRecord::forget() {
   if (!read()) return {};
   if (!is_in_database()) return std::filesystem::remove(file_) ? "the file " + file_ : "";
+  connection_.require_writable();
   repeating_conflicts(connection_, [&] { connection_.statements().get(kDeletePosition).add(slot_).run(); });
   return "its row in waybill_log_position";
 }

@@ -82,7 +82,7 @@ std::uint64_t next_id_of(Connection& connection, const std::string& table) {
 bool raise_next_id(Connection& connection, const std::string& line) {
   const std::string table = line.substr(kDumpAlter.size(), line.rfind(kDumpNextId) - kDumpAlter.size());
   const bool is_behind = next_id_of(connection, table) < next_id_in(line);
-  if (is_behind) connection.execute(line);
+  if (is_behind) connection.change_schema(line);
   return is_behind;
 }
 

@@ -37,14 +37,28 @@ unsigned whole_seconds(Duration duration) {
 }
 
 Connection::Connection(const MysqlOptions& options)
-    : remote::Connection(options.clock), handle_(log_in(on_primary(options))), statements_(driver_of(handle_.get())) {
+    : remote::Connection(options.clock),
+      handle_(log_in(on_primary(options))),
+      statements_(driver_of(handle_.get())),
+      limit_(whole_seconds(options.timeout)) {
   set_session(options);
   read_zone(options);
 }
 
 void Connection::read_zone(const MysqlOptions& options) {
-  statements_ =
-      Statements(driver_in_zone(handle_.get(), options.time_zone, clock() ? clock()->now() : SystemClock{}.now()));
+  backends::Driver driver =
+      driver_in_zone(handle_.get(), options.time_zone, clock() ? clock()->now() : SystemClock{}.now());
+  // DDL is the one kind of write that no Transaction covers.
+  if (options.mode != OpenMode::read_only)
+    driver.execute = [this, run = std::move(driver.execute)](const std::string& sql, const std::string& doing) {
+      require_writable();
+      run(sql, doing);
+    };
+  statements_ = Statements(std::move(driver));
+}
+
+void require_writable(const MysqlOptions& options) {
+  Connection(remote::in_mode(options, OpenMode::read_only)).require_writable();
 }
 
 MysqlOptions on_primary(MysqlOptions options) {
@@ -113,14 +127,36 @@ unsigned Connection::refusal_under_statement_log() {
   return refused ? mysql_errno(handle_.get()) : 0;
 }
 
+// The limits are set here and not for every session, because the snapshots of a backup and of a log's source may pause
+// for long. They lock no rows, and begin without this method.
+//
+// MySQL has no limit for a client that is silent in a transaction, only wait_timeout, which would also close a
+// connection that is merely idle. So that one is shortened for the time of each transaction.
+void Connection::begin() {
+  const std::string seconds = std::to_string(limit_.count());
+  const bool has_own_limit = is_mariadb(handle());
+  if (session_limit_ != limit_) {
+    execute("SET net_read_timeout = " + seconds + ", net_write_timeout = " + seconds +
+            (has_own_limit ? ", idle_transaction_timeout = " + seconds
+                           : ", @waybill_wait_timeout = COALESCE(@waybill_wait_timeout, @@wait_timeout)"));
+    session_limit_ = limit_;
+  }
+  if (!has_own_limit) execute("SET wait_timeout = " + seconds);
+  execute("BEGIN");
+}
+
+void Connection::end_transaction(const std::string& sql) {
+  execute(sql);
+  // The transaction has ended, whatever becomes of this. The next statement notices a connection that is lost.
+  if (!is_mariadb(handle())) (void)attempt("SET wait_timeout = CAST(@waybill_wait_timeout AS UNSIGNED)");
+}
+
 // MySQL allows no less than 1 s, and with 0 MariaDB 10.11 fails a SKIP LOCKED that meets a lock (error 1180).
 void Connection::shorten_lock_wait() {
   execute("SET @waybill_lock_wait = @@innodb_lock_wait_timeout, innodb_lock_wait_timeout = 1");
 }
 
 void Connection::restore_lock_wait() { execute("SET innodb_lock_wait_timeout = @waybill_lock_wait"); }
-
-void Connection::write_nothing() { execute(kWriteNothing); }
 
 bool Connection::attempt(std::string_view sql) noexcept {
   return mysql_real_query(handle_.get(), sql.data(), static_cast<unsigned long>(sql.size())) == 0;

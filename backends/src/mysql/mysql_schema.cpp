@@ -59,7 +59,7 @@ class InitLock {
 /// ALTER TABLE … ADD KEY, unless a key of that name is there.
 void add_key(Connection& connection, const std::string& statement) {
   try {
-    connection.execute(statement);
+    connection.change_schema(statement);
   } catch (const ServerError& error) {
     if (error.number() != kDuplicateKeyName) throw;
   }
@@ -204,6 +204,7 @@ bool run_init(Connection& connection, const MysqlOptions& options, std::vector<s
 void init_in_turn(const MysqlOptions& options) {
   Connection connection(remote::patient(options, std::chrono::hours{24}));  // An index may take long to build.
   const InitLock lock(connection);
+  connection.require_writable();
   // An ALTER TABLE that waits for a long transaction holds up everybody behind it.
   connection.execute("SET lock_wait_timeout = 30");
   std::optional<InitLease> lease;

@@ -116,7 +116,7 @@ void set_time_defaults(Connection& connection, Timestamp now) {
     if (is_fixed && was_fixed && offset_of_default(statements, time) == zone->offset_at(now)) continue;
     // Writers queue up behind an ALTER that waits for somebody's transaction.
     connection.execute("SET @waybill_table_wait = @@lock_wait_timeout, lock_wait_timeout = 2");
-    connection.execute(time_default_sql(time.table, time.column, *zone, now));
+    connection.change_schema(time_default_sql(time.table, time.column, *zone, now));
     connection.execute("SET lock_wait_timeout = @waybill_table_wait");
   }
 }

@@ -149,6 +149,7 @@ ClaimResult claim_events(Store& store, const ClaimRequest& request) {
 }
 
 NewEvents list_new_events(Store& store, const NewEventsRequest& request) {
+  const auto turn = store.take_turn();  // The floors are the connection's, so nobody else may raise them meanwhile.
   store.guarded("claim", [&] {
     store.connection().stop_listening();
     refresh_floors(store);

@@ -7,6 +7,7 @@
 #include "common/text_lists.hpp"
 #include "common/times/time_zone.hpp"
 #include "postgres/postgres_access.hpp"
+#include "postgres/postgres_shape.hpp"
 #include "postgres/postgres_tls.hpp"
 #include "remote/remote_password.hpp"
 #include "remote/remote_writer.hpp"
@@ -128,6 +129,16 @@ void Connection::set_session(const PostgresOptions& options) {
   else
     pipeline_.execute(backends::list_of(settings, ";\n"));
   pipeline_.own(std::move(session));
+}
+
+void Connection::limit_transactions(std::chrono::seconds limit) {
+  pipeline_.add_setting(render(sql::postgres::limit_transactions,
+                               {{"local", is_pooled_ ? "true" : "false"}, {"seconds", std::to_string(limit.count())}}));
+}
+
+void Connection::require_claimable(Statements& rows) {
+  if (!has_readable_columns_) require_readable_columns(rows);
+  has_readable_columns_ = true;
 }
 
 void Connection::begin() {

@@ -20,6 +20,9 @@ class Connection final : public remote::Connection {
   [[nodiscard]] Floors& floors() noexcept { return floors_; }
   /// Returns true behind a pooler, where nothing may be left in the session.
   [[nodiscard]] bool is_pooled() const noexcept { return is_pooled_; }
+  /// Throws StorageError `schema` unless claims can read the columns of biz_outbox_event. It looks once, because the
+  /// server ends a connection's statements when a column gets another type.
+  void require_claimable(Statements& rows);
   /// Lets writers commit without notifying, from the next statement on.
   void stop_listening();
 
@@ -28,7 +31,7 @@ class Connection final : public remote::Connection {
   void commit() override { pipeline_.commit(); }
   void roll_back() override { pipeline_.roll_back(); }
   void shorten_lock_wait() override { pipeline_.execute("SET LOCAL lock_timeout = '1s'"); }
-  void write_nothing() override { pipeline_.execute("UPDATE waybill_note SET value = value WHERE false"); }
+  void limit_transactions(std::chrono::seconds limit) override;
   void listen() override;
   Listening listening() noexcept override;
   std::vector<AppendResult> append(backends::Batch& batch) override { return insert_batch(statements_, batch); }
@@ -44,6 +47,7 @@ class Connection final : public remote::Connection {
   Statements statements_;
   Floors floors_{values_};
   bool is_pooled_{false};
+  bool has_readable_columns_{false};
   std::string watched_table_;
   /// The table's OID is 0 if writers do not notify, and empty until that is known.
   std::optional<std::int64_t> watched_oid_;

@@ -40,6 +40,8 @@ class Pipeline {
 
   explicit Pipeline(PGconn* connection) : connection_(connection) {}
   void own(Session session) { session_ = std::move(session); }
+  /// Makes a setting hold from now on, in a session that is ours. No transaction may be open.
+  void add_setting(const std::string& sql) { session_->is_pooled ? session_->settings.push_back(sql) : execute(sql); }
 
   /// Runs the requests in one round trip and, outside of a transaction, as one. `first` is run before them.
   void run(std::span<Request* const> requests, const std::string& first = {});

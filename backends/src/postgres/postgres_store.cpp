@@ -108,17 +108,12 @@ std::unique_ptr<remote::Connection> Store::connect() {
   // The mode is no longer `create` once the tables are there.
   auto connection = std::make_unique<Connection>(remote::in_mode(options_, settings().mode));
   require_visible_version(connection->statements());
-  // The server ends a connection's statements when a column gets another type, so a new one looks again.
-  has_readable_columns_ = false;
   return connection;
 }
 
 void Store::check_access(std::string_view doing) {
   if (std::find(kNeedsNoRows.begin(), kNeedsNoRows.end(), doing) != kNeedsNoRows.end()) return;
-  if (!has_readable_columns_ && !options_.table && (doing == "claim" || doing == "exchange")) {
-    require_readable_columns(rows());
-    has_readable_columns_ = true;
-  }
+  if (!options_.table && (doing == "claim" || doing == "exchange")) connection().require_claimable(rows());
   const auto now = std::chrono::steady_clock::now();
   if (now < check_rows_at_) return;
   require_all_rows(connection().statements(), tables_in_use(table()), options_.mode);
@@ -127,7 +122,8 @@ void Store::check_access(std::string_view doing) {
 
 void Store::start_over() {
   remote::Store::start_over();
-  connection().floors().sweep_soon();
+  const auto turn = take_turn();
+  if (is_connected()) connection().floors().sweep_soon();
 }
 
 std::vector<Event> Store::read_indexed(Statements& view, const EventFilter& filter, const Page& page,

@@ -40,7 +40,6 @@ class Store final : public remote::Store {
   PostgresOptions options_;
   DirectClaims direct_claims_;
   std::chrono::steady_clock::time_point check_rows_at_{};
-  bool has_readable_columns_{false};
 };
 
 [[nodiscard]] ClaimResult claim_events(Store& store, const ClaimRequest& request);

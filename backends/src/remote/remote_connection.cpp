@@ -13,7 +13,20 @@ Timestamp Connection::now() {
   return server_time_ + std::chrono::duration_cast<Duration>(steady_clock::now() - measured_);
 }
 
+bool Connection::is_read_only() {
+  was_writable_ = statements().integer(statements().text("write_settings")) == 0;
+  return !was_writable_;
+}
+
+// A new connection may lead to the new primary.
+void Connection::require_writable() {
+  if (is_read_only())
+    throw ServerError(ErrorCode::unavailable, "the server is read-only: a replica, or a failover is under way",
+                      {.breaks_connection = true});
+}
+
 Transaction::Transaction(Connection& connection) : connection_(connection) {
+  if (connection_.exempts_administrators() && !connection_.was_writable_) connection_.require_writable();
   connection_.follow_clock();
   connection_.begin();
 }
@@ -28,6 +41,7 @@ Transaction::~Transaction() {
 }
 
 void Transaction::commit() {
+  if (connection_.exempts_administrators()) connection_.require_writable();
   try {
     connection_.commit();
     open_ = false;

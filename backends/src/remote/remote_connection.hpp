@@ -85,6 +85,9 @@ class Connection {
   /// Use ShortLockWait.
   virtual void shorten_lock_wait() = 0;
   virtual void restore_lock_wait() {}
+  /// Has the server roll a transaction back when this process has neither sent nor read anything in it for so long, as
+  /// when it is frozen or its machine is gone. Until this is called, the limit is the store's timeout.
+  virtual void limit_transactions(std::chrono::seconds limit) = 0;
 
   /// The clock is nullptr if the store uses the server's clock.
   [[nodiscard]] const IClock* clock() const noexcept { return clock_.get(); }
@@ -97,10 +100,13 @@ class Connection {
   /// Returns whether the server's list of sessions tells how long a commit has really waited.
   [[nodiscard]] virtual bool can_time_commits() const noexcept { return true; }
 
-  /// Whether the server or this session is set read-only. An administrator may be allowed to write all the same.
-  [[nodiscard]] bool is_read_only() { return statements().integer(statements().text("write_settings")) != 0; }
-  /// Changes no row, and fails as a write would.
-  virtual void write_nothing() = 0;
+  /// Asks whether the server or this session is set read-only, as a replica is. This alone decides whether Waybill may
+  /// write, whatever its account may do.
+  [[nodiscard]] bool is_read_only();
+  /// Throws ServerError `unavailable` if is_read_only().
+  void require_writable();
+  /// Returns true if the server lets privileged accounts write although it is read-only, so that we have to ask.
+  [[nodiscard]] virtual bool exempts_administrators() const noexcept { return false; }
   /// Then other nodes take writes too, and their locks are not seen here: of two conflicting transactions one is rolled
   /// back, at any statement or at its COMMIT.
   [[nodiscard]] virtual bool has_other_primaries() const noexcept { return false; }
@@ -127,12 +133,19 @@ class Connection {
   [[nodiscard]] virtual std::vector<Finding> writer_findings(Statements& table) = 0;
 
  private:
+  friend class Transaction;
+
   std::shared_ptr<const IClock> clock_;
+  bool was_writable_{false};  ///< The last answer of is_read_only() was no.
   Timestamp server_time_{};
   std::chrono::steady_clock::time_point measured_{};
 };
 
 /// BEGIN … COMMIT; rolls back when it goes out of scope before commit().
+///
+/// It commits nothing on a read-only server. One row that is written on a replica can stop its replication, and a
+/// primary can become a replica at any moment, so the server is asked just before each COMMIT. It is also asked before
+/// BEGIN unless it took writes the last time, because even work that is rolled back takes locks and uses up ids.
 class Transaction {
  public:
   explicit Transaction(Connection& connection);

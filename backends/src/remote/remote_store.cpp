@@ -33,9 +33,12 @@ void pause_before(int attempt) {
 Store::Session::Session(std::unique_ptr<Connection> opened, const Settings& settings)
     : connection(std::move(opened)),
       table(open_table(*connection, settings)),
-      seed_index(connection->claim_index_has_tries(table->rows())),
-      scanner(*connection, *table, seed_index),
-      watch(table->rows(), seed_index) {}
+      seed_index(connection->claim_index_has_tries(table->rows())) {}
+
+Store::Cursors::Cursors(const Shared& shared)
+    : session(shared.sessions),
+      scanner(*shared.session->connection, *shared.session->table, shared.session->seed_index),
+      watch(shared.session->table->rows(), shared.session->seed_index) {}
 
 Store::Store(Settings settings) : settings_(std::move(settings)), wake_file_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
   if (!wake_file_.is_open())
@@ -53,26 +56,49 @@ void Store::start() {
 }
 
 void Store::open() {
-  session_.reset();
+  shared_->session.reset();
   if (settings_.mode == OpenMode::create) {
     naming_lock_holders([&] { migrate(); }, [&] { return connect(); }, settings_.table ? settings_.table->table : "");
     settings_.mode = OpenMode::read_write;  // A reconnect must not migrate again.
   }
   std::unique_ptr<Connection> opened = connect();
   if (settings_.mode != OpenMode::read_only) require_no_stuck_commit(*opened, settings_.timeout);
-  session_ = std::make_unique<Session>(std::move(opened), settings_);
-  broken_ = false;
+  if (shared_->limit) opened->limit_transactions(*shared_->limit);
+  shared_->session = std::make_unique<Session>(std::move(opened), settings_);
+  ++shared_->sessions;
+  renew_cursors();
+}
+
+void Store::renew_cursors() {
+  cursors_.emplace(*shared_);
   memory_.signs.reset();
 }
 
+// Servers count this limit in whole seconds.
+void Store::limit_transactions(Duration lease) {
+  using std::chrono::seconds;
+  const seconds limit = std::max(std::chrono::floor<seconds>(std::min(lease, settings_.timeout)), seconds{1});
+  const auto turn = take_turn();
+  if (shared_->limit && *shared_->limit <= limit) return;
+  shared_->limit = limit;
+  guarded("open", [&] { connection().limit_transactions(limit); });
+}
+
+std::shared_ptr<void> Store::share_connection(std::shared_ptr<void> other) {
+  if (other == nullptr) return shared_;
+  shared_ = std::static_pointer_cast<Shared>(std::move(other));
+  cursors_->session = 0;  // The next piece of work renews them.
+  return shared_;
+}
+
 // After a failover the old primary still answers reads, so a connection with nothing to write would never notice. The
-// old connection is kept until there is a better one: it still serves reads and an administrator's writes.
+// old connection is kept until there is a better one, since it still serves reads.
 void Store::follow_primary(Duration every) {
   const auto now = std::chrono::steady_clock::now();
-  if (settings_.mode == OpenMode::read_only || now < role_asked_at_ + every) return;
-  role_asked_at_ = now;
-  const bool was_read_only = std::exchange(read_only_, connection().is_read_only());
-  if (!read_only_) return;
+  if (settings_.mode == OpenMode::read_only || now < shared_->role_asked_at + every) return;
+  shared_->role_asked_at = now;
+  const bool was_read_only = std::exchange(shared_->is_read_only, connection().is_read_only());
+  if (!shared_->is_read_only) return;
   const auto say = [&](const std::string& what) {
     if (settings_.log) settings_.log(LogLevel::warning, "the server of '" + settings_.database + "' " + what);
   };
@@ -83,14 +109,14 @@ void Store::follow_primary(Duration every) {
     return;  // The address may lead nowhere while it moves.
   }
   open();
-  read_only_ = false;
+  shared_->is_read_only = false;
   say("takes writes again, on a new connection");
 }
 
 // A relay that waits for work on a server that refuses its writes must not appear healthy.
 void Store::require_primary(const char* doing) {
   guarded(doing, [&] {
-    if (read_only_) connection().write_nothing();
+    if (shared_->is_read_only) connection().require_writable();
   });
 }
 
@@ -103,38 +129,48 @@ void Store::rethrow_with(const char* doing, const StorageError& error) const {
 }
 
 void Store::run_guarded(const char* doing, const Task& task) {
+  auto turn = take_turn();
+  const std::unique_ptr<Session>& session = shared_->session;
   const auto begun = std::chrono::steady_clock::now();
   bool reopened = false;
   for (int attempt = 1;; ++attempt) {
     try {
-      if (broken_ || session_ == nullptr) open();
+      if (session == nullptr || session->is_broken) open();
+      if (cursors_->session != shared_->sessions) renew_cursors();
       const backends::WorkLevel level(depth_);
       // A task that is already running must keep its connection.
       if (depth_ == 1)
-        follow_primary(std::string_view{doing} == kDozing && !read_only_ ? kAskRoleWhileIdle : kAskRoleEvery);
+        follow_primary(std::string_view{doing} == kDozing && !shared_->is_read_only ? kAskRoleWhileIdle
+                                                                                    : kAskRoleEvery);
       if (depth_ == 1) check_access(doing);
       connection().follow_clock();
       return task();
     } catch (const ServerError& error) {
-      broken_ = broken_ || error.traits().breaks_connection;
-      // The user's table may have been altered. A new session reads what it is like now.
-      if (error.code() == ErrorCode::schema && settings_.table) broken_ = true;
-      // A node that is cut off reports a lock timeout. A new connection reveals that, or leads to another node.
-      if (error.traits().lock_timeout && session_ != nullptr && connection().has_other_primaries()) broken_ = true;
+      if (session != nullptr && needs_new_connection(error)) session->is_broken = true;
       const auto passed = std::chrono::steady_clock::now() - begun;
-      const bool again =
-          error.code() == ErrorCode::busy
-              ? attempt < kMostAttempts && passed < std::min<Duration>(kLongestBusy, settings_.timeout)
-              : broken_ && session_ != nullptr && passed < settings_.timeout && !std::exchange(reopened, true);
+      const bool again = error.code() == ErrorCode::busy
+                             ? attempt < kMostAttempts && passed < std::min<Duration>(kLongestBusy, settings_.timeout)
+                             : session != nullptr && session->is_broken && passed < settings_.timeout &&
+                                   !std::exchange(reopened, true);
       if (!again) rethrow_with(doing, error);
     } catch (const LostCommit&) {
-      broken_ = true;
+      if (session != nullptr) session->is_broken = true;
       throw;
     } catch (const StorageError& error) {
       rethrow_with(doing, error);
     }
-    if (!broken_) pause_before(attempt);
+    if (session != nullptr && session->is_broken) continue;
+    turn.unlock();
+    pause_before(attempt);
+    turn.lock();
   }
+}
+
+bool Store::needs_new_connection(const ServerError& error) {
+  // The user's table may have been altered. A new session reads what it is like now.
+  if (error.code() == ErrorCode::schema && settings_.table) return true;
+  // A node that is cut off reports a lock timeout. A new connection reveals that, or leads to another node.
+  return error.traits().breaks_connection || (error.traits().lock_timeout && connection().has_other_primaries());
 }
 
 void Store::run_transaction(const char* doing, const Task& task) {
@@ -188,9 +224,11 @@ void Store::start_over() {
   memory_.signs.reset();
 }
 
+// Another store that shares the connection may read the server's announcement first. Then the next look finds the work.
 bool Store::sleep_until(std::chrono::steady_clock::time_point until) {
   using std::chrono::nanoseconds;
-  const Connection::Listening listening = connection().listening();
+  Connection::Listening listening;
+  if (const auto turn = take_turn(); is_connected()) listening = connection().listening();
   nanoseconds left = std::max<nanoseconds>(until - std::chrono::steady_clock::now(), nanoseconds{0});
   if (listening.longest_sleep) left = std::min<nanoseconds>(left, *listening.longest_sleep);
   timespec span{};

@@ -1,6 +1,8 @@
 #pragma once
 // An open database on a server, with its retries and its handling of a lost COMMIT.
 
+#include <mutex>
+
 #include "common/file_descriptor.hpp"
 #include "common/open_store.hpp"
 #include "remote/remote_claim.hpp"
@@ -44,6 +46,10 @@ struct Settings {
 /// jitter; a connection that breaks is opened again at once, and by the next call when that fails or the server kept
 /// silent for the whole time-out. A COMMIT whose answer was lost is looked up: append by its ids, claim and settle by
 /// their tokens. A store that may write leaves a read-only server as soon as its address leads to a writable one.
+///
+/// Stores on different threads may share their connection, so that a relay with many workers does not use up the
+/// server's. They take turns for each piece of work, and each keeps its own cursors. So connection() and table() may
+/// be used only within such work, or after take_turn(): at any other time another thread may use or replace them.
 class Store : public backends::OpenStore {
  public:
   /// State that the store's operations keep between calls, even across a reconnect.
@@ -68,13 +74,13 @@ class Store : public backends::OpenStore {
   }
   [[nodiscard]] bool keeps_attempts() const noexcept { return settings_.attempts != 0; }
   [[nodiscard]] Memory& memory() noexcept { return memory_; }
-  [[nodiscard]] Connection& connection() { return *session_->connection; }
-  [[nodiscard]] ClaimScanner& scanner() { return session_->scanner; }
+  [[nodiscard]] Connection& connection() { return *shared_->session->connection; }
+  [[nodiscard]] ClaimScanner& scanner() { return cursors_->scanner; }
   /// Returns whether the claim index has retry_count as its third column.
-  [[nodiscard]] bool seed_index() const { return session_->seed_index; }
-  backends::Table& table() override { return *session_->table; }
+  [[nodiscard]] bool seed_index() const { return shared_->session->seed_index; }
+  backends::Table& table() override { return *shared_->session->table; }
   void start_over() override;
-  [[nodiscard]] WorkWatch& watch() { return session_->watch; }
+  [[nodiscard]] WorkWatch& watch() { return cursors_->watch; }
   [[nodiscard]] Timestamp now();
   bool wait_for_work(Duration timeout);
   /// Implements ISubscriptionTables::wait() by sleeping, unless the server announces a commit.
@@ -86,6 +92,11 @@ class Store : public backends::OpenStore {
   [[nodiscard]] Timestamp now_in_transaction() { return settings_.clock ? settings_.clock->now() : connection().now(); }
   [[nodiscard]] static std::optional<std::int64_t> commits() { return std::nullopt; }
   void wake() noexcept;
+  /// These two implement those of IServerConnection.
+  void limit_transactions(Duration lease);
+  [[nodiscard]] std::shared_ptr<void> share_connection(std::shared_ptr<void> other);
+  /// While the result lives, no other store uses the connection.
+  [[nodiscard]] std::unique_lock<std::recursive_mutex> take_turn() { return std::unique_lock(shared_->turn); }
 
   /// Is called in the transaction of each append.
   virtual void before_append(std::span<const NewEvent> /*events*/) {}
@@ -127,6 +138,8 @@ class Store : public backends::OpenStore {
   explicit Store(Settings settings);
   /// Opens the store. The constructor of the derived class calls it last. Throws StorageError.
   void start();
+  /// Returns false after a reconnect has failed. The caller has the turn.
+  [[nodiscard]] bool is_connected() const noexcept { return shared_->session != nullptr; }
 
  private:
   /// The state of one connection, which is rebuilt after it breaks.
@@ -135,6 +148,21 @@ class Store : public backends::OpenStore {
     std::unique_ptr<Connection> connection;
     std::unique_ptr<backends::Table> table;
     bool seed_index;
+    bool is_broken{false};
+  };
+  /// What the stores have in common that share a connection. `turn` guards the other members.
+  struct Shared {
+    std::recursive_mutex turn;
+    std::unique_ptr<Session> session;
+    std::uint64_t sessions{0};                  ///< So many have been opened.
+    std::optional<std::chrono::seconds> limit;  ///< See Connection::limit_transactions().
+    bool is_read_only{false};                   ///< The server was read-only when it was last asked.
+    std::chrono::steady_clock::time_point role_asked_at{std::chrono::steady_clock::now()};
+  };
+  /// This store's own view of the events. It refers to one session, and must run no statement once that is gone.
+  struct Cursors {
+    explicit Cursors(const Shared& shared);
+    std::uint64_t session;  ///< Shared::sessions at that time.
     ClaimScanner scanner;
     WorkWatch watch;
   };
@@ -155,6 +183,8 @@ class Store : public backends::OpenStore {
   void run_write(const char* doing, const Task& task) override;
   void run_transaction(const char* doing, const Task& task);
   void open();
+  void renew_cursors();
+  [[nodiscard]] bool needs_new_connection(const ServerError& error);
   void follow_primary(Duration every);
   void require_primary(const char* doing);
   /// Reads the signs, and returns whether they are news.
@@ -164,11 +194,9 @@ class Store : public backends::OpenStore {
   [[noreturn]] void rethrow_with(const char* doing, const StorageError& error) const;
 
   Settings settings_;
-  std::unique_ptr<Session> session_;
-  bool broken_{false};
-  int depth_{0};           ///< The number of tasks that are running. A task may call the store again.
-  bool read_only_{false};  ///< The server was read-only when it was last asked.
-  std::chrono::steady_clock::time_point role_asked_at_{std::chrono::steady_clock::now()};
+  std::shared_ptr<Shared> shared_{std::make_shared<Shared>()};
+  std::optional<Cursors> cursors_;
+  int depth_{0};  ///< The number of tasks that are running. A task may call the store again.
   Memory memory_;
   Pacer deep_looks_{Pacing{10, Duration{0}, std::chrono::seconds{5}}, steady_time};
   // The server's time at its last answer.

@@ -72,7 +72,7 @@ class RelayRunner {
   using OpenRoutes = std::function<std::vector<Route>(std::size_t only)>;
 
   /// Both are called once per worker (`open_repository` once more for the heartbeat, and to wait for write-once
-  /// relays).
+  /// relays). On a server, the workers' repositories share 8 connections, or as many as one route has workers.
   RelayRunner(OpenRepository open_repository, OpenRoutes open_routes, RunnerOptions options, ITelemetry& telemetry,
               LogSink log = {});
   ~RelayRunner();

@@ -17,6 +17,7 @@
 #include "runner/predecessors.hpp"
 #include "runner/runner_entry.hpp"
 #include "runner/sharing.hpp"
+#include "waybill/detail/connection_pool.hpp"
 #include "waybill/detail/periodic_task.hpp"
 #include "waybill/owner.hpp"
 #include "waybill/store_care.hpp"
@@ -30,7 +31,9 @@ class RelayRunner::Impl {
  public:
   Impl(OpenRepository open_repository, OpenRoutes open_routes, RunnerOptions options, ITelemetry& telemetry,
        LogSink log)
-      : open_repository_(std::move(open_repository)),
+      : open_repository_([this, open = std::move(open_repository)] {
+          return detail::with_limited_transactions(open(), options_.relay.claim.lease);
+        }),
         open_routes_(std::move(open_routes)),
         options_(completed(std::move(options))),
         telemetry_(telemetry),
@@ -101,14 +104,19 @@ RunnerOptions RelayRunner::Impl::completed(RunnerOptions options) {
 void RelayRunner::Impl::open() {
   std::unique_lock lock(mutex_);
   std::vector<std::shared_ptr<Gate>> gates(options_.workers.size());
-  std::unique_ptr<IEventRepository> first = open_repository_();
+  // Routes are mostly idle, so many of them share a few connections. Who gives one route more workers than that wants
+  // them to use the store side by side. The heartbeat has a connection of its own, so that it waits for no worker.
+  constexpr unsigned kWorkersConnections = 8;
+  detail::ConnectionPool pool(
+      std::max(kWorkersConnections, *std::max_element(options_.workers.begin(), options_.workers.end())));
+  std::unique_ptr<IEventRepository> first = pool.open(open_repository_);
   if (ClaimRequest& claim = options_.relay.claim; options_.lists_itself)
     apply_order_rules(read_rules(*first), claim.ordering, claim.dead_head, {}, log_);
   for (std::size_t route = 0; route < options_.workers.size(); ++route)
     for (unsigned number = 0; number < options_.workers[route]; ++number) {
-      workers_.push_back(
-          std::make_unique<RelayWorker>(workers_.size(), first ? std::exchange(first, nullptr) : open_repository_(),
-                                        open_routes_(route), options_of_next_worker(route), telemetry_, log_));
+      std::unique_ptr<IEventRepository> store = first ? std::exchange(first, nullptr) : pool.open(open_repository_);
+      workers_.push_back(std::make_unique<RelayWorker>(workers_.size(), std::move(store), open_routes_(route),
+                                                       options_of_next_worker(route), telemetry_, log_));
       const std::vector<Route>& routes = workers_.back()->relay.routes();
       gates[route] = routes[std::min(route, routes.size() - 1)].gate;
     }

@@ -8,6 +8,7 @@
 #include "relay/running.hpp"
 #include "runner/stop_deadline.hpp"
 #include "subscriptions/transaction.hpp"
+#include "waybill/detail/connection_pool.hpp"
 #include "waybill/detail/periodic_task.hpp"
 #include "waybill/owner.hpp"
 #include "waybill/store_care.hpp"
@@ -19,7 +20,7 @@ class SubscriptionRunner::Impl {
 
  public:
   Impl(std::unique_ptr<IEventRepository> store, SubscriptionRunnerOptions options, ITelemetry& telemetry, LogSink log)
-      : store_(std::move(store)),
+      : store_(detail::with_limited_transactions(std::move(store), options.subscriptions.relay.claim.lease)),
         tables_(subscribed::tables_of(*store_)),
         options_(completed(std::move(options))),
         telemetry_(telemetry),

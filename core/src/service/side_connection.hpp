@@ -19,9 +19,13 @@ class SideConnection {
   explicit SideConnection(Store store) : store_(std::move(store)), connection_(store_.connect()) {}
 
   /// Runs `work` in its turn. One search of maintenance may take minutes, in which the relay must still renew its
-  /// entry and answer, so after a wait the work gets a connection for itself. Throws StorageError if that fails.
+  /// entry and answer, so after a wait the work gets a spare connection, of which there is one at a time. Throws
+  /// StorageError if that can't be opened.
   void use(const std::function<void(IEventRepository&)>& work) {
-    if (!try_lock_for(kPatience)) return work(*store_.connect());
+    if (!try_lock_for(kPatience)) {
+      const std::lock_guard spare(spare_);
+      return work(*store_.connect());
+    }
     const std::lock_guard turn(*this, std::adopt_lock);
     work(*connection_);
   }
@@ -47,6 +51,7 @@ class SideConnection {
 
   const Store store_;
   const std::unique_ptr<IEventRepository> connection_;
+  std::mutex spare_;
   std::mutex mutex_;
   std::condition_variable freed_;
   bool is_taken_{false};

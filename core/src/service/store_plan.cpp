@@ -179,7 +179,7 @@ OpenContext StorePlan::transport_context() const {
   OpenContext context;
   context.log = log;
   if (options.debug) context.debug = [this](std::string_view line) { options.debug(prefix().append(line)); };
-  context.open_store = [store = served.store] { return store.connect(); };
+  context.open_store = of_transports;
   return context;
 }
 
@@ -202,7 +202,8 @@ WriteOnceOptions StorePlan::write_once_options() const {
 std::vector<Route> StorePlan::open_routes(std::size_t only, const std::optional<WriteOnce>& write_once) const {
   OpenContext context = transport_context();
   if (write_once)
-    context.open_store = [mode = *write_once, store = served.store] { return mode.wrap(store.connect()); };
+    context.open_store = detail::TransportStore{
+        [mode = *write_once, store = served.store] { return mode.wrap(store.connect()); }, of_transports.shared};
   std::vector<Route> routes;
   for (const RouteOptions& given : served.routes) {
     if (!context.routes.empty()) context.routes.back().take = false;  // An earlier route takes those events.
@@ -259,6 +260,9 @@ std::vector<StorePlan> plan_stores(const ServiceOptions& options, const Connecto
       if (sink) sink(level, prefix + std::string{line});
     };
     if (options.log) plan.listening = served.store.listen(plan.log);
+    plan.served.store = Store([store = served.store, lease = options.lease] {
+      return detail::with_limited_transactions(store.connect(), lease);
+    });
     try {
       choose_routes(plan);
     } catch (const ConfigError& error) {

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "service/shared_destination.hpp"
+#include "waybill/detail/transport_store.hpp"
 #include "waybill/relay_service.hpp"
 #include "waybill/write_once.hpp"
 
@@ -24,6 +25,8 @@ struct StorePlan {
   std::shared_ptr<void> listening{};           ///< The store's own warnings go to the log while this lives.
   StoreRules rules{};                          ///< They are empty until RuledPlan has read them.
   bool drains{false};
+  /// Each RuledPlan has its own, so that a relay which starts anew reads the store's origin anew.
+  detail::TransportStore of_transports{[store = served.store] { return store.connect(); }};
 
   /// Returns `store NAME: `, or nothing for a store without a name.
   [[nodiscard]] std::string prefix() const { return served.name.empty() ? "" : "store " + served.name + ": "; }

@@ -8,6 +8,11 @@ SELECT set_config(name, value, {local}) FROM (VALUES ('TimeZone', 'UTC'), ('Date
     ('lock_timeout', '{lock_wait}'), ('statement_timeout', '{timeout}'),
     ('idle_in_transaction_session_timeout', '{timeout}')) AS settings (name, value)
 
+-- name: limit_transactions
+-- A server that waits to send rows to a frozen client is not idle, and heeds no statement_timeout. TCP gives up then.
+SELECT set_config('idle_in_transaction_session_timeout', '{seconds}s', {local}),
+    set_config('tcp_user_timeout', '{seconds}s', {local})
+
 -- name: set_planner
 -- {scans} is off and {plans} generic except for reports: a plan then holds whatever the table's statistics say.
 SELECT set_config('enable_seqscan', '{scans}', {local}), set_config('enable_bitmapscan', '{scans}', {local}),

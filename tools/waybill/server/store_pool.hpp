@@ -1,6 +1,8 @@
 #pragma once
 // Stores for requests, which come on many threads.
 
+#include <chrono>
+#include <condition_variable>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -10,15 +12,20 @@
 
 namespace waybill::server {
 
-/// Keeps what one request opened for the next. Thread-safe.
+/// Keeps what one request opened for the next, and has at most kMostOpen stores open, so that a burst of requests can't
+/// use up the connections of the application's database. Thread-safe.
 class StorePool {
  public:
+  static constexpr std::size_t kMostOpen = 16;
+
   using OpenRepository = std::function<std::unique_ptr<IEventRepository>()>;
   explicit StorePool(OpenRepository open) : open_(std::move(open)) {}
 
-  /// work(IEventRepository&). A store whose work threw is closed: it may be broken.
+  /// work(IEventRepository&). A store whose work threw is closed: it may be broken. Throws StorageError `busy` if all
+  /// stores stay in use for long.
   template <class Work>
   auto use(Work work) {
+    const Place place(*this);
     std::unique_ptr<IEventRepository> store = take();
     auto result = work(*store);
     give_back(std::move(store));
@@ -27,6 +34,28 @@ class StorePool {
 
  private:
   static constexpr std::size_t kMostIdle = 8;
+  static constexpr std::chrono::seconds kLongestWait{30};
+
+  /// The right to have one store in use. A store is opened only while none is idle, so this bounds them all.
+  class Place {
+   public:
+    explicit Place(StorePool& pool) : pool_(pool) {
+      std::unique_lock lock(pool_.mutex_);
+      if (!pool_.freed_.wait_for(lock, kLongestWait, [this] { return pool_.in_use_ < kMostOpen; }))
+        throw StorageError(ErrorCode::busy, "other requests keep all connections to the store busy; try again");
+      ++pool_.in_use_;
+    }
+    ~Place() {
+      const std::lock_guard lock(pool_.mutex_);
+      --pool_.in_use_;
+      pool_.freed_.notify_one();
+    }
+    Place(const Place&) = delete;
+    Place& operator=(const Place&) = delete;
+
+   private:
+    StorePool& pool_;
+  };
 
   [[nodiscard]] std::unique_ptr<IEventRepository> take() {
     {
@@ -46,6 +75,8 @@ class StorePool {
 
   OpenRepository open_;
   std::mutex mutex_;
+  std::condition_variable freed_;
+  std::size_t in_use_{0};
   std::vector<std::unique_ptr<IEventRepository>> idle_;
 };
 

@@ -33,7 +33,10 @@ namespace transports {
 
 std::function<StoreIdentity()> identity_of_store(const OpenContext& context) {
   if (!context.open_store) return {};
-  return [open = context.open_store, log = context.log, known = std::optional<StoreIdentity>{}]() mutable {
+  const auto* const of_relay = context.open_store.target<detail::TransportStore>();
+  return [open = of_relay != nullptr ? *of_relay : detail::TransportStore{context.open_store}, log = context.log] {
+    const std::lock_guard lock(open.shared->mutex);
+    std::optional<StoreIdentity>& known = open.shared->identity;
     try {
       if (known) return *known;
       const std::unique_ptr<IEventRepository> store = open();

@@ -4,14 +4,12 @@
 #include <functional>
 #include <string>
 
+#include "waybill/detail/transport_store.hpp"
 #include "waybill/registry.hpp"
 
 namespace waybill::transports {
 
-struct StoreIdentity {
-  std::string origin{};
-  bool is_refilled{false};  ///< Each start fills the store anew from a log, under the same origin.
-};
+using detail::StoreIdentity;
 
 /// Returns a function that gives the identity, or an empty one if the context has no store. A store gets its random
 /// origin at the first call and not at `init`, because that file may be copied to many devices.

@@ -97,7 +97,8 @@ void MysqlReader::forget_order_of_columns() {
 
 // While the tables are locked, each of their rows is either in the snapshot or behind the end of the log. Without the
 // lock some are in both. Writers wait behind a lock that waits, so it is given up after a second, and not tried where
-// a prepared transaction would make each start fail anew.
+// a prepared transaction would make each start fail anew. If this process freezes, the server ends the session that
+// holds the lock. UNLOCK TABLES then fails, and so does this start.
 void MysqlReader::begin_at_end() {
   std::string locks;
   position_.shapes.clear();
@@ -108,11 +109,13 @@ void MysqlReader::begin_at_end() {
   std::optional<Connection> locker;
   try {
     if (position_.reads_existing && !server_.has_prepared_transactions()) {
-      locker.emplace(login_).execute("SET autocommit = 0, lock_wait_timeout = 1, innodb_lock_wait_timeout = 1");
       auto rows = std::make_unique<Connection>(login_);
+      locker.emplace(login_).execute(
+          "SET autocommit = 0, lock_wait_timeout = 1, innodb_lock_wait_timeout = 1, wait_timeout = 10");
       locker->execute(locks);
       const BinlogPlace end = server_.log_end();
       open_snapshot(std::move(rows));
+      locker->execute("UNLOCK TABLES");
       locker.reset();
       start_ = {history_.dated(end)};
       return;

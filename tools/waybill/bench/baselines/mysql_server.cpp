@@ -9,7 +9,7 @@
 #include "interrupt.hpp"
 #include "process.hpp"
 #include "server.hpp"
-#include "waybill/backends/mysql.hpp"
+#include "waybill/backends/detail/mysql_login.hpp"
 
 namespace waybill::bench {
 namespace {
@@ -97,6 +97,9 @@ class MysqlServer final : public Server {
 
  private:
   void create_named(const std::string& name) const override {
+    MysqlOptions server = mysql_options(url_, {});
+    server.database.clear();
+    mysql::require_writable(server);
     admin().run("CREATE DATABASE " + name + " CHARACTER SET utf8mb4");
   }
   void drop_named(const std::string& name) const override { admin().run("DROP DATABASE IF EXISTS " + name); }

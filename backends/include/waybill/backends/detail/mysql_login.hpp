@@ -8,5 +8,7 @@ namespace waybill::mysql {
 
 /// Connects to the first host of the options. The caller closes the connection. Throws StorageError.
 [[nodiscard]] MYSQL* log_in(MysqlOptions options);
+/// Throws StorageError `unavailable` if the server is read-only, for those who write to it without a store.
+void require_writable(const MysqlOptions& options);
 
 }  // namespace waybill::mysql

@@ -1,0 +1,44 @@
+#pragma once
+// What keeps a relay from harming a database server: it has few connections, and its transactions end with its lease.
+
+#include <cstddef>
+#include <memory>
+#include <mutex>
+#include <vector>
+
+#include "waybill/store.hpp"
+
+namespace waybill::detail {
+
+/// The IStoreCare of a store on a server implements this too.
+class IServerConnection {
+ public:
+  virtual ~IServerConnection() = default;
+  /// Has the server roll back a transaction in which this process is silent for a lease. Throws StorageError.
+  virtual void limit_transactions(Duration lease) = 0;
+  /// Closes this repository's connection and uses `other` from now on, which another repository of the same store has
+  /// returned. With nullptr it keeps its own. Returns the one that it uses.
+  [[nodiscard]] virtual std::shared_ptr<void> share_connection(std::shared_ptr<void> other) = 0;
+};
+
+/// Calls the method of that name if the store is on a server, and returns the store. Otherwise a relay that freezes in
+/// a transaction would keep its locks, and so keep others from taking over when its lease has run out.
+[[nodiscard]] std::unique_ptr<IEventRepository> with_limited_transactions(std::unique_ptr<IEventRepository> store,
+                                                                          Duration lease);
+
+/// Opens any number of repositories of one store, which together keep a bounded number of connections to its server.
+/// Each is given one connection for good, in turn. A connection is closed with its last repository. Thread-safe.
+class ConnectionPool {
+ public:
+  explicit ConnectionPool(std::size_t size) : connections_(size) {}
+
+  /// There is one connection more while `connect` runs. Throws what that throws.
+  [[nodiscard]] std::unique_ptr<IEventRepository> open(const Store::Connect& connect);
+
+ private:
+  std::mutex mutex_;
+  std::vector<std::weak_ptr<void>> connections_;
+  std::size_t opened_{0};
+};
+
+}  // namespace waybill::detail

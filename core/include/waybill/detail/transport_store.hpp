@@ -1,0 +1,34 @@
+#pragma once
+// How a relay's transports reach its store.
+
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+
+#include "waybill/detail/connection_pool.hpp"
+
+namespace waybill::detail {
+
+struct StoreIdentity {
+  std::string origin{};
+  bool is_refilled{false};  ///< Each start fills the store anew from a log, under the same origin.
+};
+
+/// Serves as OpenContext::open_store in a RelayService, which may have thousands of transports. The repositories that
+/// it opens share one connection. A transport that finds this type in that function also shares the store's identity
+/// with the others, so that only the first of them has to read it. Thread-safe.
+struct TransportStore {
+  struct Shared {
+    ConnectionPool pool{1};
+    std::mutex mutex;  ///< It guards the identity.
+    std::optional<StoreIdentity> identity;
+  };
+
+  [[nodiscard]] std::unique_ptr<IEventRepository> operator()() const { return shared->pool.open(connect); }
+
+  Store::Connect connect;
+  std::shared_ptr<Shared> shared{std::make_shared<Shared>()};
+};
+
+}  // namespace waybill::detail
