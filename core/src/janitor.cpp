@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "admin/late_retention.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/detail/removal_rules.hpp"
 #include "waybill/wait.hpp"
@@ -95,6 +96,13 @@ JanitorReport Janitor::pass() {
   const auto shrink = [this](std::size_t most) { return care_->return_space(most); };
   if (care_ != nullptr) attempt([&] { take_steps(store_, kGentle, report.pages, rest, shrink); });
   attempt([&] { count_days(report.days); });  // Last, because only this knows when its step is the last one.
+  if (report.errors.empty()) return report;
+  admin::note_failed_pass(store_, options_.retention, report.errors.front().what());
+  try {
+    resign();  // Another process may have the rights, or the release, that this one lacks.
+  } catch (const StorageError&) {
+    // The turn then ends by itself.
+  }
   return report;
 }
 
@@ -176,8 +184,8 @@ void Janitor::count_days(std::size_t& total) {
       return;
     }
   } catch (const StorageError& error) {
-    if (error.code() != ErrorCode::invalid) throw;
-    has_days_ = false;  // An adopted table has no daily counts.
+    if (error.code() != ErrorCode::invalid || care_ != nullptr) throw;
+    has_days_ = false;  // A store of the user's need not keep daily counts.
   }
 }
 

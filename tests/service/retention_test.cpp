@@ -117,6 +117,27 @@ TEST_CASE_METHOD(Cleaning, "a pass leaves the work to a cleaner that has taken t
   CHECK(plain->note(kTurn).value().ends_with(" b"));
 }
 
+TEST_CASE_METHOD(Cleaning, "a cleaner whose purge fails leaves the work to another at once") {
+  care = &sql_care;
+  finish_long_ago(1);
+  calls.fail("purge", ErrorCode::denied);
+  CHECK(pass().errors.size() == 1);
+  CHECK(Janitor(*plain, {retention, "b"}, rest).pass().purged == 1);
+}
+
+TEST_CASE_METHOD(Cleaning, "an error of maintenance that repeats is recorded once an hour") {
+  finish_long_ago(1);
+  calls.fail("purge", ErrorCode::denied);
+  const auto recorded_after = [&](Duration later) {
+    clock->advance(later);
+    CHECK(pass().errors.size() == 1);
+    return plain->note(notes::kFailedPass).value();
+  };
+  const std::string first = recorded_after(0s);
+  CHECK(recorded_after(59min) == first);
+  CHECK(recorded_after(1min) != first);
+}
+
 TEST_CASE_METHOD(Cleaning, "a full disk does not keep a purge from making room, but a store that is away does") {
   care = &sql_care;
   finish_long_ago(1);
@@ -143,6 +164,8 @@ TEST_CASE_METHOD(Cleaning, "a pass counts the days once, and reports a failure u
   CHECK(pass().errors.size() == 1);
   calls.fail("rollup", ErrorCode::invalid);
   CHECK(pass().errors.empty());
+  care = &sql_care;  // A SQL store knows which of its tables keep counts, so this is a row that it has refused.
+  CHECK(pass().errors.size() == 1);
 }
 
 TEST_CASE_METHOD(Cleaning, "a retention that would delete too much, or that the table does not allow, is refused") {

@@ -10,14 +10,20 @@ foreach(kind_and_switch IN ITEMS "sqlite;SQLITE" "mariadb;MYSQL" "mysql9;MYSQL" 
     add_test(NAME views.maintenance.${kind} COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/maintenance_test.py
       $<TARGET_FILE:waybill_command> ${kind})
     set_tests_properties(views.cost.${kind} views.maintenance.${kind} PROPERTIES TIMEOUT 900 COST 40)
+    add_test(NAME views.retention.${kind}
+      COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/retention_test.py ${kind})
+    set_tests_properties(views.retention.${kind} PROPERTIES
+      TIMEOUT 900 ENVIRONMENT "WAYBILL_COMMAND=$<TARGET_FILE:waybill_command>")
   endif()
 endforeach()
 if(WAYBILL_WITH_MYSQL)
-  set_tests_properties(views.cost.mysql9 views.maintenance.mysql9 PROPERTIES LABELS mysql9)
+  set_tests_properties(views.cost.mysql9 views.maintenance.mysql9 views.retention.mysql9 PROPERTIES LABELS mysql9)
+  waybill_quick(views.retention.mariadb)
 endif()
 if(WAYBILL_WITH_SQLITE)
   waybill_quick(views.cost.sqlite)
   waybill_quick(views.maintenance.sqlite)
+  waybill_quick(views.retention.sqlite)
 endif()
 if(WAYBILL_WITH_SQLITE AND WAYBILL_WITH_HTTP)
   add_test(NAME views.bench

@@ -60,6 +60,9 @@ class Shop(contextlib.ExitStack):
     def dead(self, count=1):
         return self.put(count).sql("UPDATE biz_outbox_event SET publish_status = 3, retry_count = max_retry_count")
 
+    def history(self):
+        return self.put(age=50_000).sql("UPDATE biz_outbox_event SET publish_status = 2, update_time = create_time")
+
     def note(self, name, value):
         return self.sql(f"INSERT INTO waybill_note (name, value) VALUES ('{name}', '{json.dumps(value)}')")
 
@@ -99,6 +102,11 @@ class Shop(contextlib.ExitStack):
             "relay", "--handlers", "--to", f"hook={to or self.receiver.url}", "--allow-destination",
             self.receiver.url + "/*", first_line=json.dumps(start))
         assert json.loads(self.process.stdout.readline())["kind"] == "ready"
+        return self
+
+    def other_relay(self, route):
+        self.callback(self.enter_context(subprocess.Popen([WAYBILL, "relay", "--store", self.url, "--to", route],
+                                                          stderr=subprocess.DEVNULL)).kill)
         return self
 
     def end(self, how="terminate"):
@@ -175,6 +183,8 @@ ON_SQLITE = {
     "lost": (WARNING, "lost", True, lambda s: s.loss(age=1).relay()),
     "lost long ago": (OK, "", True, lambda s: s.loss(age=1500).relay()),
     "altered table": (CRITICAL, "table", None, lambda s: s.sql("DROP INDEX uk_event_no")),
+    "purging fails": (WARNING, "retention", True, lambda s: s.history().refuse("DELETE ON biz_outbox_event").relay()),
+    "two destinations": (WARNING, "relay_conflict", True, lambda s: s.relay().other_relay("hook=exec:true")),
     "source never started": (WARNING, "source_unread", None, lambda s: s.source(MQTT)),
     "source stopped": (WARNING, "source_unread", None, lambda s: s.note("sources", {"orders": {"stopped": ago(40)}})),
     "source never reached": (WARNING, "source_failing", False, lambda s: s.source(MQTT).relay()),
@@ -206,6 +216,7 @@ def in_pages(port, name):
     yield f"{name}'s dashboard", "level", verdict["delivery"]
     yield f"{name}'s dashboard", "causes", " ".join(verdict["causes"])
     yield f"{name}'s metrics", "level", LEVELS[metrics["waybill_delivery_status"]]
+    yield f"{name}'s metrics", "overdue", metrics["waybill_retention_overdue"] == 1
     if name == "relay":
         yield "relay's dashboard", "ready", "obstacle" not in verdict
         yield "relay's metrics", "ready", metrics["waybill_relay_ready"] == 1
@@ -233,7 +244,7 @@ def views(shop, port_of_serve):
 
 
 def play(server, name, level, causes, ready, arrange):
-    expected, dissent = {"level": level, "causes": causes, "ready": ready}, None
+    expected, dissent = {"level": level, "causes": causes, "ready": ready, "overdue": "retention" in causes}, None
     with Shop(server) as shop:
         arrange(shop)
         assert (shop.process is None) == (ready is None)

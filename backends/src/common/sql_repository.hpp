@@ -24,6 +24,7 @@
 #include "waybill/detail/connection_pool.hpp"
 #include "waybill/detail/deferred_index.hpp"
 #include "waybill/detail/notes.hpp"
+#include "waybill/detail/overdue_rows.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/origin.hpp"
 #include "waybill/registry.hpp"
@@ -47,6 +48,7 @@ class SqlRepository final : public IEventRepository,
                             public IOriginStore,
                             public IConsumingStore,
                             public detail::IServerConnection,
+                            public detail::IOverdueRows,
                             public IStoreCare {
   static constexpr bool kIsOnServer = requires(Store & store) { store.has_news(); };
 
@@ -222,6 +224,8 @@ class SqlRepository final : public IEventRepository,
   RollupResult rollup(std::size_t limit) override {
     const bool rests = priority_ == Priority::background;
     if (limit == 0 || (rests && rollup_rest_.lasts_at(now()))) return {};
+    // Maintenance asks every table, and an existing one has no daily counts.
+    if (rests && !store_.guarded("rollup", [&] { return store_.table().traits().archive; })) return {};
     times_->before_rollup();
     const RollupResult result = roll_up(store_, limit, priority_, !rollup_has_more_);
     rollup_has_more_ = result.more;
@@ -276,6 +280,9 @@ class SqlRepository final : public IEventRepository,
       return store_.share_connection(std::move(other));
     else
       return nullptr;
+  }
+  std::size_t sample_overdue(Removal removal, Timestamp before, std::size_t rows) override {
+    return ages_.has_undated() ? 0 : DueRows(store_, *this).sample(removal, before, rows);
   }
   bool has_undated() override { return ages_.has_undated(); }
   std::vector<Finding> writer_findings() override {

@@ -84,7 +84,7 @@ struct Problem {
     dead,            ///< Events, or the deliveries of one subscription, are not tried again by themselves.
     source_failing,  ///< A source takes nothing, or nothing from a part of its messages.
     source_lagging,  ///< A source is behind by a minute or more.
-    relay_conflict,  ///< Two relays take the same events, and differ in their order or may both deliver one.
+    relay_conflict,  ///< Two relays take the same events, and differ in destination or order, or may both deliver one.
     blocked,         ///< Events wait behind one of their aggregate that is dead, or waits for a time.
     stale_lease,     ///< A relay that seems to be gone holds events, their partition or a subscription, `until` then.
     no_route,        ///< No route takes the events.
@@ -95,6 +95,7 @@ struct Problem {
     overdue,         ///< A destination's backlog is five minutes old or more, and no other fault says why.
     relay_failing,   ///< A relay runs, but its store keeps answering it with an error.
     suspect,         ///< One or two events have failed for a minute or more, and no other has arrived there since.
+    retention,       ///< Finished events are still there long after they should have been purged or archived.
     not_due,         ///< The event is scheduled, or waits for its next attempt.
     behind,          ///< An earlier event of its aggregate has to go first, and is due.
     in_progress,     ///< A relay is delivering the event.

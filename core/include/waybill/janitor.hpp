@@ -40,8 +40,8 @@ struct JanitorReport {
 /// Purges and archives old events, updates the daily counts and frees disk space, in short steps. Thread-confined.
 ///
 /// Cleaners with the same retention leave the work to the one that did it last, until that one has been silent for two
-/// passes. That only saves effort, since two at once do no harm. A pass over an unchanged store seldom writes. While
-/// the store's rules can't be read, nothing is removed.
+/// passes or has failed. That only saves effort, since two at once do no harm. A pass over an unchanged store seldom
+/// writes. While the store's rules can't be read, nothing is removed.
 class Janitor {
  public:
   /// A Rest runs between two steps, and should sleep so long to let other writers in. Returning false ends the pass.

@@ -105,6 +105,9 @@ class CureWriter {
         return problem_.event_no.empty()
                    ? ""
                    : command("show", shell_operand(problem_.event_no)) + " says why that event waits";
+      case retention:
+        if (!problem_.reason.empty()) return "mend what the error names; maintenance keeps trying";
+        return "start a relay that runs maintenance, or see the log of one that does; it may still be catching up";
       case rate:
         return "raise its rate if the destination can take more";
       case table:

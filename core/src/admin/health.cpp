@@ -5,6 +5,7 @@
 #include <functional>
 
 #include "admin/holdups.hpp"
+#include "admin/late_retention.hpp"
 #include "control/known_sources.hpp"
 #include "queries.hpp"
 #include "relay/outage_note.hpp"
@@ -159,11 +160,11 @@ std::string_view to_string(DestinationStatus status) noexcept {
 }
 
 std::string_view to_string(Problem::Kind kind) noexcept {
-  constexpr std::array kNames{"no_relay",       "relay_lost",     "down",           "paused",  "dead",
-                              "source_failing", "source_lagging", "relay_conflict", "blocked", "stale_lease",
-                              "no_route",       "table",          "lost",           "failing", "source_unread",
-                              "overdue",        "relay_failing",  "suspect",        "not_due", "behind",
-                              "in_progress",    "partition",      "rate",           "queued"};
+  constexpr std::array kNames{"no_relay",       "relay_lost",     "down",           "paused",    "dead",
+                              "source_failing", "source_lagging", "relay_conflict", "blocked",   "stale_lease",
+                              "no_route",       "table",          "lost",           "failing",   "source_unread",
+                              "overdue",        "relay_failing",  "suspect",        "retention", "not_due",
+                              "behind",         "in_progress",    "partition",      "rate",      "queued"};
   static_assert(kNames.size() == static_cast<std::size_t>(Problem::Kind::queued) + 1);
   return kNames[static_cast<std::size_t>(kind)];
 }
@@ -281,6 +282,7 @@ StoreHealth read_health(IEventRepository& store, const StoreCounts& counts, std:
   for (const SourceState& source : health.sources)
     if (source.is_fault(now)) health.problems.push_back(problem_of(source, now));
   for (const Finding& finding : counts.findings) health.problems.push_back(admin::table_problem(finding));
+  if (auto late = admin::find_late_retention(store, health.rules, now)) health.problems.push_back(*std::move(late));
   for (Problem& loss : recent_losses(store, counts, kLossesTold)) health.problems.push_back(std::move(loss));
   return health;
 }

@@ -40,8 +40,9 @@ class HealthJudge {
     measure_table();
     const std::vector<Problem> problems = problems_by_thresholds();
     using enum Problem::Kind;
-    for (const Kind kind : {down, failing, suspect, paused, blocked, overdue, stale_lease, no_route, no_relay,
-                            relay_lost, relay_failing, relay_conflict, source_failing, source_lagging, source_unread})
+    for (const Kind kind :
+         {down, failing, suspect, paused, blocked, overdue, stale_lease, no_route, no_relay, relay_lost, relay_failing,
+          relay_conflict, source_failing, source_lagging, source_unread, retention})
       measure_problems(problems, kind);
     measure_own_service(own);
     return {own.problem, worst_level(), std::move(measures_)};
@@ -175,7 +176,8 @@ class HealthJudge {
     if (worst.kind == Kind::paused || worst.kind == Kind::suspect)
       return time(name, worst.detail, age_since(worst.since), {});
     // A failing source has no `since` in its first two seconds, in which it may still be connecting.
-    const bool warns = worst.kind == Kind::relay_failing || (worst.kind == Kind::source_failing && worst.since);
+    const bool warns = worst.kind == Kind::relay_failing || worst.kind == Kind::retention ||
+                       (worst.kind == Kind::source_failing && worst.since);
     return count(name, worst.detail, number, {warns ? 1U : 0U, 0});
   }
 

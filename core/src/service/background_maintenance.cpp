@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "admin/late_retention.hpp"
 #include "service/side_connection.hpp"
 #include "waybill/detail/wording.hpp"
 #include "waybill/owner.hpp"
@@ -89,7 +90,7 @@ Retention BackgroundMaintenance::retention_under(const StoreRules& rules) const 
 
 // Cleaners take turns by their retention, so another retention needs another cleaner. Rules that are in doubt stop only
 // its removals, not its other work.
-void BackgroundMaintenance::follow_rules() {
+void BackgroundMaintenance::follow_rules() try {
   const Retention now = retention_under(read_rules(connection_->get()));
   if (now.archive_after == options_.retention.archive_after && now.purge_after == options_.retention.purge_after)
     return;
@@ -97,6 +98,9 @@ void BackgroundMaintenance::follow_rules() {
   janitor_.reset();
   options_.retention = now;
   options_.every = own_.every.value_or(maintenance_interval(now, spares_flash_));
+} catch (const ConfigError& contradiction) {
+  admin::note_failed_pass(connection_->get(), options_.retention, contradiction.what());
+  throw;
 }
 
 void BackgroundMaintenance::drained() {

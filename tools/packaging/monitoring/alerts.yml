@@ -144,6 +144,15 @@ groups:
           action: "`waybill doctor` names the change; `waybill init` mends it."
           runbook_url: file:///usr/share/doc/waybill/docs/operating/alerts.md#waybilltablealtered
 
+      - alert: WaybillRetentionOverdue
+        expr: max without (instance) (waybill_retention_overdue) == 1
+        for: 1h # Maintenance may be catching up with a new rule.
+        labels: { severity: warning }
+        annotations:
+          summary: Old events are not purged or archived, so their table grows
+          action: "`waybill check` names the last error of maintenance."
+          runbook_url: file:///usr/share/doc/waybill/docs/operating/alerts.md#waybillretentionoverdue
+
       - alert: WaybillBacklogHigh
         # A relay delivers thousands of events a second: what is still there after 10 minutes is not being worked off.
         expr: >-

@@ -159,6 +159,21 @@ tests:
               action: "`waybill doctor` names the change; `waybill init` mends it."
               runbook_url: file:///usr/share/doc/waybill/docs/operating/alerts.md#waybilltablealtered
 
+  - name: retention that catches up, and then stops
+    interval: 1m
+    input_series:
+      - { series: 'waybill_retention_overdue{instance="a"}', values: 1x30 0x10 1x80 }
+    alert_rule_test:
+      - { eval_time: 90m, alertname: WaybillRetentionOverdue }
+      - eval_time: 110m
+        alertname: WaybillRetentionOverdue
+        exp_alerts:
+          - exp_labels: { severity: warning }
+            exp_annotations:
+              summary: "Old events are not purged or archived, so their table grows"
+              action: "`waybill check` names the last error of maintenance."
+              runbook_url: file:///usr/share/doc/waybill/docs/operating/alerts.md#waybillretentionoverdue
+
   - name: a backlog that stays, told by two relays
     interval: 1m
     input_series:

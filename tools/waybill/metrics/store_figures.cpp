@@ -329,6 +329,10 @@ void StoreFigures::write(MetricsPage& page, const StoreStatus& own) const {
     for (const Problem& one : figures->health.problems) held += one.kind == kind ? one.events + one.deliveries : 0;
     page.sample(static_cast<double>(held), {{"reason", to_string(kind)}});
   }
+  const auto is_retention = [](const Problem& one) { return one.kind == Problem::Kind::retention; };
+  count("waybill_retention_overdue", Type::gauge,
+        "It is 1 if finished events are still there long after they should have been purged or archived.",
+        std::any_of(figures->health.problems.begin(), figures->health.problems.end(), is_retention) ? 1 : 0);
   page.metric("waybill_store_counted_timestamp_seconds", Type::gauge,
               "The store's events were last counted at this time.")
       .sample(in_seconds(figures->time.time_since_epoch()));

@@ -179,6 +179,7 @@ class Examination {
                    counted(health.relays, "relay") + " listed as running", strict);
       add_problems(health.problems, "held-up", {blocked, stale_lease, overdue}, "", strict);
       add_problems(health.problems, "source", {source_failing, source_lagging, source_unread}, "", strict);
+      add_problems(health.problems, "retention", {retention}, "", true);
     });
     if constexpr (kExaminesBrokers)
       guarded({"durability"}, strict, [&] {

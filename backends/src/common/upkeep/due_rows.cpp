@@ -3,7 +3,6 @@
 #include <limits>
 
 #include "common/times/stored_ages.hpp"
-#include "common/upkeep/note_words.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/wait.hpp"
 
@@ -16,9 +15,9 @@ constexpr std::size_t kMostPagesOfStretch = 20;
 /// To read so many rows for each one that is due calls for no rest.
 constexpr std::int64_t kRowsWorthOneDue = 10;
 
-Statement& finish_times_of(Table& table, const KeyBounds& keys) {
-  if (Statement* theirs = table.finish_times(keys, kUpkeepPage)) return *theirs;
-  return search_within(table, {table.upkeep(), table.upkeep().text("finish_times")}, keys, std::nullopt, kUpkeepPage);
+Statement& finish_times_of(Table& table, const KeyBounds& keys, std::size_t limit) {
+  if (Statement* theirs = table.finish_times(keys, limit)) return *theirs;
+  return search_within(table, {table.upkeep(), table.upkeep().text("finish_times")}, keys, std::nullopt, limit);
 }
 
 KeyBound key_of_row(const Statement& row, std::size_t columns) {
@@ -60,6 +59,37 @@ std::size_t DueRows::step(Removal removal, Timestamp before, std::size_t limit, 
   if (removed == 0 && removal == Removal::purge) removed = remove({std::nullopt}, limit);
   is_walking_ = removed != 0;
   return removed;
+}
+
+// The oldest rows are at the table's front, unless events that wait or are owed fill that. Then the note knows where.
+// The table and the archive are asked apart, since a missing archive is itself a reason why rows stay in the table.
+std::size_t DueRows::sample(Removal removal, Timestamp before, std::size_t rows) {
+  removal_ = removal;
+  before_ = before;
+  begun_ = front_.now();
+  const auto if_readable = [](const auto& count) {
+    return tolerating({ErrorCode::denied, ErrorCode::schema, ErrorCode::invalid}, count);
+  };
+  const std::size_t in_table = if_readable([&]() -> std::size_t {
+    columns_ = store_.guarded(doing(), [&] { return store_.table().bound_columns(); });
+    if (columns_ == 0) return 0;
+    if (const std::size_t at_front = count_due_after({}, rows); at_front != 0) return at_front;
+    load();
+    std::size_t due = 0;
+    while (due + 1 < ranges_.size() && ranges_[due].oldest >= before) ++due;
+    return due == 0 ? 0 : count_due_after(ranges_[due - 1].last, rows);
+  });
+  if (in_table != 0 || removal == Removal::archive) return in_table;
+  return if_readable([&] {
+    return store_.read(doing(), [&] { return count_finished(store_.table(), removal, before, rows, {std::nullopt}); });
+  });
+}
+
+std::size_t DueRows::count_due_after(const KeyBound& after, std::size_t rows) {
+  const Page page = read_page({after, {}}, static_cast<std::int64_t>(rows));
+  if (page.due.empty()) return 0;
+  const RemovalScope scope{KeyBounds{after, page.due.back()}, false};
+  return store_.read(doing(), [&] { return count_finished(store_.table(), removal_, before_, rows, scope); });
 }
 
 void DueRows::begin(Removal removal, Timestamp before) {
@@ -126,17 +156,17 @@ void DueRows::save() {
   noted_ = std::move(text);
 }
 
-DueRows::Page DueRows::read_page(const KeyBounds& keys) {
+DueRows::Page DueRows::read_page(const KeyBounds& keys, std::int64_t size) {
   Page page;
   store_.read(doing(), [&] {
     page = {{keys.last, 0, begun_}};
     std::int64_t rows = 0;
-    for (const Query row(finish_times_of(store_.table(), keys)); row->next();) {
+    for (const Query row(finish_times_of(store_.table(), keys, static_cast<std::size_t>(size))); row->next();) {
       const Timestamp finished = row->optional_time(static_cast<int>(columns_)).value_or(Timestamp::max());
       Timestamp& oldest = finished < before_ ? page.oldest_due : page.kept.oldest;
       oldest = std::min(oldest, finished);
       if (finished < before_) page.due.push_back(key_of_row(*row, columns_));
-      if (++rows < kUpkeepPage) continue;
+      if (++rows < size) continue;
       KeyBound last = key_of_row(*row, columns_);
       page.is_full = last != keys.last && last != keys.after;
       if (page.is_full) page.kept.last = std::move(last);

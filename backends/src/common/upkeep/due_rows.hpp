@@ -9,6 +9,7 @@
 #include <array>
 
 #include "common/open_store.hpp"
+#include "common/upkeep/note_words.hpp"
 #include "common/upkeep/removal_scope.hpp"
 #include "common/upkeep/reread_rest.hpp"
 #include "waybill/store_care.hpp"
@@ -27,6 +28,8 @@ class DueRows {
   [[nodiscard]] bool has_any(Removal removal, Timestamp before);
   /// Takes the walk's next step, or begins a walk if the arguments are new. Returns 0 at its end.
   [[nodiscard]] std::size_t step(Removal removal, Timestamp before, std::size_t limit, const Remove& remove);
+  /// Implements IOverdueRows::sample_overdue(). Use it in place of a walk.
+  [[nodiscard]] std::size_t sample(Removal removal, Timestamp before, std::size_t rows);
 
  private:
   /// It begins behind the range before it. The last one has no end.
@@ -49,7 +52,8 @@ class DueRows {
   void begin(Removal removal, Timestamp before);
   void load();
   void save();
-  [[nodiscard]] Page read_page(const KeyBounds& keys);
+  [[nodiscard]] Page read_page(const KeyBounds& keys, std::int64_t size = kUpkeepPage);
+  [[nodiscard]] std::size_t count_due_after(const KeyBound& after, std::size_t rows);
   [[nodiscard]] bool can_remove(const RemovalScope& scope);
   [[nodiscard]] bool find_stretch();
   void read_stretch();

@@ -97,6 +97,8 @@ inline constexpr std::string_view kSources = "sources";
 inline constexpr std::string_view kSourceLosses = "waybill.source_losses";
 /// + the ages of archive and purge. `TIME OWNER`, the end of one process's turn at retention.
 inline constexpr std::string_view kUpkeep = "upkeep ";
+/// JSON with the time, the error and the retention of the last pass of maintenance that failed, by that pass.
+inline constexpr std::string_view kFailedPass = "failed maintenance";
 /// + "purge" or "archive". Ranges of keys with the time of their oldest finished event (DueRows), by maintenance.
 inline constexpr std::string_view kDueRanges = "due for ";
 /// The counts of events by blocks of ids (CountBlocks), by maintenance.

@@ -19,7 +19,7 @@ import { amount, hasText, phrase, t } from "./texts.js";
  */
 
 /** The server's sentence on these kinds says more than their headlines do, so it is shown too. */
-const kDetailed = { all: ["rate"], event: ["dead", "stale_lease", "no_route", "in_progress"] };
+const kDetailed = { all: ["rate", "relay_conflict"], event: ["dead", "stale_lease", "no_route", "in_progress"] };
 
 /** @type {Record<string, string>} */
 const kPageOfKind = {

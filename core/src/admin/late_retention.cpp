@@ -1,0 +1,82 @@
+#include "admin/late_retention.hpp"
+
+#include <algorithm>
+#include <nlohmann/json.hpp>
+
+#include "control/json_note.hpp"
+#include "utf8.hpp"
+#include "waybill/detail/notes.hpp"
+#include "waybill/detail/overdue_rows.hpp"
+#include "waybill/detail/removal_rules.hpp"
+#include "waybill/detail/wording.hpp"
+
+namespace waybill::admin {
+namespace {
+
+/// An older error has most likely been mended, and its process may have other flags by now.
+constexpr Duration kPassErrorHolds = std::chrono::hours{24};
+/// Passes may follow each other within a second, and an error that repeats is not worth a write each time.
+constexpr Duration kRenewPassErrorEvery = std::chrono::hours{1};
+constexpr std::size_t kLongestPassError = 500;
+/// Each verdict reads so many rows. After a failure it reads more, since events that wait may stand before the old
+/// ones.
+constexpr std::size_t kRowsSampled = 100;
+constexpr std::size_t kRowsSampledAfterFailure = 5000;
+
+/// Maintenance that works is late by up to a tenth of the age between two passes, and by another tenth for rows that
+/// were locked. The minimum lets it catch up after a burst or a restart.
+Duration grace_for(Duration age) { return std::max<Duration>(age / 4, std::chrono::minutes{10}); }
+
+bool is_within(const nlohmann::json& failure, Duration period, Timestamp now) {
+  const std::optional<Timestamp> time = time_at(failure, "time");
+  return time && std::chrono::abs(now - *time) < period;
+}
+
+}  // namespace
+
+void note_failed_pass(IEventRepository& store, const Retention& retention, std::string_view error) try {
+  if (!retention.archive_after && !retention.purge_after) return;
+  const Timestamp now = store.now();
+  const std::string text = utf8::for_message(error, kLongestPassError);
+  const auto age = [](std::optional<Duration> one) { return one ? format_duration(*one) : std::string{}; };
+  edit_json_note(store, notes::kFailedPass, [&](nlohmann::json& failure) {
+    if (text_at(failure, "error") == text && is_within(failure, kRenewPassErrorEvery, now)) return;
+    failure = json_object({{"time", now},
+                           {"error", text},
+                           {"archive_after", age(retention.archive_after)},
+                           {"purge_after", age(retention.purge_after)}});
+  });
+} catch (const StorageError&) {
+  // The caller logs the error, and the verdict finds the rows without it.
+}
+
+std::optional<Problem> find_late_retention(IEventRepository& store, const StoreRules& rules, Timestamp now) {
+  auto* const rows = dynamic_cast<detail::IOverdueRows*>(store.care());
+  if (rows == nullptr) return std::nullopt;
+  nlohmann::json failure = read_json_note(store, notes::kFailedPass);
+  const bool has_failed = is_within(failure, kPassErrorHolds, now);
+  if (!has_failed) failure = nullptr;
+  // A store learns of an age that a process has only as a flag when that process fails.
+  const Retention retention = retention_by(
+      rules, {parse_duration(text_at(failure, "archive_after")), parse_duration(text_at(failure, "purge_after"))}, {},
+      {});
+  for (const Removal removal : {Removal::purge, Removal::archive}) {
+    const bool purges = removal == Removal::purge;
+    const std::optional<Duration> age = purges ? retention.purge_after : retention.archive_after;
+    if (!age || *age >= now.time_since_epoch()) continue;
+    const Duration limit = *age + grace_for(*age);
+    const std::size_t overdue =
+        rows->sample_overdue(removal, now - limit, has_failed ? kRowsSampledAfterFailure : kRowsSampled);
+    if (overdue == 0) continue;
+    Problem problem{Problem::Kind::retention, purges ? "purge-after" : "archive-after"};
+    problem.reason = text_at(failure, "error");
+    problem.detail = problem.name + " is " + format_duration(*age) + ", but at least " + counted(overdue, "event") +
+                     " finished over " + format_age(limit) + " ago and " + (overdue == 1 ? "is" : "are") + " not " +
+                     (purges ? "purged" : "archived");
+    if (has_failed) problem.detail += "; maintenance has failed: " + problem.reason;
+    return problem;
+  }
+  return std::nullopt;
+}
+
+}  // namespace waybill::admin
