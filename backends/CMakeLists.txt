@@ -39,7 +39,8 @@ if(WAYBILL_WITH_SQLITE)
     sqlite_mark sqlite_recovery sqlite_wal_damage sqlite_kept_copies)
   waybill_sources_in(waybill_backends src/sqlite/salvage sqlite_btree sqlite_dependents sqlite_draft sqlite_lost_rows
     sqlite_raw_file sqlite_rebuild sqlite_salvage sqlite_definitions sqlite_page_check sqlite_plan sqlite_tree_copy)
-  waybill_sources_in(waybill_backends src/sqlite/space sqlite_buffer sqlite_drop_order sqlite_file_watch sqlite_reserve)
+  waybill_sources_in(waybill_backends src/sqlite/space sqlite_buffer sqlite_drop_order sqlite_file_watch sqlite_reserve
+    sqlite_room)
   waybill_sources_in(waybill_backends src/sqlite/times sqlite_clock sqlite_time_forms sqlite_units)
   target_compile_definitions(waybill_backends PRIVATE WAYBILL_WITH_SQLITE=1)
   target_link_libraries(waybill_backends PRIVATE SQLiteCpp $<BUILD_INTERFACE:waybill::sql>)

@@ -6,7 +6,7 @@
 
 #include "common/shared_options.hpp"
 #include "components.hpp"
-#include "waybill/backends/memory.hpp"
+#include "memory/memory_repository.hpp"
 #include "waybill/detail/notes.hpp"
 
 namespace waybill {
@@ -89,7 +89,7 @@ void register_builtin_backends(BackendRegistry& registry) {
   const auto databases = std::make_shared<NamedDatabases>();
   registry.add("memory",
                {[databases](const Url& url, const OpenContext& context) {
-                  auto store = make_memory_repository(databases->open(url, context));
+                  auto store = in_memory::connect(databases->open(url, context), context.log);
                   record_memory_rules(*store, url, context.mode);
                   return store;
                 },

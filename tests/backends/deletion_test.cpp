@@ -4,6 +4,7 @@
 
 #include "backends/sqlite_fixture.hpp"
 #include "backends/statement_trace.hpp"
+#include "backends/without_dbstat.hpp"
 #include "waybill/rules.hpp"
 #include "waybill/store_care.hpp"
 
@@ -28,21 +29,6 @@ class LimitedFile : public StoreFile {
     append_many(*open_with("preset=device&" + limits + "&", OpenMode::create), "E", events);
   }
   std::int64_t stored() { return other_program().execAndGet("SELECT count(*) FROM biz_outbox_event").getInt64(); }
-};
-
-/// While it lives, new connections are like those of a SQLite that was built without dbstat.
-class WithoutDbstat {
- public:
-  WithoutDbstat() { sqlite3_auto_extension(entry()); }
-  ~WithoutDbstat() { sqlite3_cancel_auto_extension(entry()); }
-  WithoutDbstat(const WithoutDbstat&) = delete;
-  WithoutDbstat& operator=(const WithoutDbstat&) = delete;
-
- private:
-  static int hide(sqlite3* db, char** /*error*/, const sqlite3_api_routines* /*api*/) {
-    return sqlite3_create_module(db, "dbstat", nullptr, nullptr);
-  }
-  static void (*entry())() { return reinterpret_cast<void (*)()>(&hide); }
 };
 
 TEST_CASE_METHOD(LimitedFile, "an append that is refused leaves the outbox as it was, and the caller's own rows") {

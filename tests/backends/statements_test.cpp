@@ -186,6 +186,8 @@ void salvage_a_file(StoreFile& file) {
   file.options.on_full = OnFull::drop_oldest;
   const auto store = file.open();
   for (int i = 0; store->stats({}).dropped == 0; ++i) append_many(*store, "U" + std::to_string(i) + "-", 100);
+  file.other_program().exec("CREATE TABLE photos AS SELECT zeroblob(2000000)");
+  append_many(*store, "V", 100);
 }
 
 /// Every way to use a store; the texts it ran.

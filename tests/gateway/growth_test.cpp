@@ -85,7 +85,7 @@ TEST_CASE("plain INSERTs stay within twice max_bytes while the link is down", "[
   CHECK(stats.of(Status::pending) > 5000);
   CHECK(stats.of(Status::pending) + stats.of(Status::in_progress) + stats.dropped ==
         static_cast<std::uint64_t>(events));
-  CHECK_THAT(growth.gateway.take_log(), Catch::Matchers::Contains("the file has outgrown max_bytes"));
+  CHECK_THAT(growth.gateway.take_log(), Catch::Matchers::Contains("the file has reached max_bytes"));
 }
 
 TEST_CASE("tables of the application that outgrow max_bytes leave the events half of their room") {

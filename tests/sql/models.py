@@ -20,7 +20,8 @@ TESTED_ELSEWHERE = {
     "copy_lacks_replicated_rows": "tests/guest",
     **dict.fromkeys(["salvage_trees", "add_definition"], "tests/backends/salvage_test.cpp"),
     **dict.fromkeys(["computes_values", "redefine_root"], "tests/backends/application_file_test.cpp"),
-    **dict.fromkeys(["has_other_tables", "bytes_of_tables"], "tests/backends/deletion_test.cpp"),
+    **dict.fromkeys(["has_other_tables", "pages_of_other_tables", "bytes_of_tables"],
+                    "tests/backends/deletion_test.cpp"),
 }
 # Faults, by how their names begin, in guards that follow from the others: those lead to an index, or save a write.
 ASIDE = ("without publish_status = 4", "without deleted <> 0")

@@ -20,7 +20,6 @@ struct WrongTimes;
 struct Batch {
   std::span<const NewEvent> events;
   std::vector<std::int64_t> given_ids{};  ///< The id from the last attempt that inserted each event, or 0.
-  std::uint64_t dropped{0};               ///< The events that a full buffer dropped to make room.
   bool may_drop{true};                    ///< If not, a full buffer refuses the batch whatever its `on_full` says.
 };
 

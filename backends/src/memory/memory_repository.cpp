@@ -1,5 +1,7 @@
 // The reference model of all stores: each method says what the port means, in the plainest way that is still fast.
 
+#include "memory_repository.hpp"
+
 #include <algorithm>
 #include <functional>
 
@@ -31,7 +33,8 @@ constexpr Duration kLongestWait = std::chrono::hours{24};
 
 class MemoryRepository final : public IEventRepository {
  public:
-  explicit MemoryRepository(std::shared_ptr<MemoryDatabase> database) : db_(std::move(database)) {
+  MemoryRepository(std::shared_ptr<MemoryDatabase> database, LogSink log)
+      : db_(std::move(database)), log_(std::move(log)) {
     wrong_times_.learn(db_->latest_change());
   }
 
@@ -92,6 +95,7 @@ class MemoryRepository final : public IEventRepository {
   void write_note(std::string_view name, std::string_view value);
   void start_ages() { wrong_times_.start_ages(now(), std::bind_front(&MemoryDatabase::redate, db_.get())); }
   std::shared_ptr<MemoryDatabase> db_;
+  LogSink log_;
   backends::WrongTimesLog wrong_times_{*this};
   backends::ClockWatch clock_watch_{db_->options.clock.get()};
   std::uint64_t turn_{0};  ///< claims made
@@ -105,10 +109,15 @@ class MemoryRepository final : public IEventRepository {
 
 std::vector<AppendResult> MemoryRepository::add(std::span<const NewEvent> events, bool may_drop) {
   waybill::require_valid(events, db_->options.limits);
-  const std::lock_guard lock(db_->mutex);
+  std::unique_lock lock(db_->mutex);
   const Timestamp at = now();
   wrong_times_.learn(at);
-  return in_memory::append(*db_, events, at, may_drop);
+  const std::uint64_t dropped_before = db_->dropped;
+  std::vector<AppendResult> results = in_memory::append(*db_, events, at, may_drop);
+  const backends::Drops drops{db_->dropped - dropped_before};
+  lock.unlock();
+  drops.report(log_);
+  return results;
 }
 
 ClaimResult MemoryRepository::claim(const ClaimRequest& request) {
@@ -445,7 +454,11 @@ std::shared_ptr<MemoryDatabase> make_memory_database(MemoryOptions options) {
 }
 
 std::unique_ptr<IEventRepository> make_memory_repository(std::shared_ptr<MemoryDatabase> database) {
-  return std::make_unique<MemoryRepository>(std::move(database));
+  return in_memory::connect(std::move(database), {});
+}
+
+std::unique_ptr<IEventRepository> in_memory::connect(std::shared_ptr<MemoryDatabase> database, LogSink log) {
+  return std::make_unique<MemoryRepository>(std::move(database), std::move(log));
 }
 
 std::unique_ptr<IEventRepository> make_memory_repository(MemoryOptions options) {

@@ -11,6 +11,7 @@
 #include <mutex>
 #include <string>
 
+#include "common/buffer_places.hpp"
 #include "sqlite/sqlite_batched_io.hpp"
 #include "sqlite/sqlite_pace.hpp"
 #include "sqlite/sqlite_statement.hpp"
@@ -161,6 +162,8 @@ class Connection {
   [[nodiscard]] BatchedIo& io() noexcept { return io_; }
   /// About biz_outbox_event, whatever table is delivered from.
   [[nodiscard]] Statements& statements() noexcept { return statements_; }
+  /// What the running write transaction has dropped. The store logs it after the commit.
+  [[nodiscard]] backends::Drops& drops() noexcept { return drops_; }
 
   /// Changes when another connection has committed; our own commits do not change it.
   [[nodiscard]] std::int64_t data_version();
@@ -220,6 +223,7 @@ class Connection {
   std::unique_ptr<SQLite::Database> gate_;  ///< holds the write lock during a checkpoint; opened at the first one
   BusyHandler gate_busy_{Duration{0}};
   std::deque<WriterQueue::Handle> counted_;
+  backends::Drops drops_;
   std::uint64_t own_commits_{0};
   int cache_pages_{0};  ///< as size_cache() last set it
   int writes_until_alone_{0};

@@ -68,6 +68,26 @@ std::vector<AppendResult> append_within_bounds(Store& store, backends::Batch& ba
           " leaves no room behind it; end long reads and try again; nothing was written");
 }
 
+/// Without a reserve to fall back on, the WAL must never get to the end of the disk.
+void checkpoint_for_disk(Store& store) {
+  if (store.options().reserve != 0) return;
+  store.guarded("append", [&] {
+    Connection& connection = store.connection();
+    if (connection.unmoved_wal_end() > DiskShare(connection.real_path()).longest_wal())
+      connection.try_checkpoint(store.options().busy_timeout);
+  });
+}
+
+/// A batch that is larger than those before it may find room in the file, but none for its WAL. Finished events then go
+/// back to the disk, provided that the file can shrink, and by enough. Returns false if the append stays refused.
+bool free_disk_for(Store& store, std::span<const NewEvent> events) {
+  const auto can_help = [&] {
+    const auto largest = DiskShare(store.connection().real_path()).largest_file();
+    return can_shrink(store) && static_cast<std::int64_t>(wal_bytes_needed(events)) < largest;
+  };
+  return store.take_out_of_room() && store.guarded("append", can_help) && purge_for_room(store);
+}
+
 void record_attempt(Store& store, const Settlement& settlement, Timestamp now) {
   const std::string reason = clip_reason(settlement.reason);
   Statement& row = store.rows().get(queries::add_attempt);
@@ -240,25 +260,24 @@ std::vector<SettleStatus> all_fitting(Store& store, std::span<const Item> items,
 
 std::vector<AppendResult> append_events(Store& store, backends::Batch batch) {
   store.follow_rules();
-  const SqliteOptions& options = store.options();
-  const bool bounded =
-      options.max_bytes != 0 && store.guarded("append", [&] { return store.table().traits().bounded; });
-  auto results = bounded ? append_within_bounds(store, batch)
+  const Bounds bounds = store.guarded("append", [&] { return store.bounds(); });
+  for (;;) {
+    try {
+      if (bounds.any()) checkpoint_for_disk(store);
+      auto results = bounds.max_bytes != 0
+                         ? append_within_bounds(store, batch)
                          : store.write_for(Purpose::append, "append", [&] { return store.table().append(batch); });
-  store.session().changed = true;
-  if (batch.dropped != 0 && options.log)
-    options.log(LogLevel::warning, "the buffer is full: " + std::to_string(batch.dropped) +
-                                       " undelivered events were dropped, " +
-                                       (options.drop_order.empty() ? "oldest first" : "as drop_order says"));
-  return results;
+      store.session().changed = true;
+      return results;
+    } catch (const StorageError& error) {
+      if (error.code() != ErrorCode::full || !bounds.any() || !free_disk_for(store, batch.events)) throw;
+    }
+  }
 }
 
 std::size_t room_for_events(Store& store, std::size_t payload_bytes) {
-  const SqliteOptions& options = store.options();
-  return store.guarded("append", [&] {
-    if (!store.table().traits().bounded) return SIZE_MAX;
-    return room_within(store.rows(), {options.max_events, options.max_bytes, options.on_full}, payload_bytes);
-  });
+  if (!store.guarded("append", [&] { return store.bounds().any(); })) return SIZE_MAX;
+  return store.read("append", [&] { return room_within(store.table().upkeep(), store.bounds(), payload_bytes); });
 }
 
 ClaimResult claim_events(Store& store, const ClaimRequest& request) {
@@ -307,7 +326,7 @@ ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlem
       });
     });
   } catch (const StorageError& error) {
-    if (error.code() != ErrorCode::full || !store.is_out_of_room()) throw;
+    if (error.code() != ErrorCode::full || !store.take_out_of_room()) throw;
     return apart();
   }
   store.session().changed = false;

@@ -48,6 +48,10 @@ std::size_t purge_events(Store& store, const backends::RemovalScope& scope, Time
                          backends::Priority priority);
 std::size_t return_unused(Store& store, std::size_t pages);
 RollupResult roll_up(Store& store, std::size_t limit, backends::Priority priority, bool audits);
+/// Returns whether the file can give its free pages back to the disk. Call it within guarded().
+[[nodiscard]] bool can_shrink(Store& store);
+/// Gives some free pages back to the disk, at most `pages`, and returns how many.
+std::size_t shrink_file(Store& store, std::int64_t pages = INT64_MAX);
 /// Frees disk space as the last resort of Store::fitting(). Returns false if no finished event is left to remove.
 bool purge_for_room(Store& store);
 /// These two implement IStoreCare::tend_file() and watch_file().

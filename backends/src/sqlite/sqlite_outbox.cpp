@@ -126,6 +126,7 @@ struct SqliteOutbox::Impl {
   Options options{};  ///< What the store's rules make of `asked`.
   std::optional<std::string> rules_note{};
   std::unique_ptr<const sqlite::DropOrder> drop_order{};
+  backends::Drops drops{};  ///< Those of the last append.
 
   [[nodiscard]] bool is_bounded() const { return options.max_events != 0 || options.max_bytes != 0; }
 
@@ -141,7 +142,9 @@ struct SqliteOutbox::Impl {
   }
 
   std::vector<AppendResult> insert(backends::Batch& batch) {
-    const sqlite::Bounds bounds{options.max_events, options.max_bytes, options.on_full, drop_order.get(), connection};
+    const sqlite::Bounds bounds{options.max_events, options.max_bytes, options.on_full,
+                                drop_order.get(),   connection,        &drops};
+    drops = {};
     std::optional<std::uint64_t> held;  // The caller may have changed any event, or rolled back, since the last append.
     return sqlite::insert_events(statements, batch, bounds, options.clock->now(), sqlite::ConnectionOwner::caller,
                                  held);
@@ -161,13 +164,16 @@ struct SqliteOutbox::Impl {
     }
   }
 
-  /// As for a store's own connections, a checkpoint is due at half of the WAL's share.
-  void limit_wal() const {
+  /// As for a store's own connections, a checkpoint is due at half of the WAL's share, or sooner on a full disk.
+  void limit_wal() {
     Configuration* configuration = Configurations::find(connection);
     if (configuration == nullptr) return;
-    const std::uint64_t usual = sqlite::kUsualLongWal;
-    configuration->checkpoints.wal_bytes = static_cast<std::int64_t>(
-        options.max_bytes == 0 ? usual : std::min(usual, sqlite::wal_share(options.max_bytes) / 2));
+    sqlite::DiskShare disk(sqlite3_db_filename(connection, "main"));
+    disk.release_for_wal(sqlite::file_bytes(statements).size);
+    std::int64_t& longest = configuration->checkpoints.wal_bytes;
+    longest = std::min(sqlite::kUsualLongWal, disk.longest_wal());
+    if (options.max_bytes != 0)
+      longest = std::min(longest, static_cast<std::int64_t>(sqlite::wal_share(options.max_bytes) / 2));
   }
 };
 
@@ -197,7 +203,9 @@ std::vector<AppendResult> SqliteOutbox::append(std::span<const NewEvent> events)
       impl_->limit_wal();
     }
     // SQLite undoes a single statement by itself.
-    return impl_->is_bounded() || events.size() > 1 ? impl_->insert_all_or_none(batch) : impl_->insert(batch);
+    auto results = impl_->is_bounded() || events.size() > 1 ? impl_->insert_all_or_none(batch) : impl_->insert(batch);
+    impl_->drops.report(impl_->asked.log);
+    return results;
   });
 }
 

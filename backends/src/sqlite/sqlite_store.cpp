@@ -290,6 +290,7 @@ void Store::transact_once(Purpose purpose, bool draw, const Task& work) {
     if (rest > Duration{0}) continue;
     try {
       reserve().begin(draw);
+      connection().drops() = {};
       work();
       const std::int64_t last_id = last_event_id(rows());
       reserve().admit(purpose);
@@ -313,10 +314,20 @@ void Store::transact(Purpose purpose, const Task& work, Sync sync) {
   require_in_place();
   if (purpose != Purpose::append) verify_once();
   connection().set_sync(sync);
+  transact_in_turn(purpose, work);
+  connection().drops().report(options_.log);
+}
+
+Bounds Store::bounds(const DropOrder* order) {
+  return table().traits().bounded ? bounds_of(options_, connection(), order) : Bounds{};
+}
+
+void Store::transact_in_turn(Purpose purpose, const Task& work) {
   const WriterQueue::Turn turn(*writers_, options_.busy_timeout);
   for (const bool draw : {false, true}) {
     try {
-      return transact_once(purpose, draw, work);
+      // Emptying the WAL first would let plain INSERTs go on, and grow the file, before there is room in it.
+      return transact_once(purpose, draw || purpose == Purpose::make_room, work);
     } catch (const BufferFull&) {
       throw;
     } catch (const StorageError& error) {
@@ -337,7 +348,7 @@ std::size_t Store::fitting(std::size_t most, LastResort last_resort, const std::
       step(most);
       return most;
     } catch (const StorageError& error) {
-      if (error.code() != ErrorCode::full || !std::exchange(out_of_room_, false)) throw;
+      if (error.code() != ErrorCode::full || !take_out_of_room()) throw;
       if (most > 1)
         most = (most + 3) / 4;
       else if (last_resort == nullptr || !last_resort(*this))

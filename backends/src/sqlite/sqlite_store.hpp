@@ -15,6 +15,11 @@ namespace waybill::sqlite {
 /// Opens the table that the options name. Throws StorageError `schema` if waybill can't work on it.
 [[nodiscard]] std::unique_ptr<backends::Table> open_table(Connection& connection, const SqliteOptions& options);
 
+/// Returns the limits of the options, for the transactions of this connection.
+[[nodiscard]] inline Bounds bounds_of(const SqliteOptions& options, Connection& connection, const DropOrder* order) {
+  return {options.max_events, options.max_bytes, options.on_full, order, connection.handle(), &connection.drops()};
+}
+
 /// Holds the writes that one connection has deferred under SqliteProfile::device. Each sync costs a disk block or more.
 struct DeferredWrites {
   /// A claim that was handed out without being written: see ClaimRequest::probe.
@@ -64,6 +69,8 @@ class Store final : public backends::OpenStore {
   [[nodiscard]] Session& session() { return *session_; }
   [[nodiscard]] Connection& connection() { return session_->connection; }
   [[nodiscard]] Reserve& reserve() { return session_->reserve; }
+  /// Returns the limits that hold for the table. Call it within guarded().
+  [[nodiscard]] Bounds bounds(const DropOrder* order = nullptr);
   /// Returns whether attempts are recorded now. On a nearly full disk, delivery needs the space.
   [[nodiscard]] bool keeps_attempts() { return options_.attempts != 0 && !reserve().is_scarce(); }
   [[nodiscard]] ClaimScanner& scanner() { return session_->scanner; }
@@ -85,8 +92,8 @@ class Store final : public backends::OpenStore {
   }
   /// Runs one write transaction, and then a checkpoint if one is due. Call it within guarded().
   void transact(Purpose purpose, const Task& work, Sync sync = Sync::now);
-  /// Returns true if the last write did not fit, even with the reserve and an empty WAL.
-  [[nodiscard]] bool is_out_of_room() const noexcept { return out_of_room_; }
+  /// Returns true if the last write did not fit, even with the reserve and an empty WAL. It says so once.
+  [[nodiscard]] bool take_out_of_room() noexcept { return std::exchange(out_of_room_, false); }
   /// Frees space when not even one event can be changed, and returns false if it can't. It may be nullptr.
   using LastResort = bool (*)(Store&);
   /// Calls `step(most)`, and again with smaller counts while the disk is too full. Returns the count that fitted.
@@ -105,6 +112,7 @@ class Store final : public backends::OpenStore {
   void verify_once();
   void run_recovering(const Task& task);
   void require_in_place();
+  void transact_in_turn(Purpose purpose, const Task& work);
   void transact_once(Purpose purpose, bool draw, const Task& work);
 
   SqliteOptions asked_;

@@ -57,10 +57,6 @@ void add_byte_functions(sqlite3* db) {
       throw_last_error(db, "open");
 }
 
-Bounds bounds_of(const SqliteOptions& options, const Connection& connection, const DropOrder* order = nullptr) {
-  return {options.max_events, options.max_bytes, options.on_full, order, connection.handle()};
-}
-
 /// Salvage is about the whole file, so `file` must be the statements of no adopted table.
 std::optional<Salvages> salvages_of(Statements& file) {
   const std::int64_t time = counter(file, backends::kLastSalvageCounter);
@@ -138,8 +134,11 @@ class Adopted final : public backends::AdoptedStore {
 
   std::vector<AppendResult> append(backends::Batch& batch) override {
     std::optional<std::uint64_t> held;
-    return within_bounds(upkeep(), batch, traits().bounded ? bounds_of(options_, connection_) : Bounds{}, held,
-                         [&](std::span<const NewEvent> /*all*/) { return AdoptedStore::append(batch); });
+    return within_bounds(upkeep(), batch, traits().bounded ? bounds_of(options_, connection_, nullptr) : Bounds{}, held,
+                         [&](std::span<const NewEvent> events) {
+                           backends::Batch part{events};
+                           return AdoptedStore::append(part);
+                         });
   }
   void add_own_counters(Stats& stats) override { stats.salvages = salvages_of(connection_.statements()); }
 

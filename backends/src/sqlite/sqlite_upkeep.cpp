@@ -159,15 +159,12 @@ void end_purge(Store& store, bool is_last, Timestamp before, Priority priority) 
   if (priority == Priority::foreground) vacuum_some(store);
 }
 
-/// Gives some unused pages back to the disk; how many.
-std::size_t shrink(Store& store, std::int64_t pages = INT64_MAX) {
-  const auto unused = [&] { return store.rows().integer("PRAGMA freelist_count"); };
-  const auto work = [&] {
-    const std::int64_t before = unused();
-    vacuum_some(store, pages);
-    return static_cast<std::size_t>(before - unused());
-  };
-  return store.write_for(Purpose::remove, "purge", work);
+/// Such a store keeps its free pages. If another file took their space, it would drop more events to get new ones.
+bool drops_for_disk(Store& store) {
+  if (store.bounds().on_full != OnFull::drop_oldest || !store.bounds().any()) return false;
+  const DiskShare disk(store.connection().real_path());
+  const FileBytes file = file_bytes(store.rows());
+  return file.room(disk.largest_file()) < disk.headroom();
 }
 
 /// Of a table with an archive and daily counts.
@@ -271,10 +268,25 @@ std::size_t purge_events(Store& store, const backends::RemovalScope& scope, Time
     if (priority == Priority::background) make_way(store);
   }
   if (priority == Priority::background) return purged;
-  while (purged == 0 && store.reserve().is_low() && shrink(store) != 0) continue;  // there it goes in small steps
+  while (purged == 0 && store.reserve().is_low() && shrink_file(store) != 0) continue;  // there it goes in small steps
   // The file gets shorter when the WAL has been moved into it.
   if (purged < limit) store.connection().try_checkpoint(store.options().busy_timeout);
   return purged;
+}
+
+std::size_t shrink_file(Store& store, std::int64_t pages) {
+  const auto unused = [&] { return store.rows().integer("PRAGMA freelist_count"); };
+  const auto work = [&] {
+    const std::int64_t before = unused();
+    vacuum_some(store, pages);
+    return static_cast<std::size_t>(before - unused());
+  };
+  return store.write_for(Purpose::remove, "purge", work);
+}
+
+// A damaged file is not vacuumed: see vacuum_some().
+bool can_shrink(Store& store) {
+  return store.rows().integer("PRAGMA auto_vacuum") == 2 && known_damage(store.connection().real_path()).empty();
 }
 
 // Some unused pages stay for the next events: to cut a file that grows again at once would only wear the disk.
@@ -283,14 +295,14 @@ std::size_t return_unused(Store& store, std::size_t pages) {
   constexpr std::int64_t kKeptPages = 64;
   const std::int64_t spare = store.read("return space", [&]() -> std::int64_t {
     Statements& file = store.rows();
-    if (file.integer("PRAGMA auto_vacuum") != 2) return 0;
+    if (!can_shrink(store)) return 0;
     const std::int64_t unused = file.integer("PRAGMA freelist_count");
-    if (store.reserve().is_low()) return unused;
+    if (store.reserve().is_low()) return drops_for_disk(store) ? 0 : unused;
     return unused - std::max((file.integer("PRAGMA page_count") - unused) / kKeptShare, kKeptPages);
   });
   if (spare <= 0 || pages == 0) return 0;
   const std::size_t returned =
-      shrink(store, static_cast<std::int64_t>(std::min(pages, static_cast<std::size_t>(spare))));
+      shrink_file(store, static_cast<std::int64_t>(std::min(pages, static_cast<std::size_t>(spare))));
   std::this_thread::sleep_for(kOthersTurn);
   store.connection().try_checkpoint(kOthersTurn);  // which is what cuts the file
   return returned;
@@ -298,7 +310,7 @@ std::size_t return_unused(Store& store, std::size_t pages) {
 
 bool purge_for_room(Store& store) {
   constexpr std::size_t kAtOnce = 200;
-  if (shrink(store) != 0) return true;
+  if (shrink_file(store) != 0) return true;
   if (!store.table().traits().bounded) return false;
   const std::size_t purged = purge_booked(store, {}, Timestamp::max(), kAtOnce, Priority::foreground);
   if (purged != 0 && store.options().log)

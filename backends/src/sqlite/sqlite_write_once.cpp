@@ -34,11 +34,9 @@ UnclaimedEvents read_unclaimed_events(Store& store, std::span<const std::int64_t
   };
   return store.read("claim", [&] {
     UnclaimedEvents read = backends::read_rows(store.table(), ids, max_bytes, needs_repair);
-    const SqliteOptions& options = store.options();
-    const Bounds bounds{options.max_events, options.max_bytes, options.on_full};
     read.needs_claim = read.needs_claim || has_byte_numbers(store.rows()) ||
                        store.scanner().order_index().ask_if_overdue() ||
-                       store.session().drop_risk.is_near(store.rows(), bounds, read.events.size());
+                       store.session().drop_risk.is_near(store.rows(), store.bounds(), read.events.size());
     return read;
   });
 }

@@ -104,10 +104,19 @@ class Inserter {
   std::size_t count_{0};
 };
 
+/// The room that events need is only an estimate, so a full buffer makes it for a small part of a batch at a time.
+constexpr std::uint64_t kBytesAtOnce = kPageSlack / 4;
+
+std::span<const NewEvent> first_part(std::span<const NewEvent> events) {
+  std::size_t count = 1;
+  while (count < std::min(events.size(), kRowsAtOnce) && bytes_of(events.first(count + 1)) <= kBytesAtOnce) ++count;
+  return events.first(count);
+}
+
 /// Accepts an event and drops it at once, as max_events would. The insert gives it an id, or finds that it is known.
 AppendResult accept_and_drop(Buffer& buffer, const NewEvent& event, const Insert& insert) {
   NewEvent passing = event;
-  if (bytes_of({&event, 1}) > kPageSlack / 4) {  // The file would keep the pages that it grows by.
+  if (bytes_of({&event, 1}) > kBytesAtOnce) {  // The file would keep the pages that it grows by.
     passing.event_payload = "{}";
     passing.event_headers.reset();
   }
@@ -131,10 +140,13 @@ std::string_view update_for(Statements& statements, std::string_view update, std
   return variant;
 }
 
-std::uint64_t wal_bytes_needed(std::span<const NewEvent> events) { return 3 * bytes_of(events) + kPageSlack; }
+std::uint64_t wal_bytes_needed(std::span<const NewEvent> events) {
+  return 3 * bytes_of(events) + std::uint64_t{kPageSlack};
+}
 
 std::vector<AppendResult> within_bounds(Statements& statements, backends::Batch& batch, Bounds bounds,
                                         std::optional<std::uint64_t>& held, const Insert& insert) {
+  if (!bounds.any()) return insert(batch.events);
   if (!batch.may_drop) bounds.on_full = OnFull::reject;
   Buffer buffer(statements, bounds, std::exchange(held, std::nullopt));
   const Insert insert_and_note = [&](std::span<const NewEvent> events) {
@@ -142,23 +154,30 @@ std::vector<AppendResult> within_bounds(Statements& statements, backends::Batch&
     buffer.note_inserted(results);
     return results;
   };
-  const auto is_stored = [&](const NewEvent& event) {
-    return first_integer(statements.get(texts::has_number).add(event.event_no)) != 0;
-  };
   // Nothing is deleted for events that turn out to be repetitions.
+  const auto are_stored = [&](std::span<const NewEvent> events) {
+    return std::all_of(events.begin(), events.end(), [&](const NewEvent& event) {
+      return first_integer(statements.get(texts::has_number).add(event.event_no)) != 0;
+    });
+  };
   const auto make_room = [&](std::span<const NewEvent> events) {
-    return bounds.max_bytes == 0 || std::all_of(events.begin(), events.end(), is_stored) ||
-           buffer.make_room(events, bytes_of(events));
+    return are_stored(events) || buffer.make_room(events, bytes_of(events));
   };
   std::vector<AppendResult> results;
-  if (make_room(batch.events))
+  if (buffer.fits(bytes_of(batch.events)) || are_stored(batch.events))
     results = insert_and_note(batch.events);
   else
-    for (const NewEvent& event : batch.events)
-      results.push_back(make_room({&event, 1}) ? insert_and_note({&event, 1}).front()
-                                               : accept_and_drop(buffer, event, insert_and_note));
+    buffer.require_possible(bytes_of(batch.events));
+  while (results.size() < batch.events.size()) {
+    const std::span<const NewEvent> part = first_part(batch.events.subspan(results.size()));
+    if (make_room(part))
+      for (AppendResult& result : insert_and_note(part)) results.push_back(std::move(result));
+    else
+      for (const NewEvent& event : part)
+        results.push_back(make_room({&event, 1}) ? insert_and_note({&event, 1}).front()
+                                                 : accept_and_drop(buffer, event, insert_and_note));
+  }
   buffer.enforce_max_events();
-  batch.dropped = buffer.dropped();
   held = buffer.held();
   return results;
 }

@@ -21,7 +21,7 @@ enum class ConnectionOwner { store, caller };
                                                       const Bounds& bounds, Timestamp now, ConnectionOwner owner,
                                                       std::optional<std::uint64_t>& held);
 
-/// Writes the events to the table. They are the whole batch, unless there is a drop order.
+/// Writes the events to the table. They are the whole batch, unless the buffer is full.
 using Insert = std::function<std::vector<AppendResult>(std::span<const NewEvent> events)>;
 /// Within a write transaction: inserts the batch into the table of `statements`, which then keeps the bounds.
 std::vector<AppendResult> within_bounds(Statements& statements, backends::Batch& batch, Bounds bounds,

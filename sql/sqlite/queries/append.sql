@@ -33,6 +33,7 @@ SELECT max(id) FROM biz_outbox_event
 
 -- name: has_number
 SELECT EXISTS (SELECT 1 FROM biz_outbox_event WHERE event_no = ?1)
+    OR EXISTS (SELECT 1 FROM biz_outbox_event_archive WHERE event_no = ?1)
 
 -- name: find_numbers
 -- ?1 event numbers as JSON.
@@ -108,6 +109,12 @@ SELECT
 -- ?1 Waybill's tables as JSON.
 SELECT EXISTS (SELECT 1 FROM sqlite_schema WHERE rootpage > 0 AND name NOT GLOB 'sqlite_*'
                AND tbl_name NOT IN (SELECT value FROM json_each(?1)))
+
+-- name: pages_of_other_tables
+-- ?1 Waybill's tables as JSON, ?2 the most pages to count. Those of indexes count too.
+SELECT count(*) FROM (
+    SELECT 1 FROM sqlite_schema s CROSS JOIN dbstat d ON d.name = s.name
+    WHERE s.rootpage > 0 AND tbl_name NOT IN (SELECT value FROM json_each(?1)) LIMIT ?2)
 
 -- name: bytes_of_tables
 -- ?1 tables as JSON. Their indexes count too.

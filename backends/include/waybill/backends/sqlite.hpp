@@ -100,7 +100,7 @@ class SqliteOutbox {
     IdGenerator next_id{};  ///< If it is empty, the database gives the ids.
 
     std::vector<RoutePattern> drop_order{};  ///< As SqliteOptions::drop_order. append() creates its index.
-    LogSink log{};  ///< It is told when a limit above differs from the store's rules. It may be empty.
+    LogSink log{};  ///< It is told of drops, and when a limit above differs from the store's rules. It may be empty.
   };
   /// Throws StorageError `schema` when the tables are not there, and ConfigError for a `drop_order` that can't work.
   explicit SqliteOutbox(sqlite3* connection) : SqliteOutbox(connection, Options{}) {}

@@ -5,12 +5,10 @@
 #include <utility>
 #include <vector>
 
-#include "common/buffer_places.hpp"
 #include "common/counters.hpp"
 #include "common/subscription_changes.hpp"
 #include "common/subscription_tables.hpp"
 #include "sqlite/recovery/sqlite_losses.hpp"
-#include "sqlite/salvage/sqlite_page_check.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::sqlite {
@@ -21,6 +19,7 @@ namespace texts = sql::sqlite;
 constexpr std::int64_t kBatch = 10;  // rows removed at a time: few more than needed, and little for the WAL
 
 using Ids = std::vector<std::int64_t>;
+using backends::Drops;
 
 void remove_finished(Statements& statements, backends::EventTable table, std::span<const std::int64_t> ids) {
   purge_rows(statements, table, counter(statements, "rollup_cursor"), ids);
@@ -31,66 +30,10 @@ Ids first_finished(Statements& statements, std::string_view text, const std::str
   return integers(unless_owed(statements, text, unowed).add(std::numeric_limits<std::int64_t>::max(), kBatch));
 }
 
-// The first counter has the size of the application's tables. The second has the bytes of events that may be dropped
-// before that is measured again, since a measurement reads all of Waybill's pages.
-constexpr std::string_view kApplicationBytes = "application_bytes";
-constexpr std::string_view kUntilMeasured = "until_measured";
-
-struct FileBytes {
-  std::uint64_t size{0};
-  std::uint64_t unused{0};
-  [[nodiscard]] std::uint64_t used() const { return size - unused; }
-};
-
-FileBytes file_bytes(Statements& statements) {
-  const auto number = [&](std::string_view pragma) { return static_cast<std::uint64_t>(statements.integer(pragma)); };
-  const std::uint64_t page = number("PRAGMA page_size");
-  return {number("PRAGMA page_count") * page, number("PRAGMA freelist_count") * page};
-}
-
-/// The application's tables count up to half of the file's share. Dropping events would not help against more.
-std::uint64_t largest_file(Statements& statements, const Bounds& bounds) {
-  const std::uint64_t share = bounds.max_bytes - wal_share(bounds.max_bytes);
-  return std::max(share, static_cast<std::uint64_t>(counter(statements, kApplicationBytes)) + share / 2);
-}
-
-/// What the file may still grow by, or its free pages if they are more.
-std::uint64_t free_bytes(Statements& statements, const Bounds& bounds) {
-  const FileBytes file = file_bytes(statements);
-  const std::uint64_t most = largest_file(statements, bounds);
-  return std::max(most - std::min(most, file.size), file.unused);
-}
-
-/// Small systems build SQLite without dbstat. The file's own pages tell the same, but only of what is committed.
-std::optional<std::int64_t> application_bytes_by_pages(sqlite3* db, const TableNames& own) {
-  const std::optional<salvage::RawFile> file = salvage::RawFile::of(db);
-  if (!file) return std::nullopt;
-  salvage::TreeReader reader(*file);
-  const salvage::Inspection found = salvage::inspect(*file, reader, &own);
-  if (!found.first_damage.empty()) return std::nullopt;
-  const std::int64_t pages = file->header().pages != 0 ? file->header().pages : file->pages();
-  return (pages - salvage::page_number_at(file->read(1), 36) - found.tree_pages) * file->page_size();
-}
-
-/// Returns nothing if it can't be measured.
-std::optional<std::int64_t> application_bytes(sqlite3* db) {
-  Statements statements(driver_of(db));
-  const TableNames own = own_tables(statements.driver());
-  const std::vector<std::string_view> names(own.begin(), own.end());
-  if (first_integer(statements.get(texts::has_other_tables).add_list(names)) == 0) return 0;
-  const auto own_bytes = backends::tolerating(
-      {ErrorCode::schema}, [&] { return first_integer(statements.get(texts::bytes_of_tables).add_list(names)); });
-  if (!own_bytes) return application_bytes_by_pages(db, own);
-  return static_cast<std::int64_t>(file_bytes(statements).used()) - *own_bytes;
-}
-
-void set_counter(Statements& statements, std::string_view name, std::int64_t value) {
-  if (const std::int64_t change = value - counter(statements, name); change != 0)
-    add_to_counter(statements, name, change);
-}
-
 /// B-tree pages are not full.
-constexpr std::uint64_t file_bytes_for(std::uint64_t incoming) { return incoming * 2 + kPageSlack; }
+constexpr std::int64_t file_bytes_for(std::uint64_t incoming) {
+  return static_cast<std::int64_t>(incoming) * 2 + kPageSlack;
+}
 
 }  // namespace
 
@@ -100,8 +43,13 @@ void purge_finished(Statements& statements, backends::EventTable table, std::spa
   add_to_counter(statements, "purged", std::ssize(ids));
 }
 
+bool has_unneeded(Statements& statements) {
+  return !first_finished(statements, texts::old_archived).empty() ||
+         !first_finished(statements, texts::finished, unowed(statements)).empty();
+}
+
 Buffer::Buffer(Statements& statements, const Bounds& bounds, std::optional<std::uint64_t> held)
-    : statements_(statements), bounds_(bounds), held_(held) {
+    : statements_(statements), bounds_(bounds), held_(held), room_(statements, bounds.db, bounds.max_bytes) {
   if (bounds_.order != nullptr) bounds_.order->ensure_index(statements_);
 }
 
@@ -116,9 +64,8 @@ bool Buffer::outranks_any(const Candidates& stored, std::span<const NewEvent> ev
   return std::any_of(events.begin(), events.end(), is_lower);
 }
 
-/// Purges a few events that nobody needs, archived ones first. Returns false when there is none.
-bool Buffer::purge_unneeded() {
-  if (!may_have_unneeded_) return false;
+/// Purges a few events that nobody needs, archived ones first.
+void Buffer::purge_unneeded() {
   Ids ids = first_finished(statements_, texts::old_archived);
   const auto table = ids.empty() ? backends::EventTable::main : backends::EventTable::archive;
   if (ids.empty()) {
@@ -127,7 +74,8 @@ bool Buffer::purge_unneeded() {
     may_have_owed_ = !condition.empty();
   }
   purge_finished(statements_, table, ids);
-  return may_have_unneeded_ = !ids.empty();
+  may_have_unneeded_ = !ids.empty();
+  if (may_have_unneeded_) --removals_left_;
 }
 
 /// The events' queued deliveries go too, or they would fill the buffer. Held ones are left to a relay, since others may
@@ -141,7 +89,7 @@ void Buffer::drop(Stage stage, const Candidates& events) {
     backends::erase_marks(statements_, ids);
     if (held_) *held_ -= ids.size();
   }
-  dropped_ += ids.size();
+  bounds_.drops->events += ids.size();
   add_to_counter(statements_, "dropped", std::ssize(ids));
   set_counter_to_now(statements_, backends::kLastDropCounter);
   if (bounds_.order != nullptr) bounds_.order->count_dropped(statements_, events);
@@ -150,61 +98,93 @@ void Buffer::drop(Stage stage, const Candidates& events) {
       statements_.get(text).add_list(ids).run();
 }
 
-bool Buffer::measure() {
-  if (std::exchange(is_measured_, true)) return false;
-  const std::int64_t bytes = application_bytes(bounds_.db).value_or(counter(statements_, kApplicationBytes));
-  set_counter(statements_, kApplicationBytes, bytes);
-  set_counter(statements_, kUntilMeasured, bytes == 0 ? 0 : static_cast<std::int64_t>(bounds_.max_bytes / 8));
-  return true;
+void Buffer::measure() {
+  if (std::exchange(is_measured_, true)) return;
+  room_.measure();
+  room_.record();
+}
+
+void Buffer::refuse(const char* cause) const {
+  if (cause == Drops::kForDisk)
+    throw BufferFull("no room on the disk, and no delivered event is left to remove; nothing was written");
+  throw BufferFull("max_bytes=" + std::to_string(bounds_.max_bytes) + " is used up by events not delivered yet" +
+                   (room_.application() == 0 ? "" : " and the file's other tables") + "; nothing was written");
+}
+
+bool Buffer::fits(std::uint64_t bytes) {
+  room_.expect_wal(file_bytes_for(bytes));
+  return room_.left() >= file_bytes_for(bytes);
+}
+
+void Buffer::require_possible(std::uint64_t bytes) {
+  const std::int64_t size = file_bytes(statements_).size;
+  if (file_bytes_for(bytes) > std::max(size, room_.largest_by_limit())) refuse(Drops::kForMaxBytes);
+  if (file_bytes_for(bytes) > std::max(size, room_.disk().largest_file())) refuse(Drops::kForDisk);
 }
 
 bool Buffer::make_room(std::span<const NewEvent> events, std::uint64_t bytes) {
-  return free_until(events, [&] { return free_bytes(statements_, bounds_) >= file_bytes_for(bytes); });
-}
-
-bool Buffer::shrink() {
-  // Some more is freed than is needed, so that the next transaction is not due at once.
-  const auto has_room = [&] {
-    return file_bytes(statements_).used() + kPageSlack + bounds_.max_bytes / 32 <= largest_file(statements_, bounds_);
+  const std::int64_t needed = file_bytes_for(bytes);
+  const auto shortage = [&](std::int64_t step) -> const char* {
+    const FileBytes file = file_bytes(statements_);
+    if (file.room(room_.largest_by_limit()) < needed + step) return Drops::kForMaxBytes;
+    return file.room(room_.largest_on_disk()) < needed ? Drops::kForDisk : nullptr;
   };
-  if (!is_over_bound(statements_, bounds_)) return true;
-  try {
-    return free_until({}, has_room);
-  } catch (const BufferFull&) {
-    return false;
-  }
+  const char* cause = shortage(0);
+  if (cause == nullptr) return true;
+  if (cause == Drops::kForMaxBytes) measure();
+  const Removal end = free_until(events, [&] { return shortage(room_.step()); });
+  cause = shortage(0);
+  if (cause != nullptr && end != Removal::outranked) refuse(cause);
+  return cause == nullptr;
 }
 
-bool Buffer::free_until(std::span<const NewEvent> events, const std::function<bool()>& has_room) {
+bool Buffer::shrink(std::size_t most) {
+  removals_left_ = most;
+  measure();
+  // Some more is freed than is_short_of_room() asks for, so that the next transaction is not due at once.
+  const std::int64_t margin = kPageSlack + static_cast<std::int64_t>(bounds_.max_bytes / 64);
+  const std::int64_t headroom = room_.disk().headroom();
+  const Removal end = free_until({}, [&]() -> const char* {
+    const FileBytes file = file_bytes(statements_);
+    if (file.used() + margin > room_.largest_by_limit()) return Drops::kForMaxBytes;
+    // If the application's tables have filled the disk, the few events beside them are still to be delivered.
+    const bool may_help = may_have_unneeded_ || file.used() - room_.application() > headroom;
+    return may_help && file.room(room_.largest_on_disk()) < headroom * 3 / 4 ? Drops::kForDisk : nullptr;
+  });
+  return end != Removal::interrupted;
+}
+
+Buffer::Removal Buffer::free_until(std::span<const NewEvent> events, const Shortage& shortage) {
   std::size_t allowed_rank = 0;
-  while (bounds_.max_bytes != 0 && !has_room()) {
-    if (purge_unneeded()) continue;
-    const std::int64_t until_measured = counter(statements_, kUntilMeasured);
-    if (until_measured == 0 && measure()) continue;
-    const bool drops = bounds_.on_full == OnFull::drop_oldest;
-    const Candidates owed = drops && may_have_owed_ ? first(Stage::finished, kBatch) : Candidates{};
+  while (const char* cause = shortage()) {
+    if (removals_left_ == 0) return Removal::interrupted;
+    if (may_have_unneeded_) {
+      purge_unneeded();
+      continue;
+    }
+    if (bounds_.on_full != OnFull::drop_oldest) return Removal::nothing_left;
+    const Candidates owed = may_have_owed_ ? first(Stage::finished, kBatch) : Candidates{};
     may_have_owed_ = !owed.ids.empty();
-    const Candidates waiting = drops && (owed.ids.empty() || owed.rank != 0) ? first(Stage::waiting, kBatch) : owed;
+    const Candidates waiting = owed.ids.empty() || owed.rank != 0 ? first(Stage::waiting, kBatch) : owed;
     const bool takes_owed = !owed.ids.empty() && (waiting.ids.empty() || owed.rank <= waiting.rank);
     const Candidates& next = takes_owed ? owed : waiting;
-    if (next.ids.empty() && measure()) continue;
-    if (next.ids.empty())
-      throw BufferFull("max_bytes=" + std::to_string(bounds_.max_bytes) + " is used up by events not delivered yet" +
-                       (counter(statements_, kApplicationBytes) == 0 ? "" : " and the file's other tables") +
-                       "; nothing was written");
-    if (next.rank > allowed_rank && outranks_any(next, events)) return false;
+    if (next.ids.empty()) return Removal::nothing_left;
+    bounds_.drops->cause = cause;
+    if (next.rank > allowed_rank && outranks_any(next, events)) return Removal::outranked;
     allowed_rank = next.rank;
-    const std::uint64_t used = until_measured == 0 ? 0 : file_bytes(statements_).used();
     drop(takes_owed ? Stage::finished : Stage::waiting, next);
-    if (until_measured == 0) continue;
-    const auto freed = static_cast<std::int64_t>(used - file_bytes(statements_).used());
-    set_counter(statements_, kUntilMeasured, std::max<std::int64_t>(until_measured - freed, 0));
+    --removals_left_;
   }
-  return true;
+  return Removal::has_room;
 }
 
-bool is_over_bound(Statements& statements, const Bounds& bounds) {
-  return bounds.max_bytes != 0 && file_bytes(statements).used() > largest_file(statements, bounds);
+// On a full disk, a plain INSERT succeeds only if it finds free pages in the file. There must be as many as the WAL can
+// hold, or the file would grow into the headroom bit by bit, and leave none for the WAL.
+bool is_short_of_room(Statements& statements, const Bounds& bounds) {
+  if (!bounds.any()) return false;
+  const Room room(statements, bounds.db, bounds.max_bytes);
+  const FileBytes file = file_bytes(statements);
+  return file.used() > room.largest_by_limit() || file.room(room.largest_on_disk()) < room.disk().headroom() / 2;
 }
 
 void Buffer::note_inserted(std::span<const AppendResult> results) {
@@ -232,13 +212,14 @@ void Buffer::enforce_max_events() {
     if (next.ids.empty())
       throw BufferFull("it holds max_events=" + std::to_string(bounds_.max_events) +
                        " events that are not delivered yet; nothing was written");
+    bounds_.drops->cause = Drops::kForMaxEvents;
     drop(Stage::waiting, next);
   }
 }
 
 // A count takes time in proportion to the backlog, so it is repeated only when an eighth of that has changed.
 bool DropRisk::is_near(Statements& statements, const Bounds& bounds, std::size_t events) {
-  if (bounds.on_full != OnFull::drop_oldest || (bounds.max_events == 0 && bounds.max_bytes == 0)) return false;
+  if (bounds.on_full != OnFull::drop_oldest || !bounds.any()) return false;
   const std::int64_t last_id = last_event_id(statements);
   const std::uint64_t added =
       static_cast<std::uint64_t>(last_id) - static_cast<std::uint64_t>(std::exchange(last_id_, last_id));
@@ -252,25 +233,32 @@ bool DropRisk::is_near(Statements& statements, const Bounds& bounds, std::size_t
   };
   // Claims on most of the file would leave nothing to drop, and new events would be refused.
   const bool has_room_for_claims = static_cast<std::uint64_t>(held) > 2 * events;
+  const auto is_half_full = [&] {
+    const Room room(statements, bounds.db, bounds.max_bytes);
+    const FileBytes file = file_bytes(statements);
+    return file.room(room.largest_by_limit()) < static_cast<std::int64_t>(bounds.max_bytes / 2) ||
+           file.room(room.largest_on_disk()) < file.used();
+  };
   is_near_ = (bounds.max_events != 0 && static_cast<std::uint64_t>(held) > bounds.max_events / 2) ||
-             (bounds.max_bytes != 0 && has_room_for_claims && free_bytes(statements, bounds) < bounds.max_bytes / 2 &&
-              are_most_unfinished());
+             (has_room_for_claims && is_half_full() && are_most_unfinished());
   return is_near_;
 }
 
 std::size_t room_within(Statements& statements, const Bounds& bounds, std::uint64_t payload_bytes) {
   constexpr std::uint64_t kUsualEvent = 1024;
-  if (bounds.on_full == OnFull::drop_oldest || (bounds.max_events == 0 && bounds.max_bytes == 0)) return SIZE_MAX;
+  if (bounds.on_full == OnFull::drop_oldest || !bounds.any()) return SIZE_MAX;
   const auto held = static_cast<std::uint64_t>(statements.integer(texts::count_unsettled));
   std::uint64_t room = bounds.max_events == 0 ? SIZE_MAX : bounds.max_events - std::min(held, bounds.max_events);
-  const auto can_purge = [&] {
-    return !first_finished(statements, texts::old_archived).empty() ||
-           !first_finished(statements, texts::finished, unowed(statements)).empty();
+  const std::int64_t needed = file_bytes_for(payload_bytes + kUsualEvent);
+  Room file(statements, bounds.db, bounds.max_bytes);
+  file.expect_wal(needed);
+  const auto usual_events = [&] {
+    const auto free = static_cast<std::uint64_t>(std::max<std::int64_t>(0, file.left() - kPageSlack));
+    return 1 + free / (2 * std::max(payload_bytes, kUsualEvent));
   };
-  if (bounds.max_bytes != 0 && held > 0 && !can_purge()) {
-    const std::uint64_t free = free_bytes(statements, bounds);
-    const std::uint64_t usual = 1 + (free - std::min(free, kPageSlack)) / (2 * std::max(payload_bytes, kUsualEvent));
-    room = free < file_bytes_for(payload_bytes + kUsualEvent) ? 0 : std::min(room, usual);
+  if (held > 0 && usual_events() <= room && !has_unneeded(statements)) {
+    if (file.left() < needed) file.measure();
+    room = file.left() < needed ? 0 : std::min(room, usual_events());
   }
   return static_cast<std::size_t>(std::min<std::uint64_t>(room, SIZE_MAX));
 }

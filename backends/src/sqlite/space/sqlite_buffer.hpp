@@ -1,8 +1,14 @@
 #pragma once
 // The bounded buffer: what happens when a device's store is full.
+//
+// One rule makes room, whoever appends, and whether max_bytes or the disk is in the way: measure, purge finished
+// events, and only then drop or refuse. A measurement from an earlier transaction may grant room, but never takes any
+// away.
 
+#include "common/buffer_places.hpp"
 #include "common/rollup.hpp"
 #include "sqlite/space/sqlite_drop_order.hpp"
+#include "sqlite/space/sqlite_room.hpp"
 
 namespace waybill::sqlite {
 
@@ -11,19 +17,16 @@ struct Bounds {
   std::uint64_t max_bytes{0};
   OnFull on_full{OnFull::reject};
   const DropOrder* order{nullptr};  ///< Without one, all events are of one class.
-  sqlite3* db{nullptr};             ///< The connection, which a Buffer with max_bytes needs.
+  sqlite3* db{nullptr};             ///< The connection, which any limit needs.
+  backends::Drops* drops{nullptr};  ///< A Buffer adds to it, and whoever ends the transaction logs it.
+
+  [[nodiscard]] bool any() const noexcept { return max_events != 0 || max_bytes != 0; }
 };
 
-/// `full` because of a bound, not of the disk.
+/// `full` because nothing more may be removed, so a checkpoint or the reserve would not help.
 struct BufferFull : StorageError {
   explicit BufferFull(const std::string& why) : StorageError(ErrorCode::full, "the buffer is full: " + why) {}
 };
-
-/// Pages that one insert may take beside its own bytes (index splits).
-inline constexpr std::uint64_t kPageSlack = 16 * 4096;
-
-/// The part of max_bytes that the WAL may take; the file has the rest.
-[[nodiscard]] constexpr std::uint64_t wal_share(std::uint64_t max_bytes) noexcept { return max_bytes / 4; }
 
 /// Keeps the bounds during one append, within its write transaction. Thread-confined. Whatever the bound, the lowest
 /// class goes first, and of a class the oldest events.
@@ -32,43 +35,55 @@ class Buffer {
   /// `held` is the number of unfinished events, if the caller knows it. Counting them takes long in a large backlog.
   Buffer(Statements& statements, const Bounds& bounds, std::optional<std::uint64_t> held);
 
-  /// Makes room under max_bytes for the `bytes` of these events. Finished events go first, archived or not, and count
-  /// as purged. Then drop_oldest drops, in each class, those that only subscriptions still need before the unfinished.
-  /// Returns false if the next to go is of a higher class than one of the events. Throws `full` if nothing can go.
+  /// Call it first, with the bytes of the whole batch. Returns whether they are certain to fit without any removal.
+  [[nodiscard]] bool fits(std::uint64_t bytes);
+  /// Throws `full` if not even an empty file could take a batch of so many bytes. Its last events would otherwise push
+  /// out its first ones.
+  void require_possible(std::uint64_t bytes);
+  /// Makes room for the `bytes` of these events. Finished events go first, archived or not, and count as purged. Then
+  /// drop_oldest drops, in each class, those that only subscriptions still need before the unfinished. Returns false if
+  /// the next to go is of a higher class than one of the events. Throws `full` if nothing can go.
   [[nodiscard]] bool make_room(std::span<const NewEvent> events, std::uint64_t bytes);
-  /// Frees pages in the same way until those in use are within max_bytes, after others have written without a bound.
-  /// Returns false if not enough can go.
-  [[nodiscard]] bool shrink();
+  /// Makes room in the same way for writers that don't: see is_short_of_room(). It stops after `most` removals of a few
+  /// events each, which bounds the WAL of its transaction, and then returns false.
+  [[nodiscard]] bool shrink(std::size_t most);
   void note_inserted(std::span<const AppendResult> results);
   /// Drops an event that was just inserted although make_room() had none for it.
   void drop_new(const NewEvent& event, std::int64_t id);
   /// Drops what is above max_events, new events included: see buffer_places(). Throws `full`.
   void enforce_max_events();
 
-  [[nodiscard]] std::uint64_t dropped() const noexcept { return dropped_; }
   [[nodiscard]] std::optional<std::uint64_t> held() const noexcept { return held_; }
 
  private:
+  /// Tells why the removal of events has ended.
+  enum class Removal { has_room, nothing_left, outranked, interrupted };
+
   [[nodiscard]] Candidates first(Stage stage, std::int64_t most, const std::string& unowed = {});
   [[nodiscard]] bool outranks_any(const Candidates& stored, std::span<const NewEvent> events);
-  [[nodiscard]] bool free_until(std::span<const NewEvent> events, const std::function<bool()>& has_room);
-  /// Records the size of the application's tables. Returns false if this transaction has done so already.
-  bool measure();
-  bool purge_unneeded();
+  /// Returns the cause of Drops for which room is lacking, or nullptr.
+  using Shortage = std::function<const char*()>;
+  [[nodiscard]] Removal free_until(std::span<const NewEvent> events, const Shortage& shortage);
+  /// Brings `room_` up to date, once in a transaction.
+  void measure();
+  [[noreturn]] void refuse(const char* cause) const;
+  void purge_unneeded();
   void drop(Stage stage, const Candidates& events);
 
   Statements& statements_;
   Bounds bounds_;
   std::optional<std::uint64_t> held_;
   std::uint64_t inserted_{0};
-  std::uint64_t dropped_{0};
+  Room room_;
   bool is_measured_{false};
+  std::size_t removals_left_{SIZE_MAX};
   // A search for finished events that finds none has read the whole table, so it is not repeated.
   bool may_have_unneeded_{true};
   bool may_have_owed_{true};
 };
 
-[[nodiscard]] bool is_over_bound(Statements& statements, const Bounds& bounds);
+/// Returns whether plain INSERTs have taken the file beyond max_bytes, or will soon find no room on the disk.
+[[nodiscard]] bool is_short_of_room(Statements& statements, const Bounds& bounds);
 
 /// Tells whether a buffer that drops is more than half full. Only a claim keeps an event from being dropped, and
 /// counted as lost, while it is delivered. Thread-confined.
@@ -83,9 +98,11 @@ class DropRisk {
   std::int64_t last_id_{0};
 };
 
-/// As IConsumingStore::room().
+/// As IConsumingStore::room(). Call it within a transaction.
 [[nodiscard]] std::size_t room_within(Statements& statements, const Bounds& bounds, std::uint64_t payload_bytes);
 
+/// Returns whether any finished event is left that no subscription needs.
+[[nodiscard]] bool has_unneeded(Statements& statements);
 /// Within a write transaction: removes finished events for good, and books them.
 void purge_finished(Statements& statements, backends::EventTable table, std::span<const std::int64_t> ids);
 

@@ -5,7 +5,6 @@
 
 #include "sqlite/recovery/sqlite_damage.hpp"
 #include "sqlite/sqlite_operations.hpp"
-#include "waybill/detail/wording.hpp"
 
 namespace waybill::sqlite {
 namespace {
@@ -13,50 +12,37 @@ namespace {
 /// The length of the WAL at which a connection of ours checkpoints after its own commit.
 std::int64_t usual_wal(const SqliteOptions& options) { return std::int64_t{options.checkpoint_pages} * 4096; }
 
+/// Returns that length, or less if the disk of a bounded store has no room for it.
+std::int64_t longest_wal(const SqliteOptions& options, const std::string& path) {
+  if (options.max_events == 0 && options.max_bytes == 0) return usual_wal(options);
+  return std::min(usual_wal(options), DiskShare(path).longest_wal());
+}
+
 /// Thread-confined. It remembers what has not helped, so that it is not tried again at each write.
 class FileCare {
  public:
-  /// Checkpoints a little later than our own connections, which would otherwise each be followed by one more.
-  void checkpoint(Store& store) {
-    const std::int64_t usual = usual_wal(store.options());
-    Connection& connection = store.connection();
-    const std::int64_t end = connection.unmoved_wal_end();
-    const bool is_retry = retry_in_ > Duration{0} && steady_time() >= retry_at_;
-    if (end < tried_at_) tried_at_ = 0;
-    if (!is_retry && end < std::max(usual, tried_at_) + usual / 8) return;
-    tried_at_ = end;
-    retry_in_ = std::clamp<Duration>(2 * retry_in_, std::chrono::milliseconds{50}, std::chrono::minutes{1});
-    retry_at_ = steady_time() + retry_in_;
-    if (!connection.checkpoint(std::min<Duration>(store.options().busy_timeout, std::chrono::seconds{1}))) return;
-    // The application's connection starts the WAL over, but does not shorten it.
-    if (static_cast<std::int64_t>(connection.wal_bytes()) > 2 * usual && !store.reserve().empty_wal()) return;
+  /// Without `may_drop`, it only purges. Room is made first, since a checkpoint on a full disk lets writers go on.
+  void tend(Store& store, bool may_drop) {
+    try {
+      make_room(store, may_drop);
+      undo_growth(store);
+    } catch (const StorageError& error) {
+      // The WAL must not grow without end for that.
+      if (error.code() == ErrorCode::busy || error.code() == ErrorCode::full) checkpoint(store);
+      throw;
+    }
+    checkpoint(store);
+  }
+  /// Returns after how long to look again even if nothing is written, because something had to be put off.
+  [[nodiscard]] Duration retry_in() const {
+    const Duration checkpoint = retry_in_ > Duration{0} ? retry_in_ : Duration::max();
+    return is_room_put_off_
+               ? std::min(checkpoint, std::max<Duration>(room_at_ - steady_time(), std::chrono::milliseconds{50}))
+               : checkpoint;
+  }
+  void give_up() {
     retry_in_ = Duration{0};
-    store.reserve().tend();
-  }
-  /// Returns after how long to call checkpoint() even if nothing is written, because a reader or writer was in its way.
-  [[nodiscard]] Duration retry_in() const { return retry_in_ > Duration{0} ? retry_in_ : Duration::max(); }
-  void give_up_checkpoint() { retry_in_ = Duration{0}; }
-
-  void keep_bound(Store& store) {
-    const SqliteOptions& options = store.options();
-    const auto size = static_cast<std::uint64_t>(length_of(store.connection().real_path()));
-    if (options.max_bytes == 0 || size < next_size_ || !store.table().traits().bounded) return;
-    const std::unique_ptr<const DropOrder> order = options.table ? nullptr : DropOrder::of(options);
-    const Bounds bounds{0, options.max_bytes, options.on_full, order.get(), store.connection().handle()};
-    if (!store.read("max_bytes", [&] { return is_over_bound(store.table().upkeep(), bounds); })) return;
-    dropped_ += store.write_for(Purpose::remove, "max_bytes", [&] {
-      Buffer buffer(store.table().upkeep(), bounds, std::nullopt);
-      next_size_ = buffer.shrink() ? 0 : size + options.max_bytes / 8;
-      return buffer.dropped();
-    });
-    if (steady_time() >= next_warning_) warn_of_drops(options);
-  }
-
-  void warn_of_drops(const SqliteOptions& options) {
-    if (dropped_ == 0 || !options.log) return;
-    options.log(LogLevel::warning, "the buffer is full: " + counted(std::exchange(dropped_, 0), "undelivered event") +
-                                       " dropped, because the file has outgrown max_bytes");
-    next_warning_ = steady_time() + std::chrono::minutes{1};
+    is_room_put_off_ = false;
   }
 
   /// Runs `work`, and logs a failure unless it is the same as the last one.
@@ -72,12 +58,83 @@ class FileCare {
   }
 
  private:
-  std::int64_t tried_at_{0};    ///< The WAL ended here at the last checkpoint, and has not started over since.
-  std::uint64_t next_size_{0};  ///< Nothing could be freed, so the next try waits until the file has this size.
+  static constexpr std::size_t kRemovalsAtOnce = 4096;
+
+  /// Checkpoints a little later than our own connections, which would otherwise each be followed by one more.
+  void checkpoint(Store& store) {
+    Connection& connection = store.connection();
+    const std::int64_t usual = longest_wal(store.options(), connection.real_path());
+    const std::int64_t end = connection.unmoved_wal_end();
+    const bool is_retry = retry_in_ > Duration{0} && steady_time() >= retry_at_;
+    if (end < tried_at_) tried_at_ = 0;
+    if (!is_retry && end < std::max(usual, tried_at_) + usual / 8) return;
+    tried_at_ = end;
+    retry_in_ = std::clamp<Duration>(2 * retry_in_, std::chrono::milliseconds{50}, std::chrono::minutes{1});
+    retry_at_ = steady_time() + retry_in_;
+    // On a full disk, the file can only grow into the reserve.
+    const bool needs_reserve = usual < usual_wal(store.options());
+    if (!needs_reserve &&
+        !connection.checkpoint(std::min<Duration>(store.options().busy_timeout, std::chrono::seconds{1})))
+      return;
+    // The application's connection starts the WAL over, but does not shorten it.
+    const bool is_long = static_cast<std::int64_t>(connection.wal_bytes()) > 2 * usual;
+    if (needs_reserve || is_long) {
+      if (!store.reserve().empty_wal()) return;
+      tried_at_ = 0;
+    }
+    retry_in_ = Duration{0};
+    store.reserve().tend();
+  }
+
+  /// Makes room for the events that plain SQL inserts.
+  void make_room(Store& store, bool may_drop) {
+    if (std::exchange(may_drop_, may_drop) != may_drop) room_at_ = Duration{0};
+    is_room_put_off_ = steady_time() < room_at_;
+    if (is_room_put_off_) return;
+    const auto is_short = [&] { return is_short_of_room(store.table().upkeep(), store.bounds()); };
+    if (!store.bounds().any() || !store.read("make room", is_short)) return;
+    // Finished events pay for the headroom that is missing, whoever has taken it.
+    const auto may_pay = [&] {
+      return file_bytes(store.rows()).size > DiskShare(store.connection().real_path()).largest_file() &&
+             can_shrink(store) && has_unneeded(store.table().upkeep());
+    };
+    while (store.read("make room", may_pay) && purge_for_room(store)) continue;
+    const std::unique_ptr<const DropOrder> order = store.options().table ? nullptr : DropOrder::of(store.options());
+    const auto shrink = [&](std::size_t most) {
+      const Duration begun = steady_time();
+      Bounds bounds = store.bounds(order.get());
+      if (!may_drop) bounds.on_full = OnFull::reject;
+      if (!Buffer(store.table().upkeep(), bounds, std::nullopt).shrink(most)) return false;
+      // A search that was in vain has held the write lock, so the next one waits much longer than it took.
+      if (is_short()) room_at_ = steady_time() + 50 * (steady_time() - begun);
+      return true;
+    };
+    bool is_done = false;
+    for (std::size_t most = kRemovalsAtOnce; !is_done;)
+      most = store.fitting(most, nullptr, [&](std::size_t count) {
+        is_done = store.write_for(Purpose::make_room, "make room", [&] { return shrink(count); });
+      });
+  }
+
+  /// Plain INSERTs may outrun make_room(), and grow the file until the disk has no room for their WAL. Only that growth
+  /// is given back. If another file has taken the headroom, it would also take whatever was dropped to restore it.
+  void undo_growth(Store& store) {
+    if (!store.bounds().any() || !can_shrink(store)) return;
+    const FileBytes file = file_bytes(store.rows());
+    const std::int64_t largest = DiskShare(store.connection().real_path()).largest_file();
+    allowed_size_ = std::max(largest, std::min(allowed_size_, file.size));
+    std::int64_t pages = std::min(file.size - allowed_size_, file.unused) / store.rows().integer("PRAGMA page_size");
+    for (std::int64_t returned = 1; pages > 0 && returned != 0; pages -= returned)
+      returned = static_cast<std::int64_t>(shrink_file(store, pages));
+  }
+
+  std::int64_t tried_at_{0};  ///< The WAL ended here at the last checkpoint, and has not started over since.
   Duration retry_in_{0};
   Duration retry_at_{0};
-  std::uint64_t dropped_{0};
-  Duration next_warning_{0};
+  Duration room_at_{0};                   ///< Not enough could be freed, so the next try waits until this time.
+  std::int64_t allowed_size_{INT64_MAX};  ///< The file had this size while the disk had its headroom, or at the start.
+  bool is_room_put_off_{false};
+  bool may_drop_{false};  ///< As at the last try.
   std::string last_error_;
 };
 
@@ -126,7 +183,6 @@ class FileWatch {
       care_.attempt(options_, [&] { look_for_damage(); });
       care_.attempt(options_, [&] { look_at_sizes(); });
     }
-    care_.warn_of_drops(options_);
   }
 
   /// Most relays never need this connection.
@@ -148,16 +204,16 @@ class FileWatch {
     const std::int64_t wal = length_of(path_ + "-wal");
     const bool is_large =
         options_.max_bytes != 0 && static_cast<std::uint64_t>(length_of(path_) + wal) > options_.max_bytes / 2;
-    if (wal <= usual_wal(options_) && !is_large) return care_.give_up_checkpoint();
+    const bool is_disk_low = longest_wal(options_, path_) < usual_wal(options_);
+    if (wal <= usual_wal(options_) && !is_large && !is_disk_low) return care_.give_up();
     Store& open = store();
     open.follow_rules();
     open.guarded("checkpoint", [&] {
-      care_.checkpoint(open);
       // What lies beyond the bound at the start gets its chance to be delivered, until the file grows further.
       const std::int64_t pages = open.connection().statements().integer("PRAGMA page_count");
-      if (first_pages_ == 0) first_pages_ = pages;
-      if (pages > first_pages_) care_.keep_bound(open);
-      first_pages_ = std::min(first_pages_, pages);
+      has_grown_ = has_grown_ || (last_pages_ != 0 && pages > last_pages_);
+      last_pages_ = pages;
+      care_.tend(open, has_grown_);
     });
   }
 
@@ -166,7 +222,8 @@ class FileWatch {
   std::string path_;
   FileCare care_;
   std::optional<Store> store_;
-  std::int64_t first_pages_{0};
+  std::int64_t last_pages_{0};
+  bool has_grown_{false};
   Duration next_check_{steady_time() + kCheckEvery};
   Duration not_before_{0};  ///< A check that has failed is not repeated at each append.
   WakeUp wakeup_;
@@ -182,10 +239,7 @@ void tend_shared_file(Store& store) noexcept {
     if (is_damage_suspected(real_path_of(store.options().path)))
       check_file(store, check_for_suspicion(store.options()));
     store.follow_rules();
-    store.guarded("checkpoint", [&] {
-      care.checkpoint(store);
-      care.keep_bound(store);
-    });
+    store.guarded("checkpoint", [&] { care.tend(store, true); });
   });
 }
 

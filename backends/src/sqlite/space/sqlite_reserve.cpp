@@ -1,11 +1,13 @@
 #include "sqlite/space/sqlite_reserve.hpp"
 
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <thread>
+#include <utility>
 
 #include "sqlite/recovery/sqlite_mark.hpp"
 #include "sqlite/space/sqlite_buffer.hpp"
@@ -18,6 +20,7 @@ namespace {
 constexpr const char* kReserveSuffix = "-reserve";
 constexpr std::int64_t kKiB = 1024;
 constexpr std::int64_t kRoomToWork = 384 * kKiB;
+constexpr std::int64_t kLargestHeadroom = 1024 * kKiB;
 constexpr std::int64_t kSmallWal = 96 * kKiB;  // A smaller WAL is not worth a checkpoint.
 constexpr std::int64_t kSmallestReserve = 1024 * kKiB;
 constexpr std::uint64_t kLargestReserve = std::uint64_t{1} << 40;
@@ -28,6 +31,7 @@ struct DiskSpace {
   std::int64_t size{std::int64_t{1} << 60};
   std::int64_t free{size};
   std::int64_t for_root{0};  ///< Free blocks that ordinary users can't use. Not even root can use them all.
+  [[nodiscard]] std::int64_t to_work() const noexcept { return std::min(kRoomToWork, size / 5); }
 };
 
 DiskSpace disk_of(const std::string& path) {
@@ -60,6 +64,12 @@ void grow_reserve(const std::string& store, std::int64_t bytes) {
     resize_reserve(store, std::min(bytes, held() + step));
 }
 
+/// Unlike a file's length, its blocks also tell the truth while another process is resizing it.
+std::int64_t allocated_to(const std::string& path) {
+  struct stat info {};
+  return ::stat(path.c_str(), &info) == 0 ? std::int64_t{info.st_blocks} * 512 : 0;
+}
+
 std::int64_t most_reserved(const SqliteOptions& options) {
   if (options.mode == OpenMode::read_only) return 0;
   const std::uint64_t bound = options.max_bytes != 0 ? wal_share(options.max_bytes) : kLargestReserve;
@@ -83,6 +93,32 @@ void make_room_to_open(const std::string& store) {
                   32 * kKiB + 8 * frames - length_of(store + "-shm"));  // The WAL's index is allocated in blocks.
 }
 
+DiskShare::DiskShare(std::string store)
+    : store_(std::move(store)), file_(length_of(store_)), wal_(length_of(store_ + "-wal")) {
+  // Others resize the reserve without a lock. Space that moves between it and the disk meanwhile must not be missed.
+  const std::string reserve = store_ + kReserveSuffix;
+  const std::int64_t reserved = allocated_to(reserve);
+  const DiskSpace disk = disk_of(store_);
+  free_ = disk.free;
+  total_ = file_ + wal_ + free_ + std::max(reserved, allocated_to(reserve));
+  to_work_ = disk.to_work();
+}
+
+std::int64_t DiskShare::headroom() const noexcept { return std::clamp(total_ / 4, to_work_, kLargestHeadroom); }
+
+std::int64_t DiskShare::longest_wal() const noexcept {
+  return std::max(4 * kKiB, std::min((total_ - file_) / 6, (free_ + wal_) / 2));
+}
+
+void DiskShare::release_for_wal(std::int64_t size) {
+  const std::int64_t spare = total_ - size;
+  const std::int64_t growth = std::max<std::int64_t>(0, size - file_);
+  const std::int64_t wanted = growth + std::min(spare / 3, spare - to_work_) - wal_;
+  if (wanted <= free_) return;
+  release_reserve(store_, wanted);
+  free_ = disk_of(store_).free;
+}
+
 Reserve::Reserve(Connection& connection, const SqliteOptions& options)
     : connection_(connection),
       options_(options),
@@ -102,10 +138,10 @@ Reserve::Sizes Reserve::measure() {
   sizes.growth = std::max<std::int64_t>(0, sizes.file - length_of(path_));
   sizes.wal = length_of(path_ + "-wal");
   sizes.usable = disk.free + held();
-  sizes.to_work = std::min(kRoomToWork, disk.size / 5);
+  sizes.to_work = disk.to_work();
   sizes.to_deliver = sizes.to_work;
   // A bounded store must be able to reach its bound; its delivered events are meant to make room.
-  if (options_.max_bytes != 0) return sizes;
+  if (options_.max_bytes != 0 || (options_.max_events != 0 && !options_.table)) return sizes;
   const std::int64_t rows = std::min(outbox_.integer(sql::sqlite::room_to_deliver), 3 * sizes.file);
   const std::int64_t unused = outbox_.integer("PRAGMA freelist_count") * sizes.page;
   sizes.to_deliver += std::clamp<std::int64_t>(rows + sizes.file / 8 - unused, 0, most_);  // 1/8 is for page splits.

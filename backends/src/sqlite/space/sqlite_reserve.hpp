@@ -14,7 +14,7 @@
 namespace waybill::sqlite {
 
 /// The purpose of a transaction. Each kind must leave room for those after it in this list.
-enum class Purpose { append, change, settle, remove };
+enum class Purpose { append, change, settle, remove, make_room };
 
 /// Returns the free bytes of the store's disk, plus its reserve.
 [[nodiscard]] std::int64_t room_beside(const std::string& store);
@@ -22,6 +22,31 @@ enum class Purpose { append, change, settle, remove };
 void release_reserve(const std::string& store, std::int64_t wanted);
 /// Frees space on a full disk for the WAL index, which even a reader needs. Call it with the real path before opening.
 void make_room_to_open(const std::string& store);
+
+/// How a bounded store divides what it can have of its disk. Sizes are in bytes.
+class DiskShare {
+ public:
+  /// Looks at the disk of the store with this real path.
+  explicit DiskShare(std::string store);
+
+  /// Returns what the file must leave to the WAL and the reserve.
+  [[nodiscard]] std::int64_t headroom() const noexcept;
+  [[nodiscard]] std::int64_t largest_file() const noexcept { return total_ - headroom(); }
+  /// Returns the length at which a checkpoint is due, so that the WAL and the file's growth both fit beside the
+  /// reserve.
+  [[nodiscard]] std::int64_t longest_wal() const noexcept;
+  /// Shrinks the reserve so that an application's connection, which can't draw on it, may write and checkpoint such a
+  /// WAL. `size` is the file's size after a checkpoint. What delivery needs stays reserved.
+  void release_for_wal(std::int64_t size);
+
+ private:
+  std::string store_;
+  std::int64_t file_;
+  std::int64_t wal_;
+  std::int64_t free_{0};
+  std::int64_t total_{0};  ///< The file, the WAL, the reserve and the free space together.
+  std::int64_t to_work_{0};
+};
 
 /// Thread-confined. All its state is on the disk, so any number of processes may have one. Sizes are in bytes.
 class Reserve {

@@ -1,0 +1,98 @@
+#include "sqlite/space/sqlite_room.hpp"
+
+#include <algorithm>
+#include <vector>
+
+#include "common/counters.hpp"
+#include "sqlite/salvage/sqlite_page_check.hpp"
+#include "waybill_sql_sqlite.hpp"
+
+namespace waybill::sqlite {
+namespace {
+
+// These counters hold the size of the application's tables, and that of the file when they were measured.
+constexpr std::string_view kApplicationBytes = "application_bytes";
+constexpr std::string_view kMeasuredAt = "measured_at_size";
+
+constexpr std::int64_t kNoLimit = std::int64_t{1} << 60;
+
+void set_counter(Statements& statements, std::string_view name, std::int64_t value) {
+  if (const std::int64_t change = value - counter(statements, name); change != 0)
+    add_to_counter(statements, name, change);
+}
+
+/// Small systems build SQLite without dbstat. The file's own pages tell the same, but only of what is committed.
+std::optional<std::int64_t> committed_bytes_of(sqlite3* db, const TableNames& tables) {
+  const std::optional<salvage::RawFile> file = salvage::RawFile::of(db);
+  if (!file) return std::nullopt;
+  salvage::TreeReader reader(*file);
+  const salvage::Inspection found = salvage::inspect(*file, reader, &tables);
+  if (!found.first_damage.empty()) return std::nullopt;
+  return found.tree_pages * file->page_size();
+}
+
+}  // namespace
+
+FileBytes file_bytes(Statements& statements) {
+  const std::int64_t page = statements.integer("PRAGMA page_size");
+  return {statements.integer("PRAGMA page_count") * page, statements.integer("PRAGMA freelist_count") * page};
+}
+
+Room::Room(Statements& statements, sqlite3* db, std::uint64_t max_bytes)
+    : statements_(statements),
+      db_(db),
+      max_bytes_(max_bytes == 0 ? kNoLimit : static_cast<std::int64_t>(std::min<std::uint64_t>(max_bytes, kNoLimit))),
+      share_(max_bytes_ - static_cast<std::int64_t>(wal_share(static_cast<std::uint64_t>(max_bytes_)))),
+      disk_(sqlite3_db_filename(db, "main")) {
+  const std::int64_t recorded = counter(statements, kApplicationBytes);
+  if (recorded <= share_ / 2) return;
+  // The application may have emptied its tables since, so the record lets the file grow only a little further.
+  const std::int64_t growth = file_bytes(statements).size - counter(statements, kMeasuredAt);
+  if (growth >= 0 && growth <= max_bytes_ / 16) application_ = recorded;
+}
+
+void Room::measure() {
+  namespace texts = sql::sqlite;
+  Statements file(driver_of(db_));
+  const TableNames own = own_tables(file.driver());
+  const std::vector<std::string_view> names(own.begin(), own.end());
+  application_ = 0;
+  if (first_integer(file.get(texts::has_other_tables).add_list(names)) == 0) return;
+  const std::int64_t used = file_bytes(file).used();
+  const std::int64_t recorded = counter(statements_, kApplicationBytes);
+  if (recorded < used / 2) {
+    // They may have grown a lot since, so the count ends where Waybill's tables would have been quicker to read.
+    const std::int64_t page = file.integer("PRAGMA page_size");
+    const std::int64_t most = used / page / 2;
+    const auto pages = backends::tolerating({ErrorCode::schema}, [&] {
+      return first_integer(file.get(texts::pages_of_other_tables).add_list(names).add(most));
+    });
+    if (pages && *pages < most) {
+      application_ = bytes_read_ = *pages * page;
+      return;
+    }
+  }
+  auto own_bytes = backends::tolerating(
+      {ErrorCode::schema}, [&] { return first_integer(file.get(texts::bytes_of_tables).add_list(names)); });
+  if (!own_bytes) own_bytes = committed_bytes_of(db_, own);
+  bytes_read_ = own_bytes.value_or(0);
+  application_ = own_bytes ? std::max<std::int64_t>(0, used - *own_bytes) : recorded;
+}
+
+void Room::record() {
+  set_counter(statements_, kApplicationBytes, application_);
+  if (application_ > share_ / 2) set_counter(statements_, kMeasuredAt, file_bytes(statements_).size);
+}
+
+std::int64_t Room::largest_by_limit() const noexcept { return std::max(share_, application_ + share_ / 2); }
+
+std::int64_t Room::left() const {
+  return file_bytes(statements_).room(std::min(largest_by_limit(), largest_on_disk()));
+}
+
+// The removal must also fit into the WAL.
+std::int64_t Room::step() const noexcept {
+  return std::min({bytes_read_ / 32, max_bytes_ / 64, disk_.longest_wal() / 4});
+}
+
+}  // namespace waybill::sqlite

@@ -1,0 +1,60 @@
+#pragma once
+// How much more a bounded store's file may hold, by max_bytes and by its disk.
+
+#include "sqlite/space/sqlite_reserve.hpp"
+
+namespace waybill::sqlite {
+
+/// Pages that one insert may take beside its own bytes (index splits).
+inline constexpr std::int64_t kPageSlack = std::int64_t{16} * 4096;
+
+/// The part of max_bytes that the WAL may take; the file has the rest.
+[[nodiscard]] constexpr std::uint64_t wal_share(std::uint64_t max_bytes) noexcept { return max_bytes / 4; }
+
+/// The file as the running transaction sees it.
+struct FileBytes {
+  std::int64_t size{0};
+  std::int64_t unused{0};
+  [[nodiscard]] std::int64_t used() const noexcept { return size - unused; }
+  /// Returns its free pages, and what it may grow by until it has the size `largest`.
+  [[nodiscard]] std::int64_t room(std::int64_t largest) const noexcept { return std::max(largest, size) - used(); }
+};
+
+[[nodiscard]] FileBytes file_bytes(Statements& statements);
+
+/// The largest sizes that the file may have during one transaction. Thread-confined. Sizes are in bytes.
+class Room {
+ public:
+  /// Takes the size of the application's tables from the last record(), if that is recent. `max_bytes` may be 0.
+  Room(Statements& statements, sqlite3* db, std::uint64_t max_bytes);
+
+  /// Finds the true size of the application's tables. That reads their pages or Waybill's, whichever are fewer.
+  void measure();
+  /// Within a write transaction, after measure(): saves the result for later transactions.
+  void record();
+  /// Leaves the disk so much more for the WAL of this transaction.
+  void expect_wal(std::int64_t bytes) noexcept { wal_ = bytes; }
+
+  /// The application's tables count up to half of the file's share. Removing events would not help against more.
+  [[nodiscard]] std::int64_t largest_by_limit() const noexcept;
+  [[nodiscard]] std::int64_t largest_on_disk() const noexcept { return disk_.largest_file() - wal_; }
+  /// Returns the bytes that the file can still take under both.
+  [[nodiscard]] std::int64_t left() const;
+  [[nodiscard]] std::int64_t application() const noexcept { return application_; }
+  [[nodiscard]] const DiskShare& disk() const noexcept { return disk_; }
+  /// Returns how much more than is needed should be freed after measure(). The next removal needs a new measurement,
+  /// and this keeps their cost in proportion to what is written.
+  [[nodiscard]] std::int64_t step() const noexcept;
+
+ private:
+  Statements& statements_;
+  sqlite3* db_;
+  std::int64_t max_bytes_;
+  std::int64_t share_;  ///< The part of max_bytes that is for the file.
+  DiskShare disk_;
+  std::int64_t wal_{0};
+  std::int64_t application_{0};
+  std::int64_t bytes_read_{0};  ///< What measure() has cost.
+};
+
+}  // namespace waybill::sqlite
