@@ -127,8 +127,8 @@ TEST_CASE_METHOD(Bounded, "max_bytes with reject: the size holds, nothing accept
   ClaimRequest some = claim_request(100);
   for (const Event& event : store->claim(some).events) REQUIRE(succeed(*store, event) == SettleStatus::applied);
   const int second = fill(*store, "B");
-  CHECK(second > 50);
-  CHECK(second <= 110);
+  CHECK(second >= 100);  // All that was delivered is room again, and these events happen to be smaller.
+  CHECK(second <= 125);
   CHECK(watch.largest() <= kBound);
   const Stats stats = store->stats({});
   CHECK(stats.dropped == 0);
