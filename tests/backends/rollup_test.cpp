@@ -52,7 +52,7 @@ TEST_CASE("a day in which nothing changed is not counted again") {
   SQLite::Database database = file.other_program();
   const Rows expected{"2026-05-03 ORDER_CREATED 2 1", "2026-05-03 ORDER_CREATED 3 1"};
   REQUIRE(rows_of(database, kCounts) == expected);
-  REQUIRE(database.exec("UPDATE biz_event_stat SET event_count = 77 WHERE publish_status = 2") == 1);
+  REQUIRE(database.exec("UPDATE biz_event_stat SET event_type = 'STALE' WHERE publish_status = 2") == 1);
 
   append_created(*store, "today", file.clock->now());
   roll_up(*store);
@@ -60,9 +60,13 @@ TEST_CASE("a day in which nothing changed is not counted again") {
   (void)store->archive(file.clock->now(), 10);
   (void)store->purge(file.clock->now(), 10);
   roll_up(*store);
-  CHECK(rows_of(database, kCounts).front() == "2026-05-03 ORDER_CREATED 2 77");
+  const auto is_stale = [&] {
+    return number_of(database, "SELECT count(*) FROM biz_event_stat WHERE event_type = 'STALE'") == 1;
+  };
+  CHECK(is_stale());
   append_created(*store, "late", old);
   roll_up(*store);
+  CHECK_FALSE(is_stale());
   CHECK(rows_of(database, kCounts).front() == "2026-05-03 ORDER_CREATED 0 1");
   CHECK(rows_of(database, kCounts).at(1) == expected.front());  // purged, but counted for ever
 }

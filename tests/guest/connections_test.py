@@ -118,10 +118,11 @@ class Connections(unittest.TestCase):
         for turn in range(3):
             opened = self.count_opened()
             waybill("put", self.url, stdin="".join(
-                json.dumps({"event_no": f"{turn}-{n}", "aggregate_type": "ORDER", "aggregate_id": str(n), "topic": f"t{n}",
-                            "event_type": "PAID", "event_payload": {}}) + "\n" for n in range(routes)))
+                json.dumps({"event_no": f"{turn}-{n}", "aggregate_type": "ORDER", "aggregate_id": str(n),
+                            "topic": f"t{n}", "event_type": "PAID", "event_payload": {}}) + "\n"
+                for n in range(routes)))
             expected = {(path, f"{turn}-{path[2:]}") for path in paths}
-            eventually(lambda expected=expected: expected <= {(one.path, one.headers["ce-id"]) for one in receiver.requests},
+            eventually(lambda due=expected: due <= {(one.path, one.headers["ce-id"]) for one in receiver.requests},
                        said)
             self.assertLess(self.count_opened() - opened, customers)
             # Eight for the workers, and one each for heartbeat, maintenance, subscriptions and destinations.

@@ -1,4 +1,4 @@
-"""frozen_test.py postgres|pgbouncer|mariadb|mysql9: a relay that freezes in a transaction loses its locks with its lease."""
+"""frozen_test.py postgres|pgbouncer|mariadb|mysql9: a frozen relay loses its locks with its lease."""
 
 import signal
 import sys
@@ -40,9 +40,11 @@ class Frozen(unittest.TestCase):
         if is_postgres:
             self.sql.each("CREATE FUNCTION pass() RETURNS trigger LANGUAGE plpgsql AS "
                           "'BEGIN UPDATE gate SET n = n + 1; RETURN NEW; END'",
-                          f"CREATE TRIGGER pass BEFORE {change} FOR EACH ROW WHEN ({condition}) EXECUTE FUNCTION pass()")
+                          f"CREATE TRIGGER pass BEFORE {change} FOR EACH ROW WHEN ({condition}) "
+                          "EXECUTE FUNCTION pass()")
         else:
-            self.sql(f"CREATE TRIGGER pass BEFORE {change} FOR EACH ROW IF {condition} THEN UPDATE gate SET n = n + 1; END IF")
+            self.sql(f"CREATE TRIGGER pass BEFORE {change} FOR EACH ROW IF {condition} THEN "
+                     "UPDATE gate SET n = n + 1; END IF")
         self.sql.each("BEGIN", LOCK_THE_GATE)
         provoke()
         [relay] = self.relays.processes

@@ -15,7 +15,8 @@ from testkit import (LOG_OPTIONS, PATIENCE, WAYBILL, Events, Server, changed, ev
                      new_folder, run, sql, unique_name, waybill)
 from testkit.prometheus import OPENER  # noqa: E402
 
-EVENT = json.dumps({"event_no": "N", "aggregate_type": "A", "aggregate_id": "1", "event_type": "T", "event_payload": {}})
+EVENT = json.dumps({"event_no": "N", "aggregate_type": "A", "aggregate_id": "1", "event_type": "T",
+                    "event_payload": {}})
 REFUSAL = re.compile("read-only|hot standby")
 # E0 to E4 were delivered long ago, E5 is dead, and E6 and E7 wait. Each of these would write on a primary.
 WRITING = ["init", "init --preset device", "rules purge-after=1d", "put", "relay --to stdout: --drain",

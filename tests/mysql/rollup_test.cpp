@@ -96,20 +96,20 @@ TEST_CASE_METHOD(DailyCounts, "rollups come to an end though many days have rows
   CHECK(counts().empty());
 }
 
-// A number that no count would give tells a day that was counted again from one that was not.
+// A status that no count would give tells a day that was counted again from one that was not.
 TEST_CASE_METHOD(DailyCounts, "a day that is over and done is not counted again", "[rollup]") {
   database.run(kInsert + row(1, "2026-05-03 10:00:00") + ", " + row(2, "2026-05-03 11:00:00", 3));
   roll_up();
   clock->advance(24h);
   roll_up();
   REQUIRE(counts() == "2026-05-03 2 1, 2026-05-03 3 1");
-  database.run("UPDATE biz_event_stat SET event_count = 77 WHERE publish_status = 2");
+  database.run("UPDATE biz_event_stat SET publish_status = 4 WHERE publish_status = 2");
   database.run(kInsert + row(3, "2026-05-14 10:00:00"));
   roll_up();
   CHECK(store->archive(store->now() + 24000h, 10) == 2);
   CHECK(store->purge(store->now() + 24000h, 10) == 2);
   roll_up();
-  CHECK(counts() == "2026-05-03 2 77, 2026-05-03 3 1, 2026-05-14 2 1");
+  CHECK(counts() == "2026-05-03 3 1, 2026-05-03 4 1, 2026-05-14 2 1");
   database.run(kInsert + row(4, "2026-05-03 10:00:00"));
   roll_up();
   CHECK(counts() == "2026-05-03 2 2, 2026-05-03 3 1, 2026-05-14 2 1");

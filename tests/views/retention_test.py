@@ -1,4 +1,4 @@
-"""retention_test.py sqlite|mariadb|mysql9|postgres: purging goes on beside broken statistics, or `check` says why not."""
+"""retention_test.py sqlite|mariadb|mysql9|postgres: purging goes on, or `check` says why not."""
 
 import json
 import sys
@@ -34,7 +34,8 @@ class Retention(unittest.TestCase):
 
     def finish_long_ago(self, count):
         self.put("E", count)
-        sql(self.url, "UPDATE biz_outbox_event SET publish_status = 2, update_time = create_time WHERE event_no LIKE 'E%'")
+        sql(self.url, "UPDATE biz_outbox_event SET publish_status = 2, update_time = create_time "
+                      "WHERE event_no LIKE 'E%'")
 
     def maintain(self, *flags):
         """Returns the log of one pass."""
@@ -124,8 +125,7 @@ class Retention(unittest.TestCase):
         if kind == "postgres":
             sql(self.url, 'ALTER TABLE biz_outbox_event ALTER event_type TYPE varchar(255) COLLATE "C"')
         else:
-            [(collation,)] = sql(self.url, "SELECT collation_name FROM information_schema.columns WHERE table_schema = "
-                                           "DATABASE() AND table_name = 'biz_outbox_event' AND column_name = 'event_type'")
+            collation = sql(self.url, "SHOW FULL COLUMNS FROM biz_outbox_event LIKE 'event_type'")[0][2]
             sql(self.url, f"ALTER TABLE biz_outbox_event MODIFY event_type varchar(255) COLLATE {collation} NOT NULL")
         self.finish_long_ago(2)
         self.put("S", 2, next_retry_time="2100-01-01T00:00:00Z")

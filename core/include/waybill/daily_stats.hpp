@@ -18,9 +18,9 @@
 // In the background, a rollup reads only the changed parts of those days. It may find an event up to a day late if its
 // id is far below the newest, and it was written and finished between two rollups.
 //
-// A finished event that another program deletes, or marks deleted, stays counted as a purged one does. But new events
-// of the same day take its place if they come before the next rollup. On a server, a type of more than 64 characters is
-// counted under its first 47, a `~` and a hash.
+// A finished event that another program deletes, or marks deleted, stays counted as a purged one does. But events of
+// the same day that come or finish before the next rollup take its place. On a server, a type of more than 64
+// characters is counted under its first 47, a `~` and a hash.
 
 #include <cstddef>
 #include <cstdint>

@@ -102,12 +102,9 @@ class CureWriter {
                  " shows them, and `waybill show` says why";
         [[fallthrough]];
       case behind:
-        return problem_.event_no.empty()
-                   ? ""
-                   : command("show", shell_operand(problem_.event_no)) + " says why that event waits";
+        return for_waiting_event();
       case retention:
-        if (!problem_.reason.empty()) return "mend what the error names; maintenance keeps trying";
-        return "start a relay that runs maintenance, or see the log of one that does; it may still be catching up";
+        return for_retention();
       case rate:
         return "raise its rate if the destination can take more";
       case table:
@@ -144,6 +141,16 @@ class CureWriter {
     const std::string whose = (destination_.is_subscription ? "--subscription " : "--route ") + key_;
     return std::string{cure_for(problem_.reason)} + "; the events may be at fault instead, and " +
            command("list", "--status failed " + whose) + " shows them";
+  }
+
+  [[nodiscard]] std::string for_waiting_event() const {
+    return problem_.event_no.empty() ? ""
+                                     : command("show", shell_operand(problem_.event_no)) + " says why that event waits";
+  }
+
+  [[nodiscard]] std::string for_retention() const {
+    if (!problem_.reason.empty()) return "mend what the error names; maintenance keeps trying";
+    return "start a relay that runs maintenance, or see the log of one that does; it may still be catching up";
   }
 
   [[nodiscard]] std::string for_dead() const {

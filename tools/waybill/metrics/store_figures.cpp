@@ -71,6 +71,21 @@ void write_verdict(HealthLevel level, MetricsPage& page) {
       .sample(static_cast<int>(level));
 }
 
+void write_problems(const std::vector<Problem>& problems, MetricsPage& page) {
+  page.metric("waybill_held_up_events", Type::gauge,
+              "At least this many events and deliveries are blocked by an earlier event of their aggregate, are "
+              "leased to a relay that is gone, or have no route.");
+  for (const Problem::Kind kind : {Problem::Kind::blocked, Problem::Kind::stale_lease, Problem::Kind::no_route}) {
+    std::uint64_t held = 0;
+    for (const Problem& one : problems) held += one.kind == kind ? one.events + one.deliveries : 0;
+    page.sample(static_cast<double>(held), {{"reason", to_string(kind)}});
+  }
+  const auto is_retention = [](const Problem& one) { return one.kind == Problem::Kind::retention; };
+  page.metric("waybill_retention_overdue", Type::gauge,
+              "It is 1 if finished events are still there long after they should have been purged or archived.")
+      .sample(std::any_of(problems.begin(), problems.end(), is_retention) ? 1 : 0);
+}
+
 /// A store has these metrics from its first drop by class, or its first salvage.
 void write_file_losses(const Stats& stats, MetricsPage& page) {
   if (!stats.dropped_by_class.empty())
@@ -321,18 +336,7 @@ void StoreFigures::write(MetricsPage& page, const StoreStatus& own) const {
     page.sample(static_cast<double>(std::count_if(figures->findings.begin(), figures->findings.end(), is_it)),
                 {{"level", level == Finding::Level::error ? "error" : "warning"}});
   }
-  page.metric("waybill_held_up_events", Type::gauge,
-              "At least this many events and deliveries are blocked by an earlier event of their aggregate, are "
-              "leased to a relay that is gone, or have no route.");
-  for (const Problem::Kind kind : {Problem::Kind::blocked, Problem::Kind::stale_lease, Problem::Kind::no_route}) {
-    std::uint64_t held = 0;
-    for (const Problem& one : figures->health.problems) held += one.kind == kind ? one.events + one.deliveries : 0;
-    page.sample(static_cast<double>(held), {{"reason", to_string(kind)}});
-  }
-  const auto is_retention = [](const Problem& one) { return one.kind == Problem::Kind::retention; };
-  count("waybill_retention_overdue", Type::gauge,
-        "It is 1 if finished events are still there long after they should have been purged or archived.",
-        std::any_of(figures->health.problems.begin(), figures->health.problems.end(), is_retention) ? 1 : 0);
+  write_problems(figures->health.problems, page);
   page.metric("waybill_store_counted_timestamp_seconds", Type::gauge,
               "The store's events were last counted at this time.")
       .sample(in_seconds(figures->time.time_since_epoch()));
