@@ -1,5 +1,5 @@
 # The engine (breaker, relay, runner, appender) on the in-memory store.
-waybill_test(engine QUICK LIBS waybill::backends SOURCES
+waybill_test(engine QUICK LIBS waybill::backends waybill_virtual_time SOURCES
   ../support/process.cpp
   appender_test.cpp
   blame_test.cpp
@@ -33,6 +33,7 @@ waybill_test(engine QUICK LIBS waybill::backends SOURCES
   telemetry_test.cpp
   time_guard_test.cpp
   type_filter_test.cpp
+  virtual_time_test.cpp
   wake_ups_test.cpp
   write_once_batch_test.cpp
   write_once_cost_test.cpp

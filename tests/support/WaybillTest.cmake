@@ -19,6 +19,14 @@ waybill_target(waybill_hot_templates)
 target_compile_options(waybill_hot_templates PRIVATE -O2)
 target_link_libraries(waybill_hot_templates PRIVATE nlohmann_json::nlohmann_json)
 
+# virtual_time.hpp. As objects, since nothing refers to the replaced functions by a name that only they have.
+add_library(waybill_virtual_time OBJECT
+  ${CMAKE_CURRENT_LIST_DIR}/virtual_time/replacements.cpp ${CMAKE_CURRENT_LIST_DIR}/virtual_time/scheduler.cpp)
+waybill_target(waybill_virtual_time)
+target_compile_options(waybill_virtual_time PRIVATE -O2 -fno-sanitize=all)
+target_include_directories(waybill_virtual_time PRIVATE "${CMAKE_CURRENT_LIST_DIR}/..")
+target_link_libraries(waybill_virtual_time PUBLIC ${CMAKE_DL_LIBS})
+
 # For a program that is built with -O0. As an option, since options stand before the program's own objects.
 function(waybill_link_hot_templates target)
   target_link_options(${target} PRIVATE $<TARGET_OBJECTS:waybill_hot_templates>)

@@ -37,13 +37,14 @@ inline void short_rest(std::chrono::nanoseconds look = {}) {
 /// Looks until the condition holds, or the deadline has passed; says whether it held.
 template <class Condition>
 [[nodiscard]] bool eventually(Condition&& condition, std::chrono::seconds deadline = patience()) {
-  const auto end = std::chrono::steady_clock::now() + deadline;
+  const auto begun = std::chrono::steady_clock::now();
   for (;;) {
     const auto before = std::chrono::steady_clock::now();
     if (condition()) return true;
     const auto after = std::chrono::steady_clock::now();
-    if (after >= end) return false;
-    short_rest(after - before);
+    if (after - begun >= deadline) return false;
+    // In virtual time a look takes none, and a wait of minutes would need a look for each millisecond.
+    short_rest(std::max<std::chrono::nanoseconds>(after - before, (after - begun) / 300));
   }
 }
 
