@@ -1,6 +1,5 @@
-# The engine (breaker, relay, runner, appender) on the in-memory store.
+# The engine (breaker, relay, runner, appender) on the in-memory store, in virtual time.
 waybill_test(engine QUICK LIBS waybill::backends waybill_virtual_time SOURCES
-  ../support/process.cpp
   appender_test.cpp
   blame_test.cpp
   breaker_test.cpp

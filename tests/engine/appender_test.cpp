@@ -7,7 +7,6 @@
 #include <thread>
 
 #include "engine/engine_fixture.hpp"
-#include "support/patience.hpp"
 #include "waybill/forwarding_repository.hpp"
 
 namespace waybill::test {
@@ -156,7 +155,7 @@ TEST_CASE_METHOD(Engine, "who does not wait is called once everything has its an
   const auto answered = [](Appender& appender, std::vector<NewEvent> events) {
     const std::size_t count = events.size();
     auto answers = submit_together(appender, std::move(events));
-    return answers.wait_for(patience()) == std::future_status::ready && answers.get().size() == count;
+    return answers.wait_for(10ms) == std::future_status::ready && answers.get().size() == count;
   };
   NewEvent nameless = make_event("");
   Appender appender(make_memory_repository(database), AppenderOptions{2, 10000, Duration{0}, {}});

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "support/catch.hpp"
+#include "support/in_virtual_time.hpp"
 #include "support/manual_clock.hpp"
 #include "waybill/backends/memory.hpp"
 #include "waybill/relay.hpp"
@@ -35,7 +36,7 @@ struct Destination {
                                   const std::string& aggregate = {});
 
 /// Use with TEST_CASE_METHOD.
-class Engine {
+class Engine : InVirtualTime {
  protected:
   Engine();
   void append(const NewEvent& event);

@@ -81,11 +81,9 @@ TEST_CASE_METHOD(BesideLock, "a heartbeat that met a lock is repeated soon") {
   const auto await_heartbeat = [&] {
     (void)eventually([&, seen = +lock.heartbeats] { return lock.heartbeats > seen; });
   };
-  // The usual beat is a third of the lease. A busy machine delays some repetitions, but not all.
-  CHECK(eventually([&] {
-    await_heartbeat();
-    return time_of(await_heartbeat) < 1s;
-  }));
+  await_heartbeat();
+  // The usual beat is a third of the lease.
+  for (int beat = 0; beat < 5; ++beat) CHECK(time_of(await_heartbeat) < 1s);
   lock.held = false;
   runner.stop();
   running.join();
@@ -128,7 +126,8 @@ TEST_CASE_METHOD(BesideLock, "recovery goes on at once while there is more, and 
   crashed.lease = 1us;
   const auto store = open();
   REQUIRE(store->claim(crashed).events.size() == 3);
-  REQUIRE(eventually([&] { return store->expired(3).size() == 3; }));
+  let_pass();
+  REQUIRE(store->expired(3).size() == 3);
   std::vector<Route> routes;
   routes.push_back({RoutePattern{}, "sink", std::make_unique<SinkTransport>(sink)});
   lock.held = GENERATE(true, false);

@@ -8,7 +8,7 @@
 #include <thread>
 
 #include "engine/engine_fixture.hpp"
-#include "support/process.hpp"
+#include "support/patience.hpp"
 #include "waybill/relay_runner.hpp"
 
 namespace waybill::test {
@@ -45,6 +45,7 @@ class SinkTransport final : public ITransport {
  public:
   explicit SinkTransport(Sink& sink) : sink_(sink) {}
   std::vector<Outcome> deliver(std::span<const Event> events, Duration) override {
+    std::this_thread::yield();  // Otherwise one worker would do all the work before another gets a turn.
     std::unique_lock lock(sink_.mutex);
     ++sink_.waiting;
     sink_.moved.wait(lock, [&] { return !sink_.closed; });
@@ -62,7 +63,7 @@ class SinkTransport final : public ITransport {
   Sink& sink_;
 };
 
-class Running {
+class Running : InVirtualTime {
  protected:
   Running() { options.relay.claim.owner = "runner"; }
 
@@ -98,7 +99,8 @@ class Running {
     sink.close();
     RunSummary summary;
     std::thread running([&] { summary = runner.run(); });
-    CHECK(eventually([&] { return sink.somebody_waits(); }));
+    let_pass();
+    CHECK(sink.somebody_waits());
     runner.stop();
     running.join();
     return summary;

@@ -175,16 +175,18 @@ class AwayRepository final : public ForwardingRepository {
 TEST_CASE_METHOD(Running, "a runner has a problem while its store is away, and none before and after") {
   std::atomic<bool> away{false};
   open = [&] { return std::make_unique<AwayRepository>(make_memory_repository(database), away); };
-  options.poll = 5ms;
   options.workers = {2};
   RelayRunner runner = make_runner();
   REQUIRE(runner.problem() == "not running");
   std::thread running([&] { (void)runner.run(); });
-  CHECK(eventually([&] { return runner.problem().empty(); }));
+  let_pass(3s);
+  CHECK(runner.problem().empty());
   away = true;
-  CHECK(eventually([&] { return runner.problem() == "the store: nobody answers"; }));
+  let_pass(3s);
+  CHECK(runner.problem() == "the store: nobody answers");
   away = false;
-  CHECK(eventually([&] { return runner.problem().empty(); }));
+  let_pass(3s);
+  CHECK(runner.problem().empty());
   runner.stop();
   running.join();
   REQUIRE(runner.problem() == "not running");

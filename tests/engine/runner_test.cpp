@@ -1,4 +1,4 @@
-// Threads around the relay; real time, but no test waits for a length of time.
+// Threads around the relay; all but the test of signals run in virtual time.
 
 #include <array>
 #include <atomic>
@@ -29,12 +29,14 @@ TEST_CASE_METHOD(Running, "a waiting relay sees a new event long before its poll
   options.poll = 10min;
   RelayRunner runner = make_runner();
   std::thread running([&] { (void)runner.run(); });
-  append(1);
-  REQUIRE(eventually([&] { return sink.size() == 1; }));
-  append(1);
-  REQUIRE(eventually([&] { return sink.size() == 2; }));
+  for (const std::size_t count : {1U, 2U}) {
+    let_pass(1300ms);
+    append(1);
+    let_pass();
+    CHECK(sink.size() == count);
+  }
   runner.stop();
-  running.join();
+  CHECK(time_of([&] { running.join(); }) < 10ms);
   REQUIRE(stats().of(Status::succeeded) == 2);
 }
 
@@ -45,7 +47,8 @@ TEST_CASE_METHOD(Running, "a stop lets the delivery under way end and settles it
   RelayRunner runner = make_runner();
   RunSummary summary;
   std::thread running([&] { summary = runner.run(); });
-  REQUIRE(eventually([&] { return sink.somebody_waits(); }));
+  let_pass();
+  REQUIRE(sink.somebody_waits());
   runner.stop();
   sink.open();
   running.join();
@@ -59,13 +62,11 @@ TEST_CASE_METHOD(Running, "a stop lets the delivery under way end and settles it
 TEST_CASE_METHOD(Running, "a delivery that does not end keeps its lease beyond the deadline") {
   append(1);
   options.shutdown_deadline = 0s;
-  options.relay.claim.lease = 60ms;
-  options.relay.delivery_budget = 50ms;
   RelayRunner runner = make_runner();
   CHECK(stop_stuck(runner).stuck);
   const auto store = make_memory_repository(database);
-  const Timestamp ended = store->now();
-  CHECK(eventually([&] { return store->find("e0")->lock_until > ended + 100ms; }));
+  let_pass(2 * options.relay.claim.lease);
+  CHECK(store->find("e0")->lock_until > store->now());
   sink.open();
 }
 
@@ -80,26 +81,25 @@ TEST_CASE_METHOD(Running, "a delivery that does not end gives its events back if
 }
 
 TEST_CASE_METHOD(Running, "the heartbeat keeps a slow delivery's lease") {
-  const auto clock = std::make_shared<ManualClock>();  // so that a stalled thread does not cost the lease
-  database = make_memory_database({.clock = clock});
   append(1);
-  options.relay.claim.lease = 60ms;
-  options.relay.delivery_budget = 50ms;
-  options.relay.recovery_interval = 1ms;
+  options.relay.claim.lease = 3s;
+  options.relay.delivery_budget = 2s;
   options.workers = {2};  // the other one looks for expired leases all the time
-  options.poll = 5ms;
   sink.close();
   RelayRunner runner = make_runner();
   RunSummary summary;
   std::thread running([&] { summary = runner.run(); });
-  REQUIRE(eventually([&] { return sink.somebody_waits(); }));
+  let_pass();
+  REQUIRE(sink.somebody_waits());
   const auto store = make_memory_repository(database);
-  for (int beat = 0; beat < 10; ++beat) {
-    clock->advance(30ms);
-    REQUIRE(eventually([&] { return store->find("e0")->lock_until == clock->now() + 60ms; }));
+  const Timestamp claimed = store->find("e0")->lock_until.value() - 3s;
+  for (int beat = 1; beat <= 10; ++beat) {
+    let_pass(1s);
+    CHECK(store->find("e0")->lock_until == claimed + beat * 1s + 3s);
   }
   sink.open();
-  REQUIRE(eventually([&] { return stats().of(Status::succeeded) == 1; }));
+  let_pass();
+  REQUIRE(stats().of(Status::succeeded) == 1);
   runner.stop();
   running.join();
   REQUIRE(summary.total.recovered == 0);
@@ -117,7 +117,7 @@ TEST_CASE_METHOD(Running, "a destination that is gone for good ends the run and 
   REQUIRE(stats().of(Status::pending) == 5);
 }
 
-/// Counts the looks for expired leases: one a step.
+/// Counts the waits for work.
 class CountingRepository final : public ForwardingRepository {
  public:
   CountingRepository(std::unique_ptr<IEventRepository> inner, std::atomic<int>& waits)
@@ -126,12 +126,6 @@ class CountingRepository final : public ForwardingRepository {
     ++waits_;
     return inner_->wait_for_work(timeout);
   }
-  std::vector<SettleStatus> settle(std::span<const Settlement> settlements) override {
-    std::vector<SettleStatus> statuses = inner_->settle(settlements);
-    if (!settlements.empty()) settled = true;
-    return statuses;
-  }
-  static inline std::atomic<bool> settled{false};
 
  private:
   std::atomic<int>& waits_;
@@ -141,7 +135,6 @@ TEST_CASE_METHOD(Running, "a relay whose only destination is down rests until th
   append(5);
   options.poll = 10min;
   std::atomic<int> waits{0};
-  CountingRepository::settled = false;
   open = [&] { return std::make_unique<CountingRepository>(make_memory_repository(database), waits); };
   RelayRunner runner([this] { return open(); },
                      [](std::size_t) {
@@ -155,8 +148,9 @@ TEST_CASE_METHOD(Running, "a relay whose only destination is down rests until th
                      },
                      options, telemetry);
   std::thread running([&] { (void)runner.run(); });
-  REQUIRE(eventually([] { return CountingRepository::settled.load(); }));
+  let_pass();
   append(5);  // news that it can do nothing about
+  let_pass();
   REQUIRE(stats().of(Status::pending) == 10);
   runner.stop();
   running.join();
@@ -186,12 +180,13 @@ TEST_CASE_METHOD(Running, "a destination that hangs does not hold back the other
       },
       options, telemetry);
   std::thread running([&] { (void)runner.run(); });
-  REQUIRE(eventually([&] { return sink.somebody_waits(); }));
-  for (Sink& other : others) REQUIRE(eventually([&] { return other.size() == 100; }));
-  // The others settle their last batches in their own time. What stays is the hung one's first batch.
-  CHECK(eventually([&] { return stats().of(Status::in_progress) == 10; }));
+  let_pass();
+  REQUIRE(sink.somebody_waits());
+  for (Sink& other : others) CHECK(other.size() == 100);
+  CHECK(stats().of(Status::in_progress) == 10);  // That is the hung one's first batch.
   sink.open();
-  REQUIRE(eventually([&] { return sink.size() == 100; }));
+  let_pass();
+  REQUIRE(sink.size() == 100);
   runner.stop();
   running.join();
 }
@@ -262,24 +257,27 @@ TEST_CASE_METHOD(Running, "a drain waits for a route's rate") {
                      },
                      options, telemetry);
   const RunSummary summary = runner.run();
+  CHECK(VirtualTime::elapsed() >= 500ms);
   REQUIRE(summary.total.delivered == 30);
   REQUIRE(stats().of(Status::succeeded) == 30);
 }
 
 TEST_CASE_METHOD(Running, "a runner has a problem while a delivery lasts longer than a wait and a lease") {
   append(1);
-  options.poll = 10ms;
   options.workers = {2};  // the other one goes on all the time
-  options.relay.claim.lease = 300ms;
-  options.relay.delivery_budget = 200ms;
   sink.close();
   RelayRunner runner = make_runner();
   std::thread running([&] { (void)runner.run(); });
-  CHECK(eventually([&] { return sink.somebody_waits(); }));
-  CHECK(eventually([&] { return runner.problem().starts_with("a worker has ended no step"); }));
+  let_pass();
+  CHECK(sink.somebody_waits());
+  let_pass(options.relay.claim.lease - 1s);
+  CHECK(runner.problem().empty());
+  let_pass(options.poll + 2s);
+  CHECK(runner.problem().starts_with("a worker has ended no step"));
   CHECK(runner.since_last_step() > options.poll + options.relay.claim.lease);
   sink.open();
-  CHECK(eventually([&] { return runner.problem().empty(); }));
+  let_pass();
+  CHECK(runner.problem().empty());
   runner.stop();
   running.join();
 }

@@ -57,11 +57,10 @@ class Steered : public Running {
   }
   /// Whether there are many looks without a claim or other activity.
   [[nodiscard]] bool falls_asleep() {
-    return eventually([&] {
-      const int before = claims + activities;
-      const int enough = looks + 20;
-      return eventually([&] { return looks >= enough; }) && claims + activities == before;
-    });
+    let_pass(1s);
+    const int before = claims + activities;
+    const int enough = looks + 20;
+    return eventually([&] { return looks >= enough; }) && claims + activities == before;
   }
 
   std::shared_ptr<Gate> gate = std::make_shared<Gate>();
@@ -86,10 +85,12 @@ TEST_CASE_METHOD(Steered, "workers that sleep miss neither an event nor the end 
       CHECK(sink.size() == round);
       paused = false;
     }
-    REQUIRE(eventually([&] { return sink.size() == round + 1; }));
+    let_pass();
+    REQUIRE(sink.size() == round + 1);
   }
   CHECK(runner->problem().empty());
-  CHECK(eventually([&] { return activities >= 2; }));
+  let_pass();
+  CHECK(activities >= 2);
 }
 
 TEST_CASE_METHOD(Steered, "a batch is given back when its route was paused while the claim waited") {
@@ -97,10 +98,12 @@ TEST_CASE_METHOD(Steered, "a batch is given back when its route was paused while
   append(1);
   pauses_in_claim = true;
   start();
-  REQUIRE(eventually([&] { return runner->total().released == 1; }));
+  let_pass();
+  REQUIRE(runner->total().released == 1);
   CHECK(sink.size() == 0);
   paused = false;
-  CHECK(eventually([&] { return sink.size() == 1; }));
+  let_pass();
+  CHECK(sink.size() == 1);
 }
 
 TEST_CASE_METHOD(Steered, "workers that sleep take over a lease that runs out") {
@@ -110,7 +113,10 @@ TEST_CASE_METHOD(Steered, "workers that sleep take over a lease that runs out") 
   request.lease = 200ms;
   REQUIRE(make_memory_repository(database)->claim(request).events.size() == 1);
   start();
-  CHECK(eventually([&] { return sink.size() == 1; }));
+  let_pass(190ms);
+  CHECK(sink.size() == 0);
+  let_pass(20ms);
+  CHECK(sink.size() == 1);
 }
 
 TEST_CASE_METHOD(Steered, "stop_now cuts the shutdown deadline short, and gives back what hangs") {
@@ -119,7 +125,8 @@ TEST_CASE_METHOD(Steered, "stop_now cuts the shutdown deadline short, and gives 
   append(3);
   sink.close();
   start();
-  REQUIRE(eventually([&] { return sink.somebody_waits(); }));
+  let_pass();
+  REQUIRE(sink.somebody_waits());
   runner->stop();
   runner->stop_now();
   CHECK(summary.get().stuck);

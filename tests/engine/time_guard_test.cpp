@@ -104,11 +104,11 @@ TEST_CASE_METHOD(Running, "a relay that can't renew its partitions stops claimin
   const auto running = std::async(std::launch::async, [&] { return runner.run(); });
   CHECK(eventually([&] { return counts.claims > 0; }));
   counts.refuses = true;
-  CHECK(eventually([&] {
-    const int claims = counts.claims;
-    const int enough = counts.steps + 3;
-    return eventually([&] { return counts.steps >= enough; }) && counts.claims == claims;
-  }));
+  let_pass(options.relay.claim.lease);
+  const int claims = counts.claims;
+  const int enough = counts.steps + 3;
+  CHECK(eventually([&] { return counts.steps >= enough; }));
+  CHECK(counts.claims == claims);
   runner.stop();
 }
 

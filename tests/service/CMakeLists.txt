@@ -3,7 +3,7 @@ if(NOT WAYBILL_WITH_SUBSCRIPTIONS)
   return()
 endif()
 
-waybill_test(service QUICK LIBS waybill::backends SOURCES
+waybill_test(service QUICK LIBS waybill::backends waybill_virtual_time SOURCES
   change_test.cpp
   command_test.cpp
   explain_test.cpp

@@ -27,10 +27,7 @@ struct PlayedServer final : IStoreCare {
 
 class Idling : public ServiceFixture {
  protected:
-  Idling() {
-    care = &server;
-    options.poll = ServiceOptions{}.poll;
-  }
+  Idling() { care = &server; }
 
   void set_rules(const RuleValues& values) { (void)change_rules(*plain, values, "alice"); }
   Duration longest_look() {
@@ -77,12 +74,14 @@ TEST_CASE_METHOD(Idling, "workers that have slowed down follow a resume, and all
   REQUIRE(slows_down());
   CHECK(eventually([&] { return server.looks > 0; }));  // After a step, each of so many workers pauses for a while.
   (void)apply_command(*plain, {.kind = DestinationCommand::Kind::resume, .names = {"order.*"}});
-  CHECK(eventually([&] { return delivered.count("held") == 1; }, scaled(30s)));
+  let_pass(3s);
+  CHECK(delivered.count("held") == 1);
 
   REQUIRE(slows_down());
   append_numbered({"new"});
   server.news = true;
-  CHECK(eventually([&] { return delivered.count("new") == 1; }, scaled(30s)));
+  let_pass(3s);
+  CHECK(delivered.count("new") == 1);
   stop_and_wait(service);
 }
 

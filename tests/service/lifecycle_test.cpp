@@ -83,7 +83,7 @@ TEST_CASE_METHOD(Serving, "all who wait for a service get its report once it is 
   auto second = std::async(std::launch::async, wait);
   CHECK(delivery.is_reached());
   service.stop();
-  CHECK(first.wait_for(20ms) == std::future_status::timeout);
+  CHECK(first.wait_for(10s) == std::future_status::timeout);
   delivery.release();
   CHECK(first.get() == 1);
   CHECK(second.get() == 1);
@@ -108,7 +108,9 @@ TEST_CASE_METHOD(Serving, "a running service tells what its routes have done") {
   append_numbered({"e1"});
   RelayService service(options, connectors);
   service.start();
-  CHECK(eventually([&] { return service.status().total.delivered == 1 && service.status().problem.empty(); }));
+  let_pass();
+  CHECK(service.status().total.delivered == 1);
+  CHECK(service.status().problem.empty());
 }
 
 TEST_CASE_METHOD(Serving, "a service with only a source neither counts the backlog nor touches the routes") {

@@ -188,7 +188,6 @@ TEST_CASE_METHOD(TwoStores, "a store whose settings are wrong ends the service, 
   CHECK(log.count("tried again") == 0);
 }
 
-// The service gives its stores five seconds to close, which this test has to sit out.
 TEST_CASE_METHOD(TwoStores, "a stop does not wait for ever for a store that hangs") {
   options.shutdown_deadline = 0s;
   Hold answer_of_b;
@@ -201,6 +200,7 @@ TEST_CASE_METHOD(TwoStores, "a stop does not wait for ever for a store that hang
     has_answered = true;
   });
   (void)service.run();
+  CHECK(VirtualTime::elapsed() < 6s);  // The service gives its stores five seconds to close.
   CHECK_FALSE(has_answered);
   CHECK(service.hangs());
   answer_of_b.release();

@@ -33,7 +33,7 @@ struct PlayedCare final : IStoreCare {
   std::optional<ErrorCode> failure;
 };
 
-class Cleaning : public WatchedStore {
+class Cleaning : InVirtualTime, public WatchedStore {
  protected:
   static constexpr const char* kTurn = "upkeep - 1h";
 

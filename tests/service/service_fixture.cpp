@@ -63,7 +63,6 @@ Source idle_source(std::function<SourceStatus()> status) {
 ServiceFixture::ServiceFixture() {
   options.stores.push_back({watched, {{.url = "test:"}}});
   options.maintenance.every = 0s;
-  options.poll = 10ms;
   options.shutdown_deadline = kForever;
   options.log = [this](LogLevel, std::string_view line) { log.add(line); };
   connectors.open_route = [this](const std::string&, const OpenContext&) {

@@ -1,9 +1,10 @@
 #pragma once
-// A RelayService on a watched store, with destinations and a source that tests play.
+// A RelayService on a watched store, with destinations and a source that tests play, in virtual time.
 
 #include <atomic>
 
 #include "service/watched_store.hpp"
+#include "support/in_virtual_time.hpp"
 #include "support/patience.hpp"
 #include "support/text.hpp"
 #include "waybill/relay_service.hpp"
@@ -44,7 +45,7 @@ class Hold {
 [[nodiscard]] Source idle_source(std::function<SourceStatus()> status = {});
 
 /// Use with TEST_CASE_METHOD. At first the store has one route for all events, and no URL leads outside the test.
-class ServiceFixture : public WatchedStore {
+class ServiceFixture : InVirtualTime, public WatchedStore {
  public:
   ServiceFixture();
 

@@ -72,7 +72,6 @@ class BareRunner {
  private:
   static RunnerOptions runner_options(const std::string& owner) {
     RunnerOptions options;
-    options.poll = 10ms;
     options.shutdown_deadline = kForever;
     options.relay.claim.owner = owner;
     options.relay.claim.limit = 2;
@@ -217,7 +216,8 @@ TEST_CASE_METHOD(Succession, "an idle bare runner renews its entry, so that no w
   REQUIRE(eventually([&] { return runner.has_begun(); }));
   clock->advance(1h);
   REQUIRE_FALSE(listed_relays(*plain).at(0).running);
-  CHECK(eventually([&] { return listed_relays(*plain).at(0).running; }));
+  let_pass(16s);
+  CHECK(listed_relays(*plain).at(0).running);
 }
 
 TEST_CASE_METHOD(Succession, "a bare runner that may write no notes says so once, and delivers") {
