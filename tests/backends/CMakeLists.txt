@@ -11,7 +11,7 @@ waybill_test_code(waybill_backends_helper)
 set_target_properties(waybill_backends_helper PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/tests")
 target_link_libraries(waybill_backends_helper PRIVATE waybill::backends SQLiteCpp)
 
-waybill_test(backends QUICK_UNLESS "[slow]" LIBS waybill::backends waybill::sql SQLiteCpp SOURCES
+waybill_test(backends QUICK_UNLESS "[slow]" LIBS waybill::backends waybill::sql SQLiteCpp waybill_virtual_time SOURCES
   access_test.cpp
   batch_insert_test.cpp
   bounded_test.cpp

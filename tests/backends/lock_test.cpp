@@ -3,6 +3,7 @@
 #include <future>
 
 #include "backends/sqlite_fixture.hpp"
+#include "support/in_virtual_time.hpp"
 
 namespace waybill::test {
 namespace {
@@ -10,7 +11,7 @@ namespace {
 using Catch::Matchers::Contains;
 
 /// A store while another program holds the write lock.
-class Locked {
+class Locked : InVirtualTime {
  protected:
   void lock(Duration busy_timeout) {
     (void)file.create();
@@ -35,8 +36,9 @@ TEST_CASE_METHOD(Locked, "a held lock is busy after the timeout, nothing is writ
     CHECK(error.code() == ErrorCode::busy);
     CHECK_THAT(error.what(), Contains("store.db") && Contains("append"));
   };
-  CHECK(time_of(refused) >= timeout);
-  CHECK(can_end_within(SqliteOptions{}.busy_timeout, refused));
+  const auto waited = time_of(refused);
+  CHECK(waited >= timeout);
+  CHECK(waited < timeout + 20ms);
   const Token token{1, 0, "relay-a"};
   CHECK(code_of([&] { (void)store->claim(claim_request()); }) == ErrorCode::busy);
   CHECK(code_of([&] { (void)store->claim(ordered_request()); }) == ErrorCode::busy);
@@ -50,6 +52,7 @@ TEST_CASE_METHOD(Locked, "a held lock is busy after the timeout, nothing is writ
 }
 
 TEST_CASE("the change to WAL mode waits for a writer, up to the timeout") {
+  const InVirtualTime time;
   StoreFile file;
   (void)file.create();
   SQLite::Database rival = file.other_program();

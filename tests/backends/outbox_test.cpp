@@ -5,6 +5,7 @@
 #include <thread>
 
 #include "backends/sqlite_fixture.hpp"
+#include "support/in_virtual_time.hpp"
 
 namespace waybill::test {
 namespace {
@@ -245,13 +246,14 @@ TEST_CASE_METHOD(OrderService, "configure: WAL, full sync and no automatic check
 }
 
 TEST_CASE_METHOD(OrderService, "configure: a lock is waited for in short naps, up to the timeout") {
+  const InVirtualTime time;
   SQLite::Database rival = file.other_program();
   rival.exec("BEGIN IMMEDIATE");
   SECTION("as long as it was told") {
     SqliteOutbox::configure(database->getHandle(), 50ms);
-    const auto refused = [&] { CHECK(database->tryExec("BEGIN IMMEDIATE") == SQLITE_BUSY); };
-    CHECK(time_of(refused) >= 50ms);
-    CHECK(can_end_within(SqliteOptions{}.busy_timeout, refused));
+    const auto waited = time_of([&] { CHECK(database->tryExec("BEGIN IMMEDIATE") == SQLITE_BUSY); });
+    CHECK(waited >= 50ms);
+    CHECK(waited < 60ms);
   }
   SECTION("not at all") {
     SqliteOutbox::configure(database->getHandle(), 0ms);

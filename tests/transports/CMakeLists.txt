@@ -1,4 +1,5 @@
-waybill_test(transports QUICK LIBS waybill::backends waybill::transports nlohmann_json::nlohmann_json SOURCES
+waybill_test(transports QUICK LIBS waybill::backends waybill::transports nlohmann_json::nlohmann_json
+  waybill_virtual_time SOURCES
   broker_repeat_test.cpp
   broker_window_test.cpp
   exec_transport_test.cpp

@@ -7,6 +7,7 @@
 #include <stdexcept>
 
 #include "support/catch.hpp"
+#include "support/in_virtual_time.hpp"
 #include "support/manual_clock.hpp"
 #include "support/patience.hpp"
 #include "support/temp_dir.hpp"
@@ -27,6 +28,7 @@ void append_order_event(const Store& store, const std::string& number, const std
 }  // namespace
 
 TEST_CASE("a handler relay drains again and again, and retries in order") {
+  const InVirtualTime time;
   const auto clock = std::make_shared<ManualClock>();
   const Store store = init_store("memory:", {.clock = clock, .log = {}});
   std::string seen;
@@ -47,6 +49,7 @@ TEST_CASE("a handler relay drains again and again, and retries in order") {
 }
 
 TEST_CASE("a handler relay leaves alone what its pattern does not match") {
+  const InVirtualTime time;
   const Store store = init_store("memory:");
   append_order_event(store, "handled", "1");
   append_order_event(store, "unknown", "2", "PACKED");
@@ -58,6 +61,7 @@ TEST_CASE("a handler relay leaves alone what its pattern does not match") {
 }
 
 TEST_CASE("a handler's outcome is recorded while the next handler runs, and one thread calls them") {
+  const InVirtualTime time;
   const Store store = init_store("memory:");
   for (const char* number : {"quick", "slow", "last"}) append_order_event(store, number, number);
   std::promise<void> release;
@@ -69,14 +73,17 @@ TEST_CASE("a handler's outcome is recorded while the next handler runs, and one 
     if (event.event_no == "slow") released.wait();
   });
   std::jthread delivering = relay.start();
-  CHECK(eventually([&] { return delivered() == 1; }));
+  let_pass();
+  CHECK(delivered() == 1);
   release.set_value();
-  CHECK(eventually([&] { return delivered() == 3; }));
+  let_pass();
+  CHECK(delivered() == 3);
   delivering = {};
   CHECK(threads.size() == 1);
 }
 
 TEST_CASE("the thread of a handler relay outlives it, and settles before it ends") {
+  const InVirtualTime time;
   const Store store = init_store("memory:");
   std::promise<void> called;
   {

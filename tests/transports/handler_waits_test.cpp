@@ -3,6 +3,7 @@
 #include <limits>
 
 #include "support/catch.hpp"
+#include "support/in_virtual_time.hpp"
 #include "support/manual_clock.hpp"
 #include "waybill/backends/builtin.hpp"
 #include "waybill/backends/open.hpp"
@@ -53,6 +54,7 @@ TEST_CASE("RetryLater in a batch costs no attempt, and holds back only its aggre
 }
 
 TEST_CASE("RetryLater in a window costs no attempt, and its followers wait only under order") {
+  const InVirtualTime time;
   const bool is_ordered = GENERATE(false, true);
   const auto clock = std::make_shared<ManualClock>();
   const Store store = init_store("memory:", {.clock = clock, .log = {}});

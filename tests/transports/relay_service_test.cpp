@@ -7,6 +7,7 @@
 #include <stdexcept>
 
 #include "support/catch.hpp"
+#include "support/in_virtual_time.hpp"
 #include "support/process.hpp"
 #include "waybill/backends/open.hpp"
 #include "waybill/detail/periodic_task.hpp"
@@ -90,6 +91,7 @@ TEST_CASE("one drain of a service takes in, delivers to routes and subscriptions
 #endif
 
 TEST_CASE("a running service is listed with its routes and sources, obeys a pause, and signs off") {
+  const InVirtualTime time;
   const Store store = init_store("memory:");
   std::atomic<int> delivered{0};
   ServiceOptions options{.poll = std::chrono::milliseconds{20}, .owner = "shop"};
@@ -114,6 +116,7 @@ TEST_CASE("a running service is listed with its routes and sources, obeys a paus
 }
 
 TEST_CASE("a source that fails ends the service, whose run throws the error") {
+  const InVirtualTime time;
   std::atomic<int> delivered{0};
   ServiceOptions options;
   options.stores.push_back(
@@ -135,6 +138,7 @@ TEST_CASE("a service with only a source leaves the routes of relays as they are"
 }
 
 TEST_CASE("a service with only a source does not count as a running relay") {
+  const InVirtualTime time;
   const Store store = init_store("memory:");
   RelayService service({.stores = {{.store = store, .sources = {one_event_source()}}}}, {});
   service.start();
@@ -158,6 +162,7 @@ TEST_CASE("a lost relay stays listed until a relay starts, whatever consumes mea
 
 #ifdef WAYBILL_WITH_SUBSCRIPTIONS
 TEST_CASE("subscriptions do not look served while only a handler relay runs") {
+  const InVirtualTime time;
   const Store store = init_store("memory:");
   const auto connection = store.connect();
   REQUIRE(Subscriptions(*connection).add({.name = "search", .to = "handler:"}));
@@ -188,6 +193,7 @@ TEST_CASE("a service refuses wrong options before it starts anything") {
 }
 
 TEST_CASE("a handler relay obeys a pause, and does nothing else unasked") {
+  const InVirtualTime time;
   const Store store = init_store("memory:");
   REQUIRE(Subscriptions(*store.connect()).add({.name = "search", .to = "handler:"}));
   std::vector<std::string> logged;

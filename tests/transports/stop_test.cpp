@@ -6,6 +6,7 @@
 #include <thread>
 
 #include "support/catch.hpp"
+#include "support/in_virtual_time.hpp"
 #include "support/patience.hpp"
 #include "support/temp_dir.hpp"
 #include "transports/http_server.hpp"
@@ -63,7 +64,9 @@ using Counts = std::pair<std::uint64_t, std::uint64_t>;
 
 }  // namespace
 
-TEST_CASE_METHOD(StoppingService, "a stop lets the running handler end, records it, and begins no other") {
+class StoppingHandlers : InVirtualTime, public StoppingService {};
+
+TEST_CASE_METHOD(StoppingHandlers, "a stop lets the running handler end, records it, and begins no other") {
   options.shutdown_deadline = kForever;
   serve("handler:");
   CHECK(eventually([&] { return handled == 3; }));
@@ -74,7 +77,7 @@ TEST_CASE_METHOD(StoppingService, "a stop lets the running handler end, records 
   CHECK(delivered_and_free() == Counts{3, 2});
 }
 
-TEST_CASE_METHOD(StoppingService,
+TEST_CASE_METHOD(StoppingHandlers,
                  "a handler that outlasts the stop keeps its event leased, and is recorded in the end") {
   serve("handler:");
   CHECK(eventually([&] { return handled == 3 && delivered_and_free().first == 2; }));
