@@ -51,7 +51,7 @@ class ShopCommand {
 
  private:
   const Shop& shop_;
-  TempDir folder_{"waybill-command"};
+  TempDir folder_{"waybill-command", quick_root()};
   bool configured_{false};
 };
 

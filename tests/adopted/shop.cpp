@@ -72,7 +72,7 @@ class SqliteShop final : public Shop {
   }
 
  private:
-  TempDir directory_{"waybill-adopted"};
+  TempDir directory_{"waybill-adopted", quick_root()};
   SqliteOptions options_;
 };
 

@@ -43,7 +43,7 @@ class Cli {
   [[nodiscard]] std::filesystem::path path(const std::string& name) const { return dir_.path() / name; }
 
  private:
-  TempDir dir_;
+  TempDir dir_{"waybill-cli", quick_root()};
 };
 
 /// A valid event as a line's object; more keys can be set on it.

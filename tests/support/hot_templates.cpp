@@ -3,8 +3,10 @@
 
 #include <nlohmann/json.hpp>
 #include <string>
+#include <string_view>
 
 template class std::basic_string<char>;
+template class std::basic_string_view<char>;
 
 namespace json_parts = nlohmann::detail;
 template <class Iterator>
