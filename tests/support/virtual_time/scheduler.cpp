@@ -248,8 +248,8 @@ VirtualTime::VirtualTime(const Options& options) {
   if (state.threads != nullptr) fail("there is a VirtualTime already");
   // The child of a fork has none of the other threads, so it goes on in real time.
   [[maybe_unused]] static const int once = ::pthread_atfork(nullptr, nullptr, [] { is_in_virtual_time = false; });
-  state = {.wall_start = options.start ? options.start->time_since_epoch().count() * kSecond
-                                       : next_whole_second(CLOCK_REALTIME),
+  state = {.wall_start =
+               options.start ? options.start->time_since_epoch().count() * kSecond : next_whole_second(CLOCK_REALTIME),
            .steady_start = options.start ? kFixedUptime : next_whole_second(CLOCK_MONOTONIC),
            .random = options.seed,
            .time_slice = options.time_slice};

@@ -54,9 +54,9 @@ inline void* find_original(void*& known, const char* name, const char* sanitizer
 }  // namespace waybill::test::scheduler
 
 /// `WAYBILL_ORIGINAL(poll)(descriptors, 1, 0)` calls the C library's own function.
-#define WAYBILL_ORIGINAL(name)                                                                    \
-  ([] {                                                                                           \
-    static void* known = nullptr;                                                                 \
+#define WAYBILL_ORIGINAL(name)                                                                     \
+  ([] {                                                                                            \
+    static void* known = nullptr;                                                                  \
     void* found = ::waybill::test::scheduler::find_original(known, #name, "__interceptor_" #name); \
-    return reinterpret_cast<decltype(&::name)>(found);                                            \
+    return reinterpret_cast<decltype(&::name)>(found);                                             \
   }())
