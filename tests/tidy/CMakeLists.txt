@@ -1,5 +1,6 @@
 # The house rules over the source tree, and the rules' own test.
-add_test(NAME tidy.tree COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/check_tree.py)
+add_test(NAME tidy.tree COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/check_tree.py ${PROJECT_SOURCE_DIR}
+  ${CMAKE_CURRENT_BINARY_DIR}/well_formatted)
 set_tests_properties(tidy.tree PROPERTIES COST 50)
 add_test(NAME tidy.rules COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/rules_test.py)
 
@@ -10,7 +11,7 @@ add_test(NAME tidy.ci COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR
 
 add_test(NAME tidy.old_standard
   COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/old_standard_test.py ${CMAKE_CXX_COMPILER})
-waybill_quick(tidy.tree tidy.rules tidy.suite tidy.ci tidy.old_standard)
+waybill_quick(tidy.tree tidy.rules tidy.suite tidy.ci)
 if(WAYBILL_SANITIZE MATCHES "^(address|thread)")
   add_executable(waybill_faulty faulty.cpp)
   waybill_target(waybill_faulty)

@@ -1,6 +1,10 @@
 #!/usr/bin/env python3
-"""check_tree.py [ROOT]: the house rules over the source tree. Exit status 1 when one is broken."""
+"""check_tree.py [ROOT [MEMORY]]: the house rules over the source tree. Exit status 1 when one is broken.
 
+The file MEMORY keeps the digests of the sources whose layout was right, so that clang-format reads only the others.
+"""
+
+import hashlib
 import re
 import shutil
 import subprocess
@@ -37,7 +41,17 @@ def major_version(program: str) -> str:
     return found[1] if found else "unknown"
 
 
-def check_format(root, sources):
+def digests_of(root: Path, program: str, sources: list[rules.Source]) -> dict[str, str]:
+    """Each one covers all that clang-format's verdict on that path depends on."""
+    paths = [source.path for source in sources if source.is_cpp]
+    styles = sorted({root / folder / ".clang-format" for path in paths for folder in Path(path).parents})
+    judge = subprocess.check_output([program, "--version"], text=True)
+    judge += str([(style, style.read_bytes()) for style in styles if style.exists()])
+    return {path: hashlib.sha256(f"{judge} {path} ".encode() + (root / path).read_bytes()).hexdigest()
+            for path in paths}
+
+
+def check_format(root, sources, memory=None):
     program = shutil.which(f"clang-format-{FORMAT_VERSION}") or shutil.which("clang-format")
     if program is None:
         yield rules.Finding(".", 1, "clang-format is missing: run tools/setup quick")
@@ -45,16 +59,20 @@ def check_format(root, sources):
     if (version := major_version(program)) != FORMAT_VERSION:
         print(f"The layout is not checked: that takes clang-format {FORMAT_VERSION}, and this is {version}.")
         return
-    files = [source.path for source in sources if source.is_cpp]
+    digests = digests_of(root, program, sources)
+    known = set(memory.read_text().split()) if memory and memory.exists() else set()
+    files = [path for path, digest in digests.items() if digest not in known]
+    if not files:
+        return
     result = subprocess.run([program, "--dry-run", "-Werror", *files], cwd=root, capture_output=True, text=True,
                             check=False)
-    if result.returncode == 0:
-        return
-    lines = [line for line in result.stderr.splitlines() if ": error:" in line]
-    for path in sorted({line.split(":", 1)[0] for line in lines}):
+    wrong = {line.split(":", 1)[0] for line in result.stderr.splitlines() if ": error:" in line}
+    for path in sorted(wrong):
         yield rules.Finding(path, 1, f"not formatted: {Path(program).name} -i {path}")
-    if not lines:
+    if result.returncode != 0 and not wrong:
         yield rules.Finding(".", 1, f"clang-format failed: {result.stderr.strip()}")
+    elif memory and result.returncode >= 0 and wrong <= set(files):  # Otherwise it may not have read them all.
+        memory.write_text("\n".join(digest for path, digest in digests.items() if path not in wrong))
 
 
 def main():
@@ -65,7 +83,7 @@ def main():
     findings = [finding for check in rules.CHECKS for finding in check(sources)]
     readmes = {path.parent.name for path in root.glob("*/README.md")}
     findings += rules.check_folders(root_folders(root), readmes)
-    findings += check_format(root, sources)
+    findings += check_format(root, sources, Path(sys.argv[2]) if len(sys.argv) > 2 else None)
     for finding in sorted(findings):
         print(finding)
     print(f"{len(sources)} files, {len(findings)} findings")

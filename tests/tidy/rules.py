@@ -1,8 +1,9 @@
 """The house rules that a program can check, each as a function from files to findings (path, line, message)."""
 
+import functools
 import posixpath
 import re
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass
 
@@ -116,6 +117,7 @@ _LITERALS = re.compile(
     r"|//[^\n]*|/\*.*?\*/", re.S)
 
 
+@functools.cache  # Most rules ask for it.
 def without_text(code):
     """The code with comments and literals blanked out; line numbers stay."""
 
@@ -143,11 +145,13 @@ def includes(source):
 
 def check_includes(sources):
     """Who may know whom: core knows nobody, backends and transports never meet, `src/` is private to its module."""
-    paths = [source.path for source in sources]
+    paths = defaultdict(list)
+    for source in sources:
+        paths[posixpath.basename(source.path)].append(source.path)
     for source in sources:
         if source.is_cpp:
             for line, name in includes(source):
-                message = _forbidden_include(source, name, paths)
+                message = _forbidden_include(source, name, paths[posixpath.basename(name)])
                 if message:
                     yield Finding(source.path, line, message)
 
@@ -249,7 +253,8 @@ def functions(code):
     stack = []  # (is a function, first line)
     head_start = 0
     depth_of_function = None
-    for position, char in enumerate(code):
+    for found in re.finditer(r"[{};\n]", code):
+        position, char = found.start(), found[0]
         if char == "{":
             label = _ACCESS.match(code, head_start, position)
             head = code[label.end() if label else head_start:position].lstrip()
@@ -279,8 +284,10 @@ def check_language(sources):
     for source in sources:
         if not source.is_cpp:
             continue
-        for number, line in enumerate(without_text(source.text).splitlines(), 1):
-            for word in TOO_NEW:
+        code = without_text(source.text)
+        suspects = [word for word in TOO_NEW if word in code]
+        for number, line in enumerate(code.splitlines(), 1):
+            for word in suspects:
                 if re.search(rf"\b{re.escape(word)}\b", line):
                     yield Finding(source.path, number, f"{word}: g++ 12 and clang 14 do not both have it")
         for line, name in includes(source):
