@@ -1,5 +1,5 @@
 # One suite for IEventRepository, run over every store of this build, and the differential test between them.
-waybill_test_program(contract LIBS waybill::backends nlohmann_json::nlohmann_json SOURCES
+waybill_test_program(contract LIBS waybill::backends nlohmann_json::nlohmann_json waybill_virtual_time SOURCES
   ages_test.cpp
   append_test.cpp
   buffer_test.cpp
@@ -44,24 +44,26 @@ waybill_test_program(contract LIBS waybill::backends nlohmann_json::nlohmann_jso
   write_once_test.cpp)
 
 # Each case is a test for each database. The tag [local] keeps it from the servers, and [once] means that it chooses no
-# store. The cases of size are slow on a server.
+# store. The cases of size are quick in memory only. On a server, a quick case leaves out the user's own table, which
+# would double its cost; the differential test still compares that one with memory.
 waybill_cases(contract QUICK SPEC "[once]")
 waybill_cases(contract QUICK SPEC "~[once]" DATABASE memory)
 if(WAYBILL_WITH_SQLITE)
   target_compile_definitions(waybill_contract_tests PRIVATE WAYBILL_WITH_SQLITE=1)
-  waybill_cases(contract QUICK SPEC "~[once]" DATABASE sqlite)
+  waybill_cases(contract QUICK SPEC "~[once]~[large]" DATABASE sqlite)
+  waybill_cases(contract SPEC "~[once][large]" DATABASE sqlite)
 endif()
 set(on_servers "~[once]~[local]")
 if(WAYBILL_WITH_MYSQL)
   target_sources(waybill_contract_tests PRIVATE ../support/mysql_server.cpp ../support/plain_client.cpp)
   target_compile_definitions(waybill_contract_tests PRIVATE WAYBILL_WITH_MYSQL=1)
-  waybill_cases(contract QUICK SPEC "${on_servers}~[large]" DATABASE mariadb)
-  waybill_cases(contract SPEC "${on_servers}[large]" DATABASE mariadb)
+  waybill_cases(contract QUICK SPEC "${on_servers}~[large]" DATABASE mariadb_outbox)
+  waybill_cases(contract SPEC "${on_servers}" DATABASE mariadb)
   waybill_cases(contract SPEC "${on_servers}" DATABASE mysql9)
 endif()
 if(WAYBILL_WITH_POSTGRES)
   target_sources(waybill_contract_tests PRIVATE ../support/postgres_server.cpp)
   target_compile_definitions(waybill_contract_tests PRIVATE WAYBILL_WITH_POSTGRES=1)
-  waybill_cases(contract QUICK SPEC "${on_servers}~[large]" DATABASE postgres)
-  waybill_cases(contract SPEC "${on_servers}[large]" DATABASE postgres)
+  waybill_cases(contract QUICK SPEC "${on_servers}~[large]" DATABASE postgres_outbox)
+  waybill_cases(contract SPEC "${on_servers}" DATABASE postgres)
 endif()

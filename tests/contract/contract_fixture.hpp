@@ -23,7 +23,7 @@ using namespace std::chrono_literals;
 /// Use with TEST_CASE_METHOD: the test runs once per kind of store.
 class Contract {
  protected:
-  Contract() : Contract(store_kinds()) {}
+  Contract() : Contract(fixture_kinds()) {}
   explicit Contract(const std::vector<StoreKind>& kinds);
 
   /// A fresh database instead of the first one.

@@ -25,7 +25,8 @@ std::vector<Event> take_all(IEventRepository& store, const ClaimRequest& request
   return all;
 }
 
-TEST_CASE_METHOD(Contract, "a claim takes all of its partitions and nothing else, though others lag far in front") {
+TEST_CASE_METHOD(Contract, "a claim takes all of its partitions and nothing else, though others lag far in front",
+                 "[large]") {
   ClaimRequest request = GENERATE(claim_request(50), ordered_request(50));
   CHECK(Partitions::hash_of("123456789") == 0xCBF43926);  // the check value of CRC-32
   const std::string foreign = kEvenPartitions.has("a") ? "b" : "a";
@@ -108,8 +109,8 @@ TEST_CASE("no partition has two holders, whenever relays renew, stall and leave"
   });
 }
 
-TEST_CASE_METHOD(Contract,
-                 "after a restart the first ordered claim is past what is blocked, and nothing is overlooked") {
+TEST_CASE_METHOD(Contract, "after a restart the first ordered claim is past what is blocked, and nothing is overlooked",
+                 "[large]") {
   append(make_event("head", "blocked"));
   REQUIRE(reject(claim_one("head")) == SettleStatus::applied);
   std::vector<NewEvent> followers = make_events("follower", 3500);

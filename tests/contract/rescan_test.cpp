@@ -2,6 +2,7 @@
 // so a store that rests from its sweeps rests for good.
 
 #include "contract/contract_fixture.hpp"
+#include "support/in_virtual_time.hpp"
 #include "support/patience.hpp"
 #include "waybill/endpoint.hpp"
 
@@ -61,7 +62,7 @@ class PassedOver : public Contract {
 };
 
 /// For the stores that tell of every commit, so that their workers need not poll.
-class PassedOverUnpolled : public PassedOver {
+class PassedOverUnpolled : InVirtualTime, public PassedOver {
  protected:
   PassedOverUnpolled() : PassedOver(unpolled_kinds()) {}
 

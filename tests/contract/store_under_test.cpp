@@ -1,18 +1,18 @@
 #include "contract/store_under_test.hpp"
 
 #include <algorithm>
-#include <atomic>
 #include <cstdlib>
+#include <map>
 #include <stdexcept>
 
 #include "contract/shop_table.hpp"
+#include "support/prepared.hpp"
 #include "support/skip.hpp"
 #include "waybill/backends/memory.hpp"
 #include "waybill/forwarding_repository.hpp"
 #ifdef WAYBILL_WITH_SQLITE
 #include <SQLiteCpp/Database.h>
 
-#include "support/temp_dir.hpp"
 #include "waybill/backends/sqlite.hpp"
 #endif
 #ifdef WAYBILL_WITH_MYSQL
@@ -54,26 +54,18 @@ class MessageRepository final : public ForwardingRepository {
 #ifdef WAYBILL_WITH_SQLITE
 class SqliteTestDatabase : public TestDatabase {
  public:
-  explicit SqliteTestDatabase(const StoreSettings& settings) {
+  explicit SqliteTestDatabase(const StoreSettings& settings, const char* table_sql = "",
+                              std::optional<TableModel> model = std::nullopt) {
     options_.path = (directory_.path() / "contract.db").string();
     options_.durability = Durability::normal;  // no power cuts here, and far fewer fsyncs
     options_.clock = shared_clock();
     options_.limits = settings.limits;
     options_.max_events = settings.max_events;
     options_.on_full = settings.drop_oldest ? OnFull::drop_oldest : OnFull::reject;
-  }
-  SqliteTestDatabase(const StoreSettings& settings, const char* table_sql, TableModel model)
-      : SqliteTestDatabase(settings) {
-    SQLite::Database(options_.path, SQLite::OPEN_READWRITE | SQLite::OPEN_CREATE).exec(table_sql);
     options_.table = std::move(model);
+    std::filesystem::copy_file(empty_store(table_sql), options_.path);
   }
-  std::unique_ptr<IEventRepository> open() override {
-    SqliteOptions options = options_;
-    if (!created_) options.mode = OpenMode::create;
-    auto repository = open_sqlite(options);
-    created_ = true;
-    return repository;
-  }
+  std::unique_ptr<IEventRepository> open() override { return open_sqlite(options_); }
   std::optional<TableModel> table() const override { return options_.table; }
   bool run(const std::string& sql) override {
     SQLite::Database(options_.path, SQLite::OPEN_READWRITE).exec(sql);
@@ -81,9 +73,25 @@ class SqliteTestDatabase : public TestDatabase {
   }
 
  private:
+  /// Returns a file that `init` has made with these options, since that takes several times as long as most cases.
+  std::filesystem::path empty_store(const char* table_sql) const {
+    std::filesystem::path file = prepared_folder() / (options_.table ? options_.table->table : "outbox");
+    file += "-" + std::to_string(options_.max_events) + (options_.on_full == OnFull::reject ? ".db" : "-dropping.db");
+    if (std::filesystem::exists(file)) return file;
+    const TempDir draft{"draft", prepared_folder()};  // Another test may be doing the same.
+    SqliteOptions creating = options_;
+    creating.path = (draft.path() / "contract.db").string();
+    creating.mode = OpenMode::create;
+    if (options_.table) SQLite::Database(creating.path, SQLite::OPEN_READWRITE | SQLite::OPEN_CREATE).exec(table_sql);
+    (void)open_sqlite(creating);
+    SQLite::Database(creating.path, SQLite::OPEN_READWRITE).exec("PRAGMA wal_checkpoint(TRUNCATE)");
+    std::error_code was_there;
+    std::filesystem::create_hard_link(creating.path, file, was_there);
+    return file;
+  }
+
   TempDir directory_{"waybill-contract", quick_root()};
   SqliteOptions options_;
-  std::atomic<bool> created_{false};  // several threads open it
 };
 
 class SqliteTableDatabase final : public SqliteTestDatabase {
@@ -102,30 +110,46 @@ class SqliteMessageDatabase final : public SqliteTestDatabase {
 };
 #endif
 
+/// Returns an empty database on a server. One that an earlier section has used comes again with its connection, in
+/// which the server has the tables at hand.
+template <class Database, class... Arguments>
+std::shared_ptr<Database> lend(const std::string& server, const Arguments&... arguments) {
+  static std::multimap<std::string, std::shared_ptr<Database>> all;
+  for (const auto& [its_server, database] : all) {
+    if (its_server != server || database.use_count() > 1) continue;
+    database->empty_tables();
+    return database;
+  }
+  return all.emplace(server, std::make_shared<Database>(arguments...))->second;
+}
+
 #ifdef WAYBILL_WITH_MYSQL
 class MysqlTestDatabase : public TestDatabase {
  public:
-  MysqlTestDatabase(const MysqlServer& server, const StoreSettings& settings, bool own_table) : database_(server) {
-    options_ = database_.options();
+  MysqlTestDatabase(const MysqlServer& server, const StoreSettings& settings, bool own_table)
+      : database_(lend<MysqlDatabase>(server.url.to_string(), server, server.full_indexes, true)) {
+    options_ = database_->options();
     options_.clock = shared_clock();
     options_.limits = settings.limits;
     if (!own_table) return;
-    database_.run(kMysqlShopTable);
     options_.table = shop_table();
-    MysqlOptions creating = options_;
-    creating.mode = OpenMode::create;
-    (void)open_mysql(creating);
-    for (const char* table : {"shop_event", "waybill_delivery"}) database_.run(std::string("DELETE FROM ") + table);
+    once_per_run("shop in " + std::to_string(std::hash<std::string>{}(database_->url())), [this] {
+      database_->run(kMysqlShopTable);
+      MysqlOptions creating = options_;
+      creating.mode = OpenMode::create;
+      (void)open_mysql(creating);
+    });
+    for (const char* table : {"shop_event", "waybill_delivery"}) database_->run(std::string("DELETE FROM ") + table);
   }
   std::unique_ptr<IEventRepository> open() override { return open_mysql(options_); }
   std::optional<TableModel> table() const override { return options_.table; }
   bool run(const std::string& sql) override {
-    database_.run(sql);
+    database_->run(sql);
     return true;
   }
 
  protected:
-  MysqlDatabase database_;
+  std::shared_ptr<MysqlDatabase> database_;
   MysqlOptions options_;
 };
 
@@ -151,22 +175,25 @@ class PostgresTestDatabase : public TestDatabase {
   std::unique_ptr<IEventRepository> open() override { return open_postgres(options_); }
   std::optional<TableModel> table() const override { return options_.table; }
   bool run(const std::string& sql) override {
-    database_.run(sql);
+    database_->run(sql);
     return true;
   }
 
  protected:
-  PostgresDatabase database_;
-  PostgresOptions options_{database_.options()};
+  std::shared_ptr<PostgresDatabase> database_ = lend<PostgresDatabase>("postgres", true);
+  PostgresOptions options_{database_->options()};
 };
+
 class PostgresShopDatabase final : public PostgresTestDatabase {
  public:
   explicit PostgresShopDatabase(const StoreSettings& settings) : PostgresTestDatabase(settings) {
-    database_.run(kPostgresShopTable);
     options_.table = shop_table();
-    PostgresOptions creating = options_;
-    creating.mode = OpenMode::create;
-    (void)open_postgres(creating);
+    once_per_run("shop in " + options_.schema, [this] {
+      database_->run(kPostgresShopTable);
+      PostgresOptions creating = options_;
+      creating.mode = OpenMode::create;
+      (void)open_postgres(creating);
+    });
   }
 };
 
@@ -186,9 +213,13 @@ StoreKind kind(std::string name) {
   return {std::move(name), [](const StoreSettings& settings) { return std::make_unique<Database>(settings); }};
 }
 
-bool is_chosen(std::string_view database) {
+std::string_view chosen_database() {
   const char* chosen = std::getenv("WAYBILL_TEST_DATABASE");
-  return chosen == nullptr || database == chosen;
+  return chosen == nullptr ? "" : chosen;
+}
+
+bool is_chosen(std::string_view database) {
+  return chosen_database().empty() || chosen_database().starts_with(database);
 }
 
 #ifdef WAYBILL_WITH_MYSQL
@@ -266,6 +297,10 @@ const std::vector<StoreKind>& store_kinds() {
     return all;
   }();
   return kinds;
+}
+
+const std::vector<StoreKind>& fixture_kinds() {
+  return chosen_database().ends_with("_outbox") ? outbox_kinds() : store_kinds();
 }
 
 const std::vector<StoreKind>& outbox_kinds() {

@@ -69,6 +69,8 @@ struct StoreKind {
 /// Those of this build, without biz_message_event. WAYBILL_TEST_DATABASE narrows this list and the following ones to
 /// one database: memory, sqlite, mariadb, mysql9 or postgres.
 [[nodiscard]] const std::vector<StoreKind>& store_kinds();
+/// Those on which the fixture runs a case: the same, but only outbox_kinds() if the database's name ends in `_outbox`.
+[[nodiscard]] const std::vector<StoreKind>& fixture_kinds();
 /// Those that keep waybill's own table, biz_outbox_event.
 [[nodiscard]] const std::vector<StoreKind>& outbox_kinds();
 /// Those that have an archive table and daily counts: the same, and biz_message_event. That one has no topics: events

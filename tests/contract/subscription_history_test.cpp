@@ -214,7 +214,8 @@ class SubscriptionHistory {
 
 constexpr int kActionsOfAHistory = 400;
 
-TEST_CASE("subscriptions get all they are owed, in order and not twice without cause, in histories with faults") {
+TEST_CASE("subscriptions get all they are owed, in order and not twice without cause, in histories with faults",
+          "[large]") {
   const std::uint64_t first = test_seed();
   for (const StoreKind& kind : store_kinds()) {
     const int histories = kind.name == "memory" ? 150 : std::max(1, 10 * kind.share_percent / 100);

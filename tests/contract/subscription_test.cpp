@@ -63,7 +63,7 @@ TEST_CASE_METHOD(Subscribed, "each subscription gets what it wants once, whateve
   CHECK(stats_of("all").delivered == 2);
 }
 
-TEST_CASE_METHOD(Subscribed, "a subscription begins now, at a time, or with the oldest event") {
+TEST_CASE_METHOD(Subscribed, "a subscription begins now, at a time, or with the oldest event", "[large]") {
   const bool another_was_first = GENERATE(false, true);
   if (another_was_first) subscribe(subscription_named("first"));
   append({"old"});
@@ -148,8 +148,8 @@ TEST_CASE_METHOD(Subscribed, "a dead delivery blocks until it is retried or canc
   CHECK(listed("cancelled", with_status(Status::cancelled)) == Numbers{"a1"});
 }
 
-TEST_CASE_METHOD(Subscribed,
-                 "refused deliveries of one aggregate are claimed a few times each, however many they are") {
+TEST_CASE_METHOD(Subscribed, "refused deliveries of one aggregate are claimed a few times each, however many they are",
+                 "[large]") {
   Subscription one = subscription_named("refusing");
   one.dead_head = DeadHead::skip;
   one.attempts = 2;

@@ -7,6 +7,7 @@
 #include <stdexcept>
 
 #include "support/plain_client.hpp"
+#include "support/prepared.hpp"
 
 namespace waybill::test {
 namespace {
@@ -59,12 +60,12 @@ std::string url_of(const MysqlOptions& options, const std::string& query) {
 struct MysqlDatabase::Impl {
   explicit Impl(const MysqlServer& server) : url(server.url), client(without_database(server.url)) {}
 
-  void take_slot(bool full_indexes) {
+  void take_slot(const std::string& family, bool full_indexes) {
     // Another schema, another name: tables of an older build are not met again.
     MysqlOptions shape;
     shape.full_indexes = full_indexes;
     const std::size_t schema = std::hash<std::string>{}(mysql_schema_sql(shape));
-    const std::string prefix = "waybill_test_" + std::to_string(schema % 1000000) + "_";
+    const std::string prefix = family + std::to_string(schema % 1000000) + "_";
     for (int slot = 1;; ++slot) {
       const std::string name = prefix + std::to_string(slot);
       if (client.value("SELECT GET_LOCK('" + name + "', 0)") != "1") continue;
@@ -92,15 +93,19 @@ struct MysqlDatabase::Impl {
   MysqlOptions options;
 };
 
-MysqlDatabase::MysqlDatabase(const MysqlServer& server, bool full_indexes) : impl_(std::make_unique<Impl>(server)) {
-  impl_->take_slot(full_indexes);
+MysqlDatabase::MysqlDatabase(const MysqlServer& server, bool full_indexes, bool keeps_definitions)
+    : impl_(std::make_unique<Impl>(server)) {
+  impl_->take_slot(keeps_definitions ? "waybill_test_kept_" : "waybill_test_", full_indexes);
   impl_->options = mysql_options(impl_->url, {});
   impl_->options.full_indexes = full_indexes;
   MysqlOptions creating = impl_->options;
   creating.mode = OpenMode::create;
   // Once for each database: a property comes here with every input.
   static std::set<std::string> made;
-  if (made.insert(url()).second) (void)open_mysql(creating);
+  if (keeps_definitions)
+    once_per_run(std::to_string(std::hash<std::string>{}(url())), [&] { (void)open_mysql(creating); });
+  else if (made.insert(url()).second)
+    (void)open_mysql(creating);
   impl_->empty_tables();
 }
 
@@ -111,6 +116,8 @@ const MysqlOptions& MysqlDatabase::options() const { return impl_->options; }
 std::string MysqlDatabase::url() const { return impl_->url.to_string(); }
 
 void MysqlDatabase::run(const std::string& sql) { impl_->client.value(sql); }
+
+void MysqlDatabase::empty_tables() { impl_->empty_tables(); }
 
 std::string MysqlDatabase::value(const std::string& sql) { return impl_->client.value(sql); }
 

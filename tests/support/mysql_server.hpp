@@ -31,7 +31,10 @@ struct MysqlServer {
 class MysqlDatabase {
  public:
   explicit MysqlDatabase(const MysqlServer& server) : MysqlDatabase(server, server.full_indexes) {}
-  MysqlDatabase(const MysqlServer& server, bool full_indexes);
+  MysqlDatabase(const MysqlServer& server, bool full_indexes) : MysqlDatabase(server, full_indexes, false) {}
+  /// Tests that promise to leave the tables' definitions as they are have databases of their own, in which `init` runs
+  /// only once for the whole run.
+  MysqlDatabase(const MysqlServer& server, bool full_indexes, bool keeps_definitions);
   ~MysqlDatabase();
   MysqlDatabase(const MysqlDatabase&) = delete;
   MysqlDatabase& operator=(const MysqlDatabase&) = delete;
@@ -41,6 +44,8 @@ class MysqlDatabase {
   [[nodiscard]] std::string url() const;
   /// Runs a statement as the administrator in this database.
   void run(const std::string& sql);
+  /// Makes it fit for the next test.
+  void empty_tables();
   /// The first column of the first row, or "".
   [[nodiscard]] std::string value(const std::string& sql);
   /// The administrator's connection, which run() and value() use.

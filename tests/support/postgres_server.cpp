@@ -4,6 +4,8 @@
 #include <set>
 #include <stdexcept>
 
+#include "support/prepared.hpp"
+
 namespace waybill::test {
 
 std::string postgres_server_url() {
@@ -26,19 +28,24 @@ std::string PostgresClient::value(const std::string& sql) {
   return PQntuples(result.get()) > 0 && PQnfields(result.get()) > 0 ? PQgetvalue(result.get(), 0, 0) : "";
 }
 
-PostgresDatabase::PostgresDatabase()
+PostgresDatabase::PostgresDatabase(bool keeps_definitions)
     : PostgresClient({.connection = postgres_server_url()}), options_{.connection = postgres_server_url()} {
-  int slot = 1;
+  int slot = keeps_definitions ? 1001 : 1;
   while (value("SELECT pg_try_advisory_lock(" + std::to_string(slot) + ")") != "t") ++slot;
   options_.schema = "waybill_test_" + std::to_string(slot);
   run("SET search_path = " + options_.schema);
+  PostgresOptions creating = options_;
+  creating.mode = OpenMode::create;
   // A property comes here with every input.
   static std::set<int> created;
-  if (created.insert(slot).second) {
-    PostgresOptions creating = options_;
-    creating.mode = OpenMode::create;
+  if (keeps_definitions)
+    once_per_run(options_.schema, [&] { (void)open_postgres(creating); });
+  else if (created.insert(slot).second)
     (void)open_postgres(creating);
-  }
+  empty_tables();
+}
+
+void PostgresDatabase::empty_tables() {
   run(R"(DO $$ DECLARE name text; BEGIN
            FOR name IN SELECT relname FROM pg_class WHERE relnamespace = current_schema()::regnamespace
                        AND relkind = 'r' AND relname NOT IN ('waybill_schema', 'waybill_note')

@@ -32,7 +32,12 @@ class PostgresClient {
 /// takes far longer than emptying them. An advisory lock keeps two tests from having the same one.
 class PostgresDatabase : public PostgresClient {
  public:
-  PostgresDatabase();
+  /// Tests that promise to leave the tables' definitions as they are have schemas of their own, in which `init` runs
+  /// only once for the whole run.
+  explicit PostgresDatabase(bool keeps_definitions);
+  PostgresDatabase() : PostgresDatabase(false) {}
+  /// Makes it fit for the next test.
+  void empty_tables();
   [[nodiscard]] const PostgresOptions& options() const noexcept { return options_; }
   /// Returns the store's URL for the command line.
   [[nodiscard]] std::string url() const;

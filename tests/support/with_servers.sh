@@ -7,8 +7,10 @@ tools=$(dirname "${BASH_SOURCE[0]}")/../../tools
 mysql_server=$tools/mysql-server
 postgres_server=$tools/postgres-server
 read -ra kinds <<<"$1"
-scratch=$(mktemp -d /tmp/waybill-test.XXXXXX) # short: a socket's path may have 107 bytes
-export WAYBILL_TEST_SERVERS=$scratch/private  # of the tests that stop, kill and fill theirs
+scratch=$(mktemp -d /tmp/waybill-test.XXXXXX)  # short: a socket's path may have 107 bytes
+export WAYBILL_TEST_SERVERS=$scratch/private   # of the tests that stop, kill and fill theirs
+export WAYBILL_TEST_PREPARED=$scratch/prepared # see prepared.hpp
+mkdir "$WAYBILL_TEST_PREPARED"
 
 clean_up() {
   for folder in "$scratch"/* "$WAYBILL_TEST_SERVERS"/*/*; do
