@@ -58,7 +58,7 @@ TEST_CASE("a salvage of Waybill's pages carries the application's tables over as
   CHECK(file.is_sound_for_application());
 }
 
-TEST_CASE("a salvage keeps the page size, the reserved bytes, auto-vacuum and the sequences") {
+TEST_CASE("a salvage keeps the page size, the reserved bytes, auto-vacuum and the sequences", "[slow]") {
   const std::string settings = std::string("PRAGMA page_size = ") + GENERATE("512", "65536") +
                                "; PRAGMA auto_vacuum = " + GENERATE("none", "full", "incremental");
   INFO(settings);

@@ -136,7 +136,8 @@ TEST_CASE_METHOD(Bounded, "max_bytes with reject: the size holds, nothing accept
   CHECK(deliver_all(*store).size() == static_cast<std::size_t>(first - 100 + second));
 }
 
-TEST_CASE_METHOD(Bounded, "max_bytes: delivered events don't count, so a buffer that is emptied never fills") {
+TEST_CASE_METHOD(Bounded, "max_bytes: delivered events don't count, so a buffer that is emptied never fills",
+                 "[slow]") {
   const OnFull on_full = GENERATE(OnFull::reject, OnFull::drop_oldest);
   const auto store = open(on_full);
   SizeWatch watch(file);

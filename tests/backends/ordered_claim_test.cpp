@@ -108,7 +108,7 @@ TEST_CASE("a delayed event waits for a new one of its aggregate, whichever index
   CHECK(order_indexes(file) == Numbers{has_rival || in_front > 1000 ? "idx_outbox_order" : "idx_outbox_held"});
 }
 
-TEST_CASE("the order index is created before the file is too large for that") {
+TEST_CASE("the order index is created before the file is too large for that", "[slow]") {
   StoreFile file;
   file.options.profile = SqliteProfile::device;
   const auto store = file.create();

@@ -78,7 +78,7 @@ bool sqlite_finds_bad_pages(const ApplicationFile& file) try {
   return true;
 }
 
-TEST_CASE("a changed byte that SQLite calls a bad page is found") {
+TEST_CASE("a changed byte that SQLite calls a bad page is found", "[slow]") {
   Chance chance("changed bytes");
   ApplicationFile file(script_of_random_tables(chance));
   file.options.salvage = false;

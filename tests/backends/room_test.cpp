@@ -197,7 +197,8 @@ class RandomDevice {
   SQLite::Database* auditor_{nullptr};
 };
 
-TEST_CASE("room: nothing is purged, dropped or refused while there is room, however the application's tables change") {
+TEST_CASE("room: nothing is purged, dropped or refused while there is room, however the application's tables change",
+          "[slow]") {
   const std::uint64_t first = test_seed();
   for (std::uint64_t seed = first; seed < first + static_cast<std::uint64_t>(test_rounds(4)); ++seed) {
     INFO("repeat with WAYBILL_TEST_SEED=" << seed);
@@ -281,7 +282,8 @@ void fill_disk(const fs::path& folder) {
   while (other << std::string(4096, 'x') && other.flush()) continue;
 }
 
-TEST_CASE("room: on a full disk, delivered events go first, and then the oldest are dropped or new ones refused") {
+TEST_CASE("room: on a full disk, delivered events go first, and then the oldest are dropped or new ones refused",
+          "[slow]") {
   const auto disk = SmallDisk::make(kDiskSize);
   if (disk == nullptr) return skip("mounting is not allowed here");
   const Way way = GENERATE(Way::store, Way::outbox, Way::plain_sql);

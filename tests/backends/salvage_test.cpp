@@ -244,7 +244,7 @@ TEST_CASE("salvage: of several processes at once one rebuilds the file, and all 
   CHECK_FALSE(fs::exists(file.kept(2)));
 }
 
-TEST_CASE("salvage: a power cut at any moment costs nothing more, and leaves one copy") {
+TEST_CASE("salvage: a power cut at any moment costs nothing more, and leaves one copy", "[slow]") {
   const SharedFile file(Layout::standard, kAppended);
   const bool loses_header = GENERATE(false, true);
   const std::int64_t lost = loses_header ? (file.fill_page(1), 0) : spoil_events(file);
@@ -289,7 +289,7 @@ TEST_CASE("salvage: a block that the disk can't read costs its rows, and is good
   CHECK(is_sound(other));
 }
 
-TEST_CASE("salvage: without room it says how much it needs and changes nothing, and that much is enough") {
+TEST_CASE("salvage: without room it says how much it needs and changes nothing, and that much is enough", "[slow]") {
   const auto disk = SmallDisk::make("6m");
   if (disk == nullptr) return skip("mounting is not allowed here: a salvage without room was not tested");
   SharedFile file(GENERATE(Layout::device, Layout::standard), 8000);

@@ -388,8 +388,8 @@ TEST_CASE("claims and lists search their indexes without a scan or a sort, whate
 }
 
 /// Rows of an adopted table are many, and nearly all are delivered; what waits to be tried again may be many, too.
-TEST_CASE(
-    "what is new in an adopted table is found by its status index, what was withdrawn by the delivery's indexes") {
+TEST_CASE("what is new in an adopted table is found by its status index, what was withdrawn by the delivery's indexes",
+          "[slow]") {
   const std::set<std::string> texts = texts_of_a_tour();
   StoreFile file;
   file.other_program().exec(kSqliteShopTable);

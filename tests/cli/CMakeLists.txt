@@ -1,7 +1,8 @@
 # The command as a process. Every test has a folder of its own.
 if(TARGET waybill_command AND WAYBILL_WITH_SQLITE)
   find_package(SQLiteCpp REQUIRED)
-  waybill_test(cli QUICK LIBS waybill::core waybill::backends SQLiteCpp nlohmann_json::nlohmann_json SOURCES
+  waybill_test(cli QUICK_UNLESS "[slow]"
+    LIBS waybill::core waybill::backends SQLiteCpp nlohmann_json::nlohmann_json SOURCES
     ../support/process.cpp
     check_test.cpp
     cli_fixture.cpp

@@ -226,7 +226,7 @@ TEST_CASE("dead events of the types named are cancelled, critical ones never") {
   CHECK(Json::parse(cli.ok({"show", "critical", "--json"})).at("publish_status") == 3);
 }
 
-TEST_CASE("a relay needs no more memory for a long backlog than for a short one") {
+TEST_CASE("a relay needs no more memory for a long backlog than for a short one", "[slow]") {
   const auto memory_for = [](int events) {
     const Cli cli;
     cli.init();

@@ -135,7 +135,7 @@ TEST_CASE("a relay that is killed and started again: every event once behind the
   CHECK(got == expected);
 }
 
-TEST_CASE("of four subscribers one is stopped: the others go on, memory stays bounded, and it catches up") {
+TEST_CASE("of four subscribers one is stopped: the others go on, memory stays bounded, and it catches up", "[slow]") {
   free_memory_at_once();
   Site site;
   site.start_relay("&hwm=1000");
@@ -263,7 +263,7 @@ TEST_CASE("zmq+ack: what could not be written was not delivered") {
   CHECK(site.numbers("one") == names(1, 50));
 }
 
-TEST_CASE("100,000 events are replayed in order, each once, beside new ones") {
+TEST_CASE("100,000 events are replayed in order, each once, beside new ones", "[slow]") {
   Site site;
   constexpr int kOld = 100'000;
   site.start_relay();

@@ -164,7 +164,7 @@ void live_months(int months, int days) {
             << std::endl;
 }
 
-TEST_CASE("a week of damage moves and revives no row, is named in the log, and lets the program go on") {
+TEST_CASE("a week of damage moves and revives no row, is named in the log, and lets the program go on", "[slow]") {
   live_months(3, 7);
 }
 

@@ -88,7 +88,7 @@ TEST_CASE("plain INSERTs stay within twice max_bytes while the link is down", "[
   CHECK_THAT(growth.gateway.take_log(), Catch::Matchers::Contains("the file has reached max_bytes"));
 }
 
-TEST_CASE("tables of the application that outgrow max_bytes leave the events half of their room") {
+TEST_CASE("tables of the application that outgrow max_bytes leave the events half of their room", "[slow]") {
   const std::string on_full = GENERATE("reject", "drop_oldest");
   Growth growth({.query = "max_bytes=2MiB&on_full=" + on_full});
   for (int i = 0; i < 100; ++i) growth.insert();

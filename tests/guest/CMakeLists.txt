@@ -17,7 +17,6 @@ if(WAYBILL_WITH_HANDLERS)
       COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/connections_test.py ${kind})
     set_tests_properties(guest.connections.${kind} PROPERTIES
       ENVIRONMENT "WAYBILL_COMMAND=$<TARGET_FILE:waybill_command>" TIMEOUT 600)
-    waybill_quick(guest.connections.${kind})
   endforeach()
 endif()
 
@@ -28,8 +27,6 @@ foreach(test IN ITEMS replica.mariadb replica.mysql9 replica.postgres frozen.mar
   set_tests_properties(guest.${test} PROPERTIES ENVIRONMENT "WAYBILL_COMMAND=$<TARGET_FILE:waybill_command>" TIMEOUT 900)
 endforeach()
 set_tests_properties(guest.replica.mysql9 guest.frozen.mysql9 PROPERTIES LABELS mysql9)
-waybill_quick(guest.replica.mariadb)
-waybill_quick(guest.frozen.mariadb)
 
 waybill_python_packages(guest ${CMAKE_CURRENT_BINARY_DIR}/python)
 add_test(NAME guest.sqlite_file COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/sqlite_file_test.py)

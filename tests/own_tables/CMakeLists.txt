@@ -22,7 +22,11 @@ if(WAYBILL_WITH_POSTGRES AND WAYBILL_WITH_LOG)
   foreach(kind IN ITEMS sqlite postgres mariadb)
     waybill_own_tables_test(message_ids ${kind})
   endforeach()
-  waybill_quick(own_tables.message_ids.sqlite)
+  add_test(NAME own_tables.quick
+    COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/message_ids_test.py sqlite InStore.test_claimed_events)
+  set_tests_properties(own_tables.quick PROPERTIES
+    ENVIRONMENT "WAYBILL_COMMAND=$<TARGET_FILE:waybill_command>" TIMEOUT 900)
+  waybill_quick(own_tables.quick)
 endif()
 foreach(kind IN ITEMS mariadb mysql9)
   waybill_own_tables_test(mappings ${kind})

@@ -2,10 +2,9 @@
 # `tools/trial soak` runs all cases.
 foreach(part IN ITEMS audit cases)
   add_test(NAME soak.${part} COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/${part}_test.py)
-  waybill_quick(soak.${part})
 endforeach()
 add_test(NAME soak.judge COMMAND /usr/bin/python3 -B ${PROJECT_SOURCE_DIR}/tests/support/testkit/judge_test.py)
-waybill_quick(soak.judge)
+waybill_quick(soak.audit soak.judge)
 if(TARGET waybill_command AND WAYBILL_WITH_SQLITE AND WAYBILL_WITH_MYSQL AND WAYBILL_WITH_HTTP AND WAYBILL_WITH_ZMQ
    AND WAYBILL_WITH_SUBSCRIPTIONS AND WAYBILL_WITH_POSTGRES AND WAYBILL_WITH_MQTT AND WAYBILL_WITH_AWS
    AND WAYBILL_WITH_REDIS)
@@ -28,8 +27,8 @@ if(TARGET waybill_command AND WAYBILL_WITH_SQLITE AND WAYBILL_WITH_MYSQL AND WAY
     string(REGEX MATCH "^[^,]+" store ${case})
     add_test(NAME soak.${store} COMMAND ${trial} --case ${case})
     set_tests_properties(soak.${store} PROPERTIES TIMEOUT 600 COST 50)
-    waybill_quick(soak.${store})
   endforeach()
+  waybill_quick(soak.sqlite soak.device)
   # A reload meets a reader that waits for room.
   add_test(NAME soak.full_store COMMAND ${trial} --case sqlite,source,reject,reload)
   set_tests_properties(soak.full_store PROPERTIES TIMEOUT 600 COST 50)
