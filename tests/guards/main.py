@@ -20,6 +20,12 @@ from guards.runner import Test, Trace, tests_of, trace, verdict  # noqa: E402
 TREE = ROOT / "build/guards/tree"
 TRACES = ROOT / "build/guards/traces.json"
 JOBS = 2 * (os.cpu_count() or 1)
+# Each has its name in subjects.txt, and the command that installs it.
+SERVERS = {"mariadb": ("mysql", ["tools/mysql-server", "install", "mariadb"]),
+           "postgres": ("postgres", ["tools/postgres-server", "install"])}
+SUBJECTS = {subject: (needs.split(","), targets.split(","))
+            for line in (ROOT / "tests/subjects.txt").read_text().splitlines() if not line.startswith("#")
+            for subject, _, needs, targets in [line.split()]}
 EXPLANATION = """\
 A guard is the condition of an `if` that leaves by return, continue, break or throw, or one side of its `||`.
 
@@ -44,7 +50,8 @@ def arguments() -> argparse.Namespace:
     add("--count", type=int, default=30, metavar="N", help="the size of the sample; 0 is all (default: 30)")
     add("--seed", type=int, default=1, metavar="N", help="chooses the sample (default: 1)")
     add("--only", action="append", metavar="PLACE", help="sample only this folder, file or FILE:LINE; may be repeated")
-    add("--subject", action="append", metavar="NAME", help="run only the quick tests of this subject; may be repeated")
+    add("--subject", action="append", choices=SUBJECTS, metavar="NAME",
+        help="build and run only the quick tests of this subject; may be repeated")
     add("--seconds", type=float, default=120, metavar="N", help="stop trying a guard after this time (default: 120)")
     add("--built", action="store_true", help=argparse.SUPPRESS)  # The command calls itself beside the servers.
     options = parser.parse_args()
@@ -79,10 +86,23 @@ def copy_tree(paths: list[Path]) -> tuple[list[Guard], str]:
     return guards, digest.hexdigest()
 
 
-def build() -> None:
-    for command in (["tools/mysql-server", "install", "mariadb"], ["tools/postgres-server", "install"],
+def needs_of(subjects: list[str] | None) -> tuple[list[str], list[str]]:
+    """The targets and the servers for these subjects' quick tests."""
+    if not subjects:
+        return ["quick_tests"], list(SERVERS)
+    targets, needs = ["waybill_command"], []
+    for subject in subjects:
+        own_needs, own_targets = SUBJECTS[subject]
+        needs += own_needs
+        targets += [f"waybill_{subject}_tests" if word == "tests" else word
+                    for word in own_targets if word not in ("command", "-")]
+    return targets, [server for server, (need, _) in SERVERS.items() if need in needs]
+
+
+def build(targets: list[str], servers: list[str]) -> None:
+    for command in (*(SERVERS[server][1] for server in servers),
                     ["cmake", "--preset", "release", "-DWAYBILL_BUILD_TESTS=ON"],
-                    ["cmake", "--build", "--preset", "release", "-j", str(JOBS // 2), "--target", "quick_tests"]):
+                    ["cmake", "--build", "--preset", "release", "-j", str(JOBS // 2), "--target", *targets]):
         if subprocess.run(command, cwd=TREE, stdout=sys.stderr, check=False).returncode != 0:
             sys.exit(f"tools/guards: `{' '.join(command)}` failed in {TREE}")
 
@@ -113,9 +133,10 @@ def main() -> int:
         print("tools/guards: there is no guard in these places", file=sys.stderr)
         return 2
     if not options.built:
-        build()
+        targets, servers = needs_of(options.subject)
+        build(targets, servers)
         beside_servers = str(TREE / "tests/support/with_servers.sh")
-        os.execv(beside_servers, [beside_servers, "mariadb postgres", sys.executable, "-B", *sys.argv, "--built"])
+        os.execv(beside_servers, [beside_servers, " ".join(servers), sys.executable, "-B", *sys.argv, "--built"])
     os.environ.update(WAYBILL_TEST_PERCENT="20", WAYBILL_TEST_SEED="1", RC_PARAMS="seed=1 noshrink=1")
     sample = random.Random(options.seed).sample(guards, min(options.count or len(guards), len(guards)))
     sample.sort(key=lambda guard: (guard.path, guard.begin))
