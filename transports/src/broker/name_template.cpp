@@ -65,7 +65,6 @@ NameTemplate::NameTemplate(std::string_view text) {
 }
 
 std::string NameTemplate::fill(const Event& event, const transports::StoreIdentity& store, bool whole) const {
-  if (parts_.empty()) return tail_;
   const std::string delivery = names("{delivery}") ? delivery_name(event, store.is_refilled) : "";
   const PlaceholderTexts values = placeholder_values(event, store.origin, delivery);
   std::string name;

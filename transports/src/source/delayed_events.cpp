@@ -32,7 +32,7 @@ void DelayedEvents::notice(std::span<const LogEvent> rows) {
 }
 
 bool DelayedEvents::is_time() {
-  if (!is_in_use_ || steady_time() - looked_at_ < kLookEvery) return false;
+  if (steady_time() - looked_at_ < kLookEvery) return false;
   looked_at_ = steady_time();
   return true;
 }

@@ -72,7 +72,7 @@ std::vector<LogEvent> LogConsumer::receive_rows(Duration wait) {
       erased_at_ = steady_time();
   }
 
-  if (room == 0 || !tend_buffer() || !reader_) return {};
+  if (room == 0) return {};
   LogBatch batch;
   with_log([&] { batch = reader_->read_events(wait, std::min({room, kMostBatchBytes, settings().buffer / 4})); });
   read_at_ = steady_time();
