@@ -1,19 +1,23 @@
-# Sources with a scripted broker and a SQLite store, so that their rare paths are tested without a server.
+# Sources with a scripted broker or log and a SQLite store, so that their rare paths are tested without a server.
 if(NOT (TARGET waybill_sources AND WAYBILL_WITH_SQLITE))
   return()
 endif()
 find_package(ZLIB REQUIRED)
 
 # The program defines the functions of broker/catalog.cpp itself, which is an object of its own in the library.
-waybill_test(sources QUICK LIBS waybill::sources waybill::backends ZLIB::ZLIB SOURCES
+waybill_test(sources QUICK LIBS waybill::sources waybill::backends ZLIB::ZLIB waybill_virtual_time SOURCES
   broker_test.cpp
   health_test.cpp
   inbox_test.cpp
+  log_connection_test.cpp
   log_positions_test.cpp
+  log_rows_test.cpp
+  log_straight_test.cpp
   log_test.cpp
   reader_lease_test.cpp
   reading_test.cpp
   reread_test.cpp
+  scripted_log.cpp
   scripted_source.cpp
   store_test.cpp
   ../support/process.cpp

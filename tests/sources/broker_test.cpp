@@ -11,6 +11,7 @@ namespace waybill::test {
 namespace {
 
 TEST_CASE("each batch is acknowledged after its commit, and an empty one is not") {
+  const VirtualTime time;
   ScriptedSource source;
   std::vector<std::size_t> stored;
   source.broker.before = [&](const std::string& call) {
@@ -26,6 +27,7 @@ TEST_CASE("each batch is acknowledged after its commit, and an empty one is not"
 }
 
 TEST_CASE("a source with a count ends with the batch that reaches it") {
+  const VirtualTime time;
   ScriptedSource source;
   source.options.count = 3;
   source.then(event_messages(1, 2));
@@ -35,6 +37,7 @@ TEST_CASE("a source with a count ends with the batch that reaches it") {
 }
 
 TEST_CASE("a source connects again after an error of the broker, and a drain ends with it") {
+  const VirtualTime time;
   ScriptedSource source;
   source.then({}, [&] {
     source.broker.losses = {{2, "retention"}};
@@ -57,6 +60,7 @@ TEST_CASE("a source connects again after an error of the broker, and a drain end
 }
 
 TEST_CASE("a source is up once its broker is ready or gives messages, and says so once") {
+  const VirtualTime time;
   ScriptedSource source;
   source.broker.ready = false;
   SECTION("neither") {
@@ -75,12 +79,14 @@ TEST_CASE("a source is up once its broker is ready or gives messages, and says s
 }
 
 TEST_CASE("a broker that is not ready is asked more often") {
+  const VirtualTime time;
   ScriptedSource source;
   source.take({});
   CHECK(source.broker.waits == std::vector<Duration>{std::chrono::milliseconds{100}, std::chrono::seconds{1}});
 }
 
 TEST_CASE("trouble with one topic is shown and logged once, and the others are taken") {
+  const VirtualTime time;
   ScriptedSource source;
   source.broker.trouble = "a topic is missing";
   source.broker.lag = 7;
@@ -93,6 +99,7 @@ TEST_CASE("trouble with one topic is shown and logged once, and the others are t
 }
 
 TEST_CASE("lost messages are counted, logged and recorded in the store") {
+  const VirtualTime time;
   ScriptedSource source;
   source.broker.losses = {{5, "retention"}, {std::nullopt, "a forgotten session"}};
   source.run();
@@ -107,6 +114,7 @@ TEST_CASE("lost messages are counted, logged and recorded in the store") {
 }
 
 TEST_CASE("the next run goes on at the checkpoint, which is written only when it changes") {
+  const VirtualTime time;
   ScriptedSource source;
   const std::string origin = store_origin(source.store());
   source.then({}, [&] { source.broker.checkpoint = "offset 7"; });
@@ -120,8 +128,8 @@ TEST_CASE("the next run goes on at the checkpoint, which is written only when it
 /// Lets the broker be silent for as long as ends a drain.
 void be_silent() { std::this_thread::sleep_for(std::chrono::seconds{1}); }
 
-// The sources run side by side, so that their seconds of silence overlap.
 TEST_CASE("a second of silence ends a drain whose broker is ready, and nothing else") {
+  const VirtualTime time;
   ScriptedSource silent;
   ScriptedSource troubled;
   ScriptedSource slow;
@@ -153,6 +161,7 @@ TEST_CASE("a second of silence ends a drain whose broker is ready, and nothing e
 }
 
 TEST_CASE("wrong options are refused before a source is opened") {
+  const VirtualTime time;
   ScriptedSource source;
   SECTION("an inbox without a receiver") { source.options.inbox = "billing"; }
   SECTION("a receiver without an inbox") {

@@ -1,4 +1,4 @@
-// When a source counts as behind or as hanging. Either takes two seconds, which the sources of a test spend together.
+// When a source counts as behind or as hanging.
 
 #include <atomic>
 #include <future>
@@ -20,9 +20,8 @@ struct LagCase {
   std::vector<int> batches;
   bool catches_up;
   std::optional<std::uint64_t> lag{};
-  bool is_awaited{false};     ///< The broker has the last batch only after a while.
-  bool must_be_quick{false};  ///< The case holds only if the source did not have to wait for the last batch.
-  std::size_t padding{0};     ///< So many blanks follow the event of the last message.
+  bool is_awaited{false};  ///< The broker has the last batch only after a while.
+  std::size_t padding{0};  ///< So many blanks follow the event of the last message.
   std::string trouble{};
 };
 
@@ -35,13 +34,13 @@ std::vector<LagCase> lag_cases() {
       {"the last three batches make in_flight", 10, {4, 3, 3}, false},
       {"it waited for batches that make in_flight", 10, {4, 3, 3}, false, {}, true},
       {"it waited for single messages", 1, {1, 1, 1}, true, {}, true},
-      {"single messages were there at once", 1, {1, 1, 1}, false, {}, false, true},
-      {"a batch is full by its bytes", 10, {1}, false, {}, false, false, brokers::kMostReceived},
-      {"a topic is in trouble", 10, {0}, false, {}, false, false, 0, "a topic is missing"},
+      {"single messages were there at once", 1, {1, 1, 1}, false},
+      {"a batch is full by its bytes", 10, {1}, false, {}, false, brokers::kMostReceived},
+      {"a topic is in trouble", 10, {0}, false, {}, false, 0, "a topic is missing"},
   };
 }
 
-/// Plays one case. Its verdict compares times that were measured around the source's, so it holds at any speed.
+/// Plays one case. Its verdict compares times that were measured around the source's.
 class LagTrial {
  public:
   explicit LagTrial(LagCase played)
@@ -58,7 +57,7 @@ class LagTrial {
     source_.run();
     if (case_.catches_up)
       CHECK(behind_for_ <= std::chrono::ceil<Duration>(after_look_ - last_batch_));
-    else if (!case_.must_be_quick || appended_ - asked_ < std::chrono::milliseconds{10})
+    else
       CHECK(behind_for_ >= before_look_ - opened_);
   }
 
@@ -72,7 +71,6 @@ class LagTrial {
     source_.then(std::move(last), [this] {
       if (case_.is_awaited) std::this_thread::sleep_for(std::chrono::milliseconds{10});
       source_.broker.trouble = case_.trouble;
-      asked_ = ready_;
       last_batch_ = HealthClock::now();
     });
     source_.then({}, [this] {
@@ -80,19 +78,16 @@ class LagTrial {
       behind_for_ = source_.status().behind_for;
       after_look_ = HealthClock::now();
     });
-    source_.broker.before = [this](const std::string&) { ready_ = HealthClock::now(); };
-    source_.watch.before = [this](const std::string& method, std::span<const NewEvent>) {
-      if (method == "append") appended_ = HealthClock::now();
-    };
   }
 
   LagCase case_;
   ScriptedSource source_;
   Duration behind_for_{0};
-  HealthClock::time_point opened_, ready_, asked_, last_batch_, appended_, before_look_, after_look_;
+  HealthClock::time_point opened_, last_batch_, before_look_, after_look_;
 };
 
 TEST_CASE("a source is behind until its batches or its broker's count show that it keeps up") {
+  const VirtualTime time;
   std::list<LagTrial> trials;
   for (LagCase& one : lag_cases()) trials.emplace_back(std::move(one));
   REQUIRE(eventually([&] { return trials.back().is_behind(); }));
@@ -100,14 +95,20 @@ TEST_CASE("a source is behind until its batches or its broker's count show that 
 }
 
 TEST_CASE("a source is never shown as behind by less than two seconds") {
+  const VirtualTime time;
   ScriptedSource source;
   source.open();
   const SourceStatus status = source.status();
-  CHECK((status.behind_for == Duration{0} || status.behind_for >= std::chrono::seconds{2}));
+  CHECK(status.behind_for == Duration{0});
   CHECK(status.trouble == "it has not connected yet");
+  std::this_thread::sleep_for(std::chrono::milliseconds{1990});
+  CHECK(source.status().behind_for == Duration{0});
+  std::this_thread::sleep_for(std::chrono::milliseconds{10});
+  CHECK(source.status().behind_for >= std::chrono::seconds{2});
 }
 
 TEST_CASE("a source that hangs says what it waits for, and one that has ended neither hangs nor is behind") {
+  const VirtualTime time;
   const std::string impatient = "timeout=10ms&connect_timeout=10ms";
   ScriptedSource ended(impatient);
   ended.open();

@@ -17,6 +17,7 @@ void receive_into(ScriptedSource& source, std::vector<Texts>& batches) {
 }
 
 TEST_CASE("an inbox passes each event on once, and stores none") {
+  const VirtualTime time;
   std::vector<Texts> batches;
   ScriptedSource source;
   receive_into(source, batches);
@@ -31,6 +32,7 @@ TEST_CASE("an inbox passes each event on once, and stores none") {
 }
 
 TEST_CASE("an inbox tells the events of two senders apart") {
+  const VirtualTime time;
   std::vector<Texts> batches;
   ScriptedSource source;
   receive_into(source, batches);
@@ -39,6 +41,7 @@ TEST_CASE("an inbox tells the events of two senders apart") {
 }
 
 TEST_CASE("events whose receiver has failed are passed on again") {
+  const VirtualTime time;
   std::vector<Texts> batches;
   ScriptedSource source;
   source.options.inbox = "billing";
@@ -51,6 +54,7 @@ TEST_CASE("events whose receiver has failed are passed on again") {
 }
 
 TEST_CASE("a full store holds no messages back from an inbox") {
+  const VirtualTime time;
   std::vector<Texts> batches;
   ScriptedSource source("", "max_events=1");
   source.take(event_messages(1, 1));
@@ -60,6 +64,7 @@ TEST_CASE("a full store holds no messages back from an inbox") {
 }
 
 TEST_CASE("an event beyond the store's limits is kept as dead, and not passed on") {
+  const VirtualTime time;
   std::vector<Texts> batches;
   ScriptedSource source("", "max_payload=1000");
   receive_into(source, batches);

@@ -12,6 +12,7 @@
 #include "support/patience.hpp"
 #include "support/seed.hpp"
 #include "support/temp_dir.hpp"
+#include "support/virtual_time.hpp"
 #include "waybill/backends/open.hpp"
 #include "waybill/forwarding_repository.hpp"
 #include "waybill/subscriptions.hpp"
@@ -64,13 +65,13 @@ class ListLog final : public IChangeLog {
     void start(const std::string& position) override {
       at_ = position.empty() ? log_.confirmed.load() : std::stoul(position);
     }
-    LogBatch read(Duration /*wait*/, std::size_t /*most_bytes*/) override {
+    LogBatch read(Duration wait, std::size_t /*most_bytes*/) override {
       log_.require_access();
       if (log_.breaks()) throw StorageError(ErrorCode::unavailable, "the connection was lost");
       LogBatch batch{.is_milestone = log_.has_milestones};
       while (at_ < log_.rows.size() && batch.rows.size() < log_.settings_.in_flight)
         batch.rows.push_back(log_.rows[at_++]);
-      if (batch.rows.empty()) short_rest();
+      if (batch.rows.empty()) std::this_thread::sleep_for(std::min<Duration>(wait, std::chrono::milliseconds{10}));
       batch.position = std::to_string(at_);
       batch.has_caught_up = at_ == log_.rows.size();
       return batch;
@@ -130,6 +131,7 @@ class WithFullBuffer {
     CHECK(arrived == rest);
   }
 
+  const VirtualTime time;
   const std::shared_ptr<ListLog> log{std::make_shared<ListLog>()};
   const Store store{init_store("memory:")};
   std::atomic<bool> takes{false};
@@ -182,6 +184,7 @@ TEST_CASE_METHOD(WithFullBuffer, "a log that can't be reached holds back its own
 }
 
 TEST_CASE("the position behind a backlog is saved at once, so that relays which die young still get on") {
+  const VirtualTime time;
   const auto log = std::make_shared<ListLog>();
   for (int count = 0; count < 60; ++count) log->add("1");
   log->has_milestones = false;
@@ -238,10 +241,12 @@ TEST_CASE("the wrapper of an unreadable message goes only to a subscription that
 }
 
 TEST_CASE("a log's position never passes an event that is neither delivered nor durably stored") {
+  const std::uint64_t seed = test_seed();
+  const VirtualTime time({.seed = seed});
   const bool is_durable = GENERATE(false, true);
   const TempDir folder{"waybill-log", quick_root()};
   const std::string url = is_durable ? "sqlite:" + (folder.path() / "events.db").string() : "memory:";
-  std::mt19937_64 chance(test_seed());
+  std::mt19937_64 chance(seed);
   std::mutex mutex;  // The mutex guards `chance` and the three below.
   std::set<std::size_t> delivered;
   std::map<std::string, std::size_t> last;
@@ -275,6 +280,7 @@ TEST_CASE("a log's position never passes an event that is neither delivered nor 
 }
 
 TEST_CASE("a drain delivers a log that is larger than its buffer, and leaves nothing in memory") {
+  const VirtualTime time;
   const auto log = std::make_shared<ListLog>();
   for (int count = 0; count < 300; ++count) log->add("1");
   const Store store = init_store("memory:");
@@ -289,6 +295,7 @@ TEST_CASE("a drain delivers a log that is larger than its buffer, and leaves not
 }
 
 TEST_CASE("a store behind a decorator keeps its events, whether or not it says that it lasts") {
+  const VirtualTime time;
   struct Silent final : ForwardingRepository {
     using ForwardingRepository::ForwardingRepository;
     IConsumingStore* consuming() override { return nullptr; }
@@ -308,6 +315,7 @@ TEST_CASE("a store behind a decorator keeps its events, whether or not it says t
 }
 
 TEST_CASE("a text that is too long for its column is delivered whole, and no header poses as one") {
+  const VirtualTime time;
   const auto log = std::make_shared<ListLog>();
   const std::string whole(200, 'k');
   const std::string posing = R"({"waybill:long:event_type":")" + whole + R"("})";

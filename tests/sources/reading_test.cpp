@@ -37,6 +37,7 @@ brokers::Message addressed_message(const std::string& body, const std::string& t
 }
 
 TEST_CASE("a CloudEvent stays what it is, in each mode and whatever else the source accepts") {
+  const VirtualTime time;
   ScriptedSource source(GENERATE("accept=events", "accept=any"));
   brokers::Message binary = message_with("{}");
   binary.headers = {{"ce_specversion", "1.0"}, {"ce_id", "E1"}, {"ce_source", "/shop"}, {"ce_type", "PAID"}};
@@ -46,6 +47,7 @@ TEST_CASE("a CloudEvent stays what it is, in each mode and whatever else the sou
 }
 
 TEST_CASE("a CloudEvent gets its message's topic and key, and a plain event does not") {
+  const VirtualTime time;
   ScriptedSource source;
   source.take({addressed_message(cloudevent_json("E1"), "orders", "4711"),
                addressed_message(event_json("E2"), "orders", "4711")});
@@ -57,6 +59,7 @@ TEST_CASE("a CloudEvent gets its message's topic and key, and a plain event does
 }
 
 TEST_CASE("a CloudEvent that comes again on another topic and with another key is a repetition") {
+  const VirtualTime time;
   ScriptedSource source;
   source.then({addressed_message(cloudevent_json("E1"), "orders", "1")});
   source.take({addressed_message(cloudevent_json("E1"), "mirror", "2")});
@@ -66,6 +69,7 @@ TEST_CASE("a CloudEvent that comes again on another topic and with another key i
 }
 
 TEST_CASE("a plain message that comes again with other headers is a repetition, and with another body is not") {
+  const VirtualTime time;
   ScriptedSource source("accept=debezium");
   const auto sent = [](const char* run, const char* body) {
     return brokers::Message{
@@ -78,6 +82,7 @@ TEST_CASE("a plain message that comes again with other headers is a repetition, 
 }
 
 TEST_CASE("an event that differs from the stored one of its number is kept as dead") {
+  const VirtualTime time;
   const auto [first, second, column] = GENERATE(table<std::string, std::string, std::string>({
       {event_json("E1", "1"), event_json("E1", "2"), "event_payload"},
       {event_json("E1", "1", R"(,"topic":"a")"), event_json("E1", "1", R"(,"topic":"b")"), "topic"},
@@ -96,6 +101,7 @@ TEST_CASE("an event that differs from the stored one of its number is kept as de
 }
 
 TEST_CASE("two senders may use one number, and an event is never tried with the other sender's address") {
+  const VirtualTime time;
   ScriptedSource source;
   source.then({addressed_message(cloudevent_json("E1", "/shop"), "shop", "1")});
   source.take({addressed_message(cloudevent_json("E1", "/stock", R"(,"data":1)"), "stock", "1")});
@@ -110,6 +116,7 @@ TEST_CASE("two senders may use one number, and an event is never tried with the 
 }
 
 TEST_CASE("a message with good and faulty events gives the good ones, and is kept with its first fault") {
+  const VirtualTime time;
   const std::string first_fault = event_json("E2", "{}", R"(,"event_version":"many")");
   const std::string body = event_json("E1") + '\n' + first_fault + "\n{\"event_no\":\"E3\"}\n" + event_json("E4");
   ScriptedSource source;
@@ -119,9 +126,13 @@ TEST_CASE("a message with good and faulty events gives the good ones, and is kep
   CHECK(contains(reason_for(first_fault), "event_version"));
 }
 
-TEST_CASE("a message without any event is kept as dead") { CHECK(reason_for("[]") == "the message is empty"); }
+TEST_CASE("a message without any event is kept as dead") {
+  const VirtualTime time;
+  CHECK(reason_for("[]") == "the message is empty");
+}
 
 TEST_CASE("a compressed message is read, unless it is compressed twice or unpacks beyond the bound") {
+  const VirtualTime time;
   ScriptedSource source;
   source.take({message_with(gzipped(event_json("E1")))});
   CHECK(source.numbers() == Texts{"E1"});
@@ -131,6 +142,7 @@ TEST_CASE("a compressed message is read, unless it is compressed twice or unpack
 }
 
 TEST_CASE("with accept=any, whatever is not wholly CloudEvents in JSON becomes one event") {
+  const VirtualTime time;
   const std::string body = GENERATE(as<std::string>{}, "plain text", "", event_json("E1"), R"({"specversion":"1.0"})",
                                     cloudevent_json("E1") + "\n{\"specversion\":\"1.0\"}",
                                     "specversion,id,source,type\n1.0,E1,/shop,PAID\n");
@@ -141,6 +153,7 @@ TEST_CASE("with accept=any, whatever is not wholly CloudEvents in JSON becomes o
 }
 
 TEST_CASE("equal messages without a position are separate events") {
+  const VirtualTime time;
   ScriptedSource source("accept=any");
   source.take({message_with("on"), message_with("on")});
   source.take({message_with("on")});
@@ -148,6 +161,7 @@ TEST_CASE("equal messages without a position are separate events") {
 }
 
 TEST_CASE("an unreadable message that comes again is kept once, if it has a position") {
+  const VirtualTime time;
   ScriptedSource source;
   source.take({message_with("a", "1"), message_with("a", "2")});
   source.take({message_with("a", "1")});
@@ -157,6 +171,7 @@ TEST_CASE("an unreadable message that comes again is kept once, if it has a posi
 }
 
 TEST_CASE("the warning about dead messages suggests accept=any only where it is not in force") {
+  const VirtualTime time;
   ScriptedSource source;
   source.take({message_with("a"), message_with("b")});
   CHECK(source.logged("2 messages kept as dead") == 1);

@@ -22,6 +22,7 @@ void keep_and_mend(ScriptedSource& source) {
 }
 
 TEST_CASE("a dead message is kept readable where it fits, and gives the same event as if it came anew") {
+  const VirtualTime time;
   const auto [body, member] = GENERATE(table<std::string, std::string>({
       {"plain text", R"("body":"plain text")"},
       {"caf\xE9 au lait", R"("body_percent_encoded":"caf%E9 au lait")"},
@@ -52,6 +53,7 @@ TEST_CASE("a dead message is kept readable where it fits, and gives the same eve
 }
 
 TEST_CASE("a store whose payloads are too small for any part still notes the message") {
+  const VirtualTime time;
   ScriptedSource source("", "max_payload=100");
   source.take({message_with("plain text")});
   REQUIRE(source.dead().size() == 1);
@@ -61,6 +63,7 @@ TEST_CASE("a store whose payloads are too small for any part still notes the mes
 }
 
 TEST_CASE("a message that is not kept whole gives no event") {
+  const VirtualTime time;
   const std::string text = R"(,"text_base64":")" + base64_encode(R"({"bytes":2,"body":"on"})") + "\"}";
   ScriptedSource source("accept=any");
   SECTION("its body is cut") { keep_as_dead(source, R"({"bytes":3,"body":"on"})"); }
@@ -72,6 +75,7 @@ TEST_CASE("a message that is not kept whole gives no event") {
 }
 
 TEST_CASE("a message whose source was not recorded is read by any source, with the headers that are texts") {
+  const VirtualTime time;
   ScriptedSource source("accept=any");
   keep_as_dead(source, R"({"headers":{"tenant":"north","tries":123},"bytes":2,"body":"42"})");
   CHECK(source.reread().read == 1);
@@ -80,6 +84,7 @@ TEST_CASE("a message whose source was not recorded is read by any source, with t
 }
 
 TEST_CASE("the dead messages of another source are left alone") {
+  const VirtualTime time;
   ScriptedSource source;
   keep_and_mend(source);
   source.options.url = replaced(source.options.url, "/orders", "/refunds");
@@ -89,6 +94,7 @@ TEST_CASE("the dead messages of another source are left alone") {
 }
 
 TEST_CASE("only the messages that give events are cancelled, and ten of the others are named") {
+  const VirtualTime time;
   ScriptedSource source;
   Messages messages(105, message_with("plain text"));
   messages.back().headers = {{"id", "E1"}};
@@ -103,6 +109,7 @@ TEST_CASE("only the messages that give events are cancelled, and ten of the othe
 }
 
 TEST_CASE("a message whose events the store takes only in parts is read again whole") {
+  const VirtualTime time;
   ScriptedSource source;
   source.fail("append", ErrorCode::invalid, SIZE_MAX);
   source.take({message_with(event_json("E1") + '\n' + event_json("E2"))});
@@ -112,6 +119,7 @@ TEST_CASE("a message whose events the store takes only in parts is read again wh
 }
 
 TEST_CASE("reading again waits for a lock") {
+  const VirtualTime time;
   ScriptedSource source;
   keep_and_mend(source);
   source.fail("cancel", ErrorCode::busy);
@@ -121,6 +129,7 @@ TEST_CASE("reading again waits for a lock") {
 }
 
 TEST_CASE("reading again ends early and leaves the message dead") {
+  const VirtualTime time;
   ScriptedSource source;
   keep_and_mend(source);
   SECTION("when the store is away") {

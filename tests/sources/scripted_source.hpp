@@ -14,6 +14,7 @@
 #include "support/catch.hpp"
 #include "support/temp_dir.hpp"
 #include "support/text.hpp"
+#include "support/virtual_time.hpp"
 #include "waybill/transports/broker_client.hpp"
 #include "waybill/transports/sources.hpp"
 
@@ -49,7 +50,8 @@ struct StoreWatch {
   std::vector<std::size_t> room_asked_for;
 };
 
-/// Holds a broker, a store and a source between them. Thread-confined, except for status().
+/// Holds a broker, a store and a source between them. Thread-confined, except for status(). It connects on a thread
+/// and pauses after errors, so a test makes a VirtualTime first.
 class ScriptedSource {
  public:
   /// Both arguments are URL options, such as `accept=any` and `max_events=3`.

@@ -17,6 +17,7 @@ void refuse_event(ScriptedSource& source, const std::string& number, ErrorCode c
 }
 
 TEST_CASE("a row that the store refuses costs no other event of its batch") {
+  const VirtualTime time;
   const std::string refused = GENERATE(as<std::string>{}, "E1", "E7", "E10");
   ScriptedSource source;
   refuse_event(source, refused, ErrorCode::invalid);
@@ -34,6 +35,7 @@ TEST_CASE("a row that the store refuses costs no other event of its batch") {
 }
 
 TEST_CASE("a damaged store ends the source at once, and no message is blamed or acknowledged") {
+  const VirtualTime time;
   ScriptedSource source;
   source.fail("append", ErrorCode::corrupt);
   source.then(event_messages(1, GENERATE(1, 4)));
@@ -45,6 +47,7 @@ TEST_CASE("a damaged store ends the source at once, and no message is blamed or 
 }
 
 TEST_CASE("a source waits for a store that may come back, and keeps its connection meanwhile") {
+  const VirtualTime time;
   ScriptedSource source;
   source.fail("append", GENERATE(ErrorCode::busy, ErrorCode::unavailable));
   source.take(event_messages(1, 2));
@@ -54,6 +57,7 @@ TEST_CASE("a source waits for a store that may come back, and keeps its connecti
 }
 
 TEST_CASE("a drain waits for a lock, and ends at any other error of the store") {
+  const VirtualTime time;
   ScriptedSource source;
   source.context.drain = true;
   source.then(event_messages(1, 2));
@@ -70,6 +74,7 @@ TEST_CASE("a drain waits for a lock, and ends at any other error of the store") 
 }
 
 TEST_CASE("a source that is stopped waits no longer for its store") {
+  const VirtualTime time;
   ScriptedSource source;
   source.fail("append", ErrorCode::unavailable);
   source.then(event_messages(1, 1), [&] { source.stop(); });
@@ -78,6 +83,7 @@ TEST_CASE("a source that is stopped waits no longer for its store") {
 }
 
 TEST_CASE("a source waits for a store that is away before it has connected") {
+  const VirtualTime time;
   ScriptedSource source;
   source.fail("note", ErrorCode::unavailable);
   source.take(event_messages(1, 1));
@@ -86,6 +92,7 @@ TEST_CASE("a source waits for a store that is away before it has connected") {
 }
 
 TEST_CASE("the messages in hand are stored although the broker goes while the source waits for its store") {
+  const VirtualTime time;
   ScriptedSource source;
   source.fail("append", ErrorCode::busy);
   source.broker.before = [](const std::string& call) {
@@ -97,6 +104,7 @@ TEST_CASE("the messages in hand are stored although the broker goes while the so
 }
 
 TEST_CASE("a store with little room takes what fits at once, and the rest when there is room") {
+  const VirtualTime time;
   ScriptedSource source("", "max_events=3");
   Texts when_waiting;
   source.broker.before = [&](const std::string& call) {
@@ -111,6 +119,7 @@ TEST_CASE("a store with little room takes what fits at once, and the rest when t
 }
 
 TEST_CASE("a drain that fills the store acknowledges the messages that are stored, dead ones included") {
+  const VirtualTime time;
   ScriptedSource source;
   source.context.drain = true;
   refuse_event(source, "E4", ErrorCode::full);
@@ -132,6 +141,7 @@ TEST_CASE("a drain that fills the store acknowledges the messages that are store
 }
 
 TEST_CASE("an unreadable message is not acknowledged while the store has no room to keep it") {
+  const VirtualTime time;
   ScriptedSource source;
   source.context.drain = true;
   source.watch.before = [&](const std::string& method, std::span<const NewEvent> events) {
@@ -145,6 +155,7 @@ TEST_CASE("an unreadable message is not acknowledged while the store has no room
 }
 
 TEST_CASE("the next run asks for room for the event that found none, until it is stored") {
+  const VirtualTime time;
   ScriptedSource source;
   source.context.drain = true;
   const Messages large{message_with(event_json("E1", "123456789"))};
@@ -158,6 +169,7 @@ TEST_CASE("the next run asks for room for the event that found none, until it is
 }
 
 TEST_CASE("the next run asks for no special room after an error that was not one event's size") {
+  const VirtualTime time;
   ScriptedSource source;
   source.context.drain = true;
   source.watch.before = [](const std::string& method, std::span<const NewEvent> events) {
@@ -170,6 +182,7 @@ TEST_CASE("the next run asks for no special room after an error that was not one
 }
 
 TEST_CASE("the broker learns how much room the store has, also while nothing comes") {
+  const VirtualTime time;
   ScriptedSource source("", "max_events=3");
   std::vector<std::size_t> rooms;
   const auto look = [&] { rooms.push_back(source.broker.room); };
@@ -182,6 +195,7 @@ TEST_CASE("the broker learns how much room the store has, also while nothing com
 }
 
 TEST_CASE("a full store is named as the cause only when the broker holds messages back") {
+  const VirtualTime time;
   ScriptedSource source("", "max_events=1");
   source.take(event_messages(1, 1));
   CHECK(source.status().trouble.empty());
@@ -192,6 +206,7 @@ TEST_CASE("a full store is named as the cause only when the broker holds message
 }
 
 TEST_CASE("an account that may not use the notes consumes all the same, with one warning") {
+  const VirtualTime time;
   ScriptedSource source;
   source.fail("note", ErrorCode::denied, SIZE_MAX);
   source.take(event_messages(1, 1));
@@ -200,12 +215,14 @@ TEST_CASE("an account that may not use the notes consumes all the same, with one
 }
 
 TEST_CASE("notes that are damaged end the source") {
+  const VirtualTime time;
   ScriptedSource source;
   source.fail("note", ErrorCode::corrupt);
   CHECK(source.run_to_error() == ErrorCode::corrupt);
 }
 
 TEST_CASE("what a service wraps around the store sees the appends, and none for a batch without events") {
+  const VirtualTime time;
   class Counting final : public ForwardingRepository {
    public:
     Counting(std::unique_ptr<IEventRepository> inner, std::vector<std::size_t>& sizes)
@@ -229,6 +246,7 @@ TEST_CASE("what a service wraps around the store sees the appends, and none for 
 }
 
 TEST_CASE("a source refuses a store that does not last") {
+  const VirtualTime time;
   ScriptedSource source;
   // The memory store may be left out of a build, so a wrapper stands for a store that can't keep dead messages.
   struct Fleeting : ForwardingRepository {

@@ -1,0 +1,209 @@
+// What becomes of a log's rows that can't be sent as they are, or whose numbers are taken.
+
+#include "sources/scripted_log.hpp"
+#include "waybill/detail/unreadable_type.hpp"
+
+namespace waybill::test {
+namespace {
+
+class ScriptedRows : public ScriptedLog {
+ protected:
+  ScriptedRows() { use_file("max_payload=1000"); }
+
+  LogEvent& commit_large(const std::string& number) {
+    LogEvent& row = commit(number);
+    row.event.event_payload = '"' + std::string(1000, 'x') + '"';
+    return row;
+  }
+  /// The row has only its key for a number. A home is a table, a dot, and a filling of that table.
+  LogEvent& commit_keyed(const std::string& key, const std::string& home, const std::string& payload = "{}") {
+    LogEvent& row = commit(key);
+    row.home = home;
+    row.event.event_payload = payload;
+    return row;
+  }
+  void use_inbox() {
+    options.inbox = "billing";
+    options.on_new = [this](std::span<const Event> events) {
+      for (const Event& event : events) passed.push_back(event.event_no);
+    };
+  }
+  RereadResult reread() { return reread_rows(change_log, options, context); }
+  /// Returns the numbers of the pending events, with a bare `~` for a suffix.
+  [[nodiscard]] Numbers pending_keys() const {
+    Numbers keys = pending();
+    for (std::string& key : keys) key.erase(std::min(key.find('~'), key.size() - 1) + 1);
+    return keys;
+  }
+
+  Numbers passed;
+};
+
+TEST_CASE_METHOD(ScriptedRows, "a row that gave no event is dead in its aggregate, or in its own if it names none") {
+  commit("broken", "4711").flaw = "a column is missing";
+  commit("nameless").event.aggregate_id.clear();
+  commit("E1");
+  run();
+  const std::vector<Event> dead = stored(Status::failed);
+  REQUIRE(dead.size() == 2);
+  CHECK(dead[0].aggregate_id == "4711");
+  CHECK(dead[0].fail_reason == "row broken: a column is missing");
+  CHECK(dead[1].aggregate_id == dead[1].event_no);
+  CHECK(pending() == Numbers{"E1"});
+}
+
+TEST_CASE_METHOD(ScriptedRows, "a row that is too large is dead in its place, until the store's limit is raised") {
+  commit_large("large");
+  commit("E1");
+  run();
+  CHECK(numbers_of(stored()) == Numbers{"large", "E1"});
+  CHECK(reread().still_dead == 1);
+  CHECK(pending() == Numbers{"E1"});
+  use_file("max_payload=2000");
+  CHECK(reread().read == 1);
+  CHECK(pending() == Numbers{"large", "E1"});
+}
+
+TEST_CASE_METHOD(ScriptedRows, "a large row that can't be dead as its own event is kept as an unreadable message") {
+  LogEvent& row = commit_large("large");
+  SECTION("it has a flaw too") { row.flaw = "a column is missing"; }
+  SECTION("the store's table is an existing one") { has_existing_table = true; }
+  SECTION("events go to an inbox") { use_inbox(); }
+  SECTION("another event has its number") { (void)store->append(std::array{make_event("large")}); }
+  SECTION("that event is purged just then") {
+    (void)store->append(std::array{make_event("large")});
+    purged_at_once = {"large"};
+  }
+  run();
+  CHECK(stored(Status::failed).at(0).event_type == kUnreadableType);
+  CHECK(source->status().dead == 1);
+}
+
+TEST_CASE_METHOD(ScriptedLog, "straight through, a row that is too large is counted and stays in the log") {
+  commit("large").event.event_payload = '"' + std::string(store->store_traits().limits.max_payload_bytes, 'x') + '"';
+  run();
+  CHECK(source->status().dead == 1);
+  CHECK(confirmed == 0);
+}
+
+TEST_CASE_METHOD(ScriptedRows, "reading rows again leaves the events alone that a destination has refused") {
+  commit("E1");
+  run();
+  deliver(Command::reject);
+  const RereadResult result = reread();
+  CHECK(result.read + result.still_dead == 0);
+}
+
+TEST_CASE_METHOD(ScriptedRows, "a delayed row that was gone when it was read is stored as cancelled") {
+  commit("gone").flaw = LogRow::kGone;
+  commit("E1");
+  SECTION("in a store") {
+    run();
+    CHECK(numbers_of(stored(Status::cancelled)) == Numbers{"gone"});
+    CHECK(pending() == Numbers{"E1"});
+  }
+  SECTION("an inbox does not get it") {
+    use_inbox();
+    run();
+    CHECK(passed == Numbers{"E1"});
+  }
+  SECTION("another event with its number is not cancelled") {
+    (void)store->append(std::array{make_event("gone", "another aggregate")});
+    run();
+    CHECK(pending() == Numbers{"gone", "E1"});
+  }
+}
+
+TEST_CASE_METHOD(ScriptedRows, "rows with one key are different events, unless one row is read twice") {
+  commit_keyed("7", "orders.1");
+  Numbers expected{"7", "7~"};
+  SECTION("another table") { commit_keyed("7", "refunds.1"); }
+  SECTION("after TRUNCATE") { commit_keyed("7", "orders.2"); }
+  SECTION("with another content") { commit_keyed("7", "orders.1", "1"); }
+  SECTION("the same row") {
+    commit_keyed("7", "orders.1");
+    expected = {"7"};
+  }
+  SECTION("the same row, found in the table after a migration") {
+    commit_keyed("7", "orders.2").place = std::string{LogRow::kExisting} + "7";
+    expected = {"7"};
+  }
+  run();
+  CHECK(pending_keys() == expected);
+  CHECK(source->status().taken == expected.size());
+
+  const std::vector<LogEvent> again = rows;
+  rows.insert(rows.end(), again.begin(), again.end());
+  run();
+  CHECK(pending_keys() == expected);
+  CHECK(source->status().repeated == 2);
+  CHECK(stored(Status::failed).empty());
+}
+
+TEST_CASE_METHOD(ScriptedRows, "a row's suffix is the same after its table was filled anew") {
+  commit_keyed("7", "orders.1");
+  commit_keyed("7", "refunds.1");
+  run();
+  commit_keyed("7", "refunds.2").place = std::string{LogRow::kExisting} + "7";
+  run();
+  CHECK(pending_keys() == Numbers{"7", "7~"});
+}
+
+TEST_CASE_METHOD(ScriptedRows, "a row that was stored before tables were told apart is recognized by its content") {
+  commit_keyed("7", "");
+  run();
+  commit_keyed("7", "orders.1");
+  run();
+  CHECK(pending() == Numbers{"7"});
+}
+
+TEST_CASE_METHOD(ScriptedRows, "a row with a number of its own gets no suffix, also among rows that have only keys") {
+  commit_keyed("7", "orders.1");
+  commit_keyed("E1", "", "1");
+  commit_keyed("E1", "", "2");
+  run();
+  CHECK(pending() == Numbers{"7", "E1"});
+  CHECK(stored(Status::failed).size() == 1);
+  CHECK_FALSE(store->find("E1").value().event_headers);
+}
+
+TEST_CASE_METHOD(ScriptedRows, "a dead row that is read again is recognized by its content, and gets no suffix") {
+  const std::string home = GENERATE("orders.1", "refunds.1");
+  const bool is_read_meanwhile = GENERATE(false, true);
+  commit_keyed("1", "orders.1");
+  run();
+  commit_keyed("7", home);
+  before["append"] = [] { throw StorageError(ErrorCode::invalid, "a constraint refuses it"); };
+  run();
+  before.clear();
+  if (is_read_meanwhile) {
+    commit_keyed("7", home);
+    run();
+  }
+  CHECK(reread().read == 1);
+  CHECK(pending() == Numbers{"1", "7"});
+  if (home == "orders.1") CHECK_FALSE(store->find("7").value().event_headers);
+}
+
+TEST_CASE_METHOD(ScriptedRows, "a row whose number another process takes at the last moment gets a suffix") {
+  commit_keyed("7", "orders.1");
+  before["append"] = [this] {
+    before.clear();
+    (void)store->append(std::array{make_event("7", "another aggregate")});
+  };
+  run();
+  CHECK(pending_keys() == Numbers{"7", "7~"});
+}
+
+TEST_CASE_METHOD(ScriptedRows, "a batch of rows with keys takes one append, and no search for each row") {
+  for (int round = 0; round < 2; ++round) {
+    for (int key = 0; key < 50; ++key) commit_keyed(std::to_string(key), "orders.1");
+    calls.clear();
+    run();
+    CHECK(calls["append"] == 1);
+    CHECK(calls["find"] == 0);
+  }
+}
+
+}  // namespace
+}  // namespace waybill::test
