@@ -1,5 +1,8 @@
 waybill_test(transports QUICK LIBS waybill::backends waybill::transports nlohmann_json::nlohmann_json
   waybill_virtual_time SOURCES
+  broker_answers_test.cpp
+  broker_messages_test.cpp
+  broker_place_test.cpp
   broker_repeat_test.cpp
   broker_window_test.cpp
   exec_transport_test.cpp
@@ -60,5 +63,8 @@ if(TARGET waybill_service_link)
 endif()
 
 if(WAYBILL_WITH_REDIS)
-  target_sources(waybill_transports_tests PRIVATE redis_replication_test.cpp)
+  find_package(CURL REQUIRED)
+  target_sources(waybill_transports_tests PRIVATE broker_socket_test.cpp redis_replication_test.cpp)
+  target_include_directories(waybill_transports_tests PRIVATE "${PROJECT_SOURCE_DIR}/transports/src")
+  target_link_libraries(waybill_transports_tests PRIVATE CURL::libcurl)
 endif()

@@ -4,6 +4,7 @@
 #include <map>
 
 #include "support/catch.hpp"
+#include "support/virtual_time.hpp"
 #include "waybill/new_event.hpp"
 #include "waybill/transports/broker.hpp"
 
@@ -67,6 +68,7 @@ std::string send_all(ITransport& transport, const std::vector<std::string>& numb
 }  // namespace
 
 TEST_CASE("a message that a broker fails once is repeated, ahead of its followers") {
+  const VirtualTime time;
   const Fault fault = GENERATE(Fault::refusal, Fault::no_broker, Fault::hang_up);
   CHECK(send_all(*faltering({fault, {{"a1", 1}, {"a3", 1}}}), {"a1", "a2", "b", "a3", "a4"}) == "+++++");
   CHECK(std::erase(script().taken, "b") == 1);
@@ -74,6 +76,7 @@ TEST_CASE("a message that a broker fails once is repeated, ahead of its follower
 }
 
 TEST_CASE("a broker's lasting error is an outage, whose probes are not repeated") {
+  const VirtualTime time;
   const auto transport =
       faltering({GENERATE(Fault::refusal, Fault::no_broker, Fault::hang_up), {{"a1", 3}, {"a2", 1}}});
   CHECK(send_all(*transport, {"a1", "a2"}) == "!.");
@@ -82,6 +85,7 @@ TEST_CASE("a broker's lasting error is an outage, whose probes are not repeated"
 }
 
 TEST_CASE("a message is repeated up to three times while the broker confirms others") {
+  const VirtualTime time;
   const std::vector<std::string> numbers{"a", "b1", "b2", "b3", "b4", "b5", "b6"};
   CHECK(send_all(*faltering({Fault::refusal, {{"a", 3}}}), numbers) == "+++++++");
   CHECK(send_all(*faltering({Fault::refusal, {{"a", 4}}}), numbers).front() == '!');

@@ -10,6 +10,7 @@
 #include <thread>
 
 #include "support/catch.hpp"
+#include "support/virtual_time.hpp"
 #include "transports/played_window.hpp"
 #include "waybill/new_event.hpp"
 #include "waybill/redaction.hpp"
@@ -148,6 +149,7 @@ void check_fates(std::span<const Event> events, std::span<const Outcome> outcome
 }
 
 TEST_CASE("whatever a broker answers, aggregates keep their order and only the guilty pay") {
+  const VirtualTime time;
   const bool keeps_order = GENERATE(false, true);
   bool two_of_an_aggregate = false;
   for (unsigned seed = 0; seed < 300; ++seed) {
@@ -173,6 +175,7 @@ TEST_CASE("whatever a broker answers, aggregates keep their order and only the g
 }
 
 TEST_CASE("a silent broker costs no attempt, and its connection is not used again") {
+  const VirtualTime time;
   const auto transport = whimsical("orders?timeout=10ms");
   scene().silent = true;
   const std::vector events{destined(0, 0, "fine")};
@@ -185,6 +188,7 @@ TEST_CASE("a silent broker costs no attempt, and its connection is not used agai
 }
 
 TEST_CASE("the silence of one topic pauses that endpoint alone") {
+  const VirtualTime time;
   const std::vector events{destined(0, 0, "mute"), destined(1, 1, "fine"), destined(2, 0, "fine")};
   const auto outcomes = whimsical("{event_type}?timeout=10ms")->deliver(events, kAmple);
   CHECK(outcomes[0].kind == Outcome::Kind::unavailable);
@@ -195,6 +199,7 @@ TEST_CASE("the silence of one topic pauses that endpoint alone") {
 }
 
 TEST_CASE("events that waited behind a silent topic go through a new connection") {
+  const VirtualTime time;
   const std::vector events{destined(0, 0, "mute"), destined(1, 1, "fine")};
   const auto outcomes = whimsical("{event_type}?timeout=10ms&in_flight=1")->deliver(events, kAmple);
   CHECK(outcomes[0].endpoint.any());
@@ -203,6 +208,7 @@ TEST_CASE("events that waited behind a silent topic go through a new connection"
 }
 
 TEST_CASE("the silence of a partition, or of an aggregate's own topic, costs no attempt and pauses nothing") {
+  const VirtualTime time;
   const std::string topic = GENERATE("orders", "{aggregate_id}");
   const std::vector events{destined(0, 0, "mute"), destined(1, 2, "fine")};
   const auto outcomes = whimsical(topic + "?timeout=10ms")->deliver(events, kAmple);
@@ -213,6 +219,7 @@ TEST_CASE("the silence of a partition, or of an aggregate's own topic, costs no 
 }
 
 TEST_CASE("new events are sent and ended while a message waits for its receipt") {
+  const VirtualTime time;
   const auto transport = whimsical("{event_type}?timeout=10m&in_flight=2");
   PlayedWindow window;
   window.add(destined(0, 0, "mute"));
@@ -225,6 +232,7 @@ TEST_CASE("new events are sent and ended while a message waits for its receipt")
 }
 
 TEST_CASE("a message whose time is up ends alone, and those that have time left are sent again") {
+  const VirtualTime time;
   const auto transport = whimsical("{event_type}?timeout=10m");
   REQUIRE(transport->deliver(std::vector{destined(9, 9, "fine")}, kAmple).front().kind == Outcome::Kind::delivered);
   scene().silent = true;
@@ -240,8 +248,9 @@ TEST_CASE("a message whose time is up ends alone, and those that have time left 
 }
 
 TEST_CASE("a link on which receipts keep coming is not silent, however long a message waits") {
-  const auto transport = whimsical("orders?timeout=" + format_duration(brief_patience()));
-  scene().each = Duration{brief_patience()} / 100;
+  const VirtualTime time;
+  const auto transport = whimsical("orders?timeout=3s");
+  scene().each = std::chrono::milliseconds{30};
   std::vector<Event> events;
   for (std::size_t at = 0; at < 120; ++at) events.push_back(destined(at, at, "fine"));
   for (const Outcome& outcome : transport->deliver(events, kAmple)) REQUIRE(outcome.kind == Outcome::Kind::delivered);
@@ -249,6 +258,7 @@ TEST_CASE("a link on which receipts keep coming is not silent, however long a me
 }
 
 TEST_CASE("the bodies in flight to a broker are bounded") {
+  const VirtualTime time;
   const auto transport = whimsical("orders?timeout=10m");
   std::vector<Event> events;
   for (std::size_t at = 0; at < 8; ++at)
@@ -258,6 +268,7 @@ TEST_CASE("the bodies in flight to a broker are bounded") {
 }
 
 TEST_CASE("a connection that the broker closed while it was idle is no outage") {
+  const VirtualTime time;
   const auto transport = whimsical("orders?timeout=10m");
   const std::vector events{destined(0, 0, "fine")};
   CHECK(transport->deliver(events, kAmple).front().kind == Outcome::Kind::delivered);
@@ -267,6 +278,7 @@ TEST_CASE("a connection that the broker closed while it was idle is no outage") 
 }
 
 TEST_CASE("the missing topic of one aggregate does not pause the others") {
+  const VirtualTime time;
   const std::vector events{destined(0, 0, "homeless"), destined(1, 2, "fine")};
   const auto outcomes = whimsical("{aggregate_id}?timeout=1m&in_flight=1")->deliver(events, kAmple);
   CHECK(outcomes[0].kind == Outcome::Kind::retry);
@@ -286,6 +298,7 @@ class StuckConsumer final : public brokers::IConsumer {
 };
 
 TEST_CASE("a consumer that hangs while it closes hides no error, and is replaced") {
+  const VirtualTime time;
   static std::shared_future<void> let_go;
   std::promise<void> end;
   let_go = end.get_future();
@@ -294,15 +307,11 @@ TEST_CASE("a consumer that hangs while it closes hides no error, and is replaced
   };
   static const brokers::Broker broker{.name = "Whim", .scheme = "whim", .port = 1, .consumer = {"", {}, connect}};
   const auto consumer = make_consumer(broker, Url::parse("whim://localhost/a?timeout=10ms&connect_timeout=10ms"));
-  for (int lost = 0; lost < 2;) {
-    try {
-      (void)consumer->receive(Duration{0});
-    } catch (const TransportError& error) {  // On a busy machine, connecting may be late too.
-      lost += std::string_view{error.what()}.ends_with("lost") ? 1 : 0;
-    }
-  }
+  for (int round = 0; round < 2; ++round)
+    CHECK_THROWS_WITH(consumer->receive(Duration{0}), "Whim at localhost:1: lost");
   CHECK_FALSE(consumer->ready());
   end.set_value();
+  short_rest();  // The threads that were left behind end now.
 }
 
 TEST_CASE("each broker's binding gives back the event that went in") {

@@ -1,0 +1,216 @@
+// What is sent to a broker and when, against a client whose every answer the test gives.
+
+#include <array>
+#include <future>
+#include <thread>
+
+#include "support/store_calls.hpp"
+#include "support/virtual_time.hpp"
+#include "transports/played_window.hpp"
+#include "waybill/backends/open.hpp"
+#include "waybill/transports/broker.hpp"
+#include "waybill/transports/connectors.hpp"
+
+namespace waybill::test::answers {
+namespace {
+
+using namespace std::chrono_literals;
+using brokers::Receipt;
+
+/// Use with TEST_CASE_METHOD. An event's aggregate is its number up to a dot, and is the key of its message.
+class AnsweringBroker {
+ protected:
+  AnsweringBroker() {
+    current = this;
+    brokers::register_broker(schemes, broker());
+  }
+
+  static const brokers::Broker& broker() {
+    static constexpr std::array<OptionSpec, 1> kOwn{{{"key", OptionType::text, "{aggregate_id}", ""}}};
+    const auto connect = [](const brokers::Settings&) -> std::unique_ptr<brokers::IProducer> {
+      ++current->connections;
+      current->on_connect();
+      return std::make_unique<Producer>();
+    };
+    static const brokers::Broker kBroker{
+        .name = "Asked", .scheme = "asked", .port = 1, .key_option = "key", .producer = {"", kOwn, connect}};
+    return kBroker;
+  }
+  void open(const std::string& rest) { transport = schemes.open("asked://broker.invalid/" + rest); }
+  void add(const std::string& number, const std::string& type = "PAID", Duration budget = kForever) {
+    Event event;
+    static_cast<EventContent&>(event) = make_event(number, number.substr(0, number.find('.')));
+    event.event_type = type;
+    window.add(std::move(event), budget);
+  }
+  void answer(const std::string& number, Receipt::Kind kind = Receipt::Kind::confirmed) {
+    receipts.push_back({tags.at(number), kind, "so"});
+  }
+  /// Lets the transport take the answers so far, and send what it then may.
+  void work() {
+    for (int turn = 0; turn < 3; ++turn) transport->window_sender()->advance(window, 1ms);
+  }
+  Outcome outcome_of(const std::string& number) {
+    REQUIRE(window.run_until_ended(*transport, number));
+    return window.ended.at(number);
+  }
+
+  const VirtualTime time;
+  bool keeps_order{false};
+  std::function<void()> on_connect{[] {}};
+  std::function<void(const std::string&)> on_send{[](const std::string&) {}};
+  int connections{0};
+  Numbers sent;
+  std::map<std::string, std::size_t> tags;
+  std::vector<Receipt> receipts;
+  TransportRegistry schemes{"transport"};
+  PlayedWindow window;
+  std::unique_ptr<ITransport> transport;
+
+ private:
+  class Producer final : public brokers::IProducer {
+   public:
+    void send(std::size_t tag, const brokers::Message& message) override {
+      current->tags[message.id] = tag;
+      current->on_send(current->sent.emplace_back(message.id));
+    }
+    void collect(Duration wait, std::vector<Receipt>& taken) override {
+      if (current->receipts.empty()) std::this_thread::sleep_for(wait);
+      for (Receipt& one : std::exchange(current->receipts, {})) taken.push_back(std::move(one));
+    }
+    [[nodiscard]] bool keeps_order_behind(const brokers::Message& /*sent*/) const override {
+      return current->keeps_order;
+    }
+  };
+
+  static inline AnsweringBroker* current{nullptr};  ///< A broker connects through a plain function.
+};
+
+TEST_CASE_METHOD(AnsweringBroker, "an aggregate's next event waits for the receipt if it has another topic or key") {
+  keeps_order = true;
+  open(GENERATE("{event_type}", "orders?key={event_type}"));
+  add("a.1", "PAID");
+  add("a.2", "PAID");
+  add("a.3", "SHIPPED");
+  work();
+  CHECK(sent == Numbers{"a.1", "a.2"});
+  answer("a.1");
+  work();
+  CHECK(sent == Numbers{"a.1", "a.2"});
+  answer("a.2");
+  work();
+  CHECK(sent == Numbers{"a.1", "a.2", "a.3"});
+}
+
+TEST_CASE_METHOD(AnsweringBroker, "a message that the broker may have refused is sent again with nothing beside it") {
+  keeps_order = true;
+  open("orders");
+  add("a.1");
+  add("b.1");
+  work();
+  add("a.2");
+  answer("a.1", Receipt::Kind::suspect);
+  work();
+  CHECK(sent == Numbers{"a.1", "b.1"});
+  answer("b.1");
+  work();
+  CHECK(sent == Numbers{"a.1", "b.1", "a.1"});
+  answer("a.1", Receipt::Kind::suspect);
+  CHECK(outcome_of("a.1").kind == Outcome::Kind::rejected);
+}
+
+TEST_CASE_METHOD(AnsweringBroker, "a second receipt for a message says nothing of another one") {
+  open("orders");
+  add("a");
+  add("b");
+  work();
+  answer("a");
+  answer("a", Receipt::Kind::no_broker);
+  work();
+  CHECK(window.ended.size() == 1);
+  CHECK(sent == Numbers{"a", "b"});
+}
+
+TEST_CASE_METHOD(AnsweringBroker, "a broker that refuses the topics of a hundred aggregates counts as down") {
+  open("{aggregate_id}?in_flight=1");
+  on_send = [this](const std::string& number) { answer(number, Receipt::Kind::no_topic); };
+  for (int at = 0; at < 150; ++at) add(std::to_string(at));
+  CHECK(outcome_of("0").kind == Outcome::Kind::unavailable);
+  CHECK(tags.size() == 100);
+}
+
+TEST_CASE_METHOD(AnsweringBroker, "an event whose topic is refused ends in its time, however many wait behind it") {
+  open("{aggregate_id}?in_flight=1&timeout=1s");
+  on_send = [this](const std::string& number) {
+    std::this_thread::sleep_for(400ms);
+    answer(number, Receipt::Kind::no_topic);
+  };
+  for (int at = 0; at < 20; ++at) add(std::to_string(at), "PAID", 1s);
+  CHECK(outcome_of("0").kind == Outcome::Kind::unavailable);
+  CHECK(sent.size() <= 3);
+}
+
+TEST_CASE_METHOD(AnsweringBroker, "a relay remembers only so many of a broker's topics as down") {
+  open("{event_type}?in_flight=1&timeout=1h");
+  on_send = [this](const std::string& number) { answer(number, Receipt::Kind::no_topic); };
+  // A message is repeated once, unless its topic is known to be down.
+  const auto tries_of = [this](const std::string& type) {
+    sent.clear();
+    window.ended.clear();
+    add("a", type);
+    while (window.ended.empty()) transport->window_sender()->advance(window, 1ms);
+    return sent.size();
+  };
+  CHECK(tries_of("first") == 2);
+  CHECK(tries_of("first") == 1);
+  for (int at = 0; at < 20'000; ++at) (void)tries_of(std::to_string(at));
+  CHECK(tries_of("first") == 2);
+}
+
+TEST_CASE_METHOD(AnsweringBroker, "a broker that refuses the connection is down at once, with its own words") {
+  on_connect = [] { throw TransportError("wrong password"); };
+  open("orders");
+  add("a");
+  const Outcome outcome = outcome_of("a");
+  CHECK(outcome.kind == Outcome::Kind::unavailable);
+  CHECK(outcome.reason == "Asked at broker.invalid:1: wrong password");
+  CHECK(connections == 1);
+}
+
+TEST_CASE_METHOD(AnsweringBroker, "a slow name server fails the first try in time, and the next uses its connection") {
+  on_connect = [] { std::this_thread::sleep_for(5s); };
+  on_send = [this](const std::string& number) { answer(number); };
+  open("orders?connect_timeout=3s");
+  add("a");
+  CHECK(outcome_of("a").reason.ends_with("no connection within 3s: the host or its name server does not answer"));
+  add("b");
+  CHECK(outcome_of("b").kind == Outcome::Kind::delivered);
+  CHECK(connections == 1);
+}
+
+TEST_CASE_METHOD(AnsweringBroker, "at the deadline of a stop, a relay waits no longer for a broker's receipts") {
+  const Store store = init_store("memory:");
+  (void)store.connect()->append(make_events("e", 1));
+  ServiceOptions options{.stores = {{.store = store, .routes = {{.url = "asked://broker.invalid/a?timeout=10m"}}}}};
+  options.shutdown_deadline = 1s;
+  RelayService service(options, connectors_of(schemes));
+  std::future<void> run = std::async(std::launch::async, [&] { (void)service.run(); });
+  std::this_thread::sleep_for(1s);
+  service.stop();
+  CHECK(time_of([&] { run.get(); }) < 2s);
+  CHECK(sent == Numbers{"e1"});
+  CHECK(store.connect()->find("e1").value().publish_status == Status::pending);
+}
+
+TEST_CASE("a consumer that has no connection has nothing to acknowledge or keep alive") {
+  const auto connect = [](const brokers::Settings&) -> std::unique_ptr<brokers::IConsumer> {
+    throw TransportError("it must not connect");
+  };
+  static const brokers::Broker kBroker{.name = "Asked", .scheme = "asked", .port = 1, .consumer = {"", {}, connect}};
+  const auto consumer = make_consumer(kBroker, Url::parse("asked://broker.invalid/orders"));
+  CHECK_NOTHROW(consumer->keep_alive());
+  CHECK_NOTHROW(consumer->acknowledge());
+}
+
+}  // namespace
+}  // namespace waybill::test::answers

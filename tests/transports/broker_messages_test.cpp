@@ -1,0 +1,213 @@
+// What a broker's URL may say, and which message an event becomes. Nothing here connects.
+
+#include <array>
+#include <fstream>
+
+#include "support/store_calls.hpp"
+#include "support/temp_dir.hpp"
+#include "support/text.hpp"
+#include "waybill/transports/broker.hpp"
+#include "waybill/transports/message_mapping.hpp"
+#include "waybill/transports/survey.hpp"
+
+namespace waybill::test::messages {
+namespace {
+
+using brokers::Message;
+using brokers::Role;
+using Pair = std::pair<std::string, std::string>;
+
+constexpr std::array<OptionSpec, 3> kAddressOptions{{{"key", OptionType::text, "{aggregate_id}", ""},
+                                                     {"exchange", OptionType::text, "{topic}", ""},
+                                                     {"routing_key", OptionType::text, "{routing_key}", ""}}};
+
+std::unique_ptr<brokers::IConsumer> no_consumer(const brokers::Settings& /*settings*/) { return nullptr; }
+
+constexpr brokers::Broker kWithTopics{.name = "Topics",
+                                      .scheme = "topics",
+                                      .port = 1,
+                                      .tls_scheme = "topicss",
+                                      .tls_port = 2,
+                                      .binding = {"ce_", "ce_contenttype"},
+                                      .key_option = "key",
+                                      .producer = {"HOST/TOPIC", kAddressOptions},
+                                      .consumer = {"HOST/TOPIC", {}, no_consumer}};
+constexpr brokers::Broker kWithExchanges{.name = "Exchanges",
+                                         .scheme = "exchanges",
+                                         .port = 1,
+                                         .topic_option = "exchange",
+                                         .routing_key_option = "routing_key",
+                                         .producer = {"HOST", kAddressOptions}};
+
+Event paid() {
+  Event event;
+  static_cast<EventContent&>(event) = make_event("E1", "7");
+  return event;
+}
+
+Message message_of(const Event& event, const std::string& rest) {
+  return brokers::messages_of(kWithTopics, Url::parse("topics://broker.invalid/" + rest), {&event, 1}).at(0);
+}
+
+Numbers header_names(const Message& message) {
+  Numbers names;
+  for (const auto& header : message.headers) names.push_back(header.first);
+  return names;
+}
+
+std::string refusal_of(const std::string& url, Role role = Role::producer) try {
+  (void)brokers::settings_of(url.starts_with("topics") ? kWithTopics : kWithExchanges, role, Url::parse(url));
+  return "accepted";
+} catch (const ConfigError& error) {
+  return error.what();
+}
+
+NewEvent read_as(const std::string& options, const Message& message) {
+  return brokers::MessageMapping(kWithTopics, Url::parse("topics://host/orders?" + options)).event_of(message, "spare");
+}
+
+TEST_CASE("a broker's URL that can't work is refused with the reason") {
+  const TempDir folder{"waybill-broker", quick_root()};
+  const std::string pem = (folder.path() / "pem").string();
+  const std::string text = (folder.path() / "text").string();
+  std::ofstream(pem) << "-----BEGIN CERTIFICATE-----\n";
+  std::ofstream(text) << "some words\n";
+  for (const auto& [url, reason] : std::vector<Pair>{
+           {"topics:///orders", "names no host"},
+           {"topics://*:1/orders", "names no host"},
+           {"topics://host:0/orders", "names no host"},
+           {"topics://host", "names no topic"},
+           {"topicss://host/orders?tls=no", "tls=no contradicts the scheme"},
+           {"topicss://host/orders?ca_file=" + text, "is not a PEM file"},
+           {"topicss://host/orders?client_cert_file=" + pem, "need each other"},
+           {"topics://host/orders?ca_file=" + pem, "need TLS"},
+           {"topicss://host/orders?ca_file=" + pem, "accepted"},
+       }) {
+    CAPTURE(url, refusal_of(url));
+    CHECK(contains(refusal_of(url), reason));
+  }
+  CHECK(contains(refusal_of("topics://host/{topic}", Role::consumer), "names no topic but a placeholder"));
+  CHECK(contains(refusal_of("exchanges://host", Role::consumer), "is only a destination"));
+  CHECK_THROWS_WITH(message_of(paid(), "{tenant}"), Catch::Matchers::StartsWith("'{tenant}' in the address"));
+}
+
+TEST_CASE("each host of a broker has its own port, or else the scheme's") {
+  const auto hosts_of = [](const char* url) {
+    std::string text;
+    for (const auto& host : brokers::settings_of(kWithTopics, Role::producer, Url::parse(url)).hosts)
+      text += host.text() + ' ';
+    return text;
+  };
+  CHECK(hosts_of("topics://a:7/orders") == "a:7 ");
+  CHECK(hosts_of("topicss://a/orders") == "a:2 ");
+  CHECK(hosts_of("kafka://a:7,b/orders") == "a:7 b:1 ");
+}
+
+TEST_CASE("a broker's options are listed once, however often they are asked for") {
+  const std::size_t count = brokers::options_of(kWithTopics, Role::producer).size();
+  CHECK(brokers::options_of(kWithTopics, Role::producer).size() == count);
+}
+
+TEST_CASE("each built-in broker is found by its schemes, and no other destination is examined as one") {
+  for (const brokers::Broker* broker : brokers::builtin_brokers()) {
+    CHECK(&brokers::broker_of(Url::parse(std::string{broker->scheme} + "://broker.invalid/a")) == broker);
+    CHECK(brokers::find_broker(broker->tls_scheme) == (broker->tls_scheme.empty() ? nullptr : broker));
+  }
+  CHECK_THROWS_AS(brokers::broker_of(Url::parse("stdout:")), ConfigError);
+  CHECK(durability_findings("stdout:").empty());
+}
+
+TEST_CASE("an event that gives no address is refused") {
+  Event event = paid();
+  event.topic = std::string("a\0b", 3);
+  CHECK_THROWS_AS(message_of(event, "{topic}"), InvalidEvent);
+  event.topic.reset();
+  CHECK_THROWS_AS(message_of(event, "shop.{topic}"), InvalidEvent);
+  TransportRegistry schemes{"transport"};
+  brokers::register_broker(schemes, kWithExchanges);
+  CHECK_THROWS_AS(schemes.check_address("exchanges://broker.invalid", event), InvalidEvent);
+  event.routing_key = "paid";
+  CHECK_NOTHROW(schemes.check_address("exchanges://broker.invalid", event));
+}
+
+TEST_CASE("each mode gives a message of its own form") {
+  const Event event = paid();
+  const Message structured = message_of(event, "orders?mode=structured");
+  CHECK(contains(structured.body, R"("specversion":"1.0")"));
+  CHECK(header_names(structured) == Numbers{"ce_contenttype"});
+  for (const auto& [mode, form] : std::vector<Pair>{{"minimal", R"(E1~ 7 {"amount":199})"},
+                                                    {"debezium", R"(E1 7 {"amount":199})"},
+                                                    {"debezium-json", R"(E1 "7" "{\"amount\":199}")"}}) {
+    const Message message = message_of(event, "orders?mode=" + mode);
+    REQUIRE(header_names(message) == Numbers{"id"});
+    CHECK(message.headers[0].second + ' ' + message.key + ' ' + message.body == form);
+  }
+}
+
+TEST_CASE("as Debezium, a column's plain text loses its quotes, and any other payload stays as it is") {
+  const auto body_for = [](const std::string& payload) {
+    Event event = paid();
+    event.event_payload = payload;
+    return message_of(event, "orders?mode=debezium").body;
+  };
+  CHECK(body_for(R"("plain text")") == "plain text");
+  for (const char* payload : {R"("17")", R"( "text")", R"("text" )", R"("one" "two")"})
+    CHECK(body_for(payload) == payload);
+}
+
+TEST_CASE("as Debezium's JSON, a key is a number only if its table says so and it is one") {
+  Event event = paid();
+  event.event_headers = R"({"waybill:keytype":"number"})";
+  CHECK(message_of(event, "orders?mode=debezium-json").key == "7");
+  event.aggregate_id = "7a";
+  CHECK(message_of(event, "orders?mode=debezium-json").key == R"("7a")");
+}
+
+TEST_CASE("an event's own headers go along, unless a broker or a consumer would misread them") {
+  const std::string left_out =
+      GENERATE(as<std::string>{}, '"' + std::string(129, 'n') + R"(":1)", R"("two words":1)", R"("CC":"other")",
+               R"("nothing":null)", R"("CE_contenttype":"a/b")", R"("id":"other")", R"("lines":"a\nb")");
+  Event event = paid();
+  event.event_headers = R"({"tenant":"eu",)" + left_out + '}';
+  CHECK(message_of(event, "orders?mode=debezium").headers == std::vector<Pair>{{"id", "E1"}, {"tenant", "eu"}});
+}
+
+TEST_CASE("a message is a CloudEvent in binary mode only by its headers, and unless its body says that it is one") {
+  Message message = message_of(paid(), "orders");
+  CHECK(content_difference(paid(), brokers::binary_event(kWithTopics.binding, message).value()).empty());
+  message.content_type = "application/cloudevents+json";
+  CHECK_FALSE(brokers::binary_event(kWithTopics.binding, message));
+  CHECK_FALSE(brokers::binary_event(kWithTopics.binding, {.body = "{}"}));
+}
+
+TEST_CASE("Debezium's record keeps a key or a value that no converter has written") {
+  const NewEvent event = read_as("accept=debezium", {.key = R"("7)", .headers = {{"id", " N1 "}}, .body = "{}"});
+  CHECK(event.aggregate_id == R"("7)");
+  CHECK(event.event_no == " N1 ");
+}
+
+TEST_CASE("a minimal message's id stays whole unless it has both a number and an origin") {
+  for (const char* id : {"T1", "~site"}) CHECK(read_as("accept=minimal", {.headers = {{"id", id}}}).event_no == id);
+}
+
+TEST_CASE("a message's event has no topic or routing key that the message lacks") {
+  const NewEvent event = read_as("accept=any", {});
+  CHECK_FALSE(event.topic);
+  CHECK_FALSE(event.routing_key);
+}
+
+TEST_CASE("an event that Waybill has sent without a topic does not get its message's") {
+  NewEvent event = make_event("E1");
+  event.topic.reset();
+  event.remark = "received";
+  CHECK_FALSE(brokers::add_address(event, {.topic = "orders"}));
+  CHECK_FALSE(event.topic);
+}
+
+TEST_CASE("an option for raw messages whose braces are not in pairs is refused as that") {
+  for (const std::string text : {"}key}", "{key{", "{key}{kind"})
+    CHECK_THROWS_WITH(read_as("type=" + text, {}), Catch::Matchers::StartsWith("type: its braces are not in pairs"));
+}
+
+}  // namespace
+}  // namespace waybill::test::messages

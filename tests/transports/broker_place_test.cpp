@@ -1,0 +1,24 @@
+// How a consumer of Kafka or RocketMQ remembers its places.
+
+#include "../../transports/src/broker/log_place.hpp"
+#include "support/catch.hpp"
+
+namespace waybill::test {
+
+TEST_CASE("a consumer's place is read as it was written, and no other text passes for one") {
+  for (const char* text : {"waybill -1", "waybill 7", "waybill 7 6 0-6 at noon"})
+    CHECK(brokers::LogPlace::parse(text).value().text() == text);
+  for (const char* text : {"", "other 7", "waybill", "waybill seven", "waybill -2", "waybill 7 six 0-6",
+                           "waybill 7 -1 0-6", "waybill 7 7 0-7"}) {
+    CAPTURE(text);
+    CHECK_FALSE(brokers::LogPlace::parse(text));
+  }
+}
+
+TEST_CASE("a consumer that joins another group does not go on at the places of the old one") {
+  const std::string checkpoint = brokers::checkpoint_of({{"orders", {{0, {.next = 7}}}}}, "billing");
+  CHECK(brokers::places_of(checkpoint, "billing").at("orders").at(0).next == 7);
+  CHECK(brokers::places_of(checkpoint, "shipping").empty());
+}
+
+}  // namespace waybill::test
