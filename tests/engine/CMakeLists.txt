@@ -28,6 +28,7 @@ waybill_test(engine QUICK LIBS waybill::backends waybill_virtual_time SOURCES
   subscription_lease_test.cpp
   subscription_meddling_test.cpp
   subscription_runner_test.cpp
+  subscription_takeover_test.cpp
   subscription_window_test.cpp
   telemetry_test.cpp
   time_guard_test.cpp
