@@ -13,6 +13,7 @@ waybill_test(service QUICK LIBS waybill::backends waybill_virtual_time SOURCES
   holdups_test.cpp
   idle_test.cpp
   lifecycle_test.cpp
+  maintenance_pass_test.cpp
   many_stores_test.cpp
   relay_list_test.cpp
   retention_test.cpp
