@@ -228,6 +228,26 @@ TEST_CASE_METHOD(Windowed, "an event that may crash its relay does not begin bes
   CHECK(slots.has_begun("suspect"));
 }
 
+TEST_CASE_METHOD(Windowed, "an event that may crash its relay is not claimed again and again while a batch is sent") {
+  options.overlap = true;
+  options.claim.limit = 1;
+  start(nullptr, make_transport(destination));
+  append({"quick"});
+  run();
+  NewEvent suspect = make_event("suspect");
+  suspect.max_retry_count = 2;
+  append(suspect);
+  ClaimRequest crashed = options.claim;
+  crashed.lease = 1s;
+  (void)store->claim(crashed);
+  append({"slow"});
+  (void)relay->step();
+  clock->advance(1100ms);
+  for (int step = 0; step < 20; ++step) (void)relay->step();
+  REQUIRE(get("slow").publish_status == Status::in_progress);
+  CHECK(get("suspect").version == 2);
+}
+
 TEST_CASE_METHOD(Windowed, "a sender that throws costs one event an attempt") {
   append({"a", "b"});
   run();

@@ -56,12 +56,12 @@ RouteWindow::Room RouteWindow::room() {
   const WindowLimits most = limits();
   WindowLoad load = window_.load();
   const std::size_t bytes = setting_.options.claim.max_bytes;
+  if (quiet_until_ && load.held() > 0 && window_.time() < *quiet_until_) return {};
+  quiet_until_.reset();
   if (most.slots == 0) {
     const std::size_t batches = setting_.options.overlap && expects_more_ && was_quick_ ? 2 : 1;
     return {load.claims < batches ? most.batch : 0, bytes};
   }
-  if (quiet_until_ && load.held() > 0 && window_.time() < *quiet_until_) return {};
-  quiet_until_.reset();
   // What has waited here in vain is for other relays, and must not be taken ahead again at once.
   if (gave_back_at_ >= load.last_begin) load.work_ahead = 0;
   // Large events that hang get room of their own, or they would keep all others out.
