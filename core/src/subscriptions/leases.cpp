@@ -139,7 +139,10 @@ void Leases::claim(Id id, Worker& worker, const std::shared_ptr<OpenLease>& open
   if (goes_on && (change_of(open).is_lost || open->dispatcher != dispatcher)) return;
   ClaimRequest request = dispatcher->options().claim;
   Dispatcher::Passes passes = dispatcher->admit(request, txn_.now);
-  if (request.limit == 0) return;
+  if (request.limit == 0) {  // The gate has no time for this wait, so the next step would come here again at once.
+    done_.work_at.emplace_back(id, txn_.now + kLookDuringProbe);
+    return;
+  }
   const Queue::Turn turn{worker.turn++, request.limit, postponement(worker.gate(), request.routes.front(), txn_.now)};
   // A window that takes few events would otherwise need a transaction for each few that must wait.
   if (worker.looks_far) request.limit = dispatcher->options().claim.limit;

@@ -249,6 +249,7 @@ Claim Queue::claim(const ClaimRequest& request, const Subscription& subscription
   Ids leaving;
   std::unordered_set<Id> stopped;  // These aggregates have a delivery that has to wait.
   EndpointQuota quota(request.routes);
+  std::size_t refused = 0;
   claim.events.reserve(events.size());
   for (std::size_t at = 0; at < events.size() && claim.events.size() < turn.most; ++at) {
     Candidate& one = candidates[at];
@@ -262,6 +263,7 @@ Claim Queue::claim(const ClaimRequest& request, const Subscription& subscription
       continue;
     }
     if (ordered) stopped.insert(one.row.aggregate);
+    refused += behind || scheduled ? 0 : 1;
     if (one.held && (behind ? is_behind_another(one.row) : !scheduled)) continue;  // Its row is right as it is.
     one.row.due = behind ? Held::kNever : scheduled.value_or(txn_.now);
     if (!behind && scheduled) one.row.queued = one.row.due;  // A delayed delivery ages from its time.
@@ -270,7 +272,10 @@ Claim Queue::claim(const ClaimRequest& request, const Subscription& subscription
   }
   hold(waiting, leaving);
   claim.has_put_aside = !waiting.empty();
-  claim.more = claim.more || claim.events.size() < candidates.size();
+  // If the gate has let nothing through and no row has changed, the next claim would end the same way.
+  const bool waits_for_gate = refused > 0 && claim.events.empty() && !txn_.changed;
+  claim.more = !waits_for_gate && (claim.more || claim.events.size() < candidates.size());
+  claim.passed += waits_for_gate ? refused : 0;
   return claim;
 }
 
