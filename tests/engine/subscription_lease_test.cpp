@@ -98,6 +98,20 @@ TEST_CASE_METHOD(Subscribing, "a delivery that waits for its event's time goes w
   CHECK(destination->delivered == Names{"delayed", "behind"});
 }
 
+TEST_CASE_METHOD(Subscribing, "a subscription goes on when the store is lost just after a claim") {
+  subscribe({.name = "a"});
+  (void)drain();
+  append({"e"});
+  seen.next["set_head"] = [this] { seen.fail("now"); };
+  try {
+    (void)drain();
+  } catch (const StorageError&) {
+    (void)drain();
+  }
+  REQUIRE(seen.next.empty());
+  CHECK(destination->delivered == Names{"e"});
+}
+
 TEST_CASE_METHOD(Subscribing, "a delivery that its destination has put off keeps that time") {
   subscribe({.name = "a"});
   append({"e"});

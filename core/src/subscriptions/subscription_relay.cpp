@@ -91,6 +91,7 @@ class SubscriptionRelay::Impl {
   void renew(subscribed::LeaseChange& change, Step& step);
   void scan();
   void run_periodic_tasks();
+  [[nodiscard]] Timestamp last_known_time() noexcept;
   void set_next_due(Step& step, std::size_t room);
 
   IEventRepository& store_;
@@ -119,6 +120,7 @@ class SubscriptionRelay::Impl {
   Pacer refreshes_{subscribed::kRefreshPacing, stopwatch_};
   Duration periodic_at_{Duration::min()};  ///< The periodic tasks are due at this time of the stopwatch.
   StepDetector steps_;
+  Timestamp last_time_{};
 };
 
 void SubscriptionRelay::Impl::open() {
@@ -133,7 +135,7 @@ void SubscriptionRelay::Impl::open() {
 // The rules are those of docs/concepts/clocks.md. After a step back the periodic tasks restart the waits that began in
 // the future.
 void SubscriptionRelay::Impl::follow_clock() {
-  const ClockReading clock = steps_.read(store_.now(), time());
+  const ClockReading clock = steps_.read(last_time_ = store_.now(), time());
   if (clock.has_stepped_back()) {
     periodic_at_ = Duration::min();
     for (auto& [id, worker] : workers_) worker.work_at = Timestamp{};
@@ -282,8 +284,19 @@ SubscriptionRelay::Step SubscriptionRelay::Impl::step(std::size_t room, bool wor
   }
   if (works && has_any_) set_next_due(step, room - step.deliveries.size());
   if (is_held && step.result.next_due)
-    step.result.next_due = std::min(*step.result.next_due, store_.now() + kAskToDeliverEvery);
+    step.result.next_due = std::min(*step.result.next_due, last_known_time() + kAskToDeliverEvery);
   return step;
+}
+
+// Once a step has claimed, it must return. Its deliveries would else never be called, and since their windows take them
+// for running, no later step would start others.
+Timestamp SubscriptionRelay::Impl::last_known_time() noexcept {
+  try {
+    last_time_ = store_.now();
+  } catch (const StorageError&) {
+    // The next step tells.
+  }
+  return last_time_;
 }
 
 void SubscriptionRelay::Impl::exchange(Transaction& txn, Exchange& done, std::size_t room, bool works) {
@@ -416,7 +429,7 @@ void SubscriptionRelay::Impl::run_periodic_tasks() {
 
 void SubscriptionRelay::Impl::set_next_due(Step& step, std::size_t room) {
   StepResult& result = step.result;
-  const Timestamp now = store_.now();
+  const Timestamp now = last_known_time();
   const Duration at = time();
   const auto by_store_clock = [&](Duration due) { return now + (std::max(due, at) - at); };
   Timestamp next = by_store_clock(periodic_at_);
