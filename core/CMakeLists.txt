@@ -11,7 +11,7 @@ waybill_sources_in(waybill_core src/codec binary_body cloudevents codec envelope
   quick_json)
 waybill_sources_in(waybill_core src/relay batch_sender blame breaker death_runs deliver_batch dispatcher endpoint_breakers
   gate judge lease outage_note outage_watch partition_lease rate_limit relay route_window window type_filter charges
-  shared_runs)
+  shared_runs window_invariants)
 waybill_sources_in(waybill_core src/runner drain_rounds heartbeat idle_workers predecessors relay_runner runner_entry
   stop_on_signals subscription_runner connection_pool)
 waybill_sources_in(waybill_core src/admin activity cause counts cures explain_event failure_groups health holdups losses

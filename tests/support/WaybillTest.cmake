@@ -27,6 +27,10 @@ target_compile_options(waybill_virtual_time PRIVATE -O2 -fno-sanitize=all)
 target_include_directories(waybill_virtual_time PRIVATE "${CMAKE_CURRENT_LIST_DIR}/..")
 target_link_libraries(waybill_virtual_time PUBLIC ${CMAKE_DL_LIBS})
 
+# With this, the engine checks its invariants.
+add_library(waybill_invariants OBJECT ${CMAKE_CURRENT_LIST_DIR}/invariants.cpp)
+waybill_target(waybill_invariants)
+
 # For a program that is built with -O0. As an option, since options stand before the program's own objects.
 function(waybill_link_hot_templates target)
   target_link_options(${target} PRIVATE $<TARGET_OBJECTS:waybill_hot_templates>)
@@ -125,7 +129,7 @@ function(waybill_test_program name)
   set_target_properties(${target} PROPERTIES UNITY_BUILD_BATCH_SIZE 48)
   set_target_properties(${target} PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/tests")
   target_include_directories(${target} PRIVATE "${CMAKE_CURRENT_FUNCTION_LIST_DIR}/..")
-  target_link_libraries(${target} PRIVATE ${ARG_LIBS} waybill_test_main rapidcheck)
+  target_link_libraries(${target} PRIVATE ${ARG_LIBS} waybill_invariants waybill_test_main rapidcheck)
 endfunction()
 
 # waybill_test(core QUICK SOURCES a_test.cpp … LIBS waybill::core …): a program and all its cases. With QUICK they are

@@ -9,6 +9,7 @@
 #include <map>
 #include <utility>
 
+#include "invariant.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/detail/text.hpp"
 
@@ -170,6 +171,8 @@ bool PartitionLease::renew_routes(IEventRepository& store, std::span<const Deman
       const int due = demand.wanted ? holdings.share_of(owner_, route) : 0;
       const std::uint64_t had = before.of(route).bits;
       held[route] = balanced(had, ~holdings.taken(route), due);
+      invariant((held[route] & ~had & holdings.taken(route)) == 0, "a relay takes only partitions that are free");
+      invariant(std::popcount(held[route]) <= due, "a relay uses no more partitions than its share");
       held_[route] &= held[route] & had;  // Stop using partitions before others can see that they are free.
       own.routes.push_back({held[route] | (had & demand.busy.bits), demand.wanted});
       // A write whose answer was lost may have brought partitions too, so those that this object never saw count.

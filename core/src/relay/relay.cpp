@@ -4,6 +4,7 @@
 #include <iterator>
 #include <utility>
 
+#include "invariant.hpp"
 #include "relay/dispatcher.hpp"
 #include "relay/running.hpp"
 #include "utf8.hpp"
@@ -201,6 +202,10 @@ void Relay::Impl::keep(Outcomes done) {
 }
 
 StepResult Relay::Impl::completed(StepResult result) {
+  // The heartbeat would extend the lease of any other event in flight for ever.
+  if (checks_invariants())
+    invariant(in_flight.size() <= dispatcher.held() + unsettled_.settlements.size() + locked_.settlements.size(),
+              "each event in flight is in a window, or its outcome waits to be recorded");
   untold_.next_due = result.next_due;
   add(result, std::exchange(untold_, {}));
   result.under_way = dispatcher.held();

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "aggregate_hash.hpp"
+#include "invariant.hpp"
 #include "relay/failure.hpp"
 #include "waybill/byte_budget.hpp"
 #include "waybill/detail/hash.hpp"
@@ -33,6 +34,7 @@ bool Window::add(std::vector<Event> events, ClaimTerms terms, std::span<const st
   for (Entry& entry : claim.entries)
     if (entry.outcome.claim_again || is_blocked(*entry.event)) give_back(entry, now);
   blocked_events_ += load_.ended - ended;
+  check_invariants();
   return !std::exchange(is_delivering_, true);
 }
 
@@ -157,6 +159,7 @@ std::vector<EndedEvents> Window::take_ended(std::size_t& blocked) {
   std::vector<EndedEvents> all;
   std::list<Claim> finished;  // They are freed after the lock, which the other side may be waiting for.
   const std::lock_guard lock(mutex_);
+  check_invariants();
   for (auto next = claims_.begin(); next != claims_.end();) {
     const auto claim = next++;
     if (claim->ended.empty() || (limits_.slots == 0 && claim->open > 0)) continue;
@@ -309,6 +312,7 @@ bool Window::is_blocked(const Event& event) const {
 }
 
 void Window::begin(Entry& entry, Duration now) {
+  invariant(entry.state == State::waiting, "only an event that waits begins");
   pace_.pass(slots_in_use(), now);
   set_ready(entry, false);
   entry.state = State::under_way;
@@ -320,6 +324,7 @@ void Window::begin(Entry& entry, Duration now) {
 }
 
 void Window::leave_slot(Entry& entry, State state, Duration now) {
+  invariant(entry.state == State::under_way, "only an event under way gets an outcome or is put back");
   pace_.pass(slots_in_use(), now);
   entry.state = state;
   entry.times.ended = now;

@@ -160,6 +160,9 @@ class Window final : public IWindow {
   void remove(Entry& entry, Duration now);
   void set_ready(Entry& entry, bool is_ready);
   [[nodiscard]] EndedEvents take_ended_of(Claim& claim);
+  /// It walks all events, so it is called when a claim comes or outcomes go, and not for each event.
+  void check_invariants() const;
+  [[nodiscard]] static std::size_t count_and_check(const Aggregate& aggregate);
 
   const std::function<Duration()> stopwatch_;
   mutable std::mutex mutex_;

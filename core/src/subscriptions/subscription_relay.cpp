@@ -5,6 +5,7 @@
 
 #include "deliveries.hpp"
 #include "fan_out.hpp"
+#include "invariant.hpp"
 #include "leases.hpp"
 #include "pacing.hpp"
 #include "queue.hpp"
@@ -381,6 +382,12 @@ void SubscriptionRelay::Impl::account(Exchange& done, Step& step) {
 void SubscriptionRelay::Impl::renew(subscribed::LeaseChange& change, Step& step) {
   OpenLease& lease = *change.lease;
   std::vector<Event> events = std::exchange(change.claim.events, {});
+  invariant(change.version >= lease.version, "a lease's fencing token never falls");
+  invariant(change.claim.rows.size() == change.claim.held.size(), "a lease knows of each delivery whether it is held");
+  invariant(events.empty() || !change.is_lost, "nothing is claimed under a lease that is lost");
+  if (checks_invariants() && !change.is_lost)
+    invariant(change.claim.rows.size() == lease.dispatcher->held() + events.size(),
+              "a lease covers the deliveries in its window, and no others");
   lease.version = change.version;
   lease.claim = std::move(change.claim);
   lease.is_lost = change.is_lost;

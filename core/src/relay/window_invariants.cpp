@@ -1,0 +1,56 @@
+// Recounts a window from its events. All decisions to claim and to record rest on counts and links that are kept up to
+// date step by step, and a wrong one would otherwise show much later, as a relay that stands still.
+
+#include <algorithm>
+
+#include "invariant.hpp"
+#include "relay/window.hpp"
+
+namespace waybill {
+
+void Window::check_invariants() const {
+  if (!checks_invariants()) return;
+  WindowLoad counted;
+  for (const Claim& claim : claims_) {
+    const WindowLoad before = counted;
+    for (const Entry& entry : claim.entries) {
+      counted.waiting += entry.state == State::waiting || entry.state == State::finished ? 1 : 0;
+      counted.under_way += entry.state == State::under_way ? 1 : 0;
+      counted.ended += entry.state == State::ended ? 1 : 0;
+      counted.ready += entry.is_ready ? 1 : 0;
+      invariant(!entry.is_ready || entry.state == State::waiting, "only an event that waits is ready");
+    }
+    invariant(claim.open == counted.open() - before.open(), "a claim counts its open events");
+    invariant(claim.ended.size() == counted.ended - before.ended, "a claim lists its ended events");
+    counted.bytes += claim.bytes;
+  }
+  invariant(load_.waiting == counted.waiting && load_.under_way == counted.under_way && load_.ended == counted.ended,
+            "a window counts its events by their states");
+  invariant(load_.bytes == counted.bytes, "a window's bytes are those of its claims");
+  invariant(ready_.size() == counted.ready, "each ready event is in the queue");
+  invariant(std::is_sorted(ready_.begin(), ready_.end(), [](auto* a, auto* b) { return a->number < b->number; }),
+            "ready events are queued in the order of their claims");
+  std::size_t linked = 0;
+  for (const auto& [hash, aggregate] : aggregates_) linked += count_and_check(aggregate);
+  invariant(linked == counted.open(), "each open event is in the list of its aggregate");
+}
+
+std::size_t Window::count_and_check(const Aggregate& aggregate) {
+  std::size_t count = 0;
+  std::size_t under_way = 0;
+  const Entry* before = nullptr;
+  for (const Entry* entry = aggregate.first; entry != nullptr; before = entry, entry = entry->behind, ++count) {
+    invariant(entry->before == before && (before == nullptr || before->number < entry->number),
+              "an aggregate's events are linked in their order");
+    invariant(entry->state < State::ended, "an event that has ended has left its aggregate");
+    invariant(!entry->is_ready || before == nullptr, "only the first event of an aggregate is ready");
+    under_way += entry->state == State::under_way ? 1 : 0;
+  }
+  invariant(before != nullptr && before == aggregate.last, "an aggregate has events, and knows its last one");
+  invariant(under_way == aggregate.under_way, "an aggregate counts its events under way");
+  invariant(under_way > 0 || (aggregate.first != nullptr && aggregate.first->is_ready),
+            "an aggregate with nothing under way has an event that is ready");
+  return count;
+}
+
+}  // namespace waybill
