@@ -1,36 +1,27 @@
 # Histories in virtual time: see README.md.
-if(NOT WAYBILL_WITH_SQLITE)
+if(NOT (WAYBILL_WITH_SQLITE AND WAYBILL_WITH_HTTP AND WAYBILL_WITH_SUBSCRIPTIONS))
   return()
 endif()
 find_package(CLI11 REQUIRED)
 find_package(SQLiteCpp REQUIRED)
 
-add_library(waybill_simulation STATIC
-  delivery_audit.cpp
-  destination.cpp
-  faulty_store.cpp
-  relay_process.cpp
-  scenario.cpp
-  simulation.cpp
-  store_audit.cpp
-  stores.cpp
-  upkeep_audit.cpp
-  workload.cpp
-  write_once_audit.cpp
-  flow/flow.cpp
-  flow/instance.cpp
-  flow/receiver.cpp
-  flow/referee.cpp
-  flow/setting.cpp
-  outage/instance.cpp
-  outage/outage.cpp
-  outage/receiver.cpp
-  outage/referee.cpp
-  outage/setting.cpp)
+add_library(waybill_simulation STATIC)
+waybill_sources_in(waybill_simulation . deliveries delivery_audit destination director faulty_store flow_judge
+  known_failures receiver relay_process scenario simulation store_audit stores traffic transports upkeep_audit
+  window_judge workload world write_once_audit)
 waybill_target(waybill_simulation)
 waybill_test_code(waybill_simulation -Og)
+set_target_properties(waybill_simulation PROPERTIES UNITY_BUILD_BATCH_SIZE 7)
 target_include_directories(waybill_simulation PUBLIC ..)
-target_link_libraries(waybill_simulation PUBLIC waybill::backends)
+target_link_libraries(waybill_simulation PUBLIC waybill::backends waybill::transports)
+
+# These replace parts of the libraries, which a linker lets only a program's own objects do.
+add_library(waybill_simulated_system OBJECT http_client.cpp random_device.cpp)
+waybill_target(waybill_simulated_system)
+waybill_test_code(waybill_simulated_system -Og)
+target_include_directories(waybill_simulated_system PRIVATE "${PROJECT_SOURCE_DIR}/transports/src")
+target_link_libraries(waybill_simulated_system PUBLIC waybill_simulation)
+set(simulation waybill_simulated_system waybill_virtual_time)
 if(WAYBILL_WITH_MYSQL)
   target_sources(waybill_simulation PRIVATE ../support/mysql_server.cpp ../support/plain_client.cpp)
   target_compile_definitions(waybill_simulation PUBLIC WAYBILL_WITH_MYSQL=1)
@@ -41,13 +32,13 @@ waybill_target(waybill_simulate)
 # The linker takes std::string's functions from this file for the whole program, so they must be optimised.
 waybill_test_code(waybill_simulate -O1)
 set_target_properties(waybill_simulate PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/tests")
-target_link_libraries(waybill_simulate PRIVATE waybill_simulation CLI11::CLI11)
+target_link_libraries(waybill_simulate PRIVATE ${simulation} CLI11::CLI11)
 
-waybill_test(simulation QUICK_UNLESS "[slow]" LIBS waybill_simulation
-  SOURCES simulation_test.cpp flow/flow_test.cpp outage/outage_test.cpp)
+waybill_test(simulation QUICK_UNLESS "[slow]" LIBS ${simulation} SOURCES simulation_test.cpp)
+target_compile_options(waybill_simulation_tests PRIVATE -O1)  # For the same reason.
 
 # The same simulation on an engine with deliberate faults, which are put into copies of these sources.
-set(core_sources relay/breaker.cpp relay/dispatcher.cpp event_repository.cpp lifecycle.cpp relay/relay.cpp
+set(core_sources relay/breaker.cpp event_repository.cpp lifecycle.cpp relay/relay.cpp
   retry_policy.cpp write_once/new_event_queue.cpp write_once/settlements.cpp write_once/shared.cpp
   relay/batch_sender.cpp relay/judge.cpp relay/route_window.cpp relay/window.cpp)
 set(backend_sources memory/memory_repository.cpp memory/memory_selection.hpp memory/memory_waits.hpp
@@ -72,7 +63,7 @@ add_custom_command(OUTPUT ${copies} "${mutated}/mutants.inc"
   DEPENDS mutants/mutants.py ${originals} ${queries} VERBATIM)
 
 # The libraries' objects hold many sources each, so none can be replaced alone. All are compiled again, unoptimised.
-waybill_test(mutants TIMEOUT 1500 COST 100 LIBS waybill_simulation SQLiteCpp
+waybill_test(mutants TIMEOUT 1500 COST 100 LIBS ${simulation} SQLiteCpp
   SOURCES mutants/mutants_test.cpp "${mutated}/mutants.inc")
 target_include_directories(waybill_mutants_tests PRIVATE "${mutated}")
 foreach(module IN ITEMS core backends)

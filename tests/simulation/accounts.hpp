@@ -1,12 +1,10 @@
 #pragma once
 // The auditor's own books: what every accepted event must look like, as far as answers and deliveries tell.
 
-#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <optional>
 #include <string>
-#include <vector>
 
 #include "waybill/event_repository.hpp"
 
@@ -18,6 +16,7 @@ struct Account {
   std::int64_t id{0};
   Status status{Status::pending};
   int failures{0};
+  int most_failures{0};  ///< It is `max_retry_count`, which a preset's policy may raise.
   int claims{0};
   std::optional<Timestamp> due;
   std::string holder;
@@ -37,30 +36,34 @@ struct Account {
   std::uint64_t secured_at{0};  ///< At this moment a relay whose lease was sound heard that its success is stored.
   std::uint64_t ended_at{0};    ///< At this moment its row became final.
 
-  [[nodiscard]] bool dead() const { return status == Status::failed && (failures >= given.max_retry_count || !due); }
+  [[nodiscard]] bool dead() const { return status == Status::failed && (failures >= most_failures || !due); }
   [[nodiscard]] bool settled() const { return status == Status::succeeded || status == Status::cancelled; }
   [[nodiscard]] bool waiting() const { return status == Status::pending || (status == Status::failed && !dead()); }
 };
 
 class Accounts {
  public:
+  using Index = std::map<std::int64_t, Account*>;
+
   Account& open(const NewEvent& event, std::int64_t id, Timestamp now) {
     Account& account = by_id_[id];
     account.given = event;
     account.id = id;
+    account.most_failures = event.max_retry_count;
     account.due = event.next_retry_time;
     account.created = event.create_time.value_or(now);
     account.changed = now;
     by_number_[event.event_no] = id;
-    aggregates_[event.aggregate_type + '/' + event.aggregate_id].push_back(id);
+    aggregates_[event.aggregate_id].emplace(id, &account);
+    unsettled_.emplace(id, &account);
     ++opened_;
     return account;
   }
   /// The event has left the store for good.
   void close(std::int64_t id) {
     const Account& account = by_id_.at(id);
-    auto& mates = aggregates_[account.given.aggregate_type + '/' + account.given.aggregate_id];
-    mates.erase(std::find(mates.begin(), mates.end(), id));
+    aggregates_.at(account.given.aggregate_id).erase(id);
+    unsettled_.erase(id);
     by_number_.erase(account.given.event_no);
     by_id_.erase(id);
   }
@@ -69,30 +72,47 @@ class Accounts {
     const auto found = by_id_.find(id);
     return found == by_id_.end() ? nullptr : &found->second;
   }
+  [[nodiscard]] const Account* find(std::int64_t id) const {
+    const auto found = by_id_.find(id);
+    return found == by_id_.end() ? nullptr : &found->second;
+  }
   [[nodiscard]] Account* find(const std::string& event_no) {
     const auto found = by_number_.find(event_no);
     return found == by_number_.end() ? nullptr : &by_id_.at(found->second);
   }
-  /// Those of its aggregate that were accepted before it and are still in the store.
-  [[nodiscard]] std::vector<const Account*> before(const Account& account) const {
-    std::vector<const Account*> earlier;
-    for (const std::int64_t id : aggregates_.at(account.given.aggregate_type + '/' + account.given.aggregate_id))
-      if (id < account.id) earlier.push_back(&by_id_.at(id));
-    return earlier;
+  /// Returns the first event of its aggregate that was accepted before it and that `is_wanted`, or nullptr. Events that
+  /// nobody has to wait for any more are not asked.
+  template <class Predicate>
+  [[nodiscard]] const Account* find_before(const Account& account, const Predicate& is_wanted) const {
+    Index& mates = aggregates_.at(account.given.aggregate_id);
+    for (auto one = mates.begin(); one != mates.end() && one->first < account.id;) {
+      const Account& earlier = *one->second;
+      if (earlier.settled() && (earlier.excused || earlier.acknowledged))
+        one = mates.erase(one);
+      else if (is_wanted(earlier))
+        return &earlier;
+      else
+        ++one;
+    }
+    return nullptr;
   }
   /// By id.
   [[nodiscard]] std::map<std::int64_t, Account>& all() noexcept { return by_id_; }
   [[nodiscard]] const std::map<std::int64_t, Account>& all() const noexcept { return by_id_; }
   [[nodiscard]] std::size_t opened() const noexcept { return opened_; }
-  [[nodiscard]] std::size_t unsettled() const {
-    return static_cast<std::size_t>(
-        std::count_if(by_id_.begin(), by_id_.end(), [](const auto& entry) { return !entry.second.settled(); }));
+  /// Most checks concern only these, and run at each call of the store.
+  [[nodiscard]] const Index& unsettled() const { return unsettled_; }
+  /// Gives the event a final status.
+  void settle(Account& account, Status status) {
+    account.status = status;
+    unsettled_.erase(account.id);
   }
 
  private:
   std::map<std::int64_t, Account> by_id_;
   std::map<std::string, std::int64_t> by_number_;
-  std::map<std::string, std::vector<std::int64_t>> aggregates_;
+  mutable std::map<std::string, Index> aggregates_;  ///< All events have the same type of aggregate.
+  Index unsettled_;
   std::size_t opened_{0};
 };
 

@@ -2,6 +2,7 @@
 // Decides whether a history was right. It knows the contract (docs, the ports' comments) and what it observes: the
 // store's answers and what reaches the destinations. Nothing of the engine is used but its vocabulary of types.
 
+#include <array>
 #include <map>
 #include <set>
 #include <span>
@@ -11,7 +12,6 @@
 
 #include "simulation/accounts.hpp"
 #include "simulation/scenario.hpp"
-#include "simulation/timeline.hpp"
 #include "waybill/detail/write_once_table.hpp"
 #include "waybill/transport.hpp"
 
@@ -21,13 +21,6 @@ namespace waybill::simulation {
 struct Violation {
   std::string check;  ///< short and stable: `fencing`
   std::string what;
-};
-
-/// Who asks the store. A restarted process is another life.
-struct Caller {
-  std::string name;
-  int life{0};            ///< from 1
-  std::string program{};  ///< With write-once, it is the name under which the caller's program holds partitions.
 };
 
 class Auditor {
@@ -53,21 +46,24 @@ class Auditor {
   void purged(Timestamp before, std::size_t limit, std::size_t count, IEventRepository& store);
   /// The store's rows and sums against the books. `thorough`: archived events one by one, too.
   void compare(IEventRepository& store, bool thorough);
+  /// Counts a call of the store. A comparison reads all rows, so the more there are, the more calls lie between two.
+  [[nodiscard]] bool is_comparison_due() { return ++calls_ % (50 + accounts_.opened()) == 0; }
 
-  // What a destination saw and said.
-  void offered(std::size_t destination, std::span<const Event> events, Duration budget);
+  // What the destination of a route saw and said.
+  void offered(const Event& event, Duration budget, bool is_in_batch);
   void reached(const Event& event);
   /// `now`: by the relay's clock.
   void answered(const Event& event, const Outcome& outcome, Timestamp now);
-  // What a relay does beside steps.
-  void heartbeat(const Caller& caller, std::span<const Token> tokens) const;
+  /// A relay that nothing has hindered has ended in good order.
   void shut_down(const Caller& caller) const;
 
   // What the store answered to a write-once connection.
   void completed(std::span<const Completion> events, std::span<const SettleStatus> statuses, bool purges,
                  Timestamp now);
   void read_leases(std::string_view note, const Caller& caller, Timestamp now);
-  void wrote_leases(std::string_view before, std::string_view after, const Caller& caller);
+  /// A name that is new in the note is the caller's, who goes by it from then on.
+  void wrote_leases(std::string_view before, std::string_view after, Caller& caller);
+  [[nodiscard]] int partitions_of(const Caller& caller) const;
   // What passed between a relay and its write-once connection. Others act during a call, so its beginning counts.
   /// Returns the next of the numbers that order all moments of a history.
   [[nodiscard]] std::uint64_t moment() { return ++moments_; }
@@ -88,6 +84,11 @@ class Auditor {
   void everything_delivered() const;
   [[nodiscard]] std::size_t held() const;
   [[nodiscard]] std::size_t accepted() const noexcept { return accounts_.opened(); }
+  /// Returns nullptr for an event that has left the store.
+  [[nodiscard]] const Account* account(std::int64_t id) const { return accounts_.find(id); }
+  /// Returns whether the event's row waits for an earlier one of its aggregate.
+  [[nodiscard]] bool is_behind(const Account& account) const { return is_blocked(account, {}); }
+  [[nodiscard]] bool was_cancelled(std::int64_t id) const { return cancelled_.contains(id); }
   /// For a reader: ids differ from store to store.
   [[nodiscard]] std::string name_of(std::int64_t id) const;
 
@@ -96,7 +97,7 @@ class Auditor {
   struct Attempt {
     std::optional<Timestamp> due;  ///< before the claim
     std::optional<Outcome> outcome;
-    std::uint64_t disturbances{0};  ///< of the clock, when the outcome was known
+    std::uint64_t disturbances{0};  ///< of the clock, when the event was first offered
     Timestamp at{};
     int offers{0};    ///< after the first with less than the whole time
     int failures{0};  ///< The event had so many failures before. Only write-once histories keep the count.
@@ -111,7 +112,7 @@ class Auditor {
   /// What is known of one program's lease on partitions.
   struct Lease {
     Timestamp until{};
-    std::uint64_t partitions{0};
+    std::array<std::uint64_t, 2> partitions{};  ///< Of each route.
     std::uint64_t doubtful_until{0};  ///< Others saw that it had run out, and up to this moment it was not renewed.
   };
 
@@ -129,6 +130,7 @@ class Auditor {
   void check_shares(const ClaimRequest& request, const std::set<std::int64_t>& taken, Timestamp now) const;
   void check_nothing_missed(const ClaimRequest& request, const ClaimResult& result, Timestamp now) const;
   void check_outcome(const Settlement& settlement, const Account* account, Timestamp now) const;
+  [[nodiscard]] bool is_plain(const Attempt& attempt) const;
   void check_retry_time(const Settlement& settlement, const Attempt& attempt, int failures, Timestamp now) const;
   void apply(const Settlement& settlement, Account& account, Timestamp now);
   void drop_oldest(std::size_t appended);
@@ -145,6 +147,8 @@ class Auditor {
   std::map<Claim, Attempt> attempts_;
   std::map<Claim, Unclaimed> unclaimed_;
   std::map<std::string, Lease, std::less<>> leases_;  ///< The key is the program.
+  std::set<std::int64_t> cancelled_;
+  std::size_t calls_{0};
   std::uint64_t moments_{0};
   std::int64_t last_id_{0};
   std::map<std::tuple<Day, std::string, Status>, std::uint64_t> purged_by_day_;

@@ -24,17 +24,15 @@ namespace {
 
 }  // namespace
 
-void Auditor::offered(std::size_t destination, std::span<const Event> events, Duration budget) {
-  demand(budget > Duration{0} && budget < scenario_.lease, "delivery",
-         [] { return "a delivery may take longer than the lease"; });
-  for (const Event& event : events) {
-    demand(destination_of(event.topic.value_or("")) == destination, "delivery",
-           [&] { return event.event_no + " came to the wrong destination"; });
-    ++attempts_.at(key_of(token_of(event))).offers;
-    const Account* account = accounts_.find(event.id);
-    demand(account == nullptr || same_content(event, account->given), "content",
-           [&] { return event.event_no + " was delivered, and is not what was appended"; });
-  }
+void Auditor::offered(const Event& event, Duration budget, bool is_in_batch) {
+  demand(budget > Duration{0} && (budget < scenario_.lease || !is_in_batch), "delivery",
+         [] { return "a batch may take longer than the lease"; });
+  const auto attempt = attempts_.find(key_of(token_of(event)));
+  demand(attempt != attempts_.end(), "delivery", [&] { return event.event_no + " is sent, and was never claimed"; });
+  if (attempt->second.offers++ == 0) attempt->second.disturbances = clock_.disturbances();
+  const Account* account = accounts_.find(event.id);
+  demand(account == nullptr || same_content(event, account->given), "content",
+         [&] { return event.event_no + " was delivered, and is not what was appended"; });
 }
 
 void Auditor::reached(const Event& event) {
@@ -42,15 +40,15 @@ void Auditor::reached(const Event& event) {
   if (account == nullptr) return;  // a stale owner delivers what others have settled, and an operator purged
   account->reached = true;
   if (scenario_.ordering == Ordering::none) return;
-  for (const Account* earlier : accounts_.before(*account))
-    demand(earlier->reached || earlier->excused, "delivery order",
-           [&] { return event.event_no + " was delivered before " + earlier->given.event_no + " of its aggregate"; });
+  const Account* earlier =
+      accounts_.find_before(*account, [](const Account& one) { return !one.reached && !one.excused; });
+  demand(earlier == nullptr, "delivery order",
+         [&] { return event.event_no + " was delivered before " + earlier->given.event_no + " of its aggregate"; });
 }
 
 void Auditor::answered(const Event& event, const Outcome& outcome, Timestamp now) {
   Attempt& attempt = attempts_.at(key_of(token_of(event)));
   attempt.outcome = outcome;
-  attempt.disturbances = clock_.disturbances();
   attempt.at = now;
   // Where dead events are passed, the answer that kills one lets its followers go, before it is recorded.
   const bool fatal = outcome.kind == Outcome::Kind::rejected ||
@@ -60,31 +58,44 @@ void Auditor::answered(const Event& event, const Outcome& outcome, Timestamp now
   if (account != nullptr && outcome.kind == Outcome::Kind::delivered) account->acknowledged = true;
 }
 
+// Under a preset, and for an answer that may be about the receiver as well as about the event, the relay decides
+// whether a failure costs an attempt and when the event is due again. The FlowJudge sees what comes of that.
+bool Auditor::is_plain(const Attempt& attempt) const {
+  const auto has_endpoints = [](const DestinationPlan& plan) { return plan.has_endpoints; };
+  return !scenario_.has_preset() &&
+         !(attempt.outcome && (attempt.outcome->in_doubt || attempt.outcome->never_counts)) &&
+         std::none_of(scenario_.destinations.begin(), scenario_.destinations.end(), has_endpoints);
+}
+
 void Auditor::check_outcome(const Settlement& settlement, const Account* account, Timestamp now) const {
   if (settlement.command != Command::expire) {
     const auto found = attempts_.find(key_of(settlement.token));
     demand(found != attempts_.end(), "outcome", [] { return "a relay settles what it never claimed"; });
     const Attempt& attempt = found->second;
     const Command due = command_for(attempt.outcome);
-    const bool spared = attempt.offers > 1 && due == Command::fail && settlement.command == Command::release;
-    demand(settlement.command == due || spared, "outcome", [&] {
+    const bool may_be_spared = due == Command::fail && (attempt.offers > 1 || !is_plain(attempt));
+    const bool may_be_blamed = attempt.outcome && attempt.outcome->in_doubt;
+    const bool is_allowed = settlement.command == due || (may_be_spared && settlement.command == Command::release) ||
+                            (may_be_blamed && settlement.command == Command::fail);
+    demand(is_allowed, "outcome", [&] {
       return "event " + std::to_string(settlement.token.id) + " was " +
              (attempt.outcome ? "answered" : "never offered") + ", and " + settlement.token.owner + " records " +
              std::string(to_string(settlement.command));
     });
-    demand(settlement.command != Command::release || settlement.next_retry_time == attempt.due, "outcome",
-           [] { return "an event that was given back lost its place"; });
-    if (account != nullptr && settlement.command == Command::fail)
+    demand(settlement.command != Command::release || settlement.next_retry_time == attempt.due || !is_plain(attempt),
+           "outcome", [] { return "an event that was given back lost its place"; });
+    if (account != nullptr && settlement.command == Command::fail && is_plain(attempt))
       check_retry_time(settlement, attempt, account->failures + 1, now);
   }
   if (account == nullptr || settlement.command == Command::release || settlement.command == Command::succeed) return;
+  if (settlement.charge && settlement.charge->attempts == 0) return;
   demand(settlement.cancel_if_dead == (account->given.event_type == kCancelledType), "outcome",
          [&] { return account->given.event_no + ": the wrong policy for dead events"; });
 }
 
 void Auditor::check_retry_time(const Settlement& settlement, const Attempt& attempt, int failures,
                                Timestamp now) const {
-  if (failures >= accounts_.all().at(settlement.token.id).given.max_retry_count) return;
+  if (failures >= accounts_.all().at(settlement.token.id).most_failures) return;
   demand(settlement.next_retry_time.has_value(), "retry time", [] { return "no next time, though budget is left"; });
   if (attempt.disturbances != clock_.disturbances()) return;  // the times can't be compared
   const auto step = std::min(static_cast<std::size_t>(failures), std::size(kRetryDelays)) - 1;
@@ -96,20 +107,6 @@ void Auditor::check_retry_time(const Settlement& settlement, const Attempt& atte
   demand(*settlement.next_retry_time <= now + std::max(most, wish), "retry time", [] { return "later than need be"; });
 }
 
-void Auditor::heartbeat(const Caller& caller, std::span<const Token> tokens) const {
-  for (const auto& [id, account] : accounts_.all()) {
-    if (account.status != Status::in_progress || account.holder_life != caller.life) continue;
-    const bool beats =
-        std::any_of(tokens.begin(), tokens.end(), [wanted = id](const Token& token) { return token.id == wanted; });
-    demand(beats, "heartbeat", about(account, ": its holder lives and lets the lease run out"));
-  }
-  for (const auto& [claim, one] : unclaimed_) {
-    const auto is_it = [&wanted = claim](const Token& token) { return key_of(token) == wanted; };
-    demand(one.caller.life != caller.life || std::any_of(tokens.begin(), tokens.end(), is_it), "heartbeat",
-           [] { return "an event without a claim is missing from the heartbeat"; });
-  }
-}
-
 void Auditor::shut_down(const Caller& caller) const {
   for (const auto& [id, account] : accounts_.all())
     demand(account.status != Status::in_progress || account.holder_life != caller.life, "shutdown",
@@ -118,7 +115,7 @@ void Auditor::shut_down(const Caller& caller) const {
 
 std::size_t Auditor::movable() const {
   std::size_t count = 0;
-  for (const auto& [id, account] : accounts_.all()) count += is_movable(account) ? 1 : 0;
+  for (const auto& [id, account] : accounts_.unsettled()) count += is_movable(*account) ? 1 : 0;
   return count;
 }
 
@@ -136,28 +133,29 @@ std::string Auditor::name_of(std::int64_t id) const {
 bool Auditor::is_movable(const Account& account) const {
   if (account.settled() || account.dead()) return false;
   if (scenario_.ordering == Ordering::none || scenario_.dead_head == DeadHead::skip) return true;
-  const std::vector<const Account*> earlier = accounts_.before(account);
-  return std::none_of(earlier.begin(), earlier.end(), [](const Account* one) { return one->dead(); });
+  return accounts_.find_before(account, [](const Account& one) { return one.dead(); }) == nullptr;
 }
 
 void Auditor::set_deadlines(Timestamp now, Duration recovery, Duration delivery) {
-  for (auto& [id, account] : accounts_.all()) {
-    if (account.settled()) continue;
+  std::map<std::string, Timestamp> last_of_aggregate;
+  for (const auto& [id, open] : accounts_.unsettled()) {
+    Account& account = *open;
     const Timestamp until = account.status == Status::in_progress ? account.lease_end : account.due.value_or(now);
     account.recovered_by = std::max(until, now) + recovery;
     account.delivered_by = account.recovered_by + delivery;
     if (scenario_.ordering == Ordering::none) continue;
-    for (const Account* earlier : accounts_.before(account))
-      if (!earlier->settled()) account.delivered_by = std::max(account.delivered_by, earlier->delivered_by + kPoll);
+    Timestamp& last = last_of_aggregate[account.given.aggregate_id];
+    last = account.delivered_by = std::max(account.delivered_by, last + scenario_.poll);
   }
 }
 
 void Auditor::check_deadlines(Timestamp now) const {
-  for (const auto& [id, account] : accounts_.all()) {
+  for (const auto& [id, open] : accounts_.unsettled()) {
+    const Account& account = *open;
     const bool over = account.status == Status::in_progress && account.lease_end <= now;
     demand(!over || now <= account.recovered_by, "recovery",
            about(account, ": the lease is long over, and nobody took it back"));
-    demand(!is_movable(account) || now <= account.delivered_by, "drain",
+    demand(now <= account.delivered_by || !is_movable(account), "drain",
            about(account, " is not delivered in time, with nothing in its way"));
   }
 }

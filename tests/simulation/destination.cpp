@@ -1,164 +1,127 @@
 #include "simulation/destination.hpp"
 
-#include <set>
+#include <algorithm>
+
+#include "simulation/demand.hpp"
 
 namespace waybill::simulation {
 namespace {
 
-using std::chrono::milliseconds;
-using std::chrono::seconds;
-
 constexpr const char* kOutcomes[]{"delivered", "to be retried", "rejected", "unavailable", "not attempted"};
+constexpr const char* kCauses[]{"success", "failure by chance", "bad event", "overload", "outage", "refused relay"};
 
 }  // namespace
 
-void SimulatedTransport::note(const Event& event, const Outcome& outcome) {
-  world_.tell(process_.caller.name,
-              [&] { return event.event_no + " is " + kOutcomes[static_cast<std::size_t>(outcome.kind)]; });
-  world_.auditor.answered(event, outcome, world_.timeline.now() + world_.clock->step_by() + process_.skew);
+Destination::Destination(World& world, std::size_t number)
+    : world_(world),
+      number_(number),
+      plan_(world.scenario.destinations[number]),
+      receiver_(plan_.receiver, world.chance),
+      window_judge_(world, number, links_),
+      flow_judge_(world, number) {}
+
+Link& Destination::connect() {
+  world_.judge([&] { check_times(); });
+  flow_judge_.connected();
+  return links_.emplace_back(Link{*Process::current()});
 }
 
-// Others go on meanwhile, and so does this relay's heartbeat, unless the whole process stands still.
-Duration SimulatedTransport::draw_length() {
-  Chance& chance = world_.chance;
-  Duration length = chance.between(milliseconds{1}, milliseconds{50});
-  const bool slow = chance.permille(world_.faults.slow);
-  const bool stopped = chance.permille(500);
-  if (slow) {
-    length = chance.between(world_.scenario.lease / 2, world_.scenario.lease * 3);
-    world_.history.count(stopped ? "stopped in a delivery" : "slow delivery");
-    if (stopped) process_.asleep_until = world_.timeline.now() + length;
-  }
-  return length;
+void Destination::disconnect(Link& link) {
+  world_.judge([&] { check_times(); });
+  link.is_open = false;
 }
 
-void SimulatedTransport::take_time() {
-  world_.timeline.run_for(draw_length());
-  if (process_.killed) throw Crash{};
+void Destination::forget(const Process& process) {
+  for (Link& link : links_) link.is_open = link.is_open && &link.process != &process;
 }
 
-bool SimulatedTransport::is_down() {
-  Timestamp& until = world_.destination_down_until[destination_];
-  const bool falls = world_.chance.permille(world_.faults.down);
-  if (falls) until = world_.timeline.now() + world_.chance.between(seconds{1}, seconds{40});
-  return world_.timeline.now() < until;
+bool Destination::is_busy(const Process& process) const {
+  return std::any_of(links_.begin(), links_.end(),
+                     [&](const Link& link) { return &link.process == &process && link.busy > 0; });
 }
 
-void SimulatedTransport::fail_all(std::span<const Event> events, const char* why) {
-  for (const Event& event : events) note(event, Outcome::unavailable(why));
-  throw TransportError(why);
+Owed& Destination::owed(const Event& event) {
+  Owed* const one = world_.deliveries.find(number_, event.id);
+  demand(one != nullptr && one->event_no == event.event_no, "delivery",
+         [&] { return event.event_no + " came to the wrong destination"; });
+  return *one;
 }
 
-void SimulatedTransport::break_off(std::span<const Event> events) {
-  switch (world_.chance.between(0, 5)) {
-    case 0:
-      world_.history.count("destination lost half-way");
-      fail_all(events, "connection reset");
-    case 1:
-      world_.history.count("killed in a delivery");
-      throw Crash{};
-    case 2:
-      world_.history.count("outcomes missing");
-      return;
-    default:
-      world_.history.count("transport broke");
-      // A relay tries events one by one after this, so only the last of them has an outcome.
-      if (events.size() == 1) note(events.front(), Outcome::retry("broken"));
-      throw std::runtime_error("broken");
-  }
+void Destination::begin(Link& link, const Event& event, Duration budget) {
+  world_.tell([&] {
+    return "begins " + event.event_no + " of " + event.aggregate_id + " for " + plan_.name + ", attempts " +
+           std::to_string(event.retry_count);
+  });
+  world_.judge([&] {
+    check_times();
+    Owed& one = owed(event);
+    if (!plan_.is_subscription) world_.auditor.offered(event, budget, plan_.slots == 0);
+    flow_judge_.begun(link, one);
+    window_judge_.begun(event);
+    world_.deliveries.begun(one);
+  });
+  world_.note_movement();
+  if (link.busy > 0) world_.history.count(plan_.slots == 0 ? "batch of several" : "several slots in use");
+  if (++link.busy == plan_.slots) link.free_since = kNever;
 }
 
-Outcome SimulatedTransport::deliver_one(const Event& event) {
-  Chance& chance = world_.chance;
-  const bool fails = chance.permille(world_.faults.fails);
-  const int how = chance.between(0, 5);
-  const Duration wish = chance.between(Duration{0}, kLongestWish);
-  if (!fails || how == 0) world_.auditor.reached(event);
-  if (!fails) return Outcome::delivered();
-  switch (how) {
-    case 0:
-      world_.history.count("delivered, answer lost");
-      return Outcome::retry("timeout");
-    case 1:
-      return Outcome::rejected("400");
-    case 2:
-      return Outcome::unavailable("503", wish);
-    case 3:
-      return Outcome::retry("429", wish);
-    default:
-      return Outcome::retry("500");
-  }
+Answer Destination::request(Link& link, const Event& event, Duration timeout) {
+  const Answer answer = receiver_.answer(
+      {event.topic.value_or(""), event.aggregate_id.starts_with(kBadAggregate), link.process.relay, timeout});
+  link.answers[event.id] = answer;
+  ++world_.requests;
+  world_.history.count(kCauses[static_cast<std::size_t>(answer.cause)]);
+  if (answer.has_arrived && answer.cause != Answer::Cause::none) world_.history.count("delivered, answer lost");
+  world_.judge([&] {
+    Owed& one = owed(event);
+    flow_judge_.requested(one, answer);
+    if (!answer.has_arrived) return;
+    if (!plan_.is_subscription) world_.auditor.reached(event);
+    world_.deliveries.arrived(one);
+  });
+  return answer;
 }
 
-std::vector<Outcome> SimulatedTransport::deliver(std::span<const Event> events, Duration budget) {
-  world_.auditor.offered(destination_, events, budget);
-  take_time();
-  if (is_down()) {
-    world_.history.count("destination down");
-    fail_all(events, "connection refused");
-  }
-  const bool breaks = world_.chance.permille(world_.faults.breaks);
-  const auto last = static_cast<int>(events.size()) - 1;
-  const auto breaks_at = static_cast<std::size_t>(world_.chance.between(0, last));
-  std::vector<Outcome> outcomes;
-  std::set<std::string> stopped;
-  for (const Event& event : events) {
-    if (breaks && outcomes.size() == breaks_at) {
-      break_off(events);
-      break;
-    }
-    const std::string aggregate = event.aggregate_type + '/' + event.aggregate_id;
-    outcomes.push_back(stopped.count(aggregate) != 0 ? Outcome::not_attempted("behind a failure") : deliver_one(event));
-    if (outcomes.back().kind != Outcome::Kind::delivered) stopped.insert(aggregate);
-  }
-  for (std::size_t at = 0; at < outcomes.size(); ++at) note(events[at], outcomes[at]);
-  return outcomes;
+void Destination::end(Link& link, const Event& event, const Outcome& outcome) {
+  world_.tell([&] {
+    return event.event_no + " is " + kOutcomes[static_cast<std::size_t>(outcome.kind)] + " at " + plan_.name +
+           (outcome.kind == Outcome::Kind::delivered ? "" : ": " + outcome.reason);
+  });
+  const auto known = link.answers.extract(event.id);
+  world_.judge([&] {
+    check_times();
+    Owed& one = owed(event);
+    const bool has_succeeded = known && known.mapped().cause == Answer::Cause::none;
+    demand(outcome.kind != Outcome::Kind::delivered || has_succeeded, "outcome",
+           [&] { return event.event_no + " counts as delivered, and the receiver has not said so"; });
+    if (!plan_.is_subscription) world_.auditor.answered(event, outcome, world_.clock->now());
+    window_judge_.ended(event, outcome);
+    const Duration wait = flow_judge_.ended(link, one, known ? known.mapped().cause : Answer::Cause::none, outcome);
+    world_.deliveries.ended(one, event, outcome, wait);
+  });
+  world_.note_movement();
+  if (link.busy-- == plan_.slots) link.free_since = elapsed();
 }
 
-void SimulatedTransport::break_down() {
-  const int how = world_.chance.between(0, 5);
-  if (how == 0) {
-    world_.history.count("killed in a delivery");
-    throw Crash{};
-  }
-  world_.history.count("sender broke");
-  // Any other exception costs the event that began last an attempt, and the others nothing.
-  std::vector<const Event*> last;
-  Timestamp latest{};
-  for (const auto& [end, request] : under_way_) latest = std::max(latest, request.begun);
-  for (const auto& [end, request] : under_way_)
-    if (request.begun == latest) last.push_back(request.delivery->event);
-  if (how >= 3 && last.size() == 1) {
-    note(*last.front(), Outcome::retry("broken"));
-    throw std::runtime_error("broken");
-  }
-  for (const auto& [end, request] : under_way_)
-    note(*request.delivery->event, Outcome::unavailable("connection reset"));
-  throw TransportError("connection reset");
+void Destination::ready(Owed& one) {
+  window_judge_.ready(one);
+  flow_judge_.ready(one);
 }
 
-void SimulatedTransport::advance(IWindow& window, Duration /*wait*/) {
-  const Timestamp now = world_.timeline.now();
-  // A slow delivery is a fault, and ends with the others.
-  const bool is_cured = std::exchange(has_seen_faults_, world_.has_faults) && !world_.has_faults;
-  const Timestamp until = is_cured ? Timestamp::max() : now;
-  while (!under_way_.empty() && under_way_.begin()->first <= until) {
-    if (world_.chance.permille(world_.faults.breaks)) break_down();
-    BegunEvent& delivery = *under_way_.extract(under_way_.begin()).mapped().delivery;
-    Outcome outcome = is_down() ? Outcome::unavailable("connection refused") : deliver_one(*delivery.event);
-    note(*delivery.event, outcome);
-    window.end(delivery, std::move(outcome));
-  }
-  while (under_way_.size() < slots()) {
-    BegunEvent* const next = window.begin_next();
-    if (next == nullptr) return;
-    world_.tell(process_.caller.name, [&] { return "begins " + next->event->event_no; });
-    world_.auditor.offered(destination_, {next->event, 1}, next->budget);
-    if (!under_way_.empty()) world_.history.count("several slots in use");
-    const Duration length = draw_length();
-    under_way_.emplace(now + length, Request{next, now});
-    call_in_(length);
-  }
+void Destination::no_longer_ready(Owed& one) {
+  window_judge_.no_longer_ready(one);
+  flow_judge_.no_longer_ready(one);
+}
+
+void Destination::check_times() {
+  window_judge_.check_waits();
+  flow_judge_.check_waits();
+}
+
+void Destination::mend() {
+  receiver_.mend();
+  window_judge_.stop();
+  flow_judge_.stop();
 }
 
 }  // namespace waybill::simulation

@@ -1,50 +1,51 @@
 #pragma once
-// The relay's way to a destination: slow, broken, gone, or half-way through a batch.
+// A route or a subscription as its judges see it: between the relays' windows and the receiver.
 
-#include <map>
+#include <list>
 
-#include "simulation/world.hpp"
-#include "waybill/sender.hpp"
+#include "simulation/flow_judge.hpp"
+#include "simulation/window_judge.hpp"
 
 namespace waybill::simulation {
 
-class SimulatedTransport final : public ITransport, private ISender {
+/// The transports call it. It asks the receiver, and tells the judges. None of its public methods throws, except
+/// check_times(), ready() and no_longer_ready(), which are for other judges.
+class Destination {
  public:
-  /// `call_in` plans a call of Relay::deliver(), in place of the thread that would wait in advance().
-  SimulatedTransport(World& world, std::size_t destination, Process& process, std::function<void(Duration)> call_in)
-      : world_(world), destination_(destination), process_(process), call_in_(std::move(call_in)) {}
+  Destination(World& world, std::size_t number);
 
-  std::vector<Outcome> deliver(std::span<const Event> events, Duration budget) override;
-  ISender* window_sender() override { return slots() > 0 ? this : nullptr; }
+  /// A worker has opened a transport. The link lasts as long as the history.
+  [[nodiscard]] Link& connect();
+  void disconnect(Link& link);
+  /// The process was killed.
+  void forget(const Process& process);
+  [[nodiscard]] bool is_busy(const Process& process) const;
+
+  void begin(Link& link, const Event& event, Duration budget);
+  [[nodiscard]] Answer request(Link& link, const Event& event, Duration timeout);
+  void end(Link& link, const Event& event, const Outcome& outcome);
+
+  void ready(Owed& one);
+  void no_longer_ready(Owed& one);
+  /// Call it before any change, and now and then.
+  void check_times();
+  /// The receiver takes everything from now on, and time is judged no longer.
+  void mend();
+
+  [[nodiscard]] const DestinationPlan& plan() const { return plan_; }
+  [[nodiscard]] WindowJudge& window_judge() { return window_judge_; }
+  [[nodiscard]] FlowJudge& flow_judge() { return flow_judge_; }
 
  private:
-  struct Request {
-    BegunEvent* delivery{nullptr};
-    Timestamp begun{};
-  };
-
-  [[nodiscard]] std::size_t slots() const override { return world_.scenario.slots; }
-  void advance(IWindow& window, Duration wait) override;
-  void wake() noexcept override { call_in_(Duration{0}); }
-  void abandon() noexcept override { under_way_.clear(); }
-  /// The sender throws, or the relay dies, with all that is under way.
-  [[noreturn]] void break_down();
-
-  [[nodiscard]] Duration draw_length();
-  void take_time();
-  [[nodiscard]] bool is_down();
-  [[nodiscard]] Outcome deliver_one(const Event& event);
-  /// The call ends in the middle of the batch: an exception, a death, or an answer that is too short.
-  void break_off(std::span<const Event> events);
-  [[noreturn]] void fail_all(std::span<const Event> events, const char* why);
-  void note(const Event& event, const Outcome& outcome);
+  [[nodiscard]] Owed& owed(const Event& event);
 
   World& world_;
-  std::size_t destination_;
-  Process& process_;
-  std::function<void(Duration)> call_in_;
-  bool has_seen_faults_{false};
-  std::multimap<Timestamp, Request> under_way_;  ///< The key is the time at which the delivery ends.
+  const std::size_t number_;
+  const DestinationPlan& plan_;
+  Receiver receiver_;
+  std::list<Link> links_;
+  WindowJudge window_judge_;
+  FlowJudge flow_judge_;
 };
 
 }  // namespace waybill::simulation

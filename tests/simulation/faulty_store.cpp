@@ -1,57 +1,65 @@
 #include "simulation/faulty_store.hpp"
 
 #include <algorithm>
+#include <thread>
+
+#include "simulation/demand.hpp"
+#include "simulation/destination.hpp"
+#include "waybill/detail/notes.hpp"
 
 namespace waybill::simulation {
 namespace {
 
-using std::chrono::milliseconds;
-using std::chrono::seconds;
-
 constexpr const char* kBefore = "before the commit";
 constexpr const char* kWithin = "within the transaction";
 constexpr const char* kAfter = "after the commit";
-constexpr std::string_view kLeaseNote = "partitions ";
+
+/// SQLite on a device does not write the claim of a probe. The auditor knows only claims that lease their rows.
+ClaimRequest written(ClaimRequest request) {
+  request.probe = false;
+  return request;
+}
 
 }  // namespace
 
 void FaultyStore::refuse(const char* what) {
   Chance& chance = world_.chance;
-  const Timestamp time = world_.timeline.now();
   const bool goes_away = chance.permille(world_.faults.away);
   const bool busy = chance.permille(world_.faults.busy);
-  if (goes_away) world_.store_away_until = time + chance.between(milliseconds{100}, seconds{20});
-  if (time < world_.store_away_until) {
-    world_.history.count("store away");
-    world_.tell(process_.caller.name, [&] { return std::string(what) + ": the store is away"; });
-    throw StorageError(ErrorCode::unavailable, "away");
-  }
-  if (!busy) return;
-  world_.history.count("store busy");
-  world_.tell(process_.caller.name, [&] { return std::string(what) + ": the store is busy"; });
-  throw StorageError(ErrorCode::busy, "busy");
+  if (goes_away) world_.store_away_until = elapsed() + chance.between(100ms, 20s);
+  const bool is_away = elapsed() < world_.store_away_until;
+  if (!is_away && !busy) return;
+  world_.disturb(&process_);
+  world_.history.count(is_away ? "store away" : "store busy");
+  world_.tell([&] { return std::string(what) + (is_away ? ": the store is away" : ": the store is busy"); });
+  throw StorageError(is_away ? ErrorCode::unavailable : ErrorCode::busy, is_away ? "away" : "busy");
 }
 
 void FaultyStore::delay(const char* what, int times_as_likely) {
-  const bool late = world_.chance.permille(world_.faults.delay * times_as_likely);
-  if (!late || !can_wait_) return;
+  if (!world_.chance.permille(world_.faults.delay * times_as_likely)) return;
   world_.history.count("call delayed");
-  world_.tell(process_.caller.name, [&] { return std::string(what) + ": is on its way for long"; });
-  world_.timeline.run_for(world_.chance.between(Duration{0}, world_.scenario.lease * 2));
-  if (process_.killed) throw Crash{};
+  world_.tell([&] { return std::string(what) + ": is on its way for long"; });
+  const Duration length = world_.chance.between(0s, world_.scenario.lease * 2);
+  world_.disturb(&process_, length);
+  std::this_thread::sleep_for(length);
 }
 
+void FaultyStore::take_time() { std::this_thread::sleep_for(world_.scenario.store_takes); }
+
+// A producer or an operator who dies is started again by its user, and does the same as after a lost answer.
 void FaultyStore::leave(const char* what, bool dies, const char* when) {
   world_.history.count(dies ? "crash in a call" : "answer lost");
-  world_.tell(process_.caller.name,
-              [&] { return std::string(what) + (dies ? ": killed " : ": the answer is lost ") + when; });
-  if (dies) throw Crash{};
+  world_.tell([&] { return std::string(what) + (dies ? ": killed " : ": the answer is lost ") + when; });
+  world_.disturb(&process_);
+  if (dies && process_.relay != Process::kNoRelay) world_.kill(process_);
   throw StorageError(ErrorCode::outcome_unknown, "lost");
 }
 
+// The call and what the auditor makes of it are one step, since no thread waits in between.
 template <class Call, class Watch>
 auto FaultyStore::meddle(const char* what, Call call, Watch watch, int readings) -> decltype(call()) {
   refuse(what);
+  take_time();
   delay(what);
   Chance& chance = world_.chance;
   const bool dies = chance.permille(world_.faults.crash);
@@ -60,45 +68,50 @@ auto FaultyStore::meddle(const char* what, Call call, Watch watch, int readings)
   const bool heard = !dies && !lost;
   if (!heard && when == 0) leave(what, dies, kBefore);
   try {
-    StoreClock::Reader reader(*world_.clock, process_.skew, dies && when == 1 ? readings : 0);
+    world_.clock->crash_at_reading(dies && when == 1 ? readings : 0);
     auto answer = call();
-    reader.survive();
-    watch(answer, world_.clock->now(), heard);
-    if (chance.permille(20)) world_.auditor.compare(*inner_, false);
+    world_.clock->crash_at_reading(0);
+    world_.judge([&] {
+      watch(answer, world_.clock->now(), heard);
+      if (world_.auditor.is_comparison_due()) world_.auditor.compare(*inner_, false);
+    });
     if (heard) return answer;
   } catch (const Crash&) {
     leave(what, true, kWithin);
   } catch (const StorageError& error) {
+    world_.clock->crash_at_reading(0);
     // Nothing else is ever wrong with the stores here, and each has a transaction to itself.
-    if (error.code() != ErrorCode::full) throw Violation{"store", std::string(what) + ": " + error.what()};
+    world_.judge([&] {
+      demand(error.code() == ErrorCode::full, "store", [&] { return std::string(what) + ": " + error.what(); });
+    });
     throw;
   }
   leave(what, dies, kAfter);
 }
 
-template <class Call, class Watch>
-auto FaultyStore::meddle_stalling(const char* what, Call call, Watch watch) -> decltype(call()) {
-  struct Stall {
-    bool& stalled;
-    ~Stall() { stalled = false; }
-  } const stall{process_.program->stalled = true};
-  return meddle(what, call, watch, 0);
+void FaultyStore::meddle_with_write(const char* what, const std::function<void()>& call,
+                                    const std::function<void(bool)>& watch) {
+  const auto call_with_answer = [&] {
+    call();
+    return true;
+  };
+  meddle(
+      what, call_with_answer, [&](bool, Timestamp, bool heard) { watch(heard); }, 0);
 }
 
 template <class Call>
 auto FaultyStore::read(const char* what, Call call) -> decltype(call()) {
-  if (world_.timeline.now() < world_.store_away_until || world_.chance.permille(100))
-    return meddle_stalling(what, call, [](const auto&, Timestamp, bool) {});
-  const StoreClock::Reader reader(*world_.clock, process_.skew, 0);
-  return call();
+  if (elapsed() >= world_.store_away_until && !(world_.faults != Faults{} && world_.chance.permille(100)))
+    return call();
+  return meddle(
+      what, call, [](const auto&, Timestamp, bool) {}, 0);
 }
 
 Timestamp FaultyStore::now() {
-  if (world_.timeline.now() < world_.store_away_until) {
+  if (elapsed() < world_.store_away_until) {
     world_.clock->disturb();
-    throw StorageError(ErrorCode::unavailable, "away");
+    refuse("now");
   }
-  const StoreClock::Reader reader(*world_.clock, process_.skew, 0);
   return inner_->now();
 }
 
@@ -111,13 +124,13 @@ std::vector<AppendResult> FaultyStore::append(std::span<const NewEvent> events) 
     try {
       return inner_->append(events);
     } catch (const StorageError& error) {
-      if (error.code() == ErrorCode::full) world_.auditor.refused(events);
+      if (error.code() == ErrorCode::full) world_.judge([&] { world_.auditor.refused(events); });
       world_.history.count("buffer full");
       throw;
     }
   };
   return meddle("append", call, [&](const std::vector<AppendResult>& results, Timestamp now, bool) {
-    world_.tell(process_.caller.name, [&] {
+    world_.tell([&] {
       std::string line = "appends";
       for (std::size_t at = 0; at < events.size() && at < results.size(); ++at) {
         constexpr const char* kAnswers[]{"", " (duplicate)", " (conflict)"};
@@ -126,16 +139,40 @@ std::vector<AppendResult> FaultyStore::append(std::span<const NewEvent> events) 
       return line;
     });
     world_.auditor.appended(events, results, now);
+    for (std::size_t at = 0; at < events.size(); ++at)
+      if (results[at].status == AppendStatus::inserted) world_.deliveries.appended(events[at], results[at].id, now);
   });
 }
 
-void FaultyStore::tell_claim(const ClaimResult& result) {
-  if (result.events.empty()) return;
-  world_.tell(process_.caller.name, [&] {
-    std::string line = "claims";
-    for (const Event& event : result.events) line += ' ' + event.event_no + '/' + std::to_string(event.version);
-    return line;
-  });
+void FaultyStore::watch_claim(const ClaimRequest& request, const ClaimResult& result, Timestamp now, bool heard) {
+  if (!result.events.empty())
+    world_.tell([&] {
+      std::string line = "claims";
+      for (const Event& event : result.events) line += ' ' + event.event_no + '/' + std::to_string(event.version);
+      return line;
+    });
+  world_.auditor.claimed(request, result, now, process_.caller, heard);
+  for (const Event& event : result.events)
+    world_.destinations[world_.scenario.route_of(event.topic.value_or(""))]->window_judge().claimed(event);
+}
+
+void FaultyStore::watch_settlements(std::span<const Settlement> settlements, std::span<const SettleStatus> statuses,
+                                    Timestamp now) {
+  world_.tell([&] { return "settles" + list(settlements); });
+  ++world_.commits;
+  for (std::size_t at = 0; at < settlements.size() && at < statuses.size(); ++at) {
+    const bool is_expiry = settlements[at].command == Command::expire;
+    if (!is_expiry && statuses[at] == SettleStatus::fenced) world_.history.count("stale owner fenced");
+    const Account* const account = world_.auditor.account(settlements[at].token.id);
+    if (!is_expiry || account == nullptr || account->holder_life == 0 || account->lease_end > now) continue;
+    // A relay that nothing has hindered for two leases has had six heartbeats, and clocks that differ excuse it too.
+    const Process& holder = world_.processes.at(static_cast<std::size_t>(account->holder_life) - 1);
+    const Faults& faults = world_.scenario.faults;
+    demand(holder.is_killed || holder.hindered_until + 2 * world_.scenario.lease + 20s > elapsed() ||
+               faults.clock_steps + faults.clock_skews != 0,
+           "heartbeat", about(*account, ": its holder lives and has let the lease run out"));
+  }
+  world_.auditor.settled(settlements, statuses, now);
 }
 
 std::string FaultyStore::list(std::span<const Settlement> settlements) const {
@@ -148,20 +185,17 @@ std::string FaultyStore::list(std::span<const Settlement> settlements) const {
 
 ClaimResult FaultyStore::claim(const ClaimRequest& request) {
   return meddle(
-      "claim", [&] { return inner_->claim(request); },
+      "claim", [&] { return inner_->claim(written(request)); },
       [&](const ClaimResult& result, Timestamp now, bool heard) {
-        tell_claim(result);
-        world_.auditor.claimed(request, result, now, process_.caller, heard);
+        world_.commits += result.events.empty() ? 0 : 1;
+        watch_claim(request, result, now, heard);
       });
 }
 
 std::vector<SettleStatus> FaultyStore::settle(std::span<const Settlement> settlements) {
   return meddle(
       "settle", [&] { return inner_->settle(settlements); },
-      [&](const std::vector<SettleStatus>& statuses, Timestamp now, bool) {
-        world_.tell(process_.caller.name, [&] { return "settles" + list(settlements); });
-        world_.auditor.settled(settlements, statuses, now);
-      });
+      [&](const auto& statuses, Timestamp now, bool) { watch_settlements(settlements, statuses, now); });
 }
 
 ExchangeResult FaultyStore::exchange(std::span<const Settlement> settlements, const ClaimRequest& request) {
@@ -172,12 +206,10 @@ ExchangeResult FaultyStore::exchange(std::span<const Settlement> settlements, co
     if (one.command == Command::succeed || one.cancel_if_dead) before = 1;
   const int readings = world_.exchanges_at_once ? before + 2 : 1;
   return meddle(
-      "exchange", [&] { return inner_->exchange(settlements, request); },
+      "exchange", [&] { return inner_->exchange(settlements, written(request)); },
       [&](const ExchangeResult& result, Timestamp now, bool heard) {
-        world_.tell(process_.caller.name, [&] { return "settles" + list(settlements); });
-        world_.auditor.settled(settlements, result.settled, now);
-        tell_claim(result.claimed);
-        world_.auditor.claimed(request, result.claimed, now, process_.caller, heard);
+        watch_settlements(settlements, result.settled, now);
+        watch_claim(request, result.claimed, now, heard);
       },
       readings);
 }
@@ -186,20 +218,18 @@ std::vector<SettleStatus> FaultyStore::extend(std::span<const Token> tokens, Dur
   return meddle(
       "extend", [&] { return inner_->extend(tokens, lease); },
       [&](const std::vector<SettleStatus>& statuses, Timestamp now, bool) {
-        world_.tell(process_.caller.name, [&] { return "extends " + std::to_string(tokens.size()) + " leases"; });
+        world_.tell([&] { return "extends " + std::to_string(tokens.size()) + " leases"; });
         world_.auditor.extended(tokens, statuses, now, lease);
       });
 }
 
 std::vector<ExpiredLease> FaultyStore::expired(std::size_t limit) {
   refuse("expired");
-  std::vector<ExpiredLease> leases;
-  {
-    const StoreClock::Reader reader(*world_.clock, process_.skew, 0);
-    leases = inner_->expired(limit);
+  std::vector<ExpiredLease> leases = inner_->expired(limit);
+  world_.judge([&] {
     world_.auditor.restarted(*inner_, world_.clock->now());
     world_.auditor.expired(leases, limit, world_.clock->now());
-  }
+  });
   if (leases.empty()) return leases;
   world_.history.count("lease expired");
   delay("expired", 30);  // until the caller acts on it, the holder may be back
@@ -210,7 +240,7 @@ std::size_t FaultyStore::requeue(const EventFilter& filter, std::size_t limit) {
   return meddle(
       "requeue", [&] { return inner_->requeue(filter, limit); },
       [&](std::size_t count, Timestamp now, bool) {
-        world_.tell(process_.caller.name, [&] { return "retries " + std::to_string(count) + " events"; });
+        world_.tell([&] { return "retries " + std::to_string(count) + " events"; });
         world_.auditor.requeued(filter, count, now);
       });
 }
@@ -219,7 +249,7 @@ std::size_t FaultyStore::cancel(const EventFilter& filter, std::string_view reas
   return meddle(
       "cancel", [&] { return inner_->cancel(filter, reason, limit); },
       [&](std::size_t count, Timestamp now, bool) {
-        world_.tell(process_.caller.name, [&] { return "cancels " + std::to_string(count) + " events"; });
+        world_.tell([&] { return "cancels " + std::to_string(count) + " events"; });
         world_.auditor.cancelled(filter, count, *inner_, now);
       },
       world_.scenario.write_once ? 0 : 1);  // The delivery records are written in transactions of their own.
@@ -229,7 +259,7 @@ std::size_t FaultyStore::archive(Timestamp before, std::size_t limit) {
   return meddle(
       "archive", [&] { return inner_->archive(before, limit); },
       [&](std::size_t count, Timestamp, bool) {
-        world_.tell(process_.caller.name, [&] { return "archives " + std::to_string(count) + " events"; });
+        world_.tell([&] { return "archives " + std::to_string(count) + " events"; });
         world_.auditor.archived(before, limit, count, *inner_);
       },
       0);
@@ -244,47 +274,66 @@ std::size_t FaultyStore::purge(Timestamp before, std::size_t limit) {
   return meddle(
       "purge", [&] { return inner_->purge(before, limit); },
       [&](std::size_t count, Timestamp, bool) {
-        world_.tell(process_.caller.name, [&] { return "purges " + std::to_string(count) + " events"; });
+        world_.tell([&] { return "purges " + std::to_string(count) + " events"; });
         world_.auditor.purged(before, limit, count, *inner_);
       },
       0);
 }
 
-// Only write-once makes the following calls.
-
 std::optional<std::string> FaultyStore::note(std::string_view name) {
   return read("note", [&] {
     std::optional<std::string> text = inner_->note(name);
-    if (text && name.starts_with(kLeaseNote)) world_.auditor.read_leases(*text, process_.caller, world_.clock->now());
+    if (text && name.starts_with(notes::kPartitions))
+      world_.judge([&] { world_.auditor.read_leases(*text, process_.caller, world_.clock->now()); });
     return text;
   });
 }
 
 bool FaultyStore::replace_note(std::string_view name, std::string_view expected, std::string_view value) {
-  return meddle_stalling(
-      "lease", [&] { return inner_->replace_note(name, expected, value); },
-      [&](bool replaced, Timestamp, bool) {
-        if (!replaced) return;
-        world_.tell(process_.caller.name, [&] {
-          std::string line = "writes the leases " + std::string(value);
-          std::replace(line.begin(), line.end(), '\n', ';');
-          return line;
-        });
-        world_.auditor.wrote_leases(expected, value, process_.caller);
-      });
+  const auto watch = [&](bool replaced, Timestamp, bool) {
+    if (!replaced) return;
+    ++world_.commits;
+    if (!name.starts_with(notes::kPartitions)) return;
+    world_.auditor.wrote_leases(expected, value, process_.caller);
+    world_.tell(
+        [&] { return "holds " + std::to_string(world_.auditor.partitions_of(process_.caller)) + " partitions"; });
+  };
+  return meddle(
+      "change of a note", [&] { return inner_->replace_note(name, expected, value); }, watch, 0);
 }
 
 void FaultyStore::set_note(std::string_view name, std::string_view value) {
-  const auto call = [&] {
-    inner_->set_note(name, value);
-    return true;
-  };
-  const auto watch = [&](bool, Timestamp, bool heard) {
+  const auto watch = [&](bool heard) {
+    ++world_.commits;
+    if (!name.starts_with(notes::kDelivered)) return;
     world_.history.count(heard ? "record saved" : "record saved, answer lost");
-    world_.tell(process_.caller.name, [&] { return "saves the record " + std::string(name); });
+    world_.tell([] { return "saves a delivery record"; });
   };
-  meddle("record", call, watch, 0);
+  meddle_with_write(
+      "note", [&] { inner_->set_note(name, value); }, watch);
 }
+
+ISubscriptionTables* FaultyStore::subscription_tables() {
+  using Task = ISubscriptionTables::Task;
+  const auto read_tables = [this](const Task& transaction) {
+    (void)read("read of subscriptions", [&] {
+      transaction();
+      return true;
+    });
+  };
+  const auto write_tables = [this](const Task& transaction) {
+    world_.stepped(process_);
+    meddle_with_write("write of subscriptions", transaction, [this](bool heard) {
+      if (!heard) world_.history.count("subscriptions written, answer lost");
+    });
+  };
+  if (!tables_)
+    tables_.emplace(*inner_->subscription_tables(),
+                    HookedTables::Hooks{read_tables, write_tables, [this] { world_.stepped(process_); }});
+  return &*tables_;
+}
+
+// Only write-once makes the following calls.
 
 NewEvents FaultyStore::list_new(const NewEventsRequest& request) {
   return read("list", [&] { return table().list_new(request); });
@@ -307,24 +356,20 @@ std::vector<SettleStatus> FaultyStore::complete(std::span<const Completion> even
       "complete", [&] { return table().complete(events, purge); },
       [&](const std::vector<SettleStatus>& statuses, Timestamp now, bool heard) {
         world_.history.count(!heard ? "rows written, answer lost" : purge ? "purged at once" : "rows written once");
-        world_.tell(process_.caller.name, [&] {
+        world_.tell([&] {
           std::string line = "completes";
           for (const Completion& one : events) line += ' ' + world_.auditor.name_of(one.id);
           return line;
         });
+        ++world_.commits;
         world_.auditor.completed(events, statuses, purge, now);
       });
 }
 
 void FaultyStore::erase_notes(std::span<const std::string> names) {
-  const auto call = [&] {
-    table().erase_notes(names);
-    return true;
-  };
-  const auto watch = [&](bool, Timestamp, bool) {
-    for (const std::string& name : names) world_.tell(process_.caller.name, [&] { return "erases " + name; });
-  };
-  meddle("erase", call, watch, 0);
+  meddle_with_write(
+      "erase", [&] { table().erase_notes(names); },
+      [&](bool) { world_.tell([&] { return "erases " + std::to_string(names.size()) + " records"; }); });
 }
 
 }  // namespace waybill::simulation

@@ -5,17 +5,17 @@
 #include <string>
 #include <vector>
 
+#include "simulation/hooked_tables.hpp"
 #include "simulation/world.hpp"
 #include "waybill/forwarding_repository.hpp"
 
 namespace waybill::simulation {
 
-/// The process must outlive it.
+/// It belongs to the process of the thread that opens it.
 class FaultyStore final : public ForwardingRepository, private IWriteOnceTable {
  public:
-  /// `can_wait`: others may act while a call is on its way, and none of them ends this connection.
-  FaultyStore(World& world, Process& process, bool can_wait = true)
-      : ForwardingRepository(world.open_store()), world_(world), process_(process), can_wait_(can_wait) {}
+  explicit FaultyStore(World& world)
+      : ForwardingRepository(world.open_store()), world_(world), process_(*Process::current()) {}
 
   std::vector<AppendResult> append(std::span<const NewEvent> events) override;
   ClaimResult claim(const ClaimRequest& request) override;
@@ -33,6 +33,7 @@ class FaultyStore final : public ForwardingRepository, private IWriteOnceTable {
   void set_note(std::string_view name, std::string_view value) override;
   bool replace_note(std::string_view name, std::string_view expected, std::string_view value) override;
   IWriteOnceTable* write_once_table() override { return this; }
+  ISubscriptionTables* subscription_tables() override;
 
  private:
   NewEvents list_new(const NewEventsRequest& request) override;
@@ -42,27 +43,29 @@ class FaultyStore final : public ForwardingRepository, private IWriteOnceTable {
   std::vector<std::string> note_names(std::string_view prefix) override;
   void erase_notes(std::span<const std::string> names) override;
 
-  /// Reads for write-once. Reads are many, so few of them meet a fault, or a relay would hardly get to write.
+  /// Reads are many, so few of them meet a fault, or a relay would hardly get to write.
   template <class Call>
   auto read(const char* what, Call call) -> decltype(call());
-  /// Write-once may hold its lock during this call, so that a delay stalls all workers and the heartbeat.
-  template <class Call, class Watch>
-  auto meddle_stalling(const char* what, Call call, Watch watch) -> decltype(call());
   [[nodiscard]] IWriteOnceTable& table() { return *inner_->write_once_table(); }
   /// Makes the call, or not, and tells `watch(answer, now, heard)` what came of it. `readings`: a caller who dies
   /// within the transaction does so when the store reads the clock for this time; 0: not then.
   template <class Call, class Watch>
   auto meddle(const char* what, Call call, Watch watch, int readings = 1) -> decltype(call());
+  /// As meddle(), for a call without an answer. `watch` gets `heard` alone.
+  void meddle_with_write(const char* what, const std::function<void()>& call, const std::function<void(bool)>& watch);
+  void take_time();
   void refuse(const char* what);
   void delay(const char* what, int times_as_likely = 1);
   /// The caller never hears of it, or dies.
   [[noreturn]] void leave(const char* what, bool dies, const char* when);
   [[nodiscard]] std::string list(std::span<const Settlement> settlements) const;
-  void tell_claim(const ClaimResult& result);
+  void watch_claim(const ClaimRequest& request, const ClaimResult& result, Timestamp now, bool heard);
+  void watch_settlements(std::span<const Settlement> settlements, std::span<const SettleStatus> statuses,
+                         Timestamp now);
 
   World& world_;
   Process& process_;
-  bool can_wait_;
+  std::optional<HookedTables> tables_;
 };
 
 }  // namespace waybill::simulation

@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "waybill/time.hpp"
+#include "simulation/clock.hpp"
 
 namespace waybill::simulation {
 
@@ -20,9 +20,10 @@ class History {
 
   /// `text` makes the line's end; it is only called when somebody reads.
   template <class Text>
-  void tell(Timestamp now, std::string_view who, const Text& text) {
-    if (reader_) reader_(format_time(now).substr(11, 12) + "  " + std::string(who) + "  " + text());
+  void tell(std::string_view who, const Text& text) {
+    if (reader_) reader_(in_seconds(elapsed()) + "  " + std::string(who) + "  " + text());
   }
+  void stop_telling() { reader_ = nullptr; }
   /// `what` has static lifetime.
   void count(std::string_view what) { ++counts_[what]; }
   [[nodiscard]] const std::map<std::string_view, std::size_t>& counts() const noexcept { return counts_; }

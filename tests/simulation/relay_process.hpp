@@ -1,62 +1,52 @@
 #pragma once
-// A relay as a process: the real Relay, and around it what RelayRunner does with threads, here as planned actions.
+// A relay as a service manager runs it: the product's RelayService with all its threads, started again when it ends.
 
-#include <memory>
-#include <string>
+#include <list>
+#include <thread>
 
-#include "simulation/faulty_store.hpp"
 #include "simulation/world.hpp"
-#include "waybill/relay.hpp"
+#include "waybill/relay_service.hpp"
 
 namespace waybill::simulation {
 
 class RelayProcess {
  public:
-  RelayProcess(World& world, int number) : world_(world), number_(number) {}
+  /// Starts it.
+  RelayProcess(World& world, int number);
+  /// The world must have ended.
+  ~RelayProcess();
+  RelayProcess(const RelayProcess&) = delete;
+  RelayProcess& operator=(const RelayProcess&) = delete;
 
-  void start();
-  /// Faults are over: wakes up, or starts anew, at once.
-  void recover();
-  /// Ends in good order.
-  void shut_down();
-  /// His clock goes apart from the others'.
-  void skew(Duration by);
+  /// As SIGTERM does. It starts again, unless this is `for_good`.
+  void stop(bool for_good = false);
+  /// Returns its present life, or the last one.
+  [[nodiscard]] Process& process() { return lives_.back().process; }
+  [[nodiscard]] bool is_running() const { return !lives_.back().has_ended && !lives_.back().process.is_killed; }
+  /// Returns what it shows of its routes, as in its metrics. It must not be frozen.
+  [[nodiscard]] std::vector<RouteStatus> routes() const;
 
  private:
-  [[nodiscard]] std::vector<Route> make_routes();
-  void deliver_in(Duration wait);
-  void deliver();
-  void heed_window();
-  void plan_turn(Duration wait);
-  void turn();
-  /// Returns whether the relay has ended.
-  bool try_to_end();
-  [[nodiscard]] Duration step();
-  void beat(int life);
-  void misbehave();
-  void join_program();
-  void leave_program();
-  [[nodiscard]] std::unique_ptr<IEventRepository> connect(bool can_wait);
-  /// Marks it as killed, and ends the other workers of its program.
-  void kill();
-  void die();
+  struct Life {
+    Process& process;
+    RelayService* service{nullptr};
+    bool must_stop{false};
+    bool has_ended{false};
+    std::thread thread{};
+  };
+
+  void start();
+  void supervise();
+  void live(Life& life);
+  void serve(Life& life);
+  [[nodiscard]] ServiceOptions options(Process& process) const;
+  void log(LogLevel level, std::string_view line) const;
 
   World& world_;
-  int number_;
-  Process process_;
-  std::unique_ptr<IEventRepository> store_;
-  std::unique_ptr<IEventRepository> keeper_;  ///< the heartbeat's connection
-  std::unique_ptr<Relay> relay_;              ///< empty: not running
-  NoTelemetry telemetry_;
-  std::uint64_t turn_{0};   ///< the only one planned that counts
-  bool stepping_{false};    ///< within a step, so within a delivery: others act now
-  bool has_work_{false};    ///< The second thread calls Relay::deliver(), from `on_work` until that returns false.
-  bool delivering_{false};  ///< It is within such a call.
-  bool stopping_{false};
-  bool has_ended_{false};  ///< The history is over, so it takes no further turn.
-  Timestamp next_turn_{};
-  int empty_turns_{0};  ///< So many steps in a row have done nothing, and were followed by another at once.
-  Duration backoff_{};
+  const int number_;
+  bool stays_down_{false};
+  std::list<Life> lives_;
+  std::thread supervisor_;
 };
 
 }  // namespace waybill::simulation

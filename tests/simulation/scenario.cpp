@@ -1,13 +1,12 @@
 #include "simulation/scenario.hpp"
 
+#include <algorithm>
 #include <sstream>
 
 namespace waybill::simulation {
 namespace {
 
-using std::chrono::seconds;
-
-/// Half of the histories have this fault, a few of them a lot of it.
+/// Half of the histories with faults have this one, a few of them a lot of it.
 int some(Chance& chance, int most) {
   if (chance.permille(500)) return 0;
   const int usual = chance.between(1, most);
@@ -23,60 +22,92 @@ Faults draw_faults(Chance& chance) {
   faults.crash = some(chance, 10);
   faults.delay = some(chance, 20);
   faults.pause = some(chance, 20);
-  faults.stop = some(chance, 10);
+  faults.stop = some(chance, 20);
   faults.slow = some(chance, 40);
-  faults.fails = some(chance, 250);
   faults.breaks = some(chance, 100);
-  faults.down = some(chance, 30);
   faults.clock_steps = some(chance, 100);
   faults.clock_skews = some(chance, 200);
   return faults;
 }
 
-}  // namespace
-
-Scenario Scenario::draw(std::uint64_t seed, int load) {
-  Chance chance(seed);
-  Scenario one;
-  one.seed = seed;
-  one.load = load;
-  one.relays = chance.between(1, 4);
-  one.steps_of_load = chance.between(load / 4, load);
-  one.ordering = chance.permille(650) ? Ordering::aggregate : Ordering::none;
-  one.dead_head = chance.permille(500) ? DeadHead::block : DeadHead::skip;
-  one.batch = chance.one_of<std::size_t>({1, 2, 3, 5, 10, 30});
-  one.lease = chance.one_of<seconds>({seconds{3}, seconds{10}, seconds{30}});
-  one.recovery_interval = chance.one_of<seconds>({seconds{0}, seconds{1}, seconds{5}});
-  one.recovery_limit = chance.one_of<std::size_t>({1, 3, 100});
+void draw_options(Scenario& one, Chance& chance) {
+  one.preset = chance.one_of<std::string_view>({"", "production", "device"});
+  if (one.has_preset()) {
+    one.ordering = Ordering::aggregate;
+    one.dead_head = one.preset == "device" ? DeadHead::skip : DeadHead::block;
+    one.batch = one.preset == "device" ? 100 : 1000;
+  } else {
+    one.ordering = chance.permille(550) ? Ordering::aggregate : Ordering::none;
+    one.dead_head = chance.permille(500) ? DeadHead::block : DeadHead::skip;
+    one.batch = chance.one_of<std::size_t>({30, 100, 100});
+    one.overlap = chance.permille(300);
+  }
+  one.relays = chance.one_of({1, 1, 1, 2, 2, 3});
+  one.workers = chance.permille(100) ? 2 : 1;
+  one.write_once = chance.permille(one.has_preset() ? 650 : 400);
+  one.partitions = !one.write_once && chance.permille(200);
   one.names_repeat = chance.permille(300);
-  one.one_route_each = one.relays > 1 && chance.permille(600);
-  one.gates_shared = chance.permille(400);
-  one.max_events = chance.permille(250) ? 30 : 0;
-  one.drop_oldest = chance.permille(500);
-  one.faults = draw_faults(chance);
-  one.overlap = chance.permille(400) && one.one_route_each;
-  one.write_once = seed / kWriteOnceSeeds % 2 == 1;
-  one.most_unwritten = chance.one_of<std::size_t>({0, 4, 12, 1000});
-  one.purge_at_once = chance.permille(250);
-  if (one.one_route_each) one.slots = chance.one_of<std::size_t>({0, 1, 3, 8});
-  return one;
+  one.store_takes = chance.one_of({200us, 1000us, 5000us});
 }
 
-std::string Scenario::to_string() const {
-  std::ostringstream text;
-  text << "seed " << seed << ": " << relays << " relays, batches of " << batch << ", lease " << format_duration(lease)
-       << ", recovery every " << format_duration(recovery_interval) << " of " << recovery_limit << ", "
-       << (ordering == Ordering::none     ? "no order"
-           : dead_head == DeadHead::block ? "ordered"
-                                          : "ordered, dead skipped")
-       << (names_repeat ? ", names repeat" : "") << (one_route_each ? ", one route each" : "")
-       << (overlap ? ", overlapping" : "") << (gates_shared ? ", gates shared" : "") << ", " << steps_of_load
-       << " appends";
-  if (slots != 0) text << ", " << slots << " slots";
-  if (write_once)
-    text << ", write-once with at most " << most_unwritten << " unwritten" << (purge_at_once ? " and purge" : "");
-  if (max_events != 0)
-    text << ", at most " << max_events << " events, " << (drop_oldest ? "oldest dropped" : "refused");
+void draw_destinations(Scenario& one, Chance& chance) {
+  const bool is_large = one.traffic.events > 300;
+  one.routes = chance.permille(250) && !is_large ? 2 : 1;
+  const std::size_t subscriptions = is_large ? chance.permille(200) : chance.one_of({0U, 0U, 0U, 0U, 1U, 1U, 2U});
+  // A history costs time in proportion to its length, its threads and its events, so only small ones last for days.
+  const bool is_alone = one.relays == 1 && one.workers == 1 && one.routes == 1;
+  const bool has_few_events = one.traffic.events <= 40;
+  Duration longest_outage = is_alone ? 30min : has_few_events ? 10min : 3min;
+  if (is_alone && has_few_events) longest_outage = subscriptions == 0 ? 72h : 6h;
+  const ReceiverTraits::Setting setting{one.traffic.length, longest_outage, one.relays, one.traffic.bad != 0};
+  for (std::size_t at = 0; at < one.routes + subscriptions; ++at) {
+    DestinationPlan& plan = one.destinations.emplace_back();
+    plan.is_subscription = at >= one.routes;
+    plan.name = (plan.is_subscription ? "subscriber-" : "route-") + std::to_string(at);
+    if (plan.is_subscription ? chance.permille(300) : at + 1 < one.routes) plan.topics = "alpha";
+    plan.slots = chance.permille(one.has_preset() ? 100 : 300) ? 0 : chance.one_of<std::size_t>({1, 4, 16, 16});
+    plan.timeout = chance.one_of({10s, 10s, 30s});
+    if (plan.is_subscription && chance.permille(250)) plan.max_age = 30s;
+    plan.receiver = ReceiverTraits::draw(chance, setting);
+    const std::vector<Outage>& outages = plan.receiver.outages;
+    plan.has_endpoints = chance.permille(100) ||
+                         std::any_of(outages.begin(), outages.end(), [](const Outage& o) { return !o.topic.empty(); });
+    // Hours of deliveries would show nothing that minutes don't.
+    const Duration in_three_minutes =
+        Duration{3min} * std::max<int>(1, static_cast<int>(plan.slots)) / one.traffic.events;
+    plan.receiver.usual = std::min(plan.receiver.usual, in_three_minutes);
+  }
+}
+
+void draw_incidents(Scenario& one, Chance& chance) {
+  one.has_operator = chance.permille(100);
+  if (chance.permille(one.has_preset() ? 250 : 600) && one.length() < 5min && one.traffic.events <= 300) {
+    one.faults = draw_faults(chance);
+    if (!one.has_preset()) one.batch = chance.one_of<std::size_t>({1, 2, 3, 5, 10, 30, 100});
+    one.lease = chance.one_of({3s, 10s, 30s});
+    one.recovery_interval = chance.one_of({0s, 1s, 5s});
+    one.has_untidy_producers = true;
+    one.has_operator = chance.permille(800);
+    one.max_events = !one.has_subscriptions() && chance.permille(250) ? 30 : 0;
+    one.drop_oldest = chance.permille(500) || one.preset == "device";
+    one.purge_at_once = one.write_once && !one.has_subscriptions() && chance.permille(250);
+    return;
+  }
+  for (int left = chance.one_of({0, 0, 0, 1, 4}); left > 0; --left) {
+    const Duration at = chance.between(0s, one.length());
+    const int relay = chance.between(0, one.relays - 1);
+    one.restarts.push_back({at, relay, chance.permille(300)});
+  }
+  std::sort(one.restarts.begin(), one.restarts.end(), [](const Restart& a, const Restart& b) { return a.at < b.at; });
+  const std::optional<Failure>& when_bad = one.destinations.front().receiver.when_bad;
+  const bool can_die = when_bad && when_bad->status == 500 && !when_bad->retry_after && one.traffic.bad == 10;
+  one.awaits_deaths = one.has_preset() && can_die && !one.has_operator && one.destinations.size() == 1 &&
+                      one.relays == 1 && one.workers == 1 && one.traffic.events <= 40;
+  // Days of polls at the usual pace would take most of the time of a run.
+  if (one.awaits_deaths || one.length() > 1h) one.poll = one.recovery_interval = 10s;
+}
+
+void describe_faults(const Faults& faults, std::ostream& text) {
   const std::pair<const char*, int> rates[]{{"busy", faults.busy},
                                             {"full", faults.full},
                                             {"away", faults.away},
@@ -86,14 +117,57 @@ std::string Scenario::to_string() const {
                                             {"pause", faults.pause},
                                             {"stop", faults.stop},
                                             {"slow", faults.slow},
-                                            {"fails", faults.fails},
                                             {"breaks", faults.breaks},
-                                            {"down", faults.down},
                                             {"clock steps", faults.clock_steps},
                                             {"clock skews", faults.clock_skews}};
-  text << "; faults in a thousand:";
+  text << "\n  faults in a thousand:";
   for (const auto& [name, rate] : rates)
     if (rate != 0) text << ' ' << name << ' ' << rate;
+}
+
+}  // namespace
+
+Scenario Scenario::draw(std::uint64_t seed, int load) {
+  Chance chance(seed);
+  Scenario one;
+  one.seed = seed;
+  one.load = load;
+  draw_options(one, chance);
+  one.traffic = Traffic::draw(chance, load);
+  draw_destinations(one, chance);
+  draw_incidents(one, chance);
+  return one;
+}
+
+Duration Scenario::length() const {
+  Duration end = traffic.length;
+  for (const DestinationPlan& plan : destinations)
+    for (const Outage& outage : plan.receiver.outages) end = std::max(end, outage.ends());
+  return end;
+}
+
+std::string Scenario::to_string() const {
+  std::ostringstream text;
+  text << "seed " << seed << ": " << (has_preset() ? preset : "no preset") << ", " << relays << " relays with "
+       << workers << " workers, " << (write_once ? "write-once" : "claims") << ", batches of " << batch << ", lease "
+       << format_duration(lease) << ", recovery every " << format_duration(recovery_interval) << ", "
+       << (ordering == Ordering::none     ? "no order"
+           : dead_head == DeadHead::block ? "ordered"
+                                          : "ordered, dead skipped")
+       << (names_repeat ? ", names repeat" : "") << (overlap ? ", overlap" : "") << (partitions ? ", partitions" : "")
+       << (purge_at_once ? ", purge at once" : "") << (has_operator ? ", an operator" : "")
+       << (awaits_deaths ? ", until bad events die" : "") << ", a transaction takes " << format_duration(store_takes);
+  if (max_events != 0)
+    text << ", at most " << max_events << " events, " << (drop_oldest ? "oldest dropped" : "refused");
+  text << "\n  " << traffic.to_string();
+  for (const DestinationPlan& plan : destinations)
+    text << "\n  " << plan.name << " (" << plan.topics << ", "
+         << (plan.slots == 0 ? "batches" : std::to_string(plan.slots) + " slots") << ", timeout "
+         << format_duration(plan.timeout) << (plan.has_endpoints ? ", an address for each topic" : "")
+         << (plan.max_age ? ", max_age " + format_duration(*plan.max_age) : "") << ") " << plan.receiver.to_string();
+  for (const Restart& one : restarts)
+    text << "\n  relay-" << one.relay << (one.is_kill ? " is killed at " : " restarts at ") << in_seconds(one.at);
+  if (has_faults()) describe_faults(faults, text);
   return text.str();
 }
 

@@ -1,12 +1,13 @@
 #pragma once
-// What a seed decides before anything happens: the setting, and which faults there are.
+// What a seed decides before anything happens: the relays' options, the traffic, the receivers and the faults.
 
 #include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "simulation/chance.hpp"
+#include "simulation/receiver.hpp"
+#include "simulation/traffic.hpp"
 #include "waybill/event_repository.hpp"
 
 namespace waybill::simulation {
@@ -20,63 +21,89 @@ struct Faults {
   int answer_lost{0};  ///< whether the commit happened or not
   int crash{0};        ///< of the caller: before, within or after the commit
   int delay{0};        ///< on its way there, while others go on
-  // Each turn of a relay:
+  // Each second of a relay:
   int pause{0};  ///< SIGSTOP, a swapped-out machine: wakes up later with what it held
   int stop{0};   ///< a shutdown in good order
   // Each delivery:
-  int slow{0};    ///< takes longer than the lease
-  int fails{0};   ///< of each event: for now or for good, the answer lost or the event refused
-  int breaks{0};  ///< half-way through the batch: the destination, the transport or the relay
-  int down{0};    ///< begins an outage of the destination
+  int slow{0};    ///< its relay is frozen in it, or its batch takes longer than the lease
+  int breaks{0};  ///< half-way: the transport throws, or the relay dies
   // Each ten seconds:
-  int clock_steps{0};  ///< back or forth, up to an hour
+  int clock_steps{0};  ///< back or forth, up to five minutes
   int clock_skews{0};  ///< a relay's clock goes apart from the others', up to five seconds
+
+  bool operator==(const Faults&) const = default;
+};
+
+/// A route or a subscription, and what is at its other end.
+struct DestinationPlan {
+  std::string name;
+  bool is_subscription{false};
+  std::string topics{"*"};  ///< A route takes those that no earlier route does.
+  std::size_t slots{0};     ///< The HTTP transport sends so many requests at once. With 0, another one takes batches.
+  Duration timeout{10s};
+  bool has_endpoints{false};          ///< Each topic has its own address.
+  std::optional<Duration> max_age{};  ///< Only a subscription has it.
+  ReceiverTraits receiver{};
+};
+
+/// An incident of a history that is otherwise free of faults.
+struct Restart {
+  Duration at{0};
+  int relay{0};
+  bool is_kill{false};
 };
 
 inline constexpr int kUsualLoad = 100;
-/// Seeds take turns in blocks of this size: the first block has claims as usual, the second write-once, and so on.
-inline constexpr std::uint64_t kWriteOnceSeeds = 10'000;
 
 struct Scenario {
   std::uint64_t seed{0};
-  int load{0};  ///< the most appends there may be, as asked for
-  int relays{2};
-  int steps_of_load{100};  ///< appends by producers
+  int load{0};
+  std::string_view preset{};  ///< It sets the order, the batches and the retries. Without one, they are drawn.
   Ordering ordering{Ordering::none};
   DeadHead dead_head{DeadHead::block};
-  std::size_t batch{10};
-  Duration lease{std::chrono::seconds{10}};
-  Duration recovery_interval{std::chrono::seconds{1}};
-  std::size_t recovery_limit{100};
-  bool names_repeat{false};    ///< a restarted relay has the name it had before
-  bool one_route_each{false};  ///< a relay serves one destination only, as RelayRunner's workers do
-  bool gates_shared{false};    ///< the relays are workers of one program: one tries a destination for all
-  bool overlap{false};         ///< With `one_route_each`, a window holds two batches, and is beside the steps.
-  std::size_t slots{0};        ///< With `one_route_each`, the transports have a sender with so many; 0: none.
-  bool write_once{false};      ///< All relays have it. With `gates_shared` they share one WriteOnce and die together.
-  std::size_t most_unwritten{0};
+  std::size_t batch{10};  ///< The largest claim.
+  int relays{1};
+  unsigned workers{1};  ///< For each route.
+  Duration lease{30s};
+  Duration poll{1s};
+  Duration recovery_interval{1s};
+  bool names_repeat{false};  ///< a restarted relay has the name it had before
+  bool overlap{false};
+  bool partitions{false};
+  bool write_once{false};
   bool purge_at_once{false};
   std::size_t max_events{0};
   bool drop_oldest{false};
+  Duration store_takes{1ms};  ///< For each transaction.
+
+  Traffic traffic{};
+  bool has_untidy_producers{false};  ///< They repeat events, also with other content, and set limits of attempts.
+  bool has_operator{false};          ///< It cancels, retries, archives and purges.
+  std::size_t routes{1};
+  std::vector<DestinationPlan> destinations{};  ///< The routes come first.
   Faults faults{};
+  std::vector<Restart> restarts{};
+  bool awaits_deaths{false};  ///< The history goes on for days, until the bad events have died.
 
   [[nodiscard]] static Scenario draw(std::uint64_t seed, int load = kUsualLoad);
   [[nodiscard]] std::string to_string() const;
-  [[nodiscard]] bool delivers_beside_steps() const { return overlap || slots > 0; }
+
+  [[nodiscard]] bool has_preset() const { return !preset.empty(); }
+  [[nodiscard]] bool has_faults() const { return faults != Faults{}; }
+  [[nodiscard]] bool has_subscriptions() const { return destinations.size() > routes; }
+  /// With two routes, the first has the topic `alpha`.
+  [[nodiscard]] std::size_t route_of(std::string_view topic) const { return routes > 1 && topic != "alpha" ? 1 : 0; }
+  /// Returns when the traffic and all outages are over.
+  [[nodiscard]] Duration length() const;
 };
 
 /// Events of this type are cancelled when they are dead; `NOTE_VITAL` would be, too, but is critical.
 inline constexpr const char* kCancelledType = "NOTE";
-/// Topic `alpha` goes to destination 0, all others to 1.
-[[nodiscard]] inline std::size_t destination_of(std::string_view topic) { return topic == "alpha" ? 0 : 1; }
 
-/// The retry policy of all relays, as both the relays and the auditor know it.
-inline constexpr std::chrono::seconds kRetryDelays[]{std::chrono::seconds{1}, std::chrono::seconds{4},
-                                                     std::chrono::seconds{15}};
+/// The retry policy and the breaker of relays without a preset, as both they and the auditor know them.
+inline constexpr std::chrono::seconds kRetryDelays[]{1s, 4s, 15s};
 inline constexpr double kRetryJitter = 0.5;
-/// A destination asks for at most so much (Retry-After).
-inline constexpr Duration kLongestWish = std::chrono::seconds{20};
-inline constexpr Duration kLongestBreakerPause = std::chrono::seconds{10};
-inline constexpr Duration kPoll = std::chrono::seconds{1};
+inline constexpr const char* kRetry = "1s,4s,15s;jitter=0.5";
+inline constexpr const char* kBreaker = "1s,10s";
 
 }  // namespace waybill::simulation

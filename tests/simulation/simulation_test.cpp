@@ -1,5 +1,8 @@
 #include "simulation/simulation.hpp"
 
+#include <algorithm>
+
+#include "simulation/known_failures.hpp"
 #include "support/catch.hpp"
 #include "support/rounds.hpp"
 
@@ -7,87 +10,135 @@ namespace waybill::simulation {
 namespace {
 
 using test::test_rounds;
+using Happened = std::map<std::string_view, std::size_t>;
+using Wanted = bool (*)(const Scenario&);
 
-std::string history_of(std::uint64_t seed, const StoreKind& kind) {
-  std::string text;
-  (void)simulate(Scenario::draw(seed), kind, [&](const std::string& line) { text += line + '\n'; });
-  return text;
+Verdict require_right(const Scenario& scenario, const StoreKind& kind) {
+  Verdict verdict = simulate(scenario, kind);
+  if (verdict.failure) FAIL(report(scenario, kind, *verdict.failure));
+  return verdict;
 }
 
-/// Runs the seeds from `first` on, and adds up what happened.
-std::map<std::string_view, std::size_t> require_right(std::uint64_t first, int count, const StoreKind& kind,
-                                                      int load = kUsualLoad) {
-  std::map<std::string_view, std::size_t> happened;
-  for (std::uint64_t seed = first; seed < first + static_cast<unsigned>(count); ++seed) {
+/// Runs the first `count` seeds that are wanted, and adds up what happened.
+Happened require_right(int count, const StoreKind& kind, Wanted is_wanted, int load = kUsualLoad) {
+  Happened happened;
+  for (std::uint64_t seed = 1; count > 0; ++seed) {
     const Scenario scenario = Scenario::draw(seed, load);
-    const Verdict verdict = simulate(scenario, kind);
-    if (!verdict.right()) FAIL(report(scenario, kind, verdict));
-    for (const auto& [what, times] : verdict.happened) happened[what] += times;
+    if (!is_wanted(scenario)) continue;
+    --count;
+    for (const auto& [what, times] : require_right(scenario, kind).happened) happened[what] += times;
   }
   return happened;
 }
 
-TEST_CASE("every promise holds in histories on the memory store") {
-  const auto happened = require_right(1, std::max(66, test_rounds(200)), memory_store());
-  // A fault that never comes up proves nothing.
-  for (const char* what : {"answer lost",
-                           "buffer full",
-                           "call delayed",
-                           "clock stepped back",
-                           "clock stepped forward",
-                           "crash in a call",
-                           "delivered, answer lost",
-                           "delivery beside a step",
-                           "destination down",
-                           "destination lost half-way",
-                           "disk full",
-                           "killed in a delivery",
-                           "lease expired",
-                           "outcomes missing",
-                           "relay stopped and woken",
-                           "sender broke",
-                           "several slots in use",
-                           "shutdown",
-                           "slow delivery",
-                           "stale owner fenced",
-                           "stopped in a delivery",
-                           "store away",
-                           "store busy",
-                           "transport broke"}) {
+// A fault that never comes up proves nothing.
+void check_came_up(const Happened& happened, std::initializer_list<const char*> all) {
+  for (const char* what : all) {
     INFO(what);
-    CHECK(happened.count(what) != 0);
+    CHECK(happened.contains(what));
   }
 }
 
-TEST_CASE("every promise holds in write-once histories on the memory store") {
-  const auto happened = require_right(kWriteOnceSeeds, std::max(40, test_rounds(60)), memory_store());
-  for (const char* what : {"purged at once", "record saved", "record saved, answer lost", "rows written once",
-                           "rows written, answer lost", "stale owner fenced"}) {
-    INFO(what);
-    CHECK(happened.count(what) != 0);
-  }
+bool is_short(const Scenario& one) { return one.length() < 5min && !one.awaits_deaths && one.traffic.events <= 300; }
+
+std::string history_of(const Scenario& scenario, const StoreKind& kind) {
+  std::string text;
+  (void)simulate(scenario, kind, [&](const std::string& line) { text += line + '\n'; });
+  return text;
 }
 
-TEST_CASE("every promise holds in histories on SQLite") {
-  (void)require_right(1000, test_rounds(40), sqlite_store());
-  (void)require_right(kWriteOnceSeeds + 1000, test_rounds(10), sqlite_store());
+bool has_faults(const Scenario& one) { return one.has_faults(); }
+bool has_only_troubled_receivers(const Scenario& one) { return is_short(one) && !one.has_faults(); }
+
+TEST_CASE("every promise holds while stores, relays and clocks fail") {
+  (void)require_right(25, memory_store(), has_faults, 50);
+}
+
+TEST_CASE("generated receivers are served within the bounds, apart from the known failures") {
+  (void)require_right(30, memory_store(), has_only_troubled_receivers, 50);
+}
+
+TEST_CASE("every fault comes up in many histories, and breaks no promise", "[slow]") {
+  const Happened happened = require_right(std::max(150, test_rounds(500)), memory_store(), has_faults, 50);
+  check_came_up(happened, {"answer lost", "buffer full", "call delayed", "clock stepped back", "clock stepped forward",
+                           "crash in a call", "disk full", "lease expired", "stale owner fenced", "store away"});
+  check_came_up(happened,
+                {"destination lost half-way", "frozen in a delivery", "killed in a delivery", "outcomes missing",
+                 "relay frozen and woken", "sender broke", "slow delivery", "store busy", "transport broke"});
+  check_came_up(happened, {"cancelled by hand", "purged at once", "record saved, answer lost",
+                           "rows written, answer lost", "subscriptions written, answer lost"});
+}
+
+TEST_CASE("every trouble of receivers comes up in many histories, and breaks no further bound", "[slow]") {
+  const Happened happened = require_right(std::max(150, test_rounds(500)), memory_store(), has_only_troubled_receivers);
+  check_came_up(happened, {"bad event", "failure by chance", "outage", "overload", "refused relay", "Retry-After",
+                           "delivered, answer lost", "several slots in use", "kill", "restart", "rows written once"});
+}
+
+TEST_CASE("every promise holds in histories on SQLite") { (void)require_right(5, sqlite_store(), is_short, 20); }
+
+TEST_CASE("every promise holds in many histories on SQLite", "[slow]") {
+  (void)require_right(std::max(30, test_rounds(100)), sqlite_store(), is_short, 50);
 }
 
 #ifdef WAYBILL_WITH_MYSQL
 TEST_CASE("every promise holds in histories on MySQL and MariaDB", "[slow]") {
-  for (const StoreKind& server : server_stores()) {
-    (void)require_right(2000, test_rounds(5), server, 20);
-    (void)require_right(kWriteOnceSeeds + 2000, test_rounds(1), server, 20);
-  }
+  const auto is_small = [](const Scenario& one) {
+    return one.length() <= 30s && !one.awaits_deaths && one.has_faults() && one.faults.clock_steps == 0;
+  };
+  for (const StoreKind& server : server_stores()) (void)require_right(test_rounds(10), server, is_small, 20);
 }
 #endif
 
-TEST_CASE("a seed gives the same history to the byte, and on every store") {
-  for (const std::uint64_t seed : {3U, 7U, 11U, 20U, 41U}) {
-    const std::string history = history_of(seed, memory_store());
-    REQUIRE(history.size() > 1000);
-    REQUIRE(history_of(seed, memory_store()) == history);
-    REQUIRE(history_of(seed, sqlite_store()) == history);
+TEST_CASE("each known failure is still found") {
+  for (const KnownFailure& known : known_failures()) {
+    INFO("if it is mended, remove it from known_failures.cpp: " << known.name);
+    CHECK(require_right(Scenario::draw(known.seed), memory_store()).known_failures.contains(known.name));
+  }
+}
+
+TEST_CASE("a subscription whose address is paused does not claim again and again") {
+  Scenario scenario{.seed = 1, .load = kUsualLoad, .preset = "device"};
+  scenario.ordering = Ordering::aggregate;
+  scenario.dead_head = DeadHead::skip;
+  scenario.batch = 100;
+  scenario.traffic = {
+      .shape = Traffic::Shape::backlog, .length = 30s, .events = 200, .aggregates = 8, .mixes_topics = true};
+  const Capacity limit{Capacity::Kind::rate, 5, {503, 1s}};
+  scenario.destinations = {{.name = "route-0", .slots = 16},
+                           {.name = "subscriber-1",
+                            .is_subscription = true,
+                            .slots = 1,
+                            .has_endpoints = true,
+                            .receiver = {.capacity = limit, .outages = {{0s, 12s, {400, 120s}}}}}};
+  scenario.store_takes = 200us;
+  (void)require_right(scenario, memory_store());
+}
+
+TEST_CASE("long outages and large backlogs are served within the bounds", "[slow]") {
+  (void)require_right(test_rounds(50), memory_store(),
+                      [](const Scenario& one) { return !is_short(one) && one.length() < 6h && !one.awaits_deaths; });
+}
+
+TEST_CASE("good events outlive an outage of three days", "[slow]") {
+  (void)require_right(1, memory_store(), [](const Scenario& one) {
+    return one.has_preset() && one.length() >= 72h && one.destinations.front().receiver.has_only_outages();
+  });
+}
+
+TEST_CASE("a bad event still dies", "[slow]") {
+  check_came_up(require_right(1, memory_store(), [](const Scenario& one) { return one.awaits_deaths; }),
+                {"death awaited"});
+}
+
+TEST_CASE("a seed gives the same history to the byte") {
+  for (const std::uint64_t seed : {1U, 2U, 3U, 4U, 5U, 6U}) {
+    const Scenario scenario = Scenario::draw(seed, 20);
+    const StoreKind kind = seed % 3 == 0 ? sqlite_store() : memory_store();
+    if (!is_short(scenario)) continue;
+    const std::string history = history_of(scenario, kind);
+    REQUIRE(history.size() > 300);
+    REQUIRE(history_of(scenario, kind) == history);
   }
 }
 

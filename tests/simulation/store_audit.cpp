@@ -7,10 +7,22 @@
 namespace waybill::simulation {
 namespace {
 
-[[nodiscard]] bool takes(const RouteFilter& routes, const Account& account) {
+[[nodiscard]] const RouteRule* rule_for(const RouteFilter& routes, const Account& account) {
   for (const RouteRule& rule : routes)
-    if (rule.pattern.topic == "*" || rule.pattern.topic == account.given.topic) return rule.take;
-  return routes.empty();
+    if (rule.pattern.topic == "*" || rule.pattern.topic == account.given.topic) return &rule;
+  return nullptr;
+}
+
+[[nodiscard]] bool takes(const ClaimRequest& request, const Account& account) {
+  const RouteRule* const rule = rule_for(request.routes, account);
+  return (rule != nullptr ? rule->take : request.routes.empty()) && request.partitions.has(account.given.aggregate_id);
+}
+
+/// The limits of a route in trouble leave it to the store which events it takes.
+[[nodiscard]] bool must_take(const ClaimRequest& request, const Account& account) {
+  const RouteRule* const rule = rule_for(request.routes, account);
+  const bool is_limited = rule != nullptr && (rule->endpoints || (rule->retries && account.status == Status::failed));
+  return !is_limited && takes(request, account);
 }
 
 [[nodiscard]] bool holds(const Account* account, const Token& token) {
@@ -22,7 +34,7 @@ namespace {
 
 void Auditor::appended(std::span<const NewEvent> events, std::span<const AppendResult> results, Timestamp now) {
   demand(results.size() == events.size(), "append", [] { return "not one answer for each event"; });
-  const std::size_t before = accounts_.unsettled();
+  const std::size_t before = accounts_.unsettled().size();
   for (std::size_t at = 0; at < events.size(); ++at) {
     const NewEvent& event = events[at];
     const AppendResult& result = results[at];
@@ -39,11 +51,11 @@ void Auditor::appended(std::span<const NewEvent> events, std::span<const AppendR
     last_id_ = result.id;
     accounts_.open(event, result.id, now);
   }
-  drop_oldest(accounts_.unsettled() - before);
+  drop_oldest(accounts_.unsettled().size() - before);
 }
 
 void Auditor::refused(std::span<const NewEvent> events) const {
-  demand(scenario_.max_events != 0 && accounts_.unsettled() + events.size() > scenario_.max_events, "full",
+  demand(scenario_.max_events != 0 && accounts_.unsettled().size() + events.size() > scenario_.max_events, "full",
          [] { return "an append was refused though there was room"; });
 }
 
@@ -56,7 +68,7 @@ void Auditor::drop_oldest(std::size_t appended) {
         static_cast<std::size_t>(std::count_if(accounts_.all().begin(), accounts_.all().end(), is_leased));
     places = std::max(places, leased + std::min(appended, places));
   }
-  for (std::size_t unsettled = accounts_.unsettled(); unsettled > places; --unsettled) {
+  for (std::size_t unsettled = accounts_.unsettled().size(); unsettled > places; --unsettled) {
     const auto oldest = std::find_if(accounts_.all().begin(), accounts_.all().end(), [](const auto& entry) {
       return entry.second.status == Status::pending || entry.second.status == Status::failed;
     });
@@ -69,11 +81,10 @@ void Auditor::drop_oldest(std::size_t appended) {
 
 bool Auditor::is_blocked(const Account& account, const std::set<std::int64_t>& taken) const {
   if (scenario_.ordering == Ordering::none) return false;
-  for (const Account* earlier : accounts_.before(account)) {
-    const bool skipped = scenario_.dead_head == DeadHead::skip && earlier->dead();
-    if (!earlier->settled() && !skipped && taken.count(earlier->id) == 0) return true;
-  }
-  return false;
+  return accounts_.find_before(account, [&](const Account& earlier) {
+    const bool skipped = scenario_.dead_head == DeadHead::skip && earlier.dead();
+    return !earlier.settled() && !skipped && !taken.contains(earlier.id);
+  }) != nullptr;
 }
 
 void Auditor::check_claimed(const ClaimRequest& request, const Event& event, Timestamp now) {
@@ -82,7 +93,7 @@ void Auditor::check_claimed(const ClaimRequest& request, const Event& event, Tim
   demand(account != nullptr, "claim", say(" was claimed and does not exist"));
   demand(account->waiting(), "claim", say(" was claimed, but it is dead, held or settled"));
   demand(!account->due || *account->due <= now, "claim", say(" was claimed before it was due"));
-  demand(takes(request.routes, *account), "claim", say(" was claimed for a route that is shut"));
+  demand(takes(request, *account), "claim", say(" was claimed for a route that is shut"));
   demand(event.version == account->claims + 1, "fencing", say(": the claim does not have the next version"));
   demand(event.locked_by == request.owner && event.lock_until == now + request.lease, "claim",
          say(": the lease is not what was asked for"));
@@ -93,8 +104,9 @@ void Auditor::check_claimed(const ClaimRequest& request, const Event& event, Tim
 // A claim that takes something is followed by another at once. One that takes nothing sends the relay to sleep.
 void Auditor::check_nothing_missed(const ClaimRequest& request, const ClaimResult& result, Timestamp now) const {
   if (!result.events.empty() || result.more) return;
-  for (const auto& [id, account] : accounts_.all()) {
-    if (!account.waiting() || !takes(request.routes, account) || is_blocked(account, {})) continue;
+  for (const auto& [id, open] : accounts_.unsettled()) {
+    const Account& account = *open;
+    if (!account.waiting() || is_blocked(account, {}) || !must_take(request, account)) continue;
     demand(account.due && *account.due > now, "missed",
            about(account, " is due, and a claim that took nothing said that this was all"));
     demand(result.next_due && *result.next_due <= *account.due, "missed",
@@ -104,17 +116,17 @@ void Auditor::check_nothing_missed(const ClaimRequest& request, const ClaimResul
 
 // New events are not starved by failing ones, nor the reverse. Seen where nothing else decides what is taken.
 void Auditor::check_shares(const ClaimRequest& request, const std::set<std::int64_t>& taken, Timestamp now) const {
-  const bool open =
-      std::all_of(request.routes.begin(), request.routes.end(), [](const auto& rule) { return rule.take; });
+  const auto is_open = [](const RouteRule& rule) { return rule.take && !rule.endpoints && !rule.retries; };
+  const bool open = request.partitions.all() && std::all_of(request.routes.begin(), request.routes.end(), is_open);
   if (!open || request.ordering != Ordering::none || request.limit < 3) return;
   const std::size_t share = std::max<std::size_t>(1, request.limit * request.retry_percent / 100);
   const std::size_t kept[]{request.limit - 2 * share, share, share};
   constexpr const char* kKinds[]{"new", "scheduled", "failed"};
   std::size_t due[3]{};
   std::size_t got[3]{};
-  for (const auto& [id, account] : accounts_.all()) {
-    if (!account.waiting() || (account.due && *account.due > now)) continue;
-    const int kind = account.status == Status::failed ? 2 : account.due ? 1 : 0;
+  for (const auto& [id, account] : accounts_.unsettled()) {
+    if (!account->waiting() || (account->due && *account->due > now)) continue;
+    const int kind = account->status == Status::failed ? 2 : account->due ? 1 : 0;
     ++due[kind];
     got[kind] += taken.count(id);
   }
@@ -177,7 +189,7 @@ void Auditor::apply(const Settlement& settlement, Account& account, Timestamp no
   account.changed = now;
   account.holder.clear();
   if (settlement.command == Command::succeed) {
-    account.status = Status::succeeded;
+    accounts_.settle(account, Status::succeeded);
     account.ended_at = moment();
     return;
   }
@@ -187,10 +199,13 @@ void Auditor::apply(const Settlement& settlement, Account& account, Timestamp no
     return;
   }
   account.status = Status::failed;
-  ++account.failures;
-  if (settlement.command == Command::reject || account.failures >= account.given.max_retry_count) account.due.reset();
+  const AttemptCharge charge = settlement.charge.value_or(AttemptCharge{});
+  account.failures += charge.attempts;
+  account.most_failures = std::max(account.most_failures, charge.limit);
+  if (settlement.command == Command::reject || account.failures >= account.most_failures) account.due.reset();
   if (account.dead() && settlement.cancel_if_dead) {
-    account.status = Status::cancelled;
+    accounts_.settle(account, Status::cancelled);
+    cancelled_.insert(account.id);
     account.ended_at = moment();
   }
   excuse_if_out_of_the_way(account);
@@ -219,8 +234,9 @@ void Auditor::extended(std::span<const Token> tokens, std::span<const SettleStat
 
 // Only a wait that began in the future may move, and keeps its length. compare() finds any other that did.
 void Auditor::restarted(IEventRepository& store, Timestamp now) {
-  for (auto& entry : accounts_.all()) {
-    Account& account = entry.second;
+  if (clock_.disturbances() == 0) return;
+  for (const auto& entry : accounts_.unsettled()) {
+    Account& account = *entry.second;
     const bool held = account.status == Status::in_progress;
     if (account.claims == 0 || !(held || (account.waiting() && account.due))) continue;
     Timestamp& end = held ? account.lease_end : *account.due;
@@ -240,8 +256,8 @@ void Auditor::restarted(IEventRepository& store, Timestamp now) {
 
 void Auditor::expired(std::span<const ExpiredLease> leases, std::size_t limit, Timestamp now) const {
   std::size_t over = 0;
-  for (const auto& [id, account] : accounts_.all())
-    over += account.status == Status::in_progress && account.lease_end <= now ? 1 : 0;
+  for (const auto& [id, account] : accounts_.unsettled())
+    over += account->status == Status::in_progress && account->lease_end <= now ? 1 : 0;
   demand(leases.size() == std::min(limit, over), "recovery", [&] {
     return std::to_string(over) + " leases are over, and " + std::to_string(leases.size()) + " were told";
   });

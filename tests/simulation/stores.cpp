@@ -23,7 +23,7 @@ OpenStore make_sqlite(std::shared_ptr<const IClock> clock, const Scenario& scena
   options.path = (folder->path() / "events.db").string();
   options.mode = OpenMode::create;
   options.durability = Durability::normal;  // no power cuts here, and far fewer fsyncs
-  options.busy_timeout = Duration{0};       // one thread: a lock that is held would be held for ever
+  options.busy_timeout = Duration{0};       // no thread waits within a transaction, so none meets a lock
   options.clock = std::move(clock);
   options.max_events = scenario.max_events;
   options.on_full = scenario.drop_oldest ? OnFull::drop_oldest : OnFull::reject;

@@ -36,7 +36,8 @@ void Auditor::cancelled(const EventFilter& filter, std::size_t count, IEventRepo
   for (auto& [id, account] : accounts_.all()) {
     const bool allowed = account.status == Status::pending || account.status == Status::failed;
     if (!allowed || !matches(filter, account)) continue;
-    account.status = Status::cancelled;
+    accounts_.settle(account, Status::cancelled);
+    cancelled_.insert(id);
     account.ended_at = moment();
     account.changed = now;
     excuse_if_out_of_the_way(account);
@@ -54,6 +55,11 @@ std::vector<std::int64_t> Auditor::finished_before(Timestamp before, bool archiv
 
 namespace {
 
+/// An event stays while a subscription is owed it. Deliveries finds one that was lost that way.
+bool is_right_count(const Scenario& scenario, std::size_t removed, std::size_t finished) {
+  return scenario.has_subscriptions() ? removed <= finished : removed == finished;
+}
+
 /// What was finished under a clock that was behind begins to age anew.
 std::vector<std::int64_t> without_redated(std::vector<std::int64_t> ids, Accounts& accounts, Timestamp before,
                                           IEventRepository& store) {
@@ -69,7 +75,7 @@ std::vector<std::int64_t> without_redated(std::vector<std::int64_t> ids, Account
 
 void Auditor::archived(Timestamp before, std::size_t limit, std::size_t count, IEventRepository& store) {
   const std::vector<std::int64_t> ids = without_redated(finished_before(before, false), accounts_, before, store);
-  demand(count == std::min(limit, ids.size()), "operator",
+  demand(is_right_count(scenario_, count, std::min(limit, ids.size())), "operator",
          [&] { return "archive says " + std::to_string(count) + " of " + std::to_string(ids.size()) + " events"; });
   for (const std::int64_t id : ids) {
     Account& account = *accounts_.find(id);
@@ -91,7 +97,7 @@ void Auditor::purged(Timestamp before, std::size_t limit, std::size_t count, IEv
   for (const std::int64_t id : ids)
     if (!store.find(accounts_.find(id)->given.event_no)) purge(id);
   compare(store, false);
-  demand(count == std::min(limit, ids.size()), "operator",
+  demand(is_right_count(scenario_, count, std::min(limit, ids.size())), "operator",
          [&] { return "purge says " + std::to_string(count) + " of " + std::to_string(ids.size()) + " events"; });
 }
 

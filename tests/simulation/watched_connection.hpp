@@ -1,16 +1,16 @@
 #pragma once
-// Tells the auditor what passes between a relay and its write-once connection. The store does not see that.
+// Tells the judges what passes between a relay and its connection. With write-once, the store does not see that.
 
-#include "simulation/world.hpp"
+#include "simulation/destination.hpp"
 #include "waybill/forwarding_repository.hpp"
 
 namespace waybill::simulation {
 
-/// The process must outlive it.
+/// It belongs to the process of the thread that opens it.
 class WatchedConnection final : public ForwardingRepository {
  public:
-  WatchedConnection(World& world, const Process& process, std::unique_ptr<IEventRepository> connection)
-      : ForwardingRepository(std::move(connection)), world_(world), process_(process) {}
+  WatchedConnection(World& world, std::unique_ptr<IEventRepository> connection)
+      : ForwardingRepository(std::move(connection)), world_(world), process_(*Process::current()) {}
 
   ClaimResult claim(const ClaimRequest& request) override {
     const std::uint64_t begun = world_.auditor.moment();
@@ -20,40 +20,50 @@ class WatchedConnection final : public ForwardingRepository {
   }
 
   std::vector<SettleStatus> settle(std::span<const Settlement> settlements) override {
-    world_.auditor.handing_back(settlements, callers_time());
+    audit([&] { world_.auditor.handing_back(settlements, world_.clock->now()); });
     std::vector<SettleStatus> statuses = inner_->settle(settlements);
-    world_.auditor.handed_back(settlements, statuses);
+    handed_back(settlements, statuses);
     return statuses;
   }
 
   ExchangeResult exchange(std::span<const Settlement> settlements, const ClaimRequest& request) override {
     const std::uint64_t begun = world_.auditor.moment();
-    world_.auditor.handing_back(settlements, callers_time());
+    audit([&] { world_.auditor.handing_back(settlements, world_.clock->now()); });
     ExchangeResult result = inner_->exchange(settlements, request);
-    world_.auditor.handed_back(settlements, result.settled);
+    handed_back(settlements, result.settled);
     handed_out(request, result.claimed, begun);
     return result;
   }
 
   std::vector<SettleStatus> extend(std::span<const Token> tokens, Duration lease) override {
+    const Timestamp begun = world_.clock->now();
     std::vector<SettleStatus> statuses = inner_->extend(tokens, lease);
-    world_.auditor.kept(tokens, statuses, callers_time());
+    audit([&] { world_.auditor.kept(tokens, statuses, std::min(begun, world_.clock->now())); });
     return statuses;
   }
 
  private:
-  [[nodiscard]] Timestamp callers_time() const {
-    return world_.timeline.now() + world_.clock->step_by() + process_.skew;
+  template <class Checks>
+  void audit(const Checks& checks) {
+    if (world_.scenario.write_once) world_.judge(checks);
+  }
+
+  void handed_back(std::span<const Settlement> settlements, std::span<const SettleStatus> statuses) {
+    audit([&] { world_.auditor.handed_back(settlements, statuses); });
+    for (const auto& destination : world_.destinations)
+      for (const Settlement& one : settlements) world_.judge([&] { destination->window_judge().recorded(one); });
   }
 
   void handed_out(const ClaimRequest& request, const ClaimResult& result, std::uint64_t begun) {
     if (result.events.empty()) return;
-    world_.tell(process_.caller.name, [&] {
-      std::string line = "gets";
-      for (const Event& event : result.events) line += ' ' + event.event_no + '/' + std::to_string(event.version);
-      return line;
+    audit([&] {
+      world_.tell([&] {
+        std::string line = "gets";
+        for (const Event& event : result.events) line += ' ' + event.event_no + '/' + std::to_string(event.version);
+        return line;
+      });
+      world_.auditor.handed_out(request, result, process_.caller, begun);
     });
-    world_.auditor.handed_out(request, result, process_.caller, begun);
   }
 
   World& world_;

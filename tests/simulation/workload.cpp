@@ -1,132 +1,148 @@
 #include "simulation/workload.hpp"
 
+#include <algorithm>
+
+#include "waybill/subscriptions.hpp"
+
 namespace waybill::simulation {
 namespace {
 
-using std::chrono::hours;
-using std::chrono::seconds;
-
 constexpr std::size_t kAll = 1'000'000;
 
-Process process_named(World& world, std::string name) { return {.caller = {std::move(name), ++world.lives}}; }
+/// The calling thread is part of the process while this lives.
+class ActingAs {
+ public:
+  explicit ActingAs(Process& process) { test::VirtualTime::join_group(&process); }
+  ~ActingAs() { test::VirtualTime::join_group(nullptr); }
+  ActingAs(const ActingAs&) = delete;
+  ActingAs& operator=(const ActingAs&) = delete;
+};
 
 }  // namespace
 
-Producer::Producer(World& world, int number)
+Producer::Producer(World& world, int number, std::vector<PlannedEvent> planned)
     : world_(world),
-      process_(process_named(world, "producer-" + std::to_string(number))),
-      store_(world, process_),
-      left_(world.scenario.steps_of_load / 2 + 1) {}
+      process_(world.new_process("producer-" + std::to_string(number))),
+      number_(number),
+      planned_(std::move(planned)) {}
 
-NewEvent Producer::make_event() {
+NewEvent Producer::make_event(const PlannedEvent& planned) {
   Chance& chance = world_.chance;
-  const bool again = !sent_.empty() && chance.permille(80);
-  if (again) {
-    const auto which = static_cast<std::size_t>(chance.between(0, static_cast<int>(sent_.size()) - 1));
-    NewEvent event = sent_[which];
+  const bool is_untidy = world_.scenario.has_untidy_producers;
+  if (is_untidy && !sent_.empty() && chance.permille(80)) {
+    NewEvent event = sent_[chance.next() % sent_.size()];
     if (chance.permille(300)) event.event_payload = R"({"n": -1})";
     return event;
   }
   NewEvent event;
   const std::string number = std::to_string(++made_);
-  event.event_no = process_.caller.name.substr(9) + '-' + number;
+  event.event_no = std::to_string(number_) + '-' + number;
   event.aggregate_type = "ORDER";
-  event.aggregate_id = std::to_string(chance.between(1, 8));
-  event.event_type = chance.one_of<const char*>({"PAID", "PAID", kCancelledType, "NOTE_VITAL"});
-  event.topic = chance.one_of<const char*>({"alpha", "beta", "gamma"});
+  event.aggregate_id = planned.aggregate;
+  event.event_type = is_untidy ? chance.one_of<const char*>({"PAID", "PAID", kCancelledType, "NOTE_VITAL"}) : "PAID";
+  event.topic = planned.topic;
   event.event_payload = R"({"n": )" + number + "}";
+  if (chance.permille(world_.scenario.traffic.delayed))
+    event.next_retry_time = world_.clock->now() + chance.between(0s, 60s);
+  if (!is_untidy) return event;
   event.max_retry_count = chance.one_of({5, 5, 3, 2, 1, 0});
-  if (chance.permille(150))
-    event.next_retry_time = world_.clock->now() + chance.between(Duration{0}, Duration{seconds{60}});
-  if (chance.permille(200)) event.create_time = world_.clock->now() - chance.between(Duration{0}, Duration{hours{72}});
+  if (chance.permille(200)) event.create_time = world_.clock->now() - chance.between(0s, 72h);
   sent_.push_back(event);
   return event;
 }
 
-std::vector<NewEvent> Producer::make_batch() {
+// An event number makes the call safe to repeat, whatever became of the first one.
+void Producer::append(FaultyStore& store, std::span<const PlannedEvent> planned) {
   std::vector<NewEvent> batch;
-  const int size = world_.chance.permille(50) ? 20 : world_.chance.between(1, 4);
-  while (static_cast<int>(batch.size()) < size) batch.push_back(make_event());
-  return batch;
+  for (const PlannedEvent& one : planned) batch.push_back(make_event(one));
+  do {
+    try {
+      (void)store.append(batch);
+      return;
+    } catch (const StorageError& error) {
+      if (error.code() == ErrorCode::full || is_done_) return;
+    }
+  } while (world_.wait(world_.chance.between(0s, 2s)));
+}
+
+void Producer::run() {
+  const ActingAs producer(process_);
+  FaultyStore store(world_);
+  const std::size_t largest = world_.scenario.has_untidy_producers ? 20 : 500;
+  for (std::span rest(planned_); !rest.empty() && world_.wait(std::max<Duration>(0s, rest.front().at - elapsed()));) {
+    std::size_t size = 1;
+    while (size < std::min(largest, rest.size()) && rest[size].at <= elapsed()) ++size;
+    append(store, rest.first(size));
+    rest = rest.subspan(size);
+  }
+  is_done_ = true;
 }
 
 void Producer::append_last() {
-  try {
-    (void)store_.append(make_batch());
-  } catch (const StorageError&) {
-    // Nobody repeats it: a full buffer, or a fault.
+  const ActingAs producer(process_);
+  FaultyStore store(world_);
+  append(store, std::span(planned_).first(std::min<std::size_t>(4, planned_.size())));
+}
+
+Operator::Operator(World& world)
+    : world_(world), process_(world.new_process("operator")), is_resting_(!world.scenario.has_operator) {}
+
+void Operator::run() {
+  const ActingAs operator_itself(process_);
+  FaultyStore store(world_);
+  const Duration longest_pause = std::max<Duration>(20s, world_.scenario.length() / 50);
+  while (!is_resting_ && world_.wait(world_.chance.between(100ms, longest_pause)) && !is_resting_) {
+    try {
+      act(store);
+    } catch (const StorageError&) {
+      world_.history.count("operator failed");
+    }
   }
 }
 
-void Producer::turn() {
-  if (left_ == 0) return;
-  const std::vector<NewEvent> batch = unanswered_.empty() ? make_batch() : unanswered_;
-  unanswered_.clear();
-  try {
-    (void)store_.append(batch);
-    --left_;
-  } catch (const StorageError& error) {
-    // An event number makes the call safe to repeat, whatever became of the first one.
-    if (error.code() == ErrorCode::full)
-      --left_;
-    else
-      unanswered_ = batch;
-  } catch (const Crash&) {
-    unanswered_ = batch;  // its own user does the same again
-  }
-  const Duration wait = world_.chance.between(Duration{0}, Duration{seconds{5}});
-  world_.timeline.after(wait, [this] { turn(); });
-}
-
-Operator::Operator(World& world) : world_(world), process_(process_named(world, "operator")), store_(world, process_) {}
-
-void Operator::turn() {
-  if (resting_) return;
-  try {
-    act();
-  } catch (const StorageError&) {
-  } catch (const Crash&) {
-  }
-  const Duration wait = world_.chance.between(Duration{seconds{1}}, Duration{seconds{30}});
-  world_.timeline.after(wait, [this] { turn(); });
-}
-
-void Operator::act() {
+void Operator::act(FaultyStore& store) {
   Chance& chance = world_.chance;
-  const int what = chance.between(0, 6);
-  const Timestamp before = world_.clock->now() - chance.between(Duration{0}, Duration{seconds{60}});
+  const int what = chance.between(0, 7);
+  const Timestamp before = world_.clock->now() - chance.between(0s, 60s);
   const auto limit = static_cast<std::size_t>(chance.between(1, 50));
-  EventFilter filter;
-  if (what == 0)
-    filter.event_no = std::to_string(chance.between(1, 2)) + '-' + std::to_string(chance.between(1, 100));
-  else
-    filter.dead = true;
+  EventFilter one_event;
+  one_event.event_no = "1-" + std::to_string(chance.between(1, world_.scenario.traffic.events / 2 + 1));
+  EventFilter dead;
+  dead.dead = true;
   switch (what) {
     case 0:
-      (void)store_.cancel(filter, "by hand", kAll);
-      break;
     case 1:
-    case 2:
-      (void)store_.requeue(filter, kAll);
+      if (store.cancel(one_event, "by hand", kAll) != 0) world_.history.count("cancelled by hand");
       break;
+    case 2:
     case 3:
-      (void)store_.cancel(filter, "nobody wants them", kAll);
+      (void)store.requeue(dead, kAll);
       break;
     case 4:
-      (void)store_.archive(before, limit);
+      (void)store.cancel(dead, "nobody wants them", kAll);
       break;
     case 5:
-      (void)store_.purge(before, limit);
+      (void)store.archive(before, limit);
+      break;
+    case 6:
+      (void)store.purge(before, limit);
       break;
     default:
-      (void)store_.rollup(1);
+      (void)store.rollup(1);
   }
 }
 
-std::size_t Operator::retry_all_dead() {
+std::size_t Operator::retry(bool only_dead) {
+  const ActingAs operator_itself(process_);
+  FaultyStore store(world_);
   EventFilter filter;
-  filter.dead = true;
-  return store_.requeue(filter, kAll);
+  if (only_dead) filter.dead = true;
+  std::size_t count = store.requeue(filter, kAll);
+  for (const DestinationPlan& plan : std::span(world_.scenario.destinations).subspan(world_.scenario.routes)) {
+    world_.deliveries.note_dead_ones();
+    count += Subscriptions(*world_.rows).requeue(plan.name, filter);
+  }
+  return count;
 }
 
 }  // namespace waybill::simulation

@@ -1,53 +1,63 @@
 #pragma once
-// Who uses the store beside the relays.
+// Who uses the store beside the relays. Each is a process with one thread, which ends with the world at the latest.
 
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "simulation/faulty_store.hpp"
 
 namespace waybill::simulation {
 
-/// Appends events, some of them again or with other content, and repeats what was not answered.
+/// Appends the planned events, and repeats what was not answered. An untidy one also appends some again, or with other
+/// content.
 class Producer {
  public:
-  Producer(World& world, int number);
-  void start() { turn(); }
-  /// One more batch, when the load is over.
+  Producer(World& world, int number, std::vector<PlannedEvent> planned);
+  ~Producer() { thread_.join(); }
+  Producer(const Producer&) = delete;
+  Producer& operator=(const Producer&) = delete;
+
+  [[nodiscard]] bool is_done() const noexcept { return is_done_; }
+  /// One more batch, in the caller's thread. Nobody repeats it if it fails.
   void append_last();
-  [[nodiscard]] bool done() const noexcept { return left_ == 0; }
 
  private:
-  void turn();
-  [[nodiscard]] NewEvent make_event();
-  [[nodiscard]] std::vector<NewEvent> make_batch();
+  void run();
+  void append(FaultyStore& store, std::span<const PlannedEvent> planned);
+  [[nodiscard]] NewEvent make_event(const PlannedEvent& planned);
 
   World& world_;
-  Process process_;
-  FaultyStore store_;
-  int left_;
+  Process& process_;
+  const int number_;
+  const std::vector<PlannedEvent> planned_;
   int made_{0};
   std::vector<NewEvent> sent_;
-  std::vector<NewEvent> unanswered_;
+  bool is_done_{false};
+  std::thread thread_{[this] { run(); }};
 };
 
 /// Retries, cancels, archives and purges.
 class Operator {
  public:
   explicit Operator(World& world);
-  void start() { turn(); }
-  void rest() { resting_ = true; }
-  /// Gives them a fresh start; how many.
-  std::size_t retry_all_dead();
+  ~Operator() { thread_.join(); }
+  Operator(const Operator&) = delete;
+  Operator& operator=(const Operator&) = delete;
+
+  void rest() { is_resting_ = true; }
+  /// Gives all failed events and deliveries a fresh start, or only the dead ones, in the caller's thread. Returns how
+  /// many.
+  std::size_t retry(bool only_dead);
 
  private:
-  void turn();
-  void act();
+  void run();
+  void act(FaultyStore& store);
 
   World& world_;
-  Process process_;
-  FaultyStore store_;
-  bool resting_{false};
+  Process& process_;
+  bool is_resting_;
+  std::thread thread_{[this] { run(); }};
 };
 
 }  // namespace waybill::simulation

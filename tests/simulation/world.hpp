@@ -1,72 +1,110 @@
 #pragma once
-// What all actors of a history share.
+// What all actors of a history share. Only one thread runs at a time, so nothing here needs a lock.
 
-#include <array>
-#include <functional>
+#include <condition_variable>
+#include <deque>
 #include <memory>
-#include <string>
+#include <mutex>
 #include <vector>
 
 #include "simulation/auditor.hpp"
+#include "simulation/deliveries.hpp"
 #include "simulation/history.hpp"
 #include "simulation/stores.hpp"
-#include "waybill/gate.hpp"
-#include "waybill/write_once.hpp"
 
 namespace waybill::simulation {
 
-class RelayProcess;
+class Destination;
 
-/// One life of a program whose relays write once.
-struct Program {
-  std::string name;
-  WriteOnce write_once;
-  std::vector<RelayProcess*> workers{};  ///< The list is empty once the program has ended.
-  bool stalled{false};                   ///< A worker waits for the store and holds the lock that all others need.
+/// A bound of time or of effort that was missed. Unlike a Violation it does not end the history.
+struct Finding {
+  std::string check;
+  std::string what;
+  std::size_t destination{0};
 };
 
-struct World {
-  World(const Scenario& given, const StoreKind& store, History::Reader reader)
-      : scenario(given),
-        faults(given.faults),
-        exchanges_at_once(store.exchanges_at_once),
-        chance(~given.seed),
-        clock(std::make_shared<StoreClock>(timeline)),
-        history(std::move(reader)),
-        auditor(scenario, *clock),
-        open_store(store.make(clock, scenario)) {}
+class World {
+ public:
+  World(const Scenario& given, const StoreKind& kind, History::Reader reader);
+  ~World();
+  World(const World&) = delete;
+  World& operator=(const World&) = delete;
 
-  template <class Text>
-  void tell(std::string_view who, const Text& text) {
-    history.tell(timeline.now(), who, text);
+  /// Runs checks, and keeps the first Violation. It must not pass through the engine, whose threads would not survive
+  /// it. Once the history is over, nothing is checked.
+  template <class Checks>
+  void judge(const Checks& checks) {
+    try {
+      if (!is_over_) checks();
+    } catch (const Violation& broken) {
+      violation = broken;
+      end();
+    }
   }
+  /// Keeps the first finding of each check and destination. `text` is only made for that one.
+  template <class Text>
+  void expect(bool is_met, const char* check, std::size_t destination, const Text& text) {
+    if (is_met || has_found(check, destination)) return;
+    findings.push_back({check, scenario.destinations[destination].name + ": " + text(), destination});
+    history.tell("FOUND", [&] { return findings.back().check + ": " + findings.back().what; });
+  }
+  [[nodiscard]] bool has_found(std::string_view check, std::size_t destination) const;
+
+  /// Tells a line in the name of the calling process.
+  template <class Text>
+  void tell(const Text& text) {
+    history.tell(Process::current() != nullptr ? Process::current()->caller.name : "all", text);
+  }
+
+  [[nodiscard]] Process& new_process(std::string name, int relay = Process::kNoRelay);
+  /// Notes a fault that lasts so long, and may cost a lease. No time is judged until its effects must be over.
+  void disturb(Process* victim, Duration length = 0s);
+  /// No time is judged for so long.
+  void excuse(Duration length);
+  /// As SIGSTOP does. If the caller is one of its threads, the call returns that much later.
+  void freeze(Process& process, Duration length);
+  /// Its threads never run again while the history lasts, which is all that others can see of SIGKILL.
+  void kill(Process& process);
+
+  [[nodiscard]] bool has_requests_under_way(const Process& process) const;
+  /// A runner of the process has ended a step. One that steps on and on while no event moves is a Violation.
+  void stepped(Process& process);
+  /// An event was appended, or a delivery has begun or ended.
+  void note_movement() { moved_at_ = elapsed(); }
+
+  /// Sleeps until `is_done` holds after a notify(), or for so long. Returns false if the history is over.
+  bool wait(Duration length, const std::function<bool()>& is_done = {});
+  void notify() { changed_.notify_all(); }
+  /// Ends all faults, checks and waits, and lets the threads of killed processes go on, so that they can be joined.
+  void end();
+  [[nodiscard]] bool is_over() const { return is_over_; }
 
   const Scenario scenario;
   Faults faults;  ///< those that still happen
-  bool has_faults{true};
   const bool exchanges_at_once;
   Chance chance;
-  Timeline timeline;
   std::shared_ptr<StoreClock> clock;
   History history;
   Auditor auditor;
   OpenStore open_store;
-  int lives{0};
-  Timestamp store_away_until{};
-  std::array<Timestamp, 2> destination_down_until{};
-  std::array<std::shared_ptr<Gate>, 2> gates{};  ///< to the destinations, when relays share them
-  std::shared_ptr<Program> program{};            ///< The program that started last.
-};
+  std::unique_ptr<IEventRepository> rows;  ///< The judges' own connection, which meets no fault.
+  Deliveries deliveries;
+  std::vector<std::unique_ptr<Destination>> destinations;
+  std::deque<Process> processes;  ///< The first is the life 1.
 
-/// Whoever calls the store, and what has befallen him.
-struct Process {
-  Caller caller;
-  Duration skew{0};          ///< his clock's
-  Timestamp asleep_until{};  ///< stopped (SIGSTOP): no step, no heartbeat
-  bool killed{false};        ///< dies before he does anything else
-  std::shared_ptr<Program> program{};
+  std::size_t commits{0};  ///< Those of relays that have written something, apart from subscriptions.
+  std::size_t requests{0};
+  Duration store_away_until{0};
+  Duration calm_from{0};              ///< Time is judged from then on.
+  Duration disturbed_until{-kNever};  ///< The last fault has ended then.
+  std::optional<Violation> violation;
+  std::vector<Finding> findings;
 
-  [[nodiscard]] bool is_stalled() const { return program && program->stalled; }
+ private:
+  std::mutex mutex_;
+  std::condition_variable changed_;
+  bool is_over_{false};
+  Duration moved_at_{0};
 };
 
 }  // namespace waybill::simulation

@@ -1,6 +1,7 @@
 // What may happen to events that are delivered without a claim (docs/concepts/write-once.md).
 
 #include <algorithm>
+#include <bit>
 #include <limits>
 #include <sstream>
 
@@ -9,23 +10,32 @@
 namespace waybill::simulation {
 namespace {
 
-constexpr std::uint64_t kNever = std::numeric_limits<std::uint64_t>::max();
+constexpr std::uint64_t kNotRenewed = std::numeric_limits<std::uint64_t>::max();
 
 struct LeaseLine {
   Timestamp since;
   Timestamp until;
-  std::uint64_t partitions;
+  std::array<std::uint64_t, 2> partitions;  ///< Of each route.
   std::string program;
 };
 
 std::vector<LeaseLine> lease_lines(std::string_view note) {
   std::vector<LeaseLine> lines;
   std::istringstream text{std::string(note)};
-  std::int64_t since = 0;
-  std::int64_t until = 0;
-  std::uint64_t partitions = 0;
-  for (std::string program; text >> since >> until >> partitions >> program;)
-    lines.push_back({Timestamp{Duration{since}}, Timestamp{Duration{until}}, partitions, program});
+  for (std::string line; std::getline(text, line);) {
+    // The partitions of all routes come first. Those of each follow the name if they differ, some after a `-`.
+    const std::size_t routes = std::min(line.find('\t'), line.size());
+    std::replace(line.begin() + static_cast<std::ptrdiff_t>(routes), line.end(), '-', ' ');
+    std::istringstream words(line);
+    std::int64_t since = 0;
+    std::int64_t until = 0;
+    std::uint64_t partitions = 0;
+    std::string program;
+    words >> since >> until >> partitions >> program;
+    lines.push_back({Timestamp{Duration{since}}, Timestamp{Duration{until}}, {partitions, partitions}, program});
+    for (std::uint64_t& of_route : lines.back().partitions)
+      if (words >> partitions) of_route = partitions;
+  }
   return lines;
 }
 
@@ -38,19 +48,27 @@ void Auditor::read_leases(std::string_view note, const Caller& caller, Timestamp
   const bool clocks_differ = scenario_.faults.clock_skews != 0;
   for (const LeaseLine& line : lease_lines(note))
     if (line.program != caller.program && (line.until <= now || (clocks_differ && line.since > now)))
-      leases_[line.program].doubtful_until = kNever;
+      leases_[line.program].doubtful_until = kNotRenewed;
 }
 
-void Auditor::wrote_leases(std::string_view before, std::string_view after, const Caller& caller) {
-  for (const LeaseLine& line : lease_lines(before)) leases_[line.program].partitions = 0;
-  std::uint64_t taken = 0;
+void Auditor::wrote_leases(std::string_view before, std::string_view after, Caller& caller) {
+  for (const LeaseLine& line : lease_lines(before)) leases_[line.program].partitions = {};
+  std::array<std::uint64_t, 2> taken{};
   for (const LeaseLine& line : lease_lines(after)) {
-    demand((taken & line.partitions) == 0, "fencing", [] { return "two programs hold one partition"; });
-    taken |= line.partitions;
+    if (!leases_.contains(line.program)) caller.program = line.program;
+    for (std::size_t route = 0; route < scenario_.routes; ++route) {
+      demand((taken[route] & line.partitions[route]) == 0, "fencing", [] { return "two programs hold one partition"; });
+      taken[route] |= line.partitions[route];
+    }
     leases_[line.program].until = line.until;
     leases_[line.program].partitions = line.partitions;
   }
-  if (Lease& own = leases_[caller.program]; own.doubtful_until == kNever) own.doubtful_until = moment();
+  if (Lease& own = leases_[caller.program]; own.doubtful_until == kNotRenewed) own.doubtful_until = moment();
+}
+
+int Auditor::partitions_of(const Caller& caller) const {
+  const auto lease = leases_.find(caller.program);
+  return lease == leases_.end() ? 0 : std::popcount(lease->second.partitions[0] | lease->second.partitions[1]);
 }
 
 bool Auditor::is_sound_since(const Caller& caller, std::uint64_t moment) const {
@@ -60,19 +78,22 @@ bool Auditor::is_sound_since(const Caller& caller, std::uint64_t moment) const {
 
 void Auditor::check_holds_partitions(const ClaimResult& result, const Caller& caller) const {
   const auto lease = leases_.find(caller.program);
-  const Partitions held{lease == leases_.end() ? 0 : lease->second.partitions};
-  for (const Event& event : result.events)
+  for (const Event& event : result.events) {
+    const std::size_t route = scenario_.route_of(event.topic.value_or(""));
+    const Partitions held{lease == leases_.end() ? 0 : lease->second.partitions[route]};
     demand(held.has(event.aggregate_id), "fencing",
            [&] { return event.event_no + " was claimed by a relay that has lost its partition"; });
+  }
 }
 
 void Auditor::check_handed_out(const Account& account, const std::set<std::int64_t>& taken, const Caller& caller,
                                std::uint64_t begun) const {
   demand(account.ended_at == 0 || account.ended_at > begun, "claim", about(account, " was handed out, but is settled"));
-  if (scenario_.ordering == Ordering::aggregate)
-    for (const Account* earlier : accounts_.before(account))
-      demand(earlier->acknowledged || earlier->excused || taken.contains(earlier->id), "order",
-             about(account, " was handed out before an earlier one of its aggregate was delivered"));
+  const auto is_awaited = [&](const Account& one) {
+    return !one.acknowledged && !one.excused && !taken.contains(one.id);
+  };
+  demand(scenario_.ordering == Ordering::none || accounts_.find_before(account, is_awaited) == nullptr, "order",
+         about(account, " was handed out before an earlier one of its aggregate was delivered"));
   if (!is_sound_since(caller, begun)) return;
   demand(account.secured_at == 0 || account.secured_at > begun, "repeated",
          about(account, " was handed out again after its success was stored"));
@@ -100,8 +121,9 @@ void Auditor::handed_out(const ClaimRequest& request, const ClaimResult& result,
       account->holder_life = caller.life;
     }
   }
-  const auto in_hand = std::count_if(unclaimed_.begin(), unclaimed_.end(),
-                                     [&](const auto& one) { return one.second.caller.life == caller.life; });
+  const auto in_hand = std::count_if(unclaimed_.begin(), unclaimed_.end(), [&](const auto& one) {
+    return one.second.caller.life == caller.life && std::get<2>(one.first) == request.owner;
+  });
   demand(static_cast<std::size_t>(in_hand) <= scenario_.batch * (scenario_.overlap ? 2 : 1), "repeated",
          [] { return "a crash would now repeat more than a batch, or two with overlap"; });
 }
@@ -156,7 +178,7 @@ void Auditor::gone(const Caller& caller) {
 
 void Auditor::complete(Account& account, Timestamp now) {
   demand(account.acknowledged, "lost", about(account, " is called delivered and never was"));
-  account.status = Status::succeeded;
+  accounts_.settle(account, Status::succeeded);
   ++account.claims;
   account.changed = now;
   account.ended_at = moment();

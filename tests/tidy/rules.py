@@ -47,6 +47,7 @@ TESTED_DIRECTLY = {"tests/backends/sharing_test.cpp": "backends/src/sqlite/sqlit
                    "tests/sources/delivered_rows_test.cpp": "transports/src/source/delivered_rows.hpp",
                    "tests/sources/log_parsers/binlog_history_test.cpp": "backends/src/mysql/log/binlog_history.hpp",
                    "tests/sources/log_parsers/wal_history_test.cpp": "backends/src/postgres/log/wal_history.hpp",
+                   "tests/simulation/http_client.cpp": "transports/src/http/http_client.hpp",
                    "tests/engine/id_set_test.cpp": "backends/src/memory/id_set.hpp",
                    "tests/engine/wake_ups_test.cpp": "core/src/runner/wake_ups.hpp"}
 MODULE_PREFIXES = ("waybill/backends/", "waybill/transports/", "waybill_sql_")

@@ -11,7 +11,6 @@ import sys
 from dataclasses import dataclass, field
 
 RELAY = "core/src/relay/relay.cpp"
-DISPATCHER = "core/src/relay/dispatcher.cpp"
 JUDGE = "core/src/relay/judge.cpp"
 BATCHES = "core/src/relay/batch_sender.cpp"
 WINDOW = "core/src/relay/window.cpp"
@@ -28,7 +27,22 @@ SQLITE = "backends/src/sqlite/sqlite_delivery.cpp"
 QUEUE = "core/src/write_once/new_event_queue.cpp"
 SETTLEMENTS = "core/src/write_once/settlements.cpp"
 SHARED = "core/src/write_once/shared.cpp"
-WRITE_ONCE = 10_000  # The histories with write-once have the seeds from this one on.
+
+# The histories in which a fault is sought, as conditions in C++ on the scenario `one` and its `first` destination.
+CLAIMS = "one.has_faults() && !one.write_once && !one.has_preset()"
+ORDERED = "one.ordering == Ordering::aggregate && one.traffic.aggregates <= 8 && one.traffic.events > 20"
+BATCHES_BREAK = f"{CLAIMS} && first.slots == 0 && one.faults.breaks >= 50"
+CLOCK_STEPS = f"{CLAIMS} && one.faults.clock_steps != 0"
+LEASES_RUN_OUT = f"{CLAIMS} && one.lease == 3s && one.faults.delay >= 10 && one.faults.slow >= 20"
+UNHINDERED = (f"{CLAIMS} && one.lease == 3s && one.batch > 2 && one.faults.slow >= 20 && first.slots == 0 && "
+              "one.faults.busy + one.faults.away + one.faults.clock_steps + one.faults.clock_skews == 0")
+WRITE_ONCE = "one.has_faults() && one.write_once"
+TAKEOVERS = f"{WRITE_ONCE} && one.relays > 1 && one.lease == 3s && one.faults.delay >= 10 && one.traffic.events > 40"
+WINDOWS = "!one.has_faults() && first.slots != 0 && first.receiver.outages.empty() && one.traffic.events > 20"
+SLOW = f"{WINDOWS} && first.receiver.slow == 50 && first.receiver.flaky == 0 && one.traffic.bad == 0"
+QUICK_BACKLOG = (f"{WINDOWS} && one.routes == 1 && first.slots == 16 && first.receiver.usual <= 20ms && "
+                 "one.traffic.shape == Traffic::Shape::backlog && one.traffic.aggregates > 100")
+OUTAGES = "!one.has_faults() && one.has_preset() && first.receiver.has_only_outages() && !first.receiver.outages.empty()"
 
 
 @dataclass
@@ -39,21 +53,23 @@ class Mutant:
     code: list = field(default_factory=list)  # (file, text, replacement)
     sql: list = field(default_factory=list)  # (text, replacement): in every statement of SQLite that has it
     seed: int = 1  # where the search begins: for a rare fault, the seed that the test has printed
-    flow: bool = False  # The histories that are judged by time have to find it.
-    outage: bool = False  # The histories with an outage have to find it.
+    among: str = CLAIMS
 
 
 MUTANTS = [
     Mutant("a stale owner may settle", "fencing", "memory sqlite",
            [(LIFECYCLE, "if (row.fenced &&", "if (!MUTANT && row.fenced &&")],
-           [("version = ?2 AND locked_by = ?3", "?2 = ?2 AND ?3 = ?3")], seed=26),
+           [("version = ?2 AND locked_by = ?3", "?2 = ?2 AND ?3 = ?3")],
+           among=LEASES_RUN_OUT),
     Mutant("the owner's name is all that fences", "fencing", "memory sqlite",
            [(LIFECYCLE, "(state.version != input.version ||", "((!MUTANT && state.version != input.version) ||")],
-           [("version = ?2 AND", "?2 = ?2 AND")], seed=26),
+           [("version = ?2 AND", "?2 = ?2 AND")],
+           among=f"{LEASES_RUN_OUT} && one.names_repeat"),
     Mutant("recovery takes a lease that was extended meanwhile", "recovery", "memory sqlite",
            [(LIFECYCLE, "return state.lock_until.has_value() && *state.lock_until <= input.now;",
              "return MUTANT || (state.lock_until.has_value() && *state.lock_until <= input.now);")],
-           [("AND {from:expire} AND lock_until <= ?4", "AND {from:expire}")], seed=89),
+           [("AND {from:expire} AND lock_until <= ?4", "AND {from:expire}")],
+           among=LEASES_RUN_OUT),
     Mutant("recovery is told of leases that are not over", "recovery", "memory sqlite",
            [(WAITS, "if (until > at ||", "if ((!MUTANT && until > at) ||")],
            [("WHERE publish_status = 1 AND deleted = 0 AND lock_until <= ?1",
@@ -83,7 +99,8 @@ MUTANTS = [
            [(SELECTION, "return request_.dead_head == DeadHead::skip &&",
              "return (MUTANT || request_.dead_head == DeadHead::skip) &&"),
             (SCANNER, "const bool skip = request_->dead_head",
-             "const bool skip = MUTANT || request_->dead_head")]),
+             "const bool skip = MUTANT || request_->dead_head")],
+           among=f"{CLAIMS} && {ORDERED} && one.dead_head == DeadHead::block"),
     Mutant("an event that failed twice is never claimed again", "missed shares", "memory sqlite",
            [(SELECTION, "if (take(id)) {",
              "if ((!MUTANT || table_.at(id).retry_count < 2) && take(id)) {")],
@@ -118,7 +135,7 @@ MUTANTS = [
            [(SELECTION, "take_due(table_.retries(), shares.retries);",
              "if (!MUTANT) take_due(table_.retries(), shares.retries);"),
             (PASSES, "take_timed(Source::retries, std::min(shares.retries, left()));",
-             "if (!MUTANT) take_timed(Source::retries, std::min(shares.retries, left()));")], seed=6),
+             "if (!MUTANT) take_timed(Source::retries, std::min(shares.retries, left()));")]),
     Mutant("a retry by hand keeps the used-up budget", "books", "memory sqlite",
            [(LIFECYCLE, "state.retry_count = 0;", "if (!MUTANT) state.retry_count = 0;")],
            [("{to:requeue}, retry_count = 0,", "{to:requeue},")]),
@@ -128,29 +145,27 @@ MUTANTS = [
            code=[(POLICY, "std::max(delay(failures, random), wish)",
                   "std::max(delay(failures, random), MUTANT ? Duration{0} : wish)")]),
     Mutant("the heartbeat extends one lease only", "heartbeat",
-           code=[(RELAY, "copy.push_back(token);", "if (!MUTANT || copy.empty()) copy.push_back(token);")]),
+           code=[(RELAY, "copy.push_back(token);", "if (!MUTANT || copy.empty()) copy.push_back(token);")],
+           among=UNHINDERED),
     Mutant("an event that is given back loses its due time", "outcome",
            code=[(JUDGE, "Command::release, event.next_retry_time,",
                   "Command::release, MUTANT ? std::optional<Timestamp>{} : event.next_retry_time,")]),
-    Mutant("an exception of the transport counts as delivered", "outcome",
+    Mutant("an exception of the transport counts as delivered", "outcome", among=BATCHES_BREAK,
            code=[(BATCHES,
                   "outcomes.push_back(Outcome::retry(std::string(\"the transport failed: \") + error.what()));",
                   "outcomes.push_back(MUTANT ? Outcome::delivered() : Outcome::retry(error.what()));")]),
-    Mutant("events go on behind one that made the transport throw", "delivery order",
+    Mutant("events go on behind one that made the transport throw", "delivery order", among=f"{BATCHES_BREAK} && {ORDERED} && one.batch > 3",
            code=[(BATCHES, "  Duration left = budget;\n  std::vector<Outcome> outcomes =", """if (MUTANT) {
     std::vector<Outcome> all;
     for (const Event& event : events) all.push_back(offer(std::span(&event, 1), budget)->front());
     return all;
   }
   Duration left = budget;
-  std::vector<Outcome> outcomes =""")],
-           seed=92),
-    Mutant("destinations do not wait for each other", "delivery order",
-           code=[(DISPATCHER, "if (first != route) first", "if (!MUTANT && first != route) first")]),
+  std::vector<Outcome> outcomes =""")]),
     Mutant("critical events are cancelled when dead", "outcome",
            code=[(JUDGE, "!any_glob_matches(options.critical, event_type)",
                   "(MUTANT || !any_glob_matches(options.critical, event_type))")]),
-    Mutant("outcomes are forgotten when the store fails", "drain shutdown busy loop",
+    Mutant("outcomes are forgotten when the store fails", "drain shutdown busy loop invariant",
            code=[(RELAY, "exchanged = repository_.exchange(outcomes, request);", """{
     const std::vector<Settlement> sent = outcomes;
     if (MUTANT) outcomes.clear();
@@ -160,50 +175,53 @@ MUTANTS = [
     Mutant("a relay that ends keeps what it holds", "shutdown",
            code=[(RELAY, "  }\n  settle(unsettled_, result);",
                   "  }\n  if (MUTANT) return result;\n  settle(unsettled_, result);")]),
-    Mutant("a relay that ends does not wait for what is under way", "shutdown", seed=101,
+    Mutant("a relay that ends does not wait for what is under way", "shutdown",
            code=[(RELAY, "if (locked_.settlements.empty() || dispatcher.held() > 0) return",
                   "if (MUTANT) return result;\n  if (locked_.settlements.empty() || dispatcher.held() > 0) return")]),
     Mutant("a window lets followers go on behind a failure", "delivery order",
-           code=[(WINDOW, "if (stops_aggregate(entry", "if (!MUTANT && stops_aggregate(entry")]),
+           code=[(WINDOW, "if (stops_aggregate(entry", "if (!MUTANT && stops_aggregate(entry")],
+           among=f"{WINDOWS} && {ORDERED} && first.receiver.flaky == 200"),
     Mutant("a sender that throws costs all that is under way an attempt", "outcome",
            code=[(WINDOW, "const bool is_meant = ", "const bool is_meant = MUTANT || ")]),
-    Mutant("a window is not refilled until it is empty", "begin", flow=True,
+    Mutant("a window is not refilled until it is empty", "begin", among=WINDOWS,
            code=[(ROUTE_WINDOW, "  quiet_until_.reset();",
-                  "  if (MUTANT && load.open() > 0) return {};\n  quiet_until_.reset();")]),
-    Mutant("a follower begins beside the event before it", "order", flow=True,
+                  "  if (MUTANT && most.slots != 0 && load.open() > 0) return {};\n  quiet_until_.reset();")]),
+    Mutant("a follower begins beside the event before it", "invariant", among=WINDOWS,
            code=[(WINDOW, "if (entry.before == nullptr) set_ready(",
                   "if (!entry.before || (MUTANT && claim.terms.ordering == Ordering::aggregate)) set_ready(")]),
-    Mutant("an outcome is not due while others are under way", "record", flow=True,
+    Mutant("an outcome is not due while others are under way", "record", among=WINDOWS,
            code=[(ROUTE_WINDOW, "options.record_within,", "options.record_within * (MUTANT ? 1000 : 1),")]),
-    Mutant("outcomes share no commit", "commits", flow=True, seed=176,
+    Mutant("outcomes share no commit", "commits", among=QUICK_BACKLOG,
            code=[(ROUTE_WINDOW, ".record_within = ", ".record_within = (MUTANT ? 0 : 1) * ")]),
-    Mutant("events that wait for a slot are not given back", "begin", flow=True,
+    Mutant("events that wait for a slot are not given back", "begin", among=f"{SLOW} && one.relays > 1 && first.slots == 1 && !one.write_once",
            code=[(ROUTE_WINDOW, "std::min(kLongestWait, left)", "(MUTANT ? left : std::min(kLongestWait, left))")]),
-    Mutant("followers that fill a window are not given back", "begin", flow=True, seed=1826,
+    Mutant("followers that fill a window are not given back", "begin", among=f"{SLOW} && one.ordering == Ordering::aggregate && one.traffic.has_large_aggregate && one.batch <= 100 && "
+           "one.relays * one.workers * one.routes == 1 && first.slots > 1 && first.receiver.usual <= 20ms && "
+           "one.traffic.shape != Traffic::Shape::steady && one.traffic.events > 100 && one.traffic.delayed == 0",
            code=[(ROUTE_WINDOW, "|| !is_filled_by_followers(", "|| MUTANT || !is_filled_by_followers(")]),
-    Mutant("slow work is taken far ahead", "charge", flow=True,
+    Mutant("slow work is taken far ahead", "charge", among=WINDOWS,
            code=[(ROUTE_WINDOW, ".ahead = ", ".ahead = (MUTANT ? 100 : 1) * ")]),
-    Mutant("recovery rests until the clock is where it was", "recovery",
+    Mutant("recovery rests until the clock is where it was", "recovery", among=CLOCK_STEPS,
            code=[(RELAY, "&& !stepped_back) return;", "&& (MUTANT || !stepped_back)) return;")]),
-    Mutant("a route stays shut until the clock is where it was", "drain",
+    Mutant("a route stays shut until the clock is where it was", "drain", among=CLOCK_STEPS,
            code=[("core/src/relay/breaker.cpp", "&& open_until_ - now <= pause_",
                   "&& (MUTANT || open_until_ - now <= pause_)")]),
-    *(Mutant(f"a destination that is {condition} ignores the signal {signal}", check, outage=True,
+    *(Mutant(f"a destination that is {condition} ignores the signal {signal}", check, among=OUTAGES,
              code=[("core/src/relay/breaker.cpp", "condition_ = next_condition(",
                     f"if (!MUTANT || condition_ != DestinationCondition::{condition} || "
                     f"signal != DestinationSignal::{signal}) condition_ = next_condition(")])
-      for condition, signal, check in (("up", "failed", "trickle"), ("up", "unavailable", "trickle"),
-                                       ("failing", "delivered", "releases"))),
-    Mutant("events overtake those that are in flight without a claim", "order", seed=WRITE_ONCE + 1,
+      for condition, signal, check in (("up", "failed", "waste"), ("up", "unavailable", "waste"),
+                                       ("failing", "delivered", "delay"))),
+    Mutant("events overtake those that are in flight without a claim", "order", among=WRITE_ONCE,
            code=[(QUEUE, "if (request.ordering == Ordering::aggregate)",
                   "if (!MUTANT && request.ordering == Ordering::aggregate)")]),
-    Mutant("a delivery record is not saved", "repeated operator", seed=WRITE_ONCE + 1,
+    Mutant("a delivery record is not saved", "repeated operator", among=WRITE_ONCE,
            code=[(SETTLEMENTS, " save_record", " if (!MUTANT) save_record")]),
-    Mutant("a relay takes partitions without reading the delivery records", "repeated", seed=WRITE_ONCE + 1,
+    Mutant("a relay takes partitions without reading the delivery records", "repeated", among=TAKEOVERS,
            code=[(SHARED, "must_load_ = true;", "must_load_ = !MUTANT;")]),
-    Mutant("a relay that has lost a partition records failures in it", "fencing", seed=WRITE_ONCE + 1,
+    Mutant("a relay that has lost a partition records failures in it", "fencing", among=f"{TAKEOVERS} && first.receiver.flaky == 200",
            code=[(SHARED, "if ((needed[route].bits &", "if (!MUTANT && (needed[route].bits &")]),
-    Mutant("the heartbeat does not renew the lease on partitions", "heartbeat", seed=WRITE_ONCE + 1,
+    Mutant("the heartbeat does not renew the lease on partitions", "heartbeat", among=WRITE_ONCE,
            code=[(SETTLEMENTS, "if (!std::exchange(is_renewed, true))",
                   "if (!std::exchange(is_renewed, true) && !MUTANT)")]),
 ]
@@ -239,7 +257,7 @@ def main(source, out, paths):
         for mutant in MUTANTS:
             edits = ", ".join("{" + quoted(text) + ", " + quoted(wrong) + "}" for text, wrong in mutant.sql)
             listing.write(f'{{"{mutant.name}", "{mutant.check}", "{mutant.stores}", {{{edits}}}, {mutant.seed}, '
-                          f"{str(mutant.flow).lower()}, {str(mutant.outage).lower()}}},\n")
+                          f"WAYBILL_AMONG({mutant.among})}},\n")
 
 
 if __name__ == "__main__":

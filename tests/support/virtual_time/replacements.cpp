@@ -45,10 +45,16 @@ Time read_clock(clockid_t clock) {
   return start_of(clock) + now();
 }
 
+int waiting_for_mutexes = 0;  ///< It is mostly 0, and an unlock then has nobody to look for.
+
 int lock(pthread_mutex_t* mutex) {
   count_operation();
   int result = 0;
-  while ((result = WAYBILL_ORIGINAL(pthread_mutex_trylock)(mutex)) == EBUSY) wait(mutex, kNever);
+  while ((result = WAYBILL_ORIGINAL(pthread_mutex_trylock)(mutex)) == EBUSY) {
+    ++waiting_for_mutexes;
+    wait(mutex, kNever);
+    --waiting_for_mutexes;
+  }
   if (result != 0 || &__tsan_init == nullptr) return result;
   // The sanitizer checks the order of locks only where they are taken by a call that may block.
   WAYBILL_ORIGINAL(pthread_mutex_unlock)(mutex);
@@ -173,7 +179,7 @@ int pthread_mutex_lock(pthread_mutex_t* mutex) noexcept {
 }
 
 int pthread_mutex_unlock(pthread_mutex_t* mutex) noexcept {
-  if (is_active()) wake(mutex);
+  if (is_active() && waiting_for_mutexes > 0) wake(mutex);
   return WAYBILL_ORIGINAL(pthread_mutex_unlock)(mutex);
 }
 

@@ -1,0 +1,146 @@
+#include "simulation/deliveries.hpp"
+
+#include <algorithm>
+
+#include "simulation/demand.hpp"
+#include "simulation/destination.hpp"
+#include "waybill/subscriptions.hpp"
+
+namespace waybill::simulation {
+
+void Deliveries::appended(const NewEvent& event, std::int64_t id, Timestamp now) {
+  const Scenario& scenario = world_.scenario;
+  const std::string topic = event.topic.value_or("");
+  world_.note_movement();
+  for (std::size_t at = 0; at < scenario.destinations.size(); ++at) {
+    const DestinationPlan& plan = scenario.destinations[at];
+    if (plan.is_subscription ? plan.topics != "*" && plan.topics != topic : scenario.route_of(topic) != at) continue;
+    Owed& one = all_[{at, id}] = {.id = id,
+                                  .destination = at,
+                                  .event_no = event.event_no,
+                                  .topic = topic,
+                                  .line = &lines_[{plan.is_subscription ? at : 0, event.aggregate_id}],
+                                  .is_bad = plan.receiver.when_bad && event.aggregate_id.starts_with(kBadAggregate),
+                                  .has_usual_attempts = event.max_retry_count == NewEvent{}.max_retry_count,
+                                  .is_cancelled_when_dead = event.event_type == kCancelledType,
+                                  .due = elapsed() + std::max<Duration>(0s, event.next_retry_time.value_or(now) - now)};
+    one.line->emplace(id, &one);
+    if (one.line->size() == 1) set_ready(one, one.due);
+  }
+}
+
+Owed* Deliveries::find(std::size_t destination, std::int64_t id) {
+  const auto found = all_.find({destination, id});
+  return found == all_.end() ? nullptr : &found->second;
+}
+
+void Deliveries::set_ready(Owed& one, std::optional<Duration> ready) {
+  Destination& destination = *world_.destinations[one.destination];
+  if (one.ready) destination.no_longer_ready(one);
+  one.ready = ready;
+  if (one.ready) destination.ready(one);
+}
+
+void Deliveries::leave_line(Owed& one) {
+  if (one.line->erase(one.id) == 0 || one.line->empty()) return;
+  Owed& next = *one.line->begin()->second;
+  if (next.requests == 0 && !next.ready) set_ready(next, std::max(next.due, elapsed()));
+}
+
+void Deliveries::begun(Owed& one) {
+  // A relay that has lost its lease, or the answer of the store, can't know that the event was recorded as delivered.
+  const bool is_disturbed = world_.disturbed_until + 2 * world_.scenario.lease >= one.first_begun;
+  demand(!one.is_delivered || is_disturbed, "repeated",
+         [&] { return one.event_no + " is sent again after its delivery, though nothing has failed"; });
+  demand(elapsed() >= one.due || world_.clock->disturbances() != 0, "early",
+         [&] { return one.event_no + " is sent before it is due"; });
+  set_ready(one, std::nullopt);
+  one.last_begun = elapsed();
+  if (one.requests++ == 0) one.first_begun = one.last_begun;
+}
+
+void Deliveries::arrived(Owed& one) {
+  one.has_arrived = true;
+  const Scenario& scenario = world_.scenario;
+  if (!scenario.destinations[one.destination].is_subscription || scenario.ordering == Ordering::none) return;
+  for (const auto& [id, earlier] : *one.line) {
+    if (id >= one.id) return;
+    if (earlier->has_arrived || earlier->may_be_skipped) continue;
+    const Stored state = stored_state(*earlier);
+    earlier->may_be_skipped =
+        state == Stored::given_up || (state == Stored::dead && scenario.dead_head == DeadHead::skip);
+    demand(earlier->may_be_skipped, "delivery order", [&, &before = *earlier] {
+      return one.event_no + " came to a subscriber before " + before.event_no + " of its aggregate";
+    });
+  }
+}
+
+void Deliveries::ended(Owed& one, const Event& event, const Outcome& outcome, Duration wait) {
+  const Scenario& scenario = world_.scenario;
+  const bool is_last = outcome.kind == Outcome::Kind::retry && event.retry_count + 1 >= event.max_retry_count;
+  const bool is_fatal = outcome.kind == Outcome::Kind::rejected || is_last;
+  one.is_delivered = one.is_delivered || outcome.kind == Outcome::Kind::delivered;
+  // The answer that kills an event lets its followers go, before it is recorded.
+  one.may_be_skipped = one.may_be_skipped || (is_fatal && scenario.dead_head == DeadHead::skip);
+  // Without order, a window still sends the events of one aggregate one after the other.
+  if (one.is_delivered || one.may_be_skipped || scenario.ordering == Ordering::none) leave_line(one);
+  set_ready(one, one.is_delivered || is_fatal ? std::nullopt : std::optional(elapsed() + wait));
+}
+
+Deliveries::Stored Deliveries::stored_state(const Owed& one) {
+  const DestinationPlan& plan = world_.scenario.destinations[one.destination];
+  if (!plan.is_subscription) {
+    const Account* const account = world_.auditor.account(one.id);
+    if (account == nullptr || account->status == Status::cancelled) return Stored::given_up;
+    return account->settled() ? Stored::delivered : account->dead() ? Stored::dead : Stored::open;
+  }
+  const std::optional<Event> row = world_.rows->find(one.event_no);
+  if (!row || row->id != one.id || row->archived) return Stored::given_up;
+  for (const Delivery& delivery : Subscriptions(*world_.rows).deliveries_of(*row)) {
+    if (delivery.subscription != plan.name) continue;
+    if (delivery.state == Delivery::State::dead) return Stored::dead;
+    if (delivery.state == Delivery::State::delivered) return Stored::delivered;
+    const bool has_ended = delivery.state == Delivery::State::cancelled || delivery.state == Delivery::State::expired;
+    return has_ended ? Stored::given_up : Stored::open;
+  }
+  return Stored::given_up;
+}
+
+bool Deliveries::confirm_owed(Owed& one) {
+  const Stored state = stored_state(one);
+  // An event that has arrived may have failed all the same, if its relay was killed before it could record that.
+  const bool is_of_route = one.destination < world_.scenario.routes;
+  const bool is_behind = state == Stored::open && is_of_route && world_.disturbed_until >= 0s &&
+                         world_.auditor.is_behind(*world_.auditor.account(one.id));
+  if (state == Stored::open && !is_behind) return true;
+  set_ready(one, std::nullopt);
+  if (is_behind) return false;
+  if (state != Stored::dead || world_.scenario.dead_head == DeadHead::skip) leave_line(one);
+  return false;
+}
+
+bool Deliveries::is_dead(const Owed& one) { return !one.is_delivered && stored_state(one) == Stored::dead; }
+
+void Deliveries::note_dead_ones() {
+  if (world_.scenario.dead_head != DeadHead::skip) return;
+  for (auto& [key, one] : all_) one.may_be_skipped = one.may_be_skipped || is_dead(one);
+}
+
+const Owed* Deliveries::owed_to_a_subscription() {
+  const auto found = std::find_if(all_.lower_bound({world_.scenario.routes, 0}), all_.end(), [&](const auto& entry) {
+    return !entry.second.has_arrived && stored_state(entry.second) <= Stored::dead;
+  });
+  return found == all_.end() ? nullptr : &found->second;
+}
+
+void Deliveries::check_nothing_lost() {
+  for (auto& [key, one] : all_) {
+    const DestinationPlan& plan = world_.scenario.destinations[one.destination];
+    if (!plan.is_subscription || one.has_arrived) continue;
+    const bool may_be_given_up = plan.max_age || one.is_cancelled_when_dead || world_.auditor.was_cancelled(one.id);
+    demand(may_be_given_up && stored_state(one) == Stored::given_up, "lost",
+           [&, &lost = one] { return lost.event_no + " has never reached " + plan.name; });
+  }
+}
+
+}  // namespace waybill::simulation
