@@ -42,7 +42,8 @@ WINDOWS = "!one.has_faults() && first.slots != 0 && first.receiver.outages.empty
 SLOW = f"{WINDOWS} && first.receiver.slow == 50 && first.receiver.flaky == 0 && one.traffic.bad == 0"
 QUICK_BACKLOG = (f"{WINDOWS} && one.routes == 1 && first.slots == 16 && first.receiver.usual <= 20ms && "
                  "one.traffic.shape == Traffic::Shape::backlog && one.traffic.aggregates > 100")
-OUTAGES = "!one.has_faults() && one.has_preset() && first.receiver.has_only_outages() && !first.receiver.outages.empty()"
+OUTAGES = ("!one.has_faults() && one.has_preset() && first.receiver.has_only_outages() && "
+           "!first.receiver.outages.empty()")
 
 
 @dataclass
@@ -154,7 +155,8 @@ MUTANTS = [
            code=[(BATCHES,
                   "outcomes.push_back(Outcome::retry(std::string(\"the transport failed: \") + error.what()));",
                   "outcomes.push_back(MUTANT ? Outcome::delivered() : Outcome::retry(error.what()));")]),
-    Mutant("events go on behind one that made the transport throw", "delivery order", among=f"{BATCHES_BREAK} && {ORDERED} && one.batch > 3",
+    Mutant("events go on behind one that made the transport throw", "delivery order",
+           among=f"{BATCHES_BREAK} && {ORDERED} && one.batch > 3",
            code=[(BATCHES, "  Duration left = budget;\n  std::vector<Outcome> outcomes =", """if (MUTANT) {
     std::vector<Outcome> all;
     for (const Event& event : events) all.push_back(offer(std::span(&event, 1), budget)->front());
@@ -193,9 +195,12 @@ MUTANTS = [
            code=[(ROUTE_WINDOW, "options.record_within,", "options.record_within * (MUTANT ? 1000 : 1),")]),
     Mutant("outcomes share no commit", "commits", among=QUICK_BACKLOG,
            code=[(ROUTE_WINDOW, ".record_within = ", ".record_within = (MUTANT ? 0 : 1) * ")]),
-    Mutant("events that wait for a slot are not given back", "begin", among=f"{SLOW} && one.relays > 1 && first.slots == 1 && !one.write_once",
+    Mutant("events that wait for a slot are not given back", "begin",
+           among=f"{SLOW} && one.relays > 1 && first.slots == 1 && !one.write_once",
            code=[(ROUTE_WINDOW, "std::min(kLongestWait, left)", "(MUTANT ? left : std::min(kLongestWait, left))")]),
-    Mutant("followers that fill a window are not given back", "begin", among=f"{SLOW} && one.ordering == Ordering::aggregate && one.traffic.has_large_aggregate && one.batch <= 100 && "
+    Mutant("followers that fill a window are not given back", "begin",
+           among=f"{SLOW} && one.ordering == Ordering::aggregate && one.traffic.has_large_aggregate && "
+           "one.batch <= 100 && "
            "one.relays * one.workers * one.routes == 1 && first.slots > 1 && first.receiver.usual <= 20ms && "
            "one.traffic.shape != Traffic::Shape::steady && one.traffic.events > 100 && one.traffic.delayed == 0",
            code=[(ROUTE_WINDOW, "|| !is_filled_by_followers(", "|| MUTANT || !is_filled_by_followers(")]),
@@ -219,7 +224,8 @@ MUTANTS = [
            code=[(SETTLEMENTS, " save_record", " if (!MUTANT) save_record")]),
     Mutant("a relay takes partitions without reading the delivery records", "repeated", among=TAKEOVERS,
            code=[(SHARED, "must_load_ = true;", "must_load_ = !MUTANT;")]),
-    Mutant("a relay that has lost a partition records failures in it", "fencing", among=f"{TAKEOVERS} && first.receiver.flaky == 200",
+    Mutant("a relay that has lost a partition records failures in it", "fencing",
+           among=f"{TAKEOVERS} && first.receiver.flaky == 200",
            code=[(SHARED, "if ((needed[route].bits &", "if (!MUTANT && (needed[route].bits &")]),
     Mutant("the heartbeat does not renew the lease on partitions", "heartbeat", among=WRITE_ONCE,
            code=[(SETTLEMENTS, "if (!std::exchange(is_renewed, true))",
