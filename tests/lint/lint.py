@@ -68,7 +68,8 @@ def clang_tidy(files: list[str]) -> Iterator[list[str]]:
         units[known[nearest], path if is_own_program else ""].append(path)
     only = "|".join(re.escape(name) + "$" for name in files)
     # A neighbour may belong to a target that uses fewer of the libraries.
-    public = [f"-I{Path(module, 'include').resolve()}" for module in ("core", "backends", "transports")]
+    public = [f"-I{Path(folder).resolve()}"
+              for folder in ("core/include", "backends/include", "transports/include", "tests")]
     for number, ((flags, _), paths) in enumerate(units.items()):
         unit = WORK / f"unit_{number}.cpp"
         unit.write_text("".join(f'#include "{path}"\n' for path in paths))
