@@ -78,8 +78,7 @@ class Relay::Impl {
   std::uint64_t full_scans{0};  ///< how many were asked for
 
  private:
-  /// The store's time; while the store does not answer, the last it said: an outcome must not be lost for want of it.
-  [[nodiscard]] Timestamp last_known_time() noexcept;
+  [[nodiscard]] Timestamp last_known_time() noexcept { return last_time_ = store_time_or(repository_, last_time_); }
   void recover(Timestamp now, StepResult& result);
   [[nodiscard]] bool records_now(RouteWindow& window);
   void collect();
@@ -214,15 +213,6 @@ StepResult Relay::Impl::completed(StepResult result) {
     result.at_rest = false;
   }
   return result;
-}
-
-Timestamp Relay::Impl::last_known_time() noexcept {
-  try {
-    last_time_ = repository_.now();
-  } catch (const StorageError&) {
-    // The next call of the store tells.
-  }
-  return last_time_;
 }
 
 StepResult Relay::Impl::finish() {

@@ -25,6 +25,16 @@ inline constexpr Duration kLongestWait = std::chrono::seconds{2};
   };
 }
 
+/// Returns the store's time, or `last_known` while the store does not answer. It is for a step that has claimed or
+/// delivered, and would lose that work if it threw. The next call of the store reports the error.
+[[nodiscard]] inline Timestamp store_time_or(IEventRepository& store, Timestamp last_known) {
+  try {
+    return store.now();
+  } catch (const StorageError&) {
+    return last_known;
+  }
+}
+
 inline void add(StepResult& sum, const StepResult& step) {
   sum.claimed += step.claimed;
   sum.delivered += step.delivered;

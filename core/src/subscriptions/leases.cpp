@@ -139,7 +139,8 @@ void Leases::claim(Id id, Worker& worker, const std::shared_ptr<OpenLease>& open
   if (goes_on && (change_of(open).is_lost || open->dispatcher != dispatcher)) return;
   ClaimRequest request = dispatcher->options().claim;
   Dispatcher::Passes passes = dispatcher->admit(request, txn_.now);
-  if (request.limit == 0) {  // The gate has no time for this wait, so the next step would come here again at once.
+  // The gate may admit nothing although its next_time() has come. Without a pause, each step would write in vain.
+  if (request.limit == 0) {
     done_.work_at.emplace_back(id, txn_.now + kLookDuringProbe);
     return;
   }

@@ -76,7 +76,7 @@ class SubscriptionRelay::Impl {
     visit(delivery_scan_);
     visit(table_scan_);
   }
-  void follow_clock();
+  void follow_clock(Timestamp now);
   [[nodiscard]] bool is_heartbeat_due() const;
   bool write_with_heartbeat(const subscribed::Work& work);
   void update_watch();
@@ -92,8 +92,7 @@ class SubscriptionRelay::Impl {
   void renew(subscribed::LeaseChange& change, Step& step);
   void scan();
   void run_periodic_tasks();
-  [[nodiscard]] Timestamp last_known_time() noexcept;
-  void set_next_due(Step& step, std::size_t room);
+  void set_next_due(Step& step, std::size_t room, Timestamp now);
 
   IEventRepository& store_;
   subscribed::WorkerContext context_;
@@ -121,7 +120,6 @@ class SubscriptionRelay::Impl {
   Pacer refreshes_{subscribed::kRefreshPacing, stopwatch_};
   Duration periodic_at_{Duration::min()};  ///< The periodic tasks are due at this time of the stopwatch.
   StepDetector steps_;
-  Timestamp last_time_{};
 };
 
 void SubscriptionRelay::Impl::open() {
@@ -135,8 +133,8 @@ void SubscriptionRelay::Impl::open() {
 
 // The rules are those of docs/concepts/clocks.md. After a step back the periodic tasks restart the waits that began in
 // the future.
-void SubscriptionRelay::Impl::follow_clock() {
-  const ClockReading clock = steps_.read(last_time_ = store_.now(), time());
+void SubscriptionRelay::Impl::follow_clock(Timestamp now) {
+  const ClockReading clock = steps_.read(now, time());
   if (clock.has_stepped_back()) {
     periodic_at_ = Duration::min();
     for (auto& [id, worker] : workers_) worker.work_at = Timestamp{};
@@ -258,7 +256,8 @@ bool SubscriptionRelay::Impl::look(std::size_t room) {
 
 SubscriptionRelay::Step SubscriptionRelay::Impl::step(std::size_t room, bool works) {
   const bool has_outcomes = collect_due(!works);
-  follow_clock();
+  const Timestamp begun = store_.now();
+  follow_clock(begun);
   if (is_heartbeat_due()) write_with_heartbeat([](Transaction&) {});
   // Outages go before the outcomes, or a crash could leave a destination paused with no event left to probe it.
   if (has_any_ && works && outages_.look(store_, time())) follow_gates();
@@ -283,21 +282,12 @@ SubscriptionRelay::Step SubscriptionRelay::Impl::step(std::size_t room, bool wor
     followed_.reset();
     found_.clear();
   }
-  if (works && has_any_) set_next_due(step, room - step.deliveries.size());
-  if (is_held && step.result.next_due)
-    step.result.next_due = std::min(*step.result.next_due, last_known_time() + kAskToDeliverEvery);
+  if (!works || !has_any_) return step;
+  // An exception here would drop the new deliveries. Their windows count them as running, so none would start again.
+  const Timestamp now = store_time_or(store_, begun);
+  set_next_due(step, room - step.deliveries.size(), now);
+  if (is_held && step.result.next_due) step.result.next_due = std::min(*step.result.next_due, now + kAskToDeliverEvery);
   return step;
-}
-
-// Once a step has claimed, it must return. Its deliveries would else never be called, and since their windows take them
-// for running, no later step would start others.
-Timestamp SubscriptionRelay::Impl::last_known_time() noexcept {
-  try {
-    last_time_ = store_.now();
-  } catch (const StorageError&) {
-    // The next step tells.
-  }
-  return last_time_;
 }
 
 void SubscriptionRelay::Impl::exchange(Transaction& txn, Exchange& done, std::size_t room, bool works) {
@@ -434,9 +424,8 @@ void SubscriptionRelay::Impl::run_periodic_tasks() {
   });
 }
 
-void SubscriptionRelay::Impl::set_next_due(Step& step, std::size_t room) {
+void SubscriptionRelay::Impl::set_next_due(Step& step, std::size_t room, Timestamp now) {
   StepResult& result = step.result;
-  const Timestamp now = last_known_time();
   const Duration at = time();
   const auto by_store_clock = [&](Duration due) { return now + (std::max(due, at) - at); };
   Timestamp next = by_store_clock(periodic_at_);
