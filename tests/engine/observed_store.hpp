@@ -7,8 +7,8 @@
 #include <set>
 #include <string>
 
+#include "support/forwarding_tables.hpp"
 #include "waybill/forwarding_repository.hpp"
-#include "waybill/subscription_tables.hpp"
 
 namespace waybill::test {
 
@@ -31,16 +31,15 @@ struct Observation {
   bool has_tables{true};
 };
 
-class ObservedTables final : public ISubscriptionTables {
+class ObservedTables final : public ForwardingTables {
  public:
-  ObservedTables(ISubscriptionTables& inner, Observation& seen) : inner_(inner), seen_(seen) {}
+  ObservedTables(ISubscriptionTables& inner, Observation& seen) : ForwardingTables(inner), seen_(seen) {}
 
-  void create() override { inner_.create(); }
   void read(const Task& task) override { at("read").read(task); }
   void write(const Task& task) override { at("write").write(task); }
   void wait(Duration timeout) override { at("wait").wait(timeout); }
-  std::optional<Timestamp> now() override { return inner_.now(); }
-  std::string head() override { return inner_.head(); }
+  /// Scans must not wait for a commit, since a test changes `hidden` and `cancelled` without one.
+  std::optional<std::int64_t> commits() override { return std::nullopt; }
   void set_head(const std::string& head) override { at("set_head").set_head(head); }
 
   std::vector<Event> events(const EventFilter& filter, const Page& page) override {
@@ -53,41 +52,25 @@ class ObservedTables final : public ISubscriptionTables {
     }
     return found;
   }
-  Ids event_ids(const Walk& walk) override { return inner_.event_ids(walk); }
-  Ids unmarked(Id first, Id last, std::size_t limit) override { return inner_.unmarked(first, last, limit); }
   Ids unoffered_before(std::span<const Event* const> events, std::size_t limit) override {
     return inner_.unmarked(0, events.back()->id, limit);
   }
 
   std::vector<Row> rows() override { return at("rows").rows(); }
-  Id insert(const Row& row) override { return inner_.insert(row); }
-  void define(Id id, const std::string& definition) override { inner_.define(id, definition); }
   std::optional<std::string> state(Id id) override { return id == seen_.gone ? std::nullopt : at("state").state(id); }
   void set_state(Id id, const std::string& state, bool catching_up) override {
     at("set_state").set_state(id, state, catching_up);
   }
-  void erase(Id id) override { inner_.erase(id); }
   std::vector<std::pair<Id, Timestamp>> next_times() override { return at("next_times").next_times(); }
-  Counts count(Id id) override { return inner_.count(id); }
 
-  std::vector<Mark> marks(IdList events) override { return inner_.marks(events); }
   Ids marked(const Walk& walk) override { return at("marked").marked(walk); }
-  void put_marks(std::span<const Mark> marks) override { inner_.put_marks(marks); }
-  void erase_marks(IdList events) override { inner_.erase_marks(events); }
 
   std::vector<Queued> queued(Id id, const Walk& walk) override {
     return (id == kChanged ? inner_ : at("queued")).queued(id, walk);
   }
   Ids queued_among(Id id, IdList events) override { return at("queued_among", events).queued_among(id, events); }
-  Ids queued_before(Id id, Timestamp time, std::size_t limit) override { return inner_.queued_before(id, time, limit); }
-  void enqueue(Id id, IdList events, Timestamp now) override { inner_.enqueue(id, events, now); }
-  void dequeue(Id id, IdList events) override { inner_.dequeue(id, events); }
 
   std::vector<Held> held(Id id, const Walk& walk) override { return at("held").held(id, walk); }
-  std::vector<Held> held_among(Id id, IdList events) override { return inner_.held_among(id, events); }
-  std::vector<Held> held_before(Id id, Timestamp time, std::size_t limit) override {
-    return inner_.held_before(id, time, limit);
-  }
   std::vector<Held> held_by_time(Id id, Timestamp until, std::size_t limit) override {
     return inner_.held_by_time(id, until, limit);
   }
@@ -97,19 +80,11 @@ class ObservedTables final : public ISubscriptionTables {
   Ids held_aggregates(Id id, IdList aggregates) override {
     return at("held_aggregates", aggregates).held_aggregates(id, aggregates);
   }
-  void put_held(Id id, std::span<const Held> rows) override { inner_.put_held(id, rows); }
-  void erase_held(Id id, IdList events) override { inner_.erase_held(id, events); }
   void free_held(Id id, Timestamp now) override { at("free_held").free_held(id, now); }
-  std::size_t restart_held(Id id, Timestamp ahead, Timestamp now) override {
-    return inner_.restart_held(id, ahead, now);
-  }
 
-  bool keeps_history() override { return inner_.keeps_history(); }
-  std::vector<HistoryPage> history_pages(Id id, IdList numbers) override { return inner_.history_pages(id, numbers); }
   void put_history_pages(Id id, std::span<const HistoryPage> pages) override {
     at("put_history_pages").put_history_pages(id, pages);
   }
-  void erase_history_pages(Id id, IdList numbers) override { inner_.erase_history_pages(id, numbers); }
 
  private:
   ISubscriptionTables& at(const char* call) {
@@ -119,7 +94,6 @@ class ObservedTables final : public ISubscriptionTables {
   /// An empty list is not counted, because the SQL stores run no statement for it.
   ISubscriptionTables& at(const char* call, IdList ids) { return ids.empty() ? inner_ : at(call); }
 
-  ISubscriptionTables& inner_;
   Observation& seen_;
 };
 

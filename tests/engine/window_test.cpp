@@ -58,6 +58,15 @@ class Windowed : public Engine {
     append_each("warm", 20);
     run();
   }
+  /// Appends the event "suspect", and claims it for a relay that crashes. Its lease runs out after a second.
+  void append_suspect() {
+    NewEvent suspect = make_event("suspect");
+    suspect.max_retry_count = 2;
+    append(suspect);
+    ClaimRequest crashed = options.claim;
+    crashed.lease = 1s;
+    (void)store->claim(crashed);
+  }
   [[nodiscard]] std::uint64_t count(Status status) { return store->stats({}).of(status); }
 
   Slots slots;
@@ -211,12 +220,7 @@ TEST_CASE_METHOD(Windowed, "a slow topic gets half of the slots at most") {
 }
 
 TEST_CASE_METHOD(Windowed, "an event that may crash its relay does not begin beside deliveries that have just begun") {
-  NewEvent suspect = make_event("suspect");
-  suspect.max_retry_count = 2;
-  append(suspect);
-  ClaimRequest crashed = options.claim;
-  crashed.lease = 1s;
-  (void)store->claim(crashed);
+  append_suspect();
   append({"slow"});
   run();
   clock->advance(1100ms);
@@ -234,12 +238,7 @@ TEST_CASE_METHOD(Windowed, "an event that may crash its relay is not claimed aga
   start(nullptr, make_transport(destination));
   append({"quick"});
   run();
-  NewEvent suspect = make_event("suspect");
-  suspect.max_retry_count = 2;
-  append(suspect);
-  ClaimRequest crashed = options.claim;
-  crashed.lease = 1s;
-  (void)store->claim(crashed);
+  append_suspect();
   append({"slow"});
   (void)relay->step();
   clock->advance(1100ms);

@@ -31,8 +31,6 @@ class Chance {
   }
   /// True `share` times in a thousand.
   [[nodiscard]] bool permille(int share) { return between(0, 999) < share; }
-  /// In [0, 1).
-  [[nodiscard]] double fraction() { return static_cast<double>(next() >> 11) * 0x1.0p-53; }
   template <class T>
   [[nodiscard]] T one_of(std::initializer_list<T> choices) {
     return choices.begin()[next() % choices.size()];

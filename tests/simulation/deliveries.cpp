@@ -21,7 +21,6 @@ void Deliveries::appended(const NewEvent& event, std::int64_t id, Timestamp now)
                                   .topic = topic,
                                   .line = &lines_[{plan.is_subscription ? at : 0, event.aggregate_id}],
                                   .is_bad = plan.receiver.when_bad && event.aggregate_id.starts_with(kBadAggregate),
-                                  .has_usual_attempts = event.max_retry_count == NewEvent{}.max_retry_count,
                                   .is_cancelled_when_dead = event.event_type == kCancelledType,
                                   .due = elapsed() + std::max<Duration>(0s, event.next_retry_time.value_or(now) - now)};
     one.line->emplace(id, &one);
@@ -55,8 +54,7 @@ void Deliveries::begun(Owed& one) {
   demand(elapsed() >= one.due || world_.clock->disturbances() != 0, "early",
          [&] { return one.event_no + " is sent before it is due"; });
   set_ready(one, std::nullopt);
-  one.last_begun = elapsed();
-  if (one.requests++ == 0) one.first_begun = one.last_begun;
+  if (one.requests++ == 0) one.first_begun = elapsed();
 }
 
 void Deliveries::arrived(Owed& one) {

@@ -23,7 +23,6 @@ struct Owed {
   std::string topic;
   std::map<std::int64_t, Owed*>* line{nullptr};  ///< Its aggregate's events that have not been delivered.
   bool is_bad{false};                            ///< This destination's receiver never takes it.
-  bool has_usual_attempts{true};
   bool is_cancelled_when_dead{false};
   Duration due{0};
 
@@ -31,7 +30,6 @@ struct Owed {
   int requests{0};
   int failures_by_chance{0};
   Duration first_begun{0};
-  Duration last_begun{0};
   bool has_arrived{false};
   bool is_delivered{false};    ///< A relay has heard that it has arrived.
   bool may_be_skipped{false};  ///< It has been dead or cancelled, so that later events need not wait for it.

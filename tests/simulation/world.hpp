@@ -77,7 +77,6 @@ class World {
   void notify() { changed_.notify_all(); }
   /// Ends all faults, checks and waits, and lets the threads of killed processes go on, so that they can be joined.
   void end();
-  [[nodiscard]] bool is_over() const { return is_over_; }
 
   const Scenario scenario;
   Faults faults;  ///< those that still happen
