@@ -242,8 +242,13 @@ TEST_CASE_METHOD(Windowed, "an event that may crash its relay is not claimed aga
   append({"slow"});
   (void)relay->step();
   clock->advance(1100ms);
-  for (int step = 0; step < 20; ++step) (void)relay->step();
-  REQUIRE(get("slow").publish_status == Status::in_progress);
+  // These steps run while the transport has the batch.
+  destination->answer = [this](std::span<const Event> events) {
+    for (int step = 0; step < 20; ++step) (void)relay->step();
+    return std::vector(events.size(), Outcome::delivered());
+  };
+  deliver();
+  REQUIRE(destination->delivered == Names{"quick", "slow"});
   CHECK(get("suspect").version == 2);
 }
 

@@ -97,22 +97,14 @@ TEST_CASE("each known failure is still found") {
   }
 }
 
+// Few histories get there. If what a seed draws is changed, take the rule out of Queue::claim() to find new ones.
 TEST_CASE("a subscription whose address is paused does not claim again and again") {
-  Scenario scenario{.seed = 1, .load = kUsualLoad, .preset = "device"};
-  scenario.ordering = Ordering::aggregate;
-  scenario.dead_head = DeadHead::skip;
-  scenario.batch = 100;
-  scenario.traffic = {
-      .shape = Traffic::Shape::backlog, .length = 30s, .events = 200, .aggregates = 8, .mixes_topics = true};
-  const Capacity limit{Capacity::Kind::rate, 5, {503, 1s}};
-  scenario.destinations = {{.name = "route-0", .slots = 16},
-                           {.name = "subscriber-1",
-                            .is_subscription = true,
-                            .slots = 1,
-                            .has_endpoints = true,
-                            .receiver = {.capacity = limit, .outages = {{0s, 12s, {400, 120s}}}}}};
-  scenario.store_takes = 200us;
-  (void)require_right(scenario, memory_store());
+  for (const std::uint64_t seed : {111U, 202U}) {
+    const Scenario scenario = Scenario::draw(seed);
+    const DestinationPlan& last = scenario.destinations.back();
+    REQUIRE((last.is_subscription && last.has_endpoints && !last.receiver.outages.empty()));
+    (void)require_right(scenario, memory_store());
+  }
 }
 
 TEST_CASE("long outages and large backlogs are served within the bounds", "[slow]") {
