@@ -28,7 +28,12 @@ class ScriptedRows : public ScriptedLog {
       for (const Event& event : events) passed.push_back(event.event_no);
     };
   }
-  RereadResult reread() { return reread_rows(change_log, options, context); }
+  /// It takes the lock of the rows' numbers, under which a source's thread calls the script.
+  RereadResult reread() {
+    RereadResult result;
+    aside([&] { result = reread_rows(change_log, options, context); });
+    return result;
+  }
   /// Returns the numbers of the pending events, with a bare `~` for a suffix.
   [[nodiscard]] Numbers pending_keys() const {
     Numbers keys = pending();
