@@ -3,6 +3,7 @@
 #include <tuple>
 
 #include "ascii.hpp"
+#include "utf8.hpp"
 
 namespace waybill {
 namespace {
@@ -30,6 +31,17 @@ auto policy_members(Owner& owner) {
 }
 
 }  // namespace
+
+BreakerOptions BreakerOptions::parse(std::string_view text) {
+  const std::size_t comma = text.find(',');
+  const Duration first = parse_duration(text.substr(0, comma)).value_or(Duration{0});
+  const Duration longest =
+      comma == std::string_view::npos ? first : parse_duration(text.substr(comma + 1)).value_or(Duration{0});
+  if (first <= Duration{0} || longest < first)
+    throw ConfigError("'" + utf8::for_message(text) +
+                      "' is no pause of a breaker; write the first and the longest one, such as 1s,30s");
+  return {first, longest, true};
+}
 
 std::optional<Duration> parse_policy_duration(std::string_view text) {
   const std::optional<Duration> duration = parse_duration(text);

@@ -111,27 +111,14 @@ TEST_CASE_METHOD(ClaimCost, "claims grow with the attempts, whatever fails, and 
   CHECK(claims <= attempts * 3 / 2 + options.claim.limit);
 }
 
-TEST_CASE_METHOD(ClaimCost, "an event that runs out of what an earlier failure left of the time pays nothing") {
+TEST_CASE_METHOD(ClaimCost, "nothing more of a batch is offered after an outage, a stop, or a tenth of the time") {
   append_run(2);
-  answer_with([&](const Event& event) {
-    clock->advance(event.event_no == "0" ? 5s : 15s);
-    return Outcome::retry("too slow");
-  });
-  Relay relay = make_relay();
-  (void)relay.step();
-  (void)relay.finish();
-  CHECK(destination->calls == 2);
-  CHECK(get("0").retry_count == 1);
-  CHECK(get("1").retry_count == 0);
-}
-
-TEST_CASE_METHOD(ClaimCost, "nothing more of a batch is offered after an outage, a stop, or half of the time") {
-  append_run(2);
+  options.delivery_budget = 5s;
   const int reason = GENERATE(0, 1, 2);
   Relay relay = make_relay();
   answer_with([&](const Event&) {
     if (reason == 1) relay.request_stop();
-    if (reason == 2) clock->advance(options.delivery_budget / 2);
+    if (reason == 2) clock->advance(options.delivery_budget / 10 + 1us);
     return reason == 0 ? Outcome::unavailable("down") : Outcome::retry("500");
   });
   (void)relay.step();

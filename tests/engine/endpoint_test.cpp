@@ -119,16 +119,19 @@ TEST_CASE_METHOD(ManyEndpoints, "a paused endpoint's backlog costs one claim a p
 
 TEST_CASE_METHOD(ManyEndpoints, "a host that is silent at every address is not probed at each") {
   const int endpoints = GENERATE(5, 60);
+  Outcome silent = silence();
+  silent.in_doubt = GENERATE(false, true);
   options.claim.limit = 20;
   for (int number = 0; number < endpoints; ++number) {
-    answers[std::to_string(number)] = silence();
+    answers[std::to_string(number)] = silent;
     append_for(std::to_string(number), 1);
   }
   Relay relay = worker(*store);
   run_for(relay, 2min);
   CHECK(gate->state().down_since);
-  CHECK(run_for(relay, 5min) <= 10);  // the pause is 30 s
-  answers = {{"0", silence()}};       // the oldest event must not be the only probe
+  // The pause is 30 s. Events that are not in doubt, and few addresses, have probes of their own.
+  CHECK(run_for(relay, 5min) <= (endpoints == 60 && silent.in_doubt ? 10U : 10U * appended));
+  answers = {{"0", silent}};  // the oldest event must not be the only probe
   run_for(relay, 2min);
   CHECK(destination->delivered.size() == appended - 1);
 }

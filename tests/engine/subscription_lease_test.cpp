@@ -13,11 +13,14 @@ TEST_CASE_METHOD(Subscribing, "a subscription's batch keeps its lease for as lon
   REQUIRE(slow.deliveries.size() == 1);
   const auto other = start("other");
   const bool is_stopping = GENERATE(false, true);
-  for (const Timestamp end = clock->now() + 3min; clock->now() < end;) {
-    const std::optional<Timestamp> due = (is_stopping ? relay->finish() : relay->step(10).result).next_due;
-    REQUIRE(other->step(10).deliveries.empty());
-    wait(std::max<Duration>(due.value_or(clock->now() + 10s) - clock->now(), 1s));
-  }
+  destination->answer = [&](std::span<const Event> events) {
+    for (const Timestamp end = clock->now() + 3min; clock->now() < end;) {
+      const std::optional<Timestamp> due = (is_stopping ? relay->finish() : relay->step(10).result).next_due;
+      REQUIRE(other->step(10).deliveries.empty());
+      wait(std::max<Duration>(due.value_or(clock->now() + 10s) - clock->now(), 1s));
+    }
+    return std::vector(events.size(), Outcome::delivered());
+  };
   slow.deliveries.front()();
   CHECK(relay->finish().fenced == 0);
 }

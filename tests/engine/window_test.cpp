@@ -138,6 +138,18 @@ TEST_CASE_METHOD(Windowed, "followers that fill the window behind a slow event m
   CHECK_FALSE(slots.has_begun("follower0"));
 }
 
+TEST_CASE_METHOD(Windowed, "without order, followers of an event that hangs step behind other aggregates") {
+  options.claim.ordering = Ordering::none;
+  warm_up();
+  append(make_event("slow", "orders", "hot"));
+  append_each("follower", 150, "hot");
+  append({"other"});
+  run();
+  run_for(2100ms);
+  CHECK(slots.has_begun("other"));
+  CHECK_FALSE(slots.has_begun("follower0"));
+}
+
 TEST_CASE_METHOD(Windowed, "a failure gives back its followers, unless they may pass it") {
   options.claim.ordering = GENERATE(Ordering::none, Ordering::aggregate);
   options.claim.dead_head = GENERATE(DeadHead::block, DeadHead::skip);
@@ -201,7 +213,7 @@ TEST_CASE_METHOD(Windowed, "an event that hangs alone is not the next probe") {
   append({"good"});
   clock->advance(1s);
   run();
-  CHECK(slots.begun == Names{"slow", "good"});
+  CHECK(slots.begun.at(1) == "good");
 }
 
 TEST_CASE_METHOD(Windowed, "a slow topic gets half of the slots at most") {

@@ -82,7 +82,9 @@ void Auditor::check_outcome(const Settlement& settlement, const Account* account
              (attempt.outcome ? "answered" : "never offered") + ", and " + settlement.token.owner + " records " +
              std::string(to_string(settlement.command));
     });
-    demand(settlement.command != Command::release || settlement.next_retry_time == attempt.due || !is_plain(attempt),
+    // Without order, the followers of a slow event are put behind the new events.
+    const bool may_step_back = !is_plain(attempt) || (!attempt.outcome && scenario_.ordering == Ordering::none);
+    demand(settlement.command != Command::release || settlement.next_retry_time == attempt.due || may_step_back,
            "outcome", [] { return "an event that was given back lost its place"; });
     if (account != nullptr && settlement.command == Command::fail && is_plain(attempt))
       check_retry_time(settlement, attempt, account->failures + 1, now);

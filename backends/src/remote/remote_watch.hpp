@@ -44,7 +44,7 @@ struct WorkSigns {
 
 /// Reads the signs of work, mostly with one short read of the claim index. It is thread-confined.
 ///
-/// Retries and dead events that lie behind the front go unnoticed until the next claim. While due events that nobody
+/// Retries and flow control that lie behind the front go unnoticed until the next claim. While due events that nobody
 /// takes fill the front, it looks at the newest of them instead, and counts all kinds ten times a second.
 class WorkWatch {
  public:

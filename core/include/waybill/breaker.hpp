@@ -1,5 +1,6 @@
 #pragma once
-// Circuit breaker of one destination. A value driven by the caller's clock.
+// The pauses of a destination in trouble, and a circuit breaker for programs that deliver by themselves. The relay has
+// a flow control instead: see docs/concepts/retries.md.
 
 #include <array>
 #include <cstddef>
@@ -26,7 +27,7 @@ struct BreakerOptions {
 struct Probing {
   bool while_failing{false};  ///< Events that have failed wait then, and a few at a time are sent as probes.
   bool while_suspect{false};  ///< The same holds from the first failure on.
-  bool trickles{false};       ///< After 16 failures, a failing destination gets three events a second at most.
+  bool trickles{false};       ///< For a Breaker alone: after 16 failures, three events a second go at most.
   bool in_proportion{false};  ///< While it is down, a pause is a fifth of the outage so far, and does not double.
 };
 

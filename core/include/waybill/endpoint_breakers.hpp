@@ -1,5 +1,5 @@
 #pragma once
-// Each failing endpoint of a destination gets its own circuit breaker. The caller supplies the time.
+// What is known of a destination and its endpoints, and circuit breakers for programs that deliver by themselves.
 
 #include <cstddef>
 #include <cstdint>
@@ -24,6 +24,18 @@ struct PausedEndpoint {
   bool operator==(const PausedEndpoint&) const = default;
 };
 
+/// Says how far the relay has lowered the load on an endpoint, and why.
+struct EndpointLimit {
+  std::string endpoint{};  ///< The name is empty for the destination as a whole.
+  /// `overloaded` lowers the rate. `queueing`, `timeouts` and `outage` lower the concurrency of each worker.
+  std::string reason{};
+  std::size_t value{0};
+
+  /// Returns whether the value is deliveries a second. Otherwise it is deliveries at once.
+  [[nodiscard]] bool is_rate() const noexcept { return reason == "overloaded"; }
+  bool operator==(const EndpointLimit&) const = default;
+};
+
 /// Describes the health of a destination, as one relay has seen it.
 struct DestinationState {
   /// The time is empty if the destination is believed to be up. It is also set while endpoints are paused and no other
@@ -40,7 +52,8 @@ struct DestinationState {
   std::optional<unsigned> success_percent{};
   /// If only some endpoints or handlers are failing, this names the first of them, whose time `failing_since` then is.
   std::string failing_endpoint{};
-  bool has_ceased_failing{false};  ///< It was failing, and that has ended without a delivery of this relay.
+  bool has_ceased_failing{false};       ///< It was failing, and that has ended without a delivery of this relay.
+  std::vector<EndpointLimit> limits{};  ///< The first 20 that are lowered. That of the whole comes first.
   bool operator==(const DestinationState&) const = default;
 };
 

@@ -21,9 +21,10 @@
 namespace waybill {
 
 class DoubtfulFailures;
+class LockedGate;
 
-/// Lets so many events through to a destination as its breaker and its rate allow. All workers of a route share one:
-/// the rate is the route's, and after an outage one worker tries the destination for all. Thread-safe.
+/// Lets so many events through to a destination as its flow control and its rate allow. All workers of a route share
+/// one: the rate is the route's, and after an outage one worker tries the destination for all. Thread-safe.
 class Gate {
  public:
   /// Leave to send some events. What was not used is given back with it.
@@ -45,12 +46,11 @@ class Gate {
 
    private:
     friend Gate;
-    Gate* gate_{nullptr};
+    friend LockedGate;
+    const Gate* gate_{nullptr};
     std::size_t events_{0};
-    std::uint64_t outage_{0};  ///< the gate's count when it was given
-    bool trial_{false};
+    std::uint64_t number_{0};  ///< It tells which passes and outcomes came before this one.
     bool single_{false};
-    bool has_passed_{false};  ///< It has widened the ramp, which it does once however often it is reported.
     std::shared_ptr<const EndpointLimits> endpoints_;
     std::shared_ptr<const RetryLimits> retries_;
   };
@@ -75,7 +75,7 @@ class Gate {
   };
 
   explicit Gate(BreakerOptions breaker = {}, RateLimit rate = {});
-  /// Another gate to the same destination, for another store: it has this one's breakers and rate, and is paused apart.
+  /// Another gate to the same destination, for another store: it has this one's state and rate, and is paused apart.
   [[nodiscard]] std::shared_ptr<Gate> with_own_pause() const;
 
   /// For at most `most` events; for none while the destination is paused, is down, is being tried by another worker, or
@@ -117,15 +117,15 @@ class Gate {
   [[nodiscard]] DestinationState state() const;
   /// As a whole, whatever its endpoints are; also while it has a probe interval.
   [[nodiscard]] bool is_down() const;
-  /// Returns whether the destination is up, or waits for a probe.
-  [[nodiscard]] bool may_deliver(Timestamp now) { return !is_down() || next_time(now) <= now; }
+  /// Returns false while the destination is in trouble and no probe is due, so that other relays should get its events.
+  [[nodiscard]] bool may_deliver(Timestamp now);
   /// Returns when the destination, and the event's endpoint, may be probed.
   [[nodiscard]] Timestamp next_time_for(const Event& event, Timestamp now);
 
   /// Like a pause, it holds for this gate alone.
   void set_probing(Probing probing);
   [[nodiscard]] Probing probing() const;
-  /// Returns a copy of the breaker that judges this outcome: that of the event's endpoint, or of the whole destination.
+  /// Returns a breaker in the state of the event's endpoint, if the outcome names one, or of the whole destination.
   [[nodiscard]] Breaker breaker_for(const Event& event, const Outcome& outcome) const;
   /// Returns whether the whole destination is failing.
   [[nodiscard]] bool is_failing() const;
@@ -133,8 +133,8 @@ class Gate {
   void for_each_run(const std::function<void(const FailureUnit&, const Breaker&)>& visit) const;
   void adopt_run(const FailureUnit& unit, const FailureRun& run);
   void end_run(const FailureUnit& unit);
-  /// Returns what the workers have learnt of single events. Like a pause, it holds for this gate alone.
-  [[nodiscard]] DoubtfulFailures& doubts() const noexcept { return *doubts_; }
+  /// The result has no use.
+  [[nodiscard]] DoubtfulFailures& doubts() const noexcept;
 
   // As in EndpointBreakers.
   [[nodiscard]] std::vector<std::size_t> screen(std::span<const Event> events, Timestamp now);
@@ -142,28 +142,13 @@ class Gate {
   [[nodiscard]] std::optional<Timestamp> next_probe(Timestamp now) const;
 
  private:
-  /// Locks what is shared, and lets the endpoints go by this gate's Probing.
-  [[nodiscard]] std::unique_lock<std::mutex> enter() const;
-  /// Returns the Probing for the destination as a whole.
-  [[nodiscard]] Probing whole() const noexcept;
-  void note_sending(std::span<const Event> events, Timestamp now);
-  [[nodiscard]] News conclude(Pass& pass, std::optional<Duration> down_for, bool in_doubt, Timestamp now);
-  [[nodiscard]] Attempts count_attempts(std::span<const Event> events, std::span<const Outcome> outcomes,
-                                        std::span<const FailureWeight> weights, Timestamp now);
-  void add_to_tally(bool is_down, std::span<const Outcome> outcomes, Timestamp now);
-  /// When the probe interval ends; nullopt when there is none, or it is over.
-  [[nodiscard]] std::optional<Timestamp> held_until(Timestamp now) const noexcept;
-  void give_back(const Pass& pass, std::size_t events) noexcept;
-  /// Workers read the clock before they get here: a time just before the latest is no clock that was set back.
-  [[nodiscard]] Timestamp steadied(Timestamp now) noexcept;
-  /// Returns how many events a pass may be for. Unless that is Breaker::kAll, one worker at a time gets one.
-  [[nodiscard]] std::size_t allowance(Timestamp now) const noexcept;
-  [[nodiscard]] bool on_trial(Timestamp now) const noexcept;
-
+  friend LockedGate;
   struct Shared;
   std::shared_ptr<Shared> shared_;
-  std::shared_ptr<DoubtfulFailures> doubts_;
-  Probing probing_;  ///< The shared mutex guards it.
+  // The shared mutex guards these three.
+  Probing probing_;
+  mutable Duration clock_offset_{0};
+  mutable bool was_refused_{false};
   std::atomic<bool> paused_{false};
   std::atomic<bool> slow_{false};
   std::atomic<Duration> probe_interval_{Duration{0}};

@@ -71,6 +71,8 @@ struct DestinationHealth {
 [[nodiscard]] std::string_view to_string(DestinationHealth::Status status) noexcept;
 /// Returns a text like `up`, `no relay seen` or `down since 2026-11-30 17:38:00`.
 [[nodiscard]] std::string status_text(const DestinationHealth& destination);
+/// Returns words such as `limited to 4 at once: requests queue up`.
+[[nodiscard]] std::string limit_text(const EndpointLimit& limit);
 /// Describes a subscription by its statistics alone. They do not tell who runs, so the status is never `no_relay`.
 [[nodiscard]] DestinationHealth destination_of(const SubscriptionStats& one);
 

@@ -26,6 +26,7 @@ class PartitionLease {
     bool wanted{true};  ///< A relay that can't deliver leaves the route's partitions to the others.
     /// These leave held() like others, but no other relay gets them until a later renewal.
     Partitions busy{0};
+    bool takes_rest{false};  ///< Without `wanted`: it takes the free ones for as long as no other relay wants any.
   };
   /// What the last renewal has brought for one route.
   struct Share {

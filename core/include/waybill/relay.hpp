@@ -25,7 +25,7 @@ struct Route {
   std::string name;                       ///< for logs and metrics: pattern and redacted URL
   std::unique_ptr<ITransport> transport;  ///< empty: another relay's route; its events are left alone
   RetryPolicy retry{};
-  std::shared_ptr<Gate> gate{std::make_shared<Gate>()};  ///< breaker and rate; one for all workers of the route
+  std::shared_ptr<Gate> gate{std::make_shared<Gate>()};  ///< flow control and rate; one for all workers of the route
   std::optional<Duration> budget{};  ///< for a delivery or batch; by default and at most the `delivery_budget`
   bool cancel_dead{false};           ///< dead events are cancelled, whatever their type, but for critical ones
   std::string advice{};              ///< ends the warning of a run of dead events: what an operator can do
@@ -51,7 +51,7 @@ struct RelayOptions {
   /// Gets a line for each outcome that is put off because its row is locked, before the next batch is delivered. Must
   /// be thread-safe.
   std::function<void(std::string_view)> debug{};
-  /// Above 0, batches begin with so many events, and grow up to `claim.limit` while they are full and quick.
+  /// Above 0, a batch is a second's work, from so many events up to `claim.limit`.
   std::size_t smallest_batch{0};
   /// While a destination is failing (DestinationState::failing_since), its events wait without losing an attempt.
   bool waits_while_failing{false};
@@ -66,9 +66,9 @@ struct RelayOptions {
   bool overlap{false};
   /// Outcomes wait so long at most for others to share their commit, and a tenth of it if events may wait for them.
   Duration record_within{std::chrono::milliseconds{250}};
-  /// A destination in trouble gets a trickle of events, with pauses in proportion to the trouble; see Probing.
+  /// Pauses are in proportion to a destination's trouble, and a refusal that may be one event's holds up no other.
   bool probes_in_proportion{false};
-  /// The run ends when nothing is due, so it tries each new event at once even if the destination is failing.
+  /// It has no effect: a new event is always tried at once, even if the destination is failing.
   bool drains{false};
   /// While it returns false, nothing is claimed and no delivery begins. Must be quick and thread-safe.
   std::function<bool()> may_deliver{};

@@ -138,6 +138,7 @@ struct RouteStatus {
   bool auto_paused{false};  ///< The destination is paused because it has been down for DeliveryPolicy::pause_after.
   std::size_t endpoints_paused{0};
   bool failing{false};  ///< It can be reached, but takes no events: see DestinationState::failing_since.
+  std::vector<EndpointLimit> limits{};  ///< See DestinationState.
 };
 
 /// How a service is doing with one store.

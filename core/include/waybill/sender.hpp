@@ -26,7 +26,7 @@ class IWindow {
   /// Returns the next event of the aggregate, or nullptr. `last` is the latest of it under way. This is for a sender
   /// that keeps the order itself, so that no event arrives unless those before it have.
   [[nodiscard]] virtual BegunEvent* begin_follower(BegunEvent& last) = 0;
-  /// `unavailable` also gives back the waiting events of its endpoint, or of the whole destination. `not_attempted`
+  /// `unavailable` may also give back the waiting events of its endpoint, or of the whole destination. `not_attempted`
   /// gives this one back to the store, where it is due after Outcome::retry_after.
   virtual void end(BegunEvent& delivery, Outcome outcome) = 0;
   /// The event waits for another turn, as if it had not begun.

@@ -161,6 +161,7 @@ struct SubscriptionStats {
   std::string failing_endpoint{};
   std::size_t endpoints_paused{0};
   std::vector<PausedEndpoint> endpoints{};  ///< Only the one that has been paused longest is listed.
+  std::vector<EndpointLimit> limits{};      ///< Only the first is listed.
 };
 
 }  // namespace waybill

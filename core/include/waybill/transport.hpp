@@ -33,14 +33,16 @@ struct Outcome {
   /// With `endpoint`: it gave no answer of its own, so all of them may be down. Pauses it also with `retry`.
   bool maybe_all{false};
   bool claim_again{false};  ///< not_attempted: must not be offered again under this claim
-  /// With `unavailable`: the event was alone, and may be one that the destination can't take. The relay then probes
-  /// with others too, and counts an attempt if those arrive while this one keeps failing.
+  /// With `unavailable`: the event may be one that the destination can't take, so this one answer pauses nothing. It
+  /// counts as `retry` if other events arrive meanwhile.
   bool in_doubt{false};
   /// With `unavailable`: the refusal may be of this event alone, but must never cost it an attempt. If others arrive
-  /// while it is refused, the relay puts it off instead of pausing the destination.
+  /// while it is refused, it waits alone, for longer each time.
   bool never_counts{false};
   /// With `retry`, and without `endpoint`: each event type has a handler of its own, which is judged alone.
   bool of_handler{false};
+  /// With `unavailable` and `in_doubt`: the destination says that it gets too much, so the relay lowers its rate.
+  bool overloaded{false};
 
   [[nodiscard]] static Outcome delivered() { return {Kind::delivered, {}, {}}; }
   [[nodiscard]] static Outcome retry(std::string why, std::optional<Duration> after = {}) {
@@ -75,7 +77,7 @@ class ITransport {
 };
 
 /// Within ITransport::deliver() or ISender::advance(), on the thread that a relay has called it on: whether the relay
-/// stops, or the subscription has been paused, changed or removed. A transport should then begin no further event, and
+/// stops, or the destination has been paused, changed or removed. A transport should then begin no further event, and
 /// answer not_attempted for those.
 [[nodiscard]] bool is_delivery_paused();
 /// In the same place: whether the relay's stop has reached its deadline. A transport should then end what it has begun

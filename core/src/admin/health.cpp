@@ -177,7 +177,18 @@ std::string status_text(const DestinationHealth& destination) {
     return "failing since " + format_short(*destination.state.failing_since) +
            (endpoint.empty() ? "" : " for " + endpoint);
   const unsigned percent = destination.state.success_percent.value_or(100);
-  return percent == 100 ? "up" : "up, " + std::to_string(percent) + "% of attempts succeed";
+  std::string text = percent == 100 ? "up" : "up, " + std::to_string(percent) + "% of attempts succeed";
+  if (const auto& limits = destination.state.limits; !limits.empty() && limits.front().endpoint.empty())
+    text += ", " + limit_text(limits.front());
+  return text;
+}
+
+std::string limit_text(const EndpointLimit& limit) {
+  const char* const cause = limit.is_rate()              ? "it says that it is overloaded"
+                            : limit.reason == "queueing" ? "requests queue up"
+                            : limit.reason == "timeouts" ? "requests time out"
+                                                         : "more load brought it down";
+  return "limited to " + std::to_string(limit.value) + (limit.is_rate() ? " a second: " : " at once: ") + cause;
 }
 
 DestinationHealth destination_of(const SubscriptionStats& one) {
@@ -188,6 +199,7 @@ DestinationHealth destination_of(const SubscriptionStats& one) {
   destination.state.failing_endpoint = one.failing_endpoint;
   destination.state.failing_since = one.failing_since;
   destination.state.success_percent = one.success_percent;
+  destination.state.limits = one.limits;
   if (const auto& pause = subscription.paused)
     destination.paused = Pause{*pause};
   else if (one.outage)

@@ -30,6 +30,9 @@ RouteState route_in(const nlohmann::json& entry) {
   for (const nlohmann::json& one : member_at(entry, "endpoints"))
     state.endpoints.push_back({text_at(one, "endpoint"), time_at(one, "since").value_or(Timestamp{}),
                                time_at(one, "next_try").value_or(Timestamp{}), text_at(one, "last_error")});
+  for (const nlohmann::json& one : member_at(entry, "limits"))
+    state.limits.push_back(
+        {text_at(one, "endpoint"), text_at(one, "reason"), static_cast<std::size_t>(count_at(one, "value"))});
   RouteState route{RoutePattern::parse(text_at(entry, "pattern")), name_in(entry), std::move(state),
                    duration_at(entry, "longest_pause")};
   if (entry.contains("ordered")) route.ordering = Ordering::aggregate;
@@ -72,6 +75,8 @@ nlohmann::json route_entry(const RouteState& route, std::uint64_t relay, const n
   for (const PausedEndpoint& one : state.endpoints)
     push_object(entry["endpoints"],
                 {{"endpoint", one.name}, {"since", one.since}, {"next_try", one.next_try}, {"last_error", one.error}});
+  for (const EndpointLimit& one : state.limits)
+    push_object(entry["limits"], {{"endpoint", one.endpoint}, {"reason", one.reason}, {"value", one.value}});
   return entry;
 }
 

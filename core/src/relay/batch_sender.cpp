@@ -23,28 +23,12 @@ std::size_t size_of_next_round(std::span<const Outcome> outcomes) {
 
 }  // namespace
 
-void BatchSender::send_claim(Duration longest) {
-  const std::optional<ClaimTerms> terms = window_.choose_claim();
-  if (!terms) return;
-  const Duration started = window_.time();
-  // This relay may have stood still since the claim. If that outlasted the lease, the events belong to others now.
-  const Duration of_relay = std::min(longest, terms->send_until - started);
-  const bool may_begin = of_relay > Duration{0} && !is_delivery_paused() && !route_.gate->is_paused();
-  const Duration budget = budget_of(route_, of_relay);
-  Duration left = budget;
-  std::vector<BegunEvent*> batch = window_.begin_batch(may_begin ? SIZE_MAX : 0);
-  for (bool is_first = true; !batch.empty(); is_first = false) {
-    std::vector<Outcome> outcomes = attempt(batch, left);
-    const Duration before = std::exchange(left, budget - since(started));
-    // An event that may have failed only because earlier rounds used up the time is released without losing an attempt.
-    for (Outcome& outcome : outcomes)
-      if (!is_first && left <= before / 50 && outcome.kind == Outcome::Kind::retry && !outcome.retry_after)
-        outcome = Outcome::not_attempted("the batch's time was up");
-    const bool has_time = left > budget / 2 && (route_.budget || left > route_.timeout) && !is_delivery_paused();
-    const std::size_t next = has_time ? size_of_next_round(outcomes) : 0;
-    window_.end_batch(batch, std::move(outcomes));
-    batch = window_.begin_batch(next);
-  }
+void BatchSender::advance(IWindow& /*window*/, Duration /*wait*/) {
+  const std::vector<BegunEvent*> batch = window_.begin_together();
+  if (batch.empty()) return;
+  std::vector<Outcome> outcomes = attempt(batch, batch.front()->budget);
+  const std::size_t next = size_of_next_round(outcomes);
+  window_.end_together(batch, std::move(outcomes), next);
 }
 
 // After a batch has made the transport throw, events are sent one by one, so that only the guilty one loses an attempt.

@@ -1,26 +1,22 @@
 #pragma once
-// The window of one batch, for a transport that has no sender.
+// The sender of a transport that has none of its own.
 
 #include "relay/window.hpp"
 #include "waybill/relay.hpp"
 
 namespace waybill {
 
-/// Returns the time for a route's batch or delivery, given what is `left` of the relay's budget. Attempts begin in the
-/// first half of that, and the last of them may take the route's whole timeout.
-[[nodiscard]] inline Duration budget_of(const Route& route, Duration left) {
-  return route.budget ? std::min(left, *route.budget) : std::max(left, left / 2 + route.timeout);
-}
-
-/// Gives the events of a claim to ITransport::deliver(). A transport holds back the events behind a failure. Those that
-/// the store would hand out again at once are offered again under the same claim, saving two writes. Thread-compatible.
-class BatchSender {
+/// Gives the waiting events of a claim to ITransport::deliver(), as one delivery in its only slot. A transport holds
+/// back the events behind a failure. Those that the store would hand out again at once wait for another turn instead,
+/// which saves two writes. Thread-compatible.
+class BatchSender final : public ISender {
  public:
   /// The arguments must outlive it.
   BatchSender(Route& route, Window& window, const LogSink& log) : route_(route), window_(window), log_(log) {}
 
-  /// Ends all events of the window's oldest claim. `longest` is RelayOptions::delivery_budget.
-  void send_claim(Duration longest);
+  [[nodiscard]] std::size_t slots() const override { return 1; }
+  /// It knows its window, and takes events from it many at a time.
+  void advance(IWindow& window, Duration wait) override;
 
  private:
   /// The result is never negative, whatever the clock does.

@@ -1,21 +1,55 @@
 // ITransport::deliver() for a transport that has a sender.
 
+#include <set>
 #include <utility>
 
+#include "relay/failure.hpp"
 #include "relay/window.hpp"
 #include "waybill/detail/shortest_try.hpp"
 
 namespace waybill {
 namespace {
 
-/// Gives each delivery what is left of the batch's time.
+/// A relay's flow control sees only whole batches of such a transport, so a batch gives up by itself after so many
+/// doubtful failures in a row.
+constexpr int kDoubtsOfBatch = 16;
+
+/// Gives each delivery what is left of the batch's time, and begins none for an endpoint that is unavailable.
 class BatchDeadline final : public ForwardingSender {
  public:
   BatchDeadline(ISender& inner, Duration end, Duration timeout)
       : ForwardingSender(inner), end_(end), timeout_(timeout) {}
 
+  /// Where the endpoint has dealt with other events of the batch, a doubtful failure is the event's own.
+  void settle_doubt(const Event& event, Outcome& outcome) const {
+    if (!is_doubtful(outcome) || !answered_.contains(Endpoint::of(outcome.endpoint, event))) return;
+    outcome.kind = Outcome::Kind::retry;
+    outcome.maybe_all = false;
+  }
+
  private:
-  BegunEvent* begin_next() override { return limited(ForwardingSender::begin_next()); }
+  BegunEvent* begin_next() override {
+    BegunEvent* next = ForwardingSender::begin_next();
+    for (; next != nullptr && is_closed(*next->event); next = ForwardingSender::begin_next())
+      ForwardingSender::end(*next, Outcome::not_attempted("the destination takes nothing now"));
+    return limited(next);
+  }
+  [[nodiscard]] bool is_closed(const Event& event) const {
+    return is_down_ || doubts_ >= kDoubtsOfBatch ||
+           (!closed_.empty() && closed_.contains(Endpoint::of(fields_, event)));
+  }
+  void note(const Event& event, const Outcome& outcome) {
+    if (outcome.endpoint.any()) fields_ = outcome.endpoint;
+    if (is_doubtful(outcome)) {
+      ++doubts_;
+    } else if (outcome.kind == Outcome::Kind::unavailable) {
+      is_down_ = is_down_ || !outcome.endpoint.any();
+      closed_.insert(Endpoint::of(fields_, event));
+    } else if (outcome.kind != Outcome::Kind::not_attempted) {
+      doubts_ = 0;
+      answered_.insert(Endpoint::of(fields_, event));
+    }
+  }
   BegunEvent* begin_follower(BegunEvent& last) override { return limited(ForwardingSender::begin_follower(last)); }
   BegunEvent* limited(BegunEvent* delivery) {
     if (delivery == nullptr) return nullptr;
@@ -29,6 +63,7 @@ class BatchDeadline final : public ForwardingSender {
     if (outcome.kind == Outcome::Kind::retry && !outcome.retry_after && cut_short_.contains(&delivery) &&
         steady_time() >= end_ - delivery.budget / 50)
       outcome = Outcome::not_attempted("the batch's time was up");
+    note(*delivery.event, outcome);
     ForwardingSender::end(delivery, std::move(outcome));
   }
 
@@ -36,6 +71,11 @@ class BatchDeadline final : public ForwardingSender {
   Duration timeout_;
   bool has_ended_any_{false};
   std::set<const BegunEvent*> cut_short_;
+  EndpointFields fields_{shared_by()};
+  std::set<Endpoint> closed_;
+  std::set<Endpoint> answered_;
+  bool is_down_{false};
+  int doubts_{0};
 };
 
 }  // namespace
@@ -43,9 +83,9 @@ class BatchDeadline final : public ForwardingSender {
 std::vector<Outcome> deliver_batch(ISender& sender, std::span<const Event> events, Duration budget, Duration timeout) {
   if (events.empty()) return {};
   const Duration end = steady_time() + budget;
-  Window window(steady_time);
+  Window window(steady_time, nullptr);
   window.set_slots(sender.slots());
-  window.lend(events, {.begin_until = end - shortest_try(timeout, budget)});
+  window.lend(events, {.begin_until = end - shortest_try(timeout, budget) + Duration{1}});
   BatchDeadline limited(sender, end, timeout);
   try {
     do {
@@ -59,7 +99,9 @@ std::vector<Outcome> deliver_batch(ISender& sender, std::span<const Event> event
     throw;
   }
   std::size_t blocked = 0;
-  return std::move(window.take_ended(blocked).front().outcomes);
+  std::vector<Outcome> outcomes = std::move(window.take_ended(blocked).front().outcomes);
+  for (std::size_t at = 0; at < events.size(); ++at) limited.settle_doubt(events[at], outcomes[at]);
+  return outcomes;
 }
 
 }  // namespace waybill

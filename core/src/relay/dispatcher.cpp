@@ -4,6 +4,7 @@
 #include <map>
 #include <utility>
 
+#include "relay/failure.hpp"
 #include "relay/running.hpp"
 
 namespace waybill {
@@ -53,12 +54,8 @@ Dispatcher::Dispatcher(std::vector<Route> routes, RelayOptions options, std::fun
     beside_ = own == routes_.end() ? 0 : static_cast<std::size_t>(own - routes_.begin());
   options_.overlap = options_.overlap && beside_ && !is_of_subscription;
   const RouteWindow::Setting setting{
-      options_,
-      stop_,
-      log_,
-      beside_ ? options_.stopwatch : [this] { return store_clock_().time_since_epoch(); },
-      beside_ && options_.on_outcomes,
-      is_of_subscription};
+      options_, stop_, log_, beside_ ? options_.stopwatch : [this] { return store_clock_().time_since_epoch(); },
+      beside_ && options_.on_outcomes};
   for (Route& route : routes_) {
     // A program's own store, or its wrapper, would let events die after the first few waits of such a policy.
     if (route.retry.attempts() != 0 && !store.holds_retries) route.retry = RetryPolicy::parse(kRetryOfFiveAttempts);
@@ -93,12 +90,11 @@ Dispatcher::Passes Dispatcher::admit(ClaimRequest& request, Timestamp now) {
     const Route& route = routes_[at];
     const RouteWindow::Room room =
         route.transport && !is_stopping() && !was_held_ ? windows_[at].room() : RouteWindow::Room{};
-    if (room.events > 0) passes[at] = route.gate->admit(std::min(request.limit, room.events), now);
+    if (route.transport) passes[at] = windows_[at].admit(std::min(request.limit, room.events), now);
     if (passes[at].is_single()) request.limit = 1;
     const bool takes = passes[at].events() > 0;
     if (takes) request.max_bytes = room.bytes;
-    request.routes.push_back(
-        {route.pattern, takes, takes ? windows_[at].endpoint_limits(passes[at]) : nullptr, passes[at].retries()});
+    request.routes.push_back({route.pattern, takes, passes[at].endpoints(), passes[at].retries()});
     most = std::max(most, passes[at].events());
     if (passes[at].events() > 1 || (takes && !route.gate->is_down())) request.probe = false;
   }
@@ -205,11 +201,7 @@ void Dispatcher::collect_from(std::size_t route, Timestamp zero, Outcomes& done,
   const WindowLoad held = window.window().load();
   done.settlements.reserve(done.settlements.size() + held.ended);
   done.origins.reserve(done.origins.size() + held.ended);
-  for (EndedEvents& ended : window.window().take_ended(blocked)) {
-    const Duration took = judges_[route].judge(ended, zero, !window.has_sender(), done);
-    if (std::any_of(ended.times.begin(), ended.times.end(), [](const auto& times) { return times.has_begun; }))
-      window.learn(ended, took, held);
-  }
+  for (EndedEvents& ended : window.window().take_ended(blocked)) judges_[route].judge(ended, zero, done);
 }
 
 bool Dispatcher::deliver(Duration wait) {
@@ -226,7 +218,7 @@ std::optional<Duration> Dispatcher::step_due_in() {
 
 // An event that is released untried (for order, time or a rate limit) is written twice for nothing, and the next claim
 // would often do the same. Each costs one credit and each attempt earns half of one, so claims exceed 1.5 times the
-// attempts by one batch at most. Outages cost no credit, because their breakers keep claims small.
+// attempts by one batch at most. Outages cost no credit, because the flow control keeps claims small.
 void Dispatcher::adapt_claims(const StepResult& result, std::size_t blocked) {
   const auto attempts = static_cast<double>(result.delivered + result.retried + result.rejected);
   const auto wasted = static_cast<double>(result.released - std::min(result.released, blocked));

@@ -16,8 +16,8 @@ class Dispatcher {
   using Passes = std::vector<Gate::Pass>;    ///< The list has one element for each route.
   using Clock = std::function<Timestamp()>;  ///< A Clock returns the store's time.
 
-  /// Without a `store_clock` it serves a subscription: it has one route, never delivers within take(), and a pause ends
-  /// its batch. Throws ConfigError for options that contradict each other.
+  /// Without a `store_clock` it serves a subscription: it has one route, and never delivers within take().
+  /// Throws ConfigError for options that contradict each other.
   Dispatcher(std::vector<Route> routes, RelayOptions options, std::function<double()> random, ITelemetry& telemetry,
              LogSink log, Clock store_clock = {}, const StoreTraits& store = {.holds_retries = true});
   Dispatcher(const Dispatcher&) = delete;

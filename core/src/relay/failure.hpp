@@ -1,16 +1,37 @@
 #pragma once
-// How events and their outcomes appear to a window and to a Breaker.
+// The kinds of events and outcomes that the relay tells apart.
 
-#include "waybill/breaker.hpp"
 #include "waybill/transport.hpp"
 
 namespace waybill {
 
+/// This reason is recorded for the attempt that a lease costs when it runs out.
+inline constexpr std::string_view kLeaseExpired = "lease expired";
+/// Where no limit of attempts can be raised, these four waits have to span three days.
+inline constexpr std::string_view kRetryOfFiveAttempts = "10s,10m,6h,3d";
+
 /// Returns whether a claimed event has failed before.
 [[nodiscard]] inline bool is_retry(const Event& event) noexcept { return event.fail_reason && event.next_retry_time; }
 
+/// Returns whether the event may be what crashes its relays, so that it must be delivered alone. One crash is no reason
+/// to suspect a whole batch, unless the next would make its events dead.
+[[nodiscard]] inline bool is_suspect(const Event& event) noexcept {
+  return event.retry_count > 0 && (event.retry_count > 1 || event.max_retry_count <= 2) &&
+         event.fail_reason == kLeaseExpired;
+}
+
 [[nodiscard]] inline bool is_failed_attempt(const Outcome& outcome) noexcept {
   return outcome.kind == Outcome::Kind::retry || outcome.kind == Outcome::Kind::rejected;
+}
+
+/// Returns whether the endpoint was unavailable, but perhaps only for this event.
+[[nodiscard]] inline bool may_concern_event(const Outcome& outcome) noexcept {
+  return outcome.kind == Outcome::Kind::unavailable && (outcome.in_doubt || outcome.never_counts);
+}
+
+/// Returns whether the outcome is a failed attempt unless the endpoint is down.
+[[nodiscard]] inline bool is_doubtful(const Outcome& outcome) noexcept {
+  return may_concern_event(outcome) && !outcome.never_counts;
 }
 
 /// Returns whether the destination has had the event, and wants it again later.
@@ -22,13 +43,9 @@ namespace waybill {
   return outcome.kind == Outcome::Kind::not_attempted && !outcome.retry_after;
 }
 
-/// Returns whether the gate has kept the event from its endpoint after the claim.
+/// Returns whether a gate has kept the event from its endpoint after the claim.
 [[nodiscard]] inline bool is_screened_out(const Outcome& outcome) noexcept {
   return is_untried(outcome) && outcome.claim_again;
-}
-
-[[nodiscard]] inline Breaker::Failure failure_of(const Event& event, const Outcome& outcome, FailureWeight weight) {
-  return {event.id, weight, is_retry(event), outcome.kind == Outcome::Kind::rejected};
 }
 
 }  // namespace waybill

@@ -4,13 +4,15 @@
 #include <utility>
 
 #include "relay/failure.hpp"
+#include "relay/gate_state.hpp"
 #include "utf8.hpp"
 #include "waybill/detail/uncounted.hpp"
 
 namespace waybill {
 namespace {
 
-constexpr Duration kLongestStepBack = std::chrono::seconds{30};
+/// The log reminds of an outage so often, and not at each probe.
+constexpr Duration kRemindEvery = std::chrono::minutes{1};
 
 bool any_glob_matches(const std::vector<std::string>& globs, std::string_view text) {
   return std::any_of(globs.begin(), globs.end(), [&](const std::string& glob) { return glob_match(glob, text); });
@@ -38,7 +40,8 @@ std::optional<Duration> pause_in_store(const Gate& gate, const EndpointLimits* l
                                        const Outcome& outcome) {
   constexpr Duration kShortest = std::chrono::seconds{30};
   if (is_postponed(outcome)) return outcome.retry_after;
-  if (outcome.kind == Outcome::Kind::unavailable && outcome.endpoint.any() && !gate.remembers(event))
+  if (outcome.kind == Outcome::Kind::unavailable && outcome.endpoint.any() &&
+      LockedGate(gate).flow().find(event) == nullptr)
     return std::clamp<Duration>(outcome.retry_after.value_or(kShortest), kShortest, std::chrono::hours{24});
   if (limits == nullptr) return std::nullopt;
   const auto found = limits->most.find(Endpoint::of(limits->fields, event));
@@ -46,16 +49,6 @@ std::optional<Duration> pause_in_store(const Gate& gate, const EndpointLimits* l
 }
 
 Duration length_of(const EndedEvents::Times& times) { return std::max(Duration{0}, times.ended - times.begun); }
-
-/// Returns from when to when the events were under way, all together.
-EndedEvents::Times span_of(std::span<const EndedEvents::Times> all) {
-  EndedEvents::Times span = all.back();
-  for (const EndedEvents::Times& one : all)
-    if (one.has_begun)
-      span = span.has_begun ? EndedEvents::Times{std::min(span.begun, one.begun), std::max(span.ended, one.ended), true}
-                            : one;
-  return span;
-}
 
 void tell_observer(const EndedEvents& ended, Timestamp zero, const Outcomes& done) {
   constexpr Duration kAlike = std::chrono::milliseconds{20};
@@ -81,66 +74,53 @@ void Outcomes::release(const Event& event) {
   ++counts.released;
 }
 
+Probing probing_of(const RelayOptions& options, const RetryPolicy& policy, bool holds_retries) {
+  const bool waits = options.waits_while_failing && holds_retries;
+  return {.while_failing = waits,
+          .while_suspect = waits && policy.attempts() > kAttemptsAsProof,
+          .in_proportion = options.probes_in_proportion && holds_retries};
+}
+
 bool cancels_dead(const RelayOptions& options, const Route* route, std::string_view event_type) {
   return ((route != nullptr && route->cancel_dead) || any_glob_matches(options.cancel_dead, event_type)) &&
          !any_glob_matches(options.critical, event_type);
 }
 
-Duration Judge::judge(EndedEvents& ended, Timestamp zero, bool is_batch, Outcomes& done) {
-  const std::vector<Event>& events = ended.events;
-  const EndedEvents::Times all = span_of(ended.times);
-  if (is_batch) std::fill(ended.times.begin(), ended.times.end(), all);
-  Duration longest{0};
-  for (const EndedEvents::Times& times : ended.times) longest = std::max(longest, length_of(times));
-  const Timestamp now = zero + all.ended;
-  const auto stepping_back = route_.gate->doubts().judge(events, ended.outcomes, longest);
-  Gate::Pass& pass = *ended.terms.pass;
-  const std::vector<FailureWeight> weights = weigh(ended);
-  log_report(route_.gate->report(pass, events, ended.outcomes, weights, now));
-  measure(ended, zero, is_batch);
+void Judge::judge(EndedEvents& ended, Timestamp zero, Outcomes& done) {
+  const auto by_end = [](const auto& a, const auto& b) { return a.ended < b.ended; };
+  const Timestamp now = zero + std::max_element(ended.times.begin(), ended.times.end(), by_end)->ended;
+  log_report(report(ended, now), now);
+  measure(ended, zero);
   if (done.observer) tell_observer(ended, zero, done);
   const std::size_t first = done.settlements.size();
-  for (std::size_t at = 0; at < events.size(); ++at)
-    keep({zero + ended.times[at].ended, length_of(ended.times[at]), pass.endpoints().get(), ended.terms.may_wait},
-         events[at], ended.outcomes[at], done);
-  for (const auto& [event, wait] : stepping_back) {
-    if (done.settlements[first + event].command != Command::release) continue;  // It waits behind the other probes.
-    // The event is due again when the next probe has had the time to find another.
-    const Timestamp probe = route_.gate->next_time_for(events[event], now);
-    std::optional<Timestamp>& due = done.settlements[first + event].next_retry_time;
-    due = wait ? now + *wait : std::max(due.value_or(now), probe + std::min(probe - now, kLongestStepBack));
-    if (wait)
-      log(LogLevel::warning, route_.name + " takes other events, but not " + utf8::for_message(events[event].event_no) +
-                                 ": " + ended.outcomes[event].reason + "; next try at " + format_time(*due));
-  }
-  return longest;
+  const EndpointLimits* const limits = ended.terms.pass->endpoints().get();
+  for (std::size_t at = 0; at < ended.events.size(); ++at)
+    keep({zero + ended.times[at].ended, length_of(ended.times[at]), limits, ended.terms.may_wait}, ended.events[at],
+         ended.outcomes[at], done);
+  for (const std::size_t at : ended.superseded) done.origins[first + at].is_superseded = true;
 }
 
-// A doubt about an event that is known to be bad goes against the event.
-std::vector<FailureWeight> Judge::weigh(EndedEvents& ended) const {
-  std::vector weights(ended.events.size(), FailureWeight::full);
-  for (std::size_t at = 0; probing_.while_suspect && at < weights.size(); ++at) {
-    const Event& event = ended.events[at];
+// A doubtful failure is the event's own unless its endpoint is down. By now the requests beside it have shown which.
+Gate::Report Judge::report(EndedEvents& ended, Timestamp now) const {
+  LockedGate gate(*route_.gate);
+  for (std::size_t at = 0; at < ended.events.size(); ++at) {
     Outcome& outcome = ended.outcomes[at];
-    if (outcome.kind != Outcome::Kind::retry && outcome.kind != Outcome::Kind::unavailable) continue;
-    const Breaker breaker = route_.gate->breaker_for(event, outcome);
-    if (outcome.in_doubt && !outcome.never_counts && !outcome.retry_after && charges_.is_proven_bad(event) &&
-        breaker.condition() == DestinationCondition::up) {
-      outcome.kind = Outcome::Kind::retry;
-      outcome.maybe_all = false;
-    }
-    weights[at] = charges_.weight(event, outcome, breaker);
+    if (!is_doubtful(outcome)) continue;
+    const FlowControl& flow = gate.flow().judge_of(ended.events[at], outcome);
+    if (flow.down_since() || (ended.terms.is_probe && flow.repeats_of(ended.events[at]) == 0)) continue;
+    outcome.kind = Outcome::Kind::retry;
+    outcome.maybe_all = false;
   }
-  return weights;
+  return gate.account(*ended.terms.pass, ended.outcomes, gate.tick(now + gate.settings().clock_offset).time);
 }
 
 // Adjacent events with the same type and outcome are counted in one call.
-void Judge::measure(const EndedEvents& ended, Timestamp zero, bool is_batch) const {
+void Judge::measure(const EndedEvents& ended, Timestamp zero) const {
   const std::vector<Event>& events = ended.events;
   ITelemetry& telemetry = setting_.telemetry;
   std::vector<Duration> lengths;
-  for (const EndedEvents::Times& times : std::span(ended.times).first(is_batch ? 1 : events.size()))
-    if (times.has_begun) lengths.push_back(length_of(times));
+  for (const EndedEvents::Times& times : ended.times)
+    if (times.has_begun && !times.has_joined) lengths.push_back(length_of(times));
   if (!lengths.empty()) telemetry.observe("delivery_seconds", {route_.name}, lengths);
   std::vector<Duration> ages;
   for (std::size_t first = 0, at = 0; first < events.size(); first = at) {
@@ -153,7 +133,7 @@ void Judge::measure(const EndedEvents& ended, Timestamp zero, bool is_batch) con
   if (!ages.empty()) telemetry.observe("event_age_at_delivery_seconds", {route_.name}, ages);
 }
 
-void Judge::log_report(const Gate::Report& report) const {
+void Judge::log_report(const Gate::Report& report, Timestamp now) {
   const Gate::News news = report.destination;
   if (report.attempts == Gate::Attempts::recovered)
     log(LogLevel::info, route_.name + " takes events again");
@@ -167,7 +147,7 @@ void Judge::log_report(const Gate::Report& report) const {
   if (report.attempts != Gate::Attempts::recovered)
     for (const std::string& name : report.endpoints.recovered)
       log(LogLevel::info, route_.name + " takes events again for " + name);
-  // Any answer closes the breaker, but only a delivery ends the pause of an outage, which is then logged.
+  // Any answer ends the condition `down`, but only a delivery ends the pause of an outage, which is then logged.
   if (news == Gate::News::back && route_.gate->probe_interval() == Duration{0})
     log(LogLevel::info, route_.name + " is available again");
   for (const std::string& name : report.endpoints.back)
@@ -179,6 +159,8 @@ void Judge::log_report(const Gate::Report& report) const {
     setting_.telemetry.count("destination_unavailable_total", {route_.name}, 1);
   if (news != Gate::News::down) return;
   const DestinationState state = route_.gate->state();
+  if (warned_at_ >= state.down_since && std::chrono::abs(now - warned_at_.value_or(now)) < kRemindEvery) return;
+  warned_at_ = now;
   log(LogLevel::warning, route_.name + " is unavailable: " + state.last_error +
                              (state.next_try ? "; next try at " + format_time(*state.next_try) : std::string{}));
 }
@@ -223,14 +205,14 @@ void Judge::keep(const Attempted& attempted, const Event& event, const Outcome& 
 
 std::int32_t Judge::attempts_for(const Attempted& attempted, const Event& event, const Outcome& outcome) const {
   if (!setting_.options.waits_while_failing) return 1;
-  const Breaker breaker = route_.gate->breaker_for(event, outcome);
-  const bool is_failing = breaker.condition() == DestinationCondition::failing || route_.gate->is_failing();
-  return charges_.attempts(event, outcome, breaker, attempted.may_wait && is_failing);
+  const LockedGate gate(*route_.gate, &route_.retry);
+  const FlowControl& flow = gate.flow().judge_of(event, outcome);
+  const bool is_failing = flow.is_failing() || gate.whole().is_failing();
+  return flow.attempts_for(event, outcome, attempted.may_wait && is_failing, gate.settings());
 }
 
 void Judge::give_back(const Attempted& attempted, const Event& event, const Outcome& outcome, Outcomes& done) {
-  if (outcome.kind == Outcome::Kind::unavailable && outcome.in_doubt && probing_.in_proportion &&
-      route_.gate->breaker_for(event, outcome).is_in_doubt()) {
+  if (may_concern_event(outcome)) {
     ++done.counts.released;
     return keep_uncharged(attempted, event, outcome, done);
   }
@@ -239,21 +221,30 @@ void Judge::give_back(const Attempted& attempted, const Event& event, const Outc
     done.settlements.back().next_retry_time = attempted.now + *pause;
 }
 
-// The event is soon due again, and the gate holds it until the next round of probes or the next delivery.
+// The event steps behind the others. It is soon due again, and the gate holds it until its round or the next delivery.
 void Judge::keep_uncharged(const Attempted& attempted, const Event& event, const Outcome& outcome, Outcomes& done) {
   Settlement settlement{token_of(event), Command::fail, {}, outcome.reason, false, route_.name, attempted.took};
   if (outcome.of_handler && event.retry_count == 0) settlement.reason += detail::kUncounted;
-  Duration delay = charges_.free_delay(event);
-  if (setting_.holds_retries && event.retry_count < event.max_retry_count) {
-    settlement.charge = {0, event.max_retry_count};
-  } else {
-    // As a failed event it would be charged, or be dead. So its due time must do the work of the gate.
-    settlement.command = Command::release;
-    delay = std::max(delay, route_.gate->breaker_for(event, outcome).proportional_pause(attempted.now));
+  const bool is_held_by_gate = outcome.kind == Outcome::Kind::retry || probing_.in_proportion;
+  unsigned repeats = 0;
+  {
+    const LockedGate gate(*route_.gate, &route_.retry);
+    const FlowControl& flow = gate.flow().judge_of(event, outcome);
+    Duration wait = flow.wait_of(event, outcome, gate.settings());
+    repeats = outcome.never_counts ? flow.repeats_of(event) : 0;
+    if (is_held_by_gate && setting_.holds_retries && event.retry_count < event.max_retry_count) {
+      settlement.charge = {0, event.max_retry_count};
+    } else {
+      // As a failed event it would be charged, or be dead. So its due time must do the work of the gate.
+      settlement.command = Command::release;
+      if (is_held_by_gate)
+        wait = std::max(wait, flow.pause(attempted.now + gate.settings().clock_offset, gate.settings()));
+    }
+    settlement.next_retry_time = attempted.now + wait;
   }
-  // The wish of a destination that is down is the gate's to keep, and `waybill try` may overrule it there.
-  const auto wish = outcome.kind == Outcome::Kind::retry ? outcome.retry_after : std::nullopt;
-  settlement.next_retry_time = RetryPolicy::fixed({delay}).next_time(attempted.now, 1, 1, wish);
+  if (repeats == (outcome.overloaded ? 2 : 1))
+    log(LogLevel::warning, route_.name + " takes other events, but not " + utf8::for_message(event.event_no) + ": " +
+                               outcome.reason + "; next try at " + format_time(*settlement.next_retry_time));
   done.add(std::move(settlement), place_, event.event_type);
 }
 

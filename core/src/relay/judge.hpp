@@ -1,8 +1,6 @@
 #pragma once
-// Turns a route's outcomes into settlements. It alone decides who pays for a failure.
+// Turns a route's outcomes into settlements. The flow control says what a failure costs.
 
-#include "relay/blame.hpp"
-#include "relay/charges.hpp"
 #include "relay/window.hpp"
 #include "waybill/relay.hpp"
 
@@ -13,6 +11,7 @@ struct Outcomes {
   struct Origin {
     std::size_t route;
     std::string event_type;
+    bool is_superseded{false};  ///< Its id and token have gone to another event, so it must not be recorded.
   };
   std::vector<Settlement> settlements{};
   std::vector<Origin> origins{};  ///< There is one for each settlement.
@@ -24,6 +23,9 @@ struct Outcomes {
   /// Releases the event without an attempt.
   void release(const Event& event);
 };
+
+/// Returns the constants of the flow control that these options choose. `holds_retries` is the store's trait.
+[[nodiscard]] Probing probing_of(const RelayOptions& options, const RetryPolicy& policy, bool holds_retries);
 
 /// Returns whether a dead event of this type is cancelled. The route may be nullptr.
 [[nodiscard]] bool cancels_dead(const RelayOptions& options, const Route* route, std::string_view event_type);
@@ -49,8 +51,8 @@ class Judge {
   }
 
   /// Tells the gate, and adds one settlement for each event. `zero` is the store's time when the window's stopwatch
-  /// showed 0. The events of a `batch` all take as long as it does. Returns the longest time that one of them took.
-  Duration judge(EndedEvents& ended, Timestamp zero, bool is_batch, Outcomes& done);
+  /// showed 0.
+  void judge(EndedEvents& ended, Timestamp zero, Outcomes& done);
 
  private:
   struct Attempted {
@@ -61,19 +63,19 @@ class Judge {
   };
 
   void keep(const Attempted& attempted, const Event& event, const Outcome& outcome, Outcomes& done);
-  [[nodiscard]] std::vector<FailureWeight> weigh(EndedEvents& ended) const;
+  [[nodiscard]] Gate::Report report(EndedEvents& ended, Timestamp now) const;
   [[nodiscard]] std::int32_t attempts_for(const Attempted& attempted, const Event& event, const Outcome& outcome) const;
   void give_back(const Attempted& attempted, const Event& event, const Outcome& outcome, Outcomes& done);
   void keep_uncharged(const Attempted& attempted, const Event& event, const Outcome& outcome, Outcomes& done);
-  void measure(const EndedEvents& ended, Timestamp zero, bool is_batch) const;
-  void log_report(const Gate::Report& report) const;
+  void measure(const EndedEvents& ended, Timestamp zero) const;
+  void log_report(const Gate::Report& report, Timestamp now);
   void log(LogLevel level, const std::string& line) const;
 
   const Route& route_;
   std::size_t place_;
   Setting setting_;
   Probing probing_;
-  Charges charges_{route_.retry, probing_};
+  std::optional<Timestamp> warned_at_;  ///< Of the outage that still lasts.
   ConsecutiveDeadLetters deaths_;
 };
 

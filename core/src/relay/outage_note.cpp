@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <exception>
+#include <tuple>
 
 #include "codec/json_object.hpp"
 #include "utf8.hpp"
@@ -189,6 +190,14 @@ bool end_outage(NotedOutages& outages, const std::string& key, Timestamp now, st
   return true;
 }
 
+void FailureRun::merge(const FailureRun& other) noexcept {
+  since = std::min(since, other.since);
+  is_failing = is_failing || other.is_failing;
+  if (const auto theirs = std::tie(other.joined, other.hours, other.hour_began);
+      std::tie(joined, hours, hour_began) < theirs)
+    std::tie(joined, hours, hour_began) = theirs;
+}
+
 UnitRuns noted_runs(const NotedOutages& outages, const std::string& key) {
   UnitRuns runs;
   for (const NotedOutage& one : outages)
@@ -200,6 +209,24 @@ void set_noted_runs(NotedOutages& outages, const std::string& key, const UnitRun
   if (noted_runs(outages, key) == runs) return;
   std::erase_if(outages, [&](const NotedOutage& one) { return one.key == kRunPrefix + key; });
   for (const UnitRun& run : runs) outages.emplace_back(NotedOutage{{kRunPrefix + key}}).failures = run;
+}
+
+bool has_failed_events(IEventQueries& store, const RoutePattern& route, const FailureUnit& unit, bool counts_dead) {
+  constexpr std::size_t kSample = 200;
+  const auto may_have = [&](const std::vector<Event>& events) {
+    std::size_t failed = 0;
+    for (const Event& event : events) {
+      if (!event.fail_reason && event.publish_status == Status::pending) continue;
+      if (++failed == kSample || (route.matches(event.publish_channel, event.topic.value_or("")) && unit.has(event)))
+        return true;
+    }
+    return false;
+  };
+  if (may_have(store.sample_backlog(kSample))) return true;
+  EventFilter dead;
+  dead.statuses = {Status::failed};
+  dead.dead = true;
+  return counts_dead && may_have(store.query(dead, {kSample, true, std::nullopt, false}));
 }
 
 void tell_outages(IEventRepository& store, NotedOutages& outages, const LogSink& log) {

@@ -43,6 +43,10 @@ bool end_outage(NotedOutages& outages, const std::string& key, Timestamp now, st
 [[nodiscard]] UnitRuns noted_runs(const NotedOutages& outages, const std::string& key);
 void set_noted_runs(NotedOutages& outages, const std::string& key, const UnitRuns& runs);
 
+/// Serves as OutageWatch::Destination::has_failed_events for a route. In doubt it says yes.
+[[nodiscard]] bool has_failed_events(IEventQueries& store, const RoutePattern& route, const FailureUnit& unit,
+                                     bool counts_dead);
+
 /// Appends the events that `outages` owes, and notes that. One that the table can never take is logged and given up.
 /// After a StorageError the rest stays owed.
 void tell_outages(IEventRepository& store, NotedOutages& outages, const LogSink& log);

@@ -1,12 +1,71 @@
 #include <algorithm>
 #include <utility>
 
-#include "relay/shared_runs.hpp"
+#include "relay/gate_state.hpp"
+#include "relay/outage_note.hpp"
 #include "utf8.hpp"
 #include "waybill/detail/pacer.hpp"
 #include "waybill/wait.hpp"
 
 namespace waybill {
+namespace {
+
+/// The note stays small. Each relay finds out about further endpoints by itself.
+constexpr std::size_t kMostNotedRuns = 20;
+
+/// Returns the gate's runs that other relays should know of, in the store's time: those that the note has had, or the
+/// others.
+UnitRuns lasting_runs(const LockedGate& gate, bool were_noted) {
+  UnitRuns runs;
+  gate.flow().for_each([&](const FailureUnit& unit, const FlowControl& flow) {
+    if (flow.is_run_lasting() && flow.is_run_noted() == were_noted && runs.size() < kMostNotedRuns)
+      runs.push_back({unit, shifted(*flow.run(), -gate.settings().clock_offset)});
+  });
+  return runs;
+}
+
+auto is_of(const FailureUnit& unit) {
+  return [&unit](const UnitRun& one) { return one.unit == unit; };
+}
+
+/// A noted run is over once any relay has delivered since it began. A relay adds its own run only once, so the others
+/// can end it by taking it out.
+UnitRuns runs_to_note(const Gate& shared, UnitRuns noted, Timestamp now) {
+  const LockedGate gate(shared);
+  std::erase_if(noted, [&](UnitRun& one) {
+    if (is_ahead(one.run.joined, now)) one.run = shifted(one.run, now - one.run.joined);
+    const FlowControl* const own = gate.flow().open(one.unit);
+    const Duration offset = gate.settings().clock_offset;
+    if (own == nullptr || own->has_outlived(shifted(one.run, offset))) return true;
+    if (own->run()) one.run.merge(shifted(*own->run(), -offset));
+    return false;
+  });
+  for (UnitRun& one : lasting_runs(gate, false))
+    if (noted.size() < kMostNotedRuns && std::none_of(noted.begin(), noted.end(), is_of(one.unit)))
+      noted.push_back(std::move(one));
+  return noted;
+}
+
+/// Returns whether the note has changed anything in the gate.
+bool follow_runs(const Gate& shared, const UnitRuns& noted) {
+  LockedGate gate(shared);
+  bool has_changed = false;
+  for (const UnitRun& own : lasting_runs(gate, true)) {
+    if (std::any_of(noted.begin(), noted.end(), is_of(own.unit))) continue;
+    gate.end_run(own.unit, std::nullopt);
+    has_changed = true;
+  }
+  for (const UnitRun& one : noted) {
+    const FailureRun run = shifted(one.run, gate.settings().clock_offset);
+    FlowControl* const own = gate.flow().open(one.unit);
+    if (own == nullptr || own->has_outlived(run)) continue;
+    has_changed = has_changed || own->run() != run;
+    own->adopt(run);
+  }
+  return has_changed;
+}
+
+}  // namespace
 
 // Only fresh news of a gate change the note: a failure begins an outage or pauses it, and a delivery ends it. The
 // state of a gate would not do, since a relay that has had no event to try knows nothing of what the others have seen.
@@ -29,9 +88,7 @@ class OutageWatch::Impl {
     bool has_outage{false};
     /// The start of the outage stays here for as long as the store refuses to record it.
     std::optional<Timestamp> unnoted_since{};
-    UnitRuns known{};   ///< The gate and the note have agreed on these.
-    UnitRuns own{};     ///< The current look has read these from the gate.
-    UnitRuns merged{};  ///< It wants the note to have these.
+    UnitRuns runs{};  ///< The note has had these at the last look.
 
     [[nodiscard]] bool has_delivered() const noexcept { return latest.successes != noted.successes; }
     [[nodiscard]] bool has_failed() const noexcept { return latest.is_failing && latest.failures != noted.failures; }
@@ -68,7 +125,7 @@ void OutageWatch::Impl::follow(std::vector<Destination> destinations) {
     one.noted = known != watched_.end() ? known->noted : one.gate->tally();
     if (known == watched_.end()) continue;
     one.unnoted_since = known->unnoted_since;
-    one.known = known->known;
+    one.runs = known->runs;
   }
   watched_ = std::move(watched);
   is_waiting_ = true;
@@ -81,11 +138,12 @@ bool OutageWatch::Impl::is_due(Duration stopwatch) {
   for (Watched& one : watched_) {
     one.latest = one.gate->tally();
     is_waiting_ = is_waiting_ || one.has_delivered() || one.has_failed();
-    if (one.gate->probing().while_failing) {
-      one.gate->for_each_run([this](const FailureUnit&, const Breaker&) { has_runs_ = true; });
-      one.own = lasting_runs(*one.gate);
-      is_waiting_ =
-          is_waiting_ || !std::is_permutation(one.own.begin(), one.own.end(), one.known.begin(), one.known.end());
+    if (const LockedGate gate(*one.gate); gate.settings().probing.while_failing) {
+      gate.flow().for_each(
+          [this](const FailureUnit&, const FlowControl& flow) { has_runs_ = has_runs_ || flow.run(); });
+      const UnitRuns noted = lasting_runs(gate, true);
+      is_waiting_ = is_waiting_ || (noted.size() < kMostNotedRuns && !lasting_runs(gate, false).empty()) ||
+                    !std::is_permutation(noted.begin(), noted.end(), one.runs.begin(), one.runs.end());
     }
     // Each further failure of a destination that answers quickly would cost a look, so only the first is urgent.
     const bool begins = one.pause_after && one.has_failed() && !one.has_outage;
@@ -116,9 +174,8 @@ void OutageWatch::Impl::decide(NotedOutages& outages, Timestamp now) {
   for (Watched& one : watched_) {
     if (one.has_delivered()) (void)end_outage(outages, one.key, now, {});
     if (one.pause_after && one.has_failed()) count_failure(one, outages, now);
-    if (!one.gate->probing().while_failing) continue;
-    one.merged = merge_runs(noted_runs(outages, one.key), one.own, one.known);
-    set_noted_runs(outages, one.key, one.merged);
+    if (one.gate->probing().while_failing)
+      set_noted_runs(outages, one.key, runs_to_note(*one.gate, noted_runs(outages, one.key), now));
   }
 }
 
@@ -131,13 +188,17 @@ bool OutageWatch::Impl::end_empty_runs(IEventRepository& store, Timestamp now, D
   for (const Watched& one : watched_) {
     if (!one.has_failed_events || !one.gate->probing().while_failing) continue;
     std::vector<std::pair<FailureUnit, bool>> idle;
-    one.gate->for_each_run([&](const FailureUnit& unit, const Breaker& breaker) {
-      if (breaker.lacks_probe(now) && idle.size() < kMostAsked)
-        idle.emplace_back(unit, breaker.condition() == DestinationCondition::failing);
-    });
+    Timestamp asked_at;
+    {
+      LockedGate gate(*one.gate);
+      asked_at = gate.follow_store(now);
+      gate.flow().for_each([&](const FailureUnit& unit, const FlowControl& flow) {
+        if (flow.lacks_probe(asked_at) && idle.size() < kMostAsked) idle.emplace_back(unit, flow.is_failing());
+      });
+    }
     for (const auto& [unit, is_failing] : idle)
       if (!one.has_failed_events(store, unit, is_failing)) {
-        one.gate->end_run(unit);
+        LockedGate(*one.gate).end_run(unit, asked_at);
         has_ended = true;
       }
     if (!idle.empty()) search_rested_ = stopwatch + kSearchPacing.pause_after(store.now() - now);
@@ -148,10 +209,13 @@ bool OutageWatch::Impl::end_empty_runs(IEventRepository& store, Timestamp now, D
 // Long trouble costs few reads, as it costs few probes.
 Duration OutageWatch::Impl::rest_of_runs(Timestamp now) const {
   std::optional<Duration> shortest;
-  for (const Watched& one : watched_)
-    one.gate->for_each_run([&](const FailureUnit&, const Breaker& breaker) {
-      shortest = std::min(shortest.value_or(Duration::max()), breaker.proportional_pause(now));
+  for (const Watched& one : watched_) {
+    const LockedGate gate(*one.gate);
+    gate.flow().for_each([&](const FailureUnit&, const FlowControl& flow) {
+      const Duration pause = flow.pause(now + gate.settings().clock_offset, gate.settings());
+      if (flow.run()) shortest = std::min(shortest.value_or(pause), pause);
     });
+  }
   return std::max<Duration>(shortest.value_or(Duration{0}) / 3, std::chrono::seconds{1});
 }
 
@@ -187,7 +251,8 @@ void OutageWatch::Impl::warn(const std::exception& error) {
 bool OutageWatch::Impl::look(IEventRepository& store, Duration stopwatch, bool at_once) {
   // The end of a run waits for the store only if there is an outage to write about.
   const auto has_run = [](const Watched& one) {
-    return one.gate->probing().while_failing && !lasting_runs(*one.gate).empty();
+    const LockedGate gate(*one.gate);
+    return gate.settings().probing.while_failing && !lasting_runs(gate, false).empty();
   };
   const bool is_last = at_once && (!outages_.empty() || std::any_of(watched_.begin(), watched_.end(), has_run));
   if (!is_due(is_last ? Duration::max() : stopwatch)) return false;
@@ -202,8 +267,9 @@ bool OutageWatch::Impl::look(IEventRepository& store, Duration stopwatch, bool a
     is_refused_ = false;
     for (Watched& one : watched_) {
       one.noted = one.latest;
-      has_news = follow_runs(*one.gate, one.own, one.merged) || has_news;
-      one.known = one.merged;
+      if (!one.gate->probing().while_failing) continue;
+      one.runs = noted_runs(outages_, one.key);
+      has_news = follow_runs(*one.gate, one.runs) || has_news;
     }
     has_told = std::any_of(outages_.begin(), outages_.end(), is_owing);
     tell_outages(store, outages_, log_);

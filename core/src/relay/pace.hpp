@@ -15,20 +15,16 @@ namespace waybill {
 class Pace {
  public:
   /// Call it before the number of slots in use changes, with that number.
-  void pass(std::size_t in_use, Duration now) noexcept {
+  void pass(std::size_t in_use, std::size_t slots, Duration now) noexcept {
     const double seconds = std::chrono::duration<double>(now - at_).count();
     at_ = std::max(at_, now);  // Two threads read the time, and the later reading may get here first.
     if (in_use == 0 || seconds <= 0) return;
-    const double kept = std::exp(-seconds);
+    const double most = std::max(16.0, 4 * static_cast<double>(slots));
+    const double kept = std::exp(-seconds) * (ended_ > most ? most / ended_ : 1);
     busy_ = busy_ * kept + static_cast<double>(in_use) * seconds;
     ended_ *= kept;
   }
-  void note_end(std::size_t slots) noexcept {
-    const double most = std::max(16.0, 4 * static_cast<double>(slots));
-    if (++ended_ <= most) return;
-    busy_ *= most / ended_;
-    ended_ = most;
-  }
+  void note_end() noexcept { ++ended_; }
 
   /// Returns how many events the slots finish in that time; 0 before the first has ended.
   [[nodiscard]] std::size_t events_in(Duration time, std::size_t slots) const noexcept {

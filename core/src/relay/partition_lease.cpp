@@ -89,6 +89,14 @@ struct PartitionLease::Holdings {
     return static_cast<int>(Partitions::kCount / holders) + (before < Partitions::kCount % holders ? 1 : 0);
   }
 
+  /// Returns how many are left to an owner who only takes what nobody wants.
+  [[nodiscard]] int rest_for(const std::string& owner, std::size_t route) const {
+    std::uint64_t rest = ~std::uint64_t{0};
+    for (const auto& [other, one] : by_owner)
+      if (other != owner) rest &= one.of(route).wanted ? 0 : ~one.of(route).bits;
+    return std::popcount(rest);
+  }
+
   [[nodiscard]] std::uint64_t taken(std::size_t route) const {
     std::uint64_t bits = 0;
     for (const auto& [owner, one] : by_owner) bits |= one.of(route).bits;
@@ -168,7 +176,9 @@ bool PartitionLease::renew_routes(IEventRepository& store, std::span<const Deman
     bool is_needed = false;
     for (std::size_t route = 0; route < routes(); ++route) {
       const Demand demand = demands[route];
-      const int due = demand.wanted ? holdings.share_of(owner_, route) : 0;
+      const int due = demand.wanted       ? holdings.share_of(owner_, route)
+                      : demand.takes_rest ? holdings.rest_for(owner_, route)
+                                          : 0;
       const std::uint64_t had = before.of(route).bits;
       held[route] = balanced(had, ~holdings.taken(route), due);
       invariant((held[route] & ~had & holdings.taken(route)) == 0, "a relay takes only partitions that are free");

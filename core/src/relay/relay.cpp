@@ -20,14 +20,6 @@ void skip_locked_rows(std::span<Settlement> settlements) {
   for (Settlement& settlement : settlements) settlement.skip_locked = true;
 }
 
-// An application may delete a row that is being delivered and give its id to another event. The claim of that one has
-// the very same token, so the old outcome would finish it undelivered. With an earlier version the store fences it.
-void fence_superseded(std::span<Settlement> outcomes, std::span<const Event> claimed) {
-  for (Settlement& outcome : outcomes)
-    for (const Event& event : claimed)
-      if (event.id == outcome.token.id && token_of(event) == outcome.token) --outcome.token.version;
-}
-
 }  // namespace
 
 void InFlight::add(std::span<const Event> events) {
@@ -79,11 +71,16 @@ class Relay::Impl {
 
  private:
   [[nodiscard]] Timestamp last_known_time() noexcept { return last_time_ = store_time_or(repository_, last_time_); }
+  /// Deliveries move a gate's time on, and it would take an old reading for a clock that was set back.
+  [[nodiscard]] Timestamp time_for_gates() { return dispatcher.held() > 0 ? last_known_time() : last_time_; }
   void recover(Timestamp now, StepResult& result);
   [[nodiscard]] bool records_now(RouteWindow& window);
   void collect();
   void exchange(StepResult& result);
   void keep(Outcomes done);
+  void supersede(std::span<const Event> claimed);
+  void drop_superseded(Outcomes& outcomes);
+  void count_fenced(const Settlement& settlement, const Outcomes::Origin& origin, StepResult& result);
   [[nodiscard]] std::vector<Event> settle_and_claim(const ClaimRequest& request, StepResult& result);
   void settle(Outcomes& outcomes, StepResult& result);
   void retry_locked(StepResult& result);
@@ -141,7 +138,7 @@ StepResult Relay::Impl::step() {
   if (now < locked_tried_ || now >= locked_tried_ + locked_pause_) retry_locked(result);
   recover(now, result);
   exchange(result);
-  dispatcher.set_next_due(result, last_time_);
+  dispatcher.set_next_due(result, time_for_gates());
   say_when_locked(result);
   if (result.recovered > 0 && result.recovered == options_.recovery_limit) result.more = true;
   return completed(std::move(result));
@@ -165,7 +162,7 @@ void Relay::Impl::exchange(StepResult& result) {
   request.full_scan = full_scans;
   if (options_.partitions) request.partitions = options_.partitions();
   if (request.partitions.bits == 0) request.limit = 0;
-  Dispatcher::Passes passes = dispatcher.admit(request, last_time_);
+  Dispatcher::Passes passes = dispatcher.admit(request, time_for_gates());
   std::vector<Event> claimed = settle_and_claim(request, result);
   const bool is_full = claimed.size() == request.limit || result.more;
   RouteWindow* const window = dispatcher.beside();
@@ -192,12 +189,42 @@ void Relay::Impl::exchange(StepResult& result) {
 
 void Relay::Impl::keep(Outcomes done) {
   add(untold_, done.counts);
+  drop_superseded(done);
   if (unsettled_.settlements.empty()) {
     unsettled_ = std::move(done);
   } else {
     std::move(done.settlements.begin(), done.settlements.end(), std::back_inserter(unsettled_.settlements));
     std::move(done.origins.begin(), done.origins.end(), std::back_inserter(unsettled_.origins));
   }
+}
+
+// An application may delete a row that is being delivered and give its id to another event. The claim of that one has
+// the very same token, so the old outcome would finish it undelivered.
+void Relay::Impl::supersede(std::span<const Event> claimed) {
+  for (std::size_t at = 0; at < locked_.settlements.size(); ++at)
+    locked_.origins[at].is_superseded = std::any_of(claimed.begin(), claimed.end(), [&](const Event& event) {
+      return event.id == locked_.settlements[at].token.id && token_of(event) == locked_.settlements[at].token;
+    });
+  drop_superseded(locked_);
+  if (RouteWindow* const window = dispatcher.beside()) window->window().supersede(claimed);
+}
+
+void Relay::Impl::drop_superseded(Outcomes& outcomes) {
+  for (auto at = std::ssize(outcomes.origins); at-- > 0;) {
+    const auto origin = outcomes.origins.begin() + at;
+    if (!origin->is_superseded) continue;
+    ++untold_.settled;
+    count_fenced(outcomes.settlements.begin()[at], *origin, untold_);
+    outcomes.settlements.erase(outcomes.settlements.begin() + at);
+    outcomes.origins.erase(origin);
+  }
+}
+
+void Relay::Impl::count_fenced(const Settlement& settlement, const Outcomes::Origin& origin, StepResult& result) {
+  ++result.fenced;
+  telemetry_.count("events_fenced_total", {dispatcher.name_of(origin.route), origin.event_type}, 1);
+  log(LogLevel::warning, "event " + std::to_string(settlement.token.id) + ": the lease was lost before " +
+                             std::string(to_string(settlement.command)) + " was recorded; it may be delivered again");
 }
 
 StepResult Relay::Impl::completed(StepResult result) {
@@ -293,10 +320,7 @@ std::vector<Event> Relay::Impl::settle_and_claim(const ClaimRequest& request, St
   account(unsettled_, exchanged.settled, result);
   const std::size_t held = in_flight.size();
   in_flight.add(claimed);
-  if (in_flight.size() < held + claimed.size()) {
-    fence_superseded(locked_.settlements, claimed);
-    if (RouteWindow* const window = dispatcher.beside()) window->window().supersede(claimed);
-  }
+  if (in_flight.size() < held + claimed.size()) supersede(claimed);
   if (!claimed.empty() && options_.on_claim) options_.on_claim();
   for (const Event& event : exchanged.claimed.dead) {
     const std::size_t route = first_match(dispatcher.routes(), event.publish_channel, event.topic);
@@ -334,12 +358,7 @@ void Relay::Impl::account(Outcomes& answered, std::span<const SettleStatus> stat
     const Labels labels{dispatcher.name_of(origin.route), origin.event_type};
     if (statuses[at] == SettleStatus::fenced) {
       // Somebody else's recovery is no news to us.
-      if (is_expiry) continue;
-      ++result.fenced;
-      telemetry_.count("events_fenced_total", labels, 1);
-      log(LogLevel::warning, "event " + std::to_string(settlement.token.id) + ": the lease was lost before " +
-                                 std::string(to_string(settlement.command)) +
-                                 " was recorded; it may be delivered again");
+      if (!is_expiry) count_fenced(settlement, origin, result);
       continue;
     }
     if (is_expiry) {

@@ -2,9 +2,6 @@
 // One route's window, with its transport on one side and the sizes of its claims on the other.
 
 #include "relay/batch_sender.hpp"
-#include "relay/batch_size.hpp"
-#include "relay/blame.hpp"
-#include "relay/slow_endpoints.hpp"
 #include "relay/stop_request.hpp"
 
 namespace waybill {
@@ -17,8 +14,7 @@ class RouteWindow {
     const StopRequest& stop;
     const LogSink& log;
     std::function<Duration()> stopwatch;
-    bool uses_sender;         ///< Otherwise the transport gets whole batches, even if it has a sender.
-    bool is_of_subscription;  ///< A pause then ends a batch, and claims do not pass over single endpoints.
+    bool uses_sender;  ///< Otherwise the transport gets whole batches, even if it has a sender.
   };
   struct Room {
     std::size_t events{0};
@@ -31,10 +27,10 @@ class RouteWindow {
   /// Asks the transport for its sender. deliver() does that too, for a transport that is opened on its thread.
   void find_sender();
   [[nodiscard]] Window& window() noexcept { return window_; }
-  [[nodiscard]] bool has_sender() const noexcept { return sender_ != nullptr; }
   /// Returns what the next claim may take.
   [[nodiscard]] Room room();
-  [[nodiscard]] std::shared_ptr<const EndpointLimits> endpoint_limits(const Gate::Pass& pass);
+  /// Asks the gate for up to `most` events.
+  [[nodiscard]] Gate::Pass admit(std::size_t most, Timestamp now);
   /// Call it after each step: with false if its claim has shown that the store has nothing more for now.
   void expect_more(bool is_expected);
   /// `left` is the rest of the relay's budget since the claim. Returns whether somebody must now call deliver().
@@ -49,32 +45,29 @@ class RouteWindow {
   [[nodiscard]] bool has_due_outcomes();
   /// Returns when the window needs the next step, on its stopwatch.
   [[nodiscard]] std::optional<Duration> next_step();
-  /// Sizes the next claims by these outcomes, which the Judge has seen. `held` is what the window held with them.
-  void learn(const EndedEvents& ended, Duration took, const WindowLoad& held);
 
   /// Takes one turn of the transport.
   [[nodiscard]] Window::Turn deliver(Duration wait);
 
  private:
-  [[nodiscard]] WindowLimits limits() const;
-  [[nodiscard]] std::optional<Duration> time_to_free_followers(const WindowLoad& load) const;
+  /// Works them out anew, and gives them to the window too.
+  [[nodiscard]] WindowLimits limits(const WindowLoad& load);
+  [[nodiscard]] std::optional<Duration> time_to_free_followers(const WindowLoad& load);
+  [[nodiscard]] bool has_own_sender() const noexcept { return sender_ != &batches_; }
   /// Returns from when the work is slow because no slot has become free.
   [[nodiscard]] std::optional<Duration> time_of_standstill(const WindowLoad& load) const;
 
   Route& route_;
   Setting setting_;
+  Throttle throttle_;
   Window window_;
   BatchSender batches_;
-  std::atomic<ISender*> sender_{nullptr};
+  std::atomic<ISender*> sender_{&batches_};
   // These three are set before `sender_`, and read after it.
-  std::size_t slots_{0};
+  std::size_t slots_{1};
   EndpointFields shared_by_;
   bool overlaps_claims_{false};
-  BatchLimit limit_;
-  std::optional<BatchSize> size_;  ///< It is set if the options have a smallest batch.
-  SlowEndpoints slow_endpoints_;
   bool expects_more_{true};
-  bool was_quick_{false};  ///< The last whole batch was, and nothing came back from it untried.
   bool is_slow_{false};
   Duration active_at_{0};
   std::optional<Duration> gave_back_at_;

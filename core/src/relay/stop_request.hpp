@@ -21,7 +21,7 @@ struct StopRequest {
 /// the transport's methods, because it has to reach through transports that wrap others, those of users too.
 class Delivering {
  public:
-  Delivering(const StopRequest& request, const Gate* ended_by)
+  Delivering(const StopRequest& request, const Gate& ended_by)
       : stop(request), gate(ended_by), outer_(std::exchange(current, this)) {}
   ~Delivering() { current = outer_; }
   Delivering(const Delivering&) = delete;
@@ -29,7 +29,7 @@ class Delivering {
 
   static inline thread_local const Delivering* current = nullptr;
   const StopRequest& stop;
-  const Gate* const gate;  ///< If it is set, its pause lets no further event begin.
+  const Gate& gate;  ///< Its pause lets no further event begin.
 
  private:
   const Delivering* outer_;

@@ -13,6 +13,7 @@
 namespace waybill {
 namespace {
 
+constexpr Duration kSlowLeader = std::chrono::seconds{1};
 constexpr const char* kBehindFailure = "an earlier event of its aggregate was not delivered";
 
 bool stops_aggregate(const ClaimTerms& terms, const Event& event, const Outcome& outcome) {
@@ -22,18 +23,14 @@ bool stops_aggregate(const ClaimTerms& terms, const Event& event, const Outcome&
 
 }  // namespace
 
-bool Window::add(std::vector<Event> events, ClaimTerms terms, std::span<const std::size_t> held) {
+bool Window::add(std::vector<Event> events, ClaimTerms terms) {
   std::optional<std::vector<Event>> whole = detail::with_long_texts(events);
   const Duration now = time();
   const std::lock_guard lock(mutex_);
   Claim& claim = claims_.emplace_back(Claim{std::move(terms), std::move(events), std::move(whole)});
   insert(claim, claim.with_long_texts ? *claim.with_long_texts : claim.stored);
   load_.last_begin = now;
-  const std::size_t ended = load_.ended;
-  for (const std::size_t at : held) claim.entries[at].outcome.claim_again = true;
-  for (Entry& entry : claim.entries)
-    if (entry.outcome.claim_again || is_blocked(*entry.event)) give_back(entry, now);
-  blocked_events_ += load_.ended - ended;
+  added_.notify_one();
   check_invariants();
   return !std::exchange(is_delivering_, true);
 }
@@ -60,6 +57,7 @@ void Window::insert(Claim& claim, std::span<const Event> events) {
     (entry.before != nullptr ? entry.before->behind : aggregate.first) = &entry;
     if (entry.before == nullptr) set_ready(entry, true);
     claim.bytes += content_bytes(events[at]);
+    load_.retries += is_retry(events[at]) ? 1 : 0;
   }
   load_.waiting += events.size();
   load_.bytes += claim.bytes;
@@ -90,10 +88,9 @@ std::optional<Duration> Window::plan_record() {
 }
 
 WindowLoad Window::current_load() {
-  if (slots_in_use() > 0) pace_.pass(slots_in_use(), time());
+  if (slots_in_use() > 0) pace_.pass(slots_in_use(), limits_.slots * limits_.per_slot, time());
   WindowLoad load = load_;
   load.ready = ready_.size();
-  load.claims = claims_.size();
   load.work_ahead = pace_.events_in(limits_.ahead, limits_.slots);
   return load;
 }
@@ -108,14 +105,12 @@ bool Window::is_delivering() const {
   return is_delivering_;
 }
 
-void Window::give_back(const std::function<bool(const ClaimTerms&)>& chosen) {
+void Window::give_back() {
   const Duration now = time();
   const std::lock_guard lock(mutex_);
-  for (Claim& claim : claims_)
-    if (!chosen || chosen(claim.terms)) give_back_waiting(claim, now);
+  for (Claim& claim : claims_) give_back_waiting(claim, now);
 }
 
-// Of a transport that takes whole batches, only a claim that waits behind another is ever late.
 bool Window::give_back_late() {
   const Duration now = time();
   const std::lock_guard lock(mutex_);
@@ -123,7 +118,14 @@ bool Window::give_back_late() {
   for (Claim& claim : claims_) {
     if (claim.is_late || now < claim.terms.begin_until) continue;
     claim.is_late = true;
-    if (limits_.slots == 0 && (&claim == &claims_.front() || &claim == chosen_)) continue;
+    // Without order, the store would hand out the followers of a slow event again at once, and they would fill the
+    // window for as long as that takes. With a due time, they stand behind the new events.
+    for (Entry& entry : claim.entries)
+      if (entry.state == State::waiting && claim.terms.ordering == Ordering::none && entry.aggregate->under_way > 0 &&
+          now - entry.aggregate->first->times.begun >= kSlowLeader) {
+        entry.outcome.retry_after = Duration{0};
+        ++blocked_events_;
+      }
     give_back_waiting(claim, now);
     has_slow_events = has_slow_events || claim.open > 0;
   }
@@ -133,7 +135,7 @@ bool Window::give_back_late() {
 std::optional<Duration> Window::next_late() const {
   const std::lock_guard lock(mutex_);
   for (const Claim& claim : claims_)
-    if (!claim.is_late && claim.open > 0 && (limits_.slots != 0 || claims_.size() > 1)) return claim.terms.begin_until;
+    if (!claim.is_late && claim.open > 0) return claim.terms.begin_until;
   return std::nullopt;
 }
 
@@ -162,15 +164,12 @@ std::vector<EndedEvents> Window::take_ended(std::size_t& blocked) {
   check_invariants();
   for (auto next = claims_.begin(); next != claims_.end();) {
     const auto claim = next++;
-    if (claim->ended.empty() || (limits_.slots == 0 && claim->open > 0)) continue;
+    if (claim->ended.empty()) continue;
     all.push_back(take_ended_of(*claim));
-    if (claim->open > 0) continue;
-    if (chosen_ == &*claim) chosen_ = nullptr;
-    finished.splice(finished.end(), claims_, claim);
+    if (claim->open == 0) finished.splice(finished.end(), claims_, claim);
   }
-  load_.frees_aggregate = load_.must_record = load_.has_finished_claim = false;
+  load_.frees_aggregate = load_.must_record = false;
   told_.reset();
-  blocked_.clear();
   blocked += std::exchange(blocked_events_, 0);
   return all;
 }
@@ -191,7 +190,7 @@ EndedEvents Window::take_ended_of(Claim& claim) {
     taken.outcomes.push_back(std::move(entry.outcome));
     taken.times.push_back(entry.times);
     if (claim.stored.empty()) continue;
-    if (entry.is_superseded) --claim.stored[at].version;
+    if (entry.is_superseded) taken.superseded.push_back(taken.outcomes.size() - 1);
     if (!is_whole) taken.events.push_back(std::move(claim.stored[at]));
     if (claim.with_long_texts) (*claim.with_long_texts)[at] = {};
   }
@@ -204,11 +203,13 @@ EndedEvents Window::take_ended_of(Claim& claim) {
 BegunEvent* Window::begin_next() {
   const Duration now = time();
   const std::lock_guard lock(mutex_);
-  while (!ready_.empty())
-    if (Entry& entry = *ready_.front(); may_begin(entry, now)) {
-      begin(entry, now);
-      return &entry;
-    }
+  for (std::size_t at = 0; at < ready_.size();) {
+    Entry& entry = *ready_[at];
+    const Throttle::Answer answer = try_to_begin(entry, 0, now);
+    if (answer == Throttle::Answer::begun) return &entry;
+    if (answer == Throttle::Answer::all_wait) break;
+    if (answer == Throttle::Answer::wait) ++at;
+  }
   return nullptr;
 }
 
@@ -216,18 +217,10 @@ BegunEvent* Window::begin_follower(BegunEvent& last) {
   const Duration now = time();
   const std::lock_guard lock(mutex_);
   Entry* const entry = static_cast<Entry&>(last).behind;
-  if (entry == nullptr || entry->state != State::waiting || !may_begin(*entry, now)) return nullptr;
-  begin(*entry, now);
+  if (entry == nullptr || entry->state != State::waiting || try_to_begin(*entry, 0, now) != Throttle::Answer::begun)
+    return nullptr;
+  entry->is_follower = true;
   return entry;
-}
-
-/// Gives the event back if it may not begin.
-bool Window::may_begin(Entry& entry, Duration now) {
-  const bool is_late = now > entry.claim->terms.begin_until;
-  if (!is_late && !is_delivery_paused()) return true;
-  entry.outcome.reason = is_late ? "the batch's time is up" : "the relay stops, or its destination was paused";
-  give_back(entry, now);
-  return false;
 }
 
 void Window::end(BegunEvent& delivery, Outcome outcome) {
@@ -250,7 +243,8 @@ void Window::end_all(const Outcome& outcome) {
     for (Entry& entry : claim.entries)
       if (entry.state == State::under_way) lost.push_back(&entry);
   // A sender that fails before it begins anything would otherwise be called for ever.
-  if (lost.empty() && !ready_.empty()) begin(*lost.emplace_back(ready_.front()), now);
+  if (lost.empty() && !ready_.empty())
+    if (Entry& first = *ready_.front(); try_to_begin(first, 1, now) == Throttle::Answer::begun) lost.push_back(&first);
   const auto last = std::max_element(lost.rbegin(), lost.rend(),
                                      [](const Entry* a, const Entry* b) { return a->times.begun < b->times.begun; });
   for (Entry* entry : lost) {
@@ -268,64 +262,101 @@ Window::Turn Window::end_turn() {
   return {is_delivering_, has_news || !is_delivering_};
 }
 
-std::optional<ClaimTerms> Window::choose_claim() {
-  const std::lock_guard lock(mutex_);
-  const auto found = std::find_if(claims_.begin(), claims_.end(), [](const Claim& one) { return one.open > 0; });
-  chosen_ = found == claims_.end() ? nullptr : &*found;
-  return chosen_ != nullptr ? std::optional(chosen_->terms) : std::nullopt;
+Duration Window::await_opening(Duration longest) {
+  const Duration now = time();
+  std::unique_lock lock(mutex_);
+  const std::optional<Duration> opening = throttle_->take_opening();
+  if (!opening) return longest;
+  const Duration wait = std::clamp(*opening - now, Duration{0}, longest);
+  if (load_.under_way > 0) return wait;
+  if (wait > Duration{0} && load_.waiting > 0) added_.wait_for(lock, wait);
+  return Duration{0};
 }
 
-std::vector<BegunEvent*> Window::begin_batch(std::size_t most) {
+std::vector<BegunEvent*> Window::begin_together() {
   const Duration now = time();
   const std::lock_guard lock(mutex_);
   std::vector<BegunEvent*> batch;
-  if (chosen_ == nullptr) return batch;
-  if (most == 0) give_back_waiting(*chosen_, now);
-  batch.reserve(std::min(most, chosen_->open));
-  for (auto entry = chosen_->entries.begin(); entry != chosen_->entries.end() && batch.size() < most; ++entry)
-    if (entry->state == State::waiting) {
-      begin(*entry, now);
-      batch.push_back(&*entry);
-    }
+  const auto claim = std::find_if(claims_.begin(), claims_.end(), [](const Claim& one) { return one.open > 0; });
+  if (claim == claims_.end()) return batch;
+  // A turn with much less than the budget would fail for want of time, and that would cost attempts.
+  const Duration used = std::max(Duration{0}, now - claim->first_turn.emplace(claim->first_turn.value_or(now)));
+  if (used > claim->terms.budget / 10) give_back_waiting(*claim, now);
+  const std::size_t most = std::min(claim->next_turn, claim->open);
+  batch.reserve(most);
+  for (auto entry = claim->entries.begin(); entry != claim->entries.end() && batch.size() < most; ++entry) {
+    if (entry->state != State::waiting) continue;
+    const Throttle::Answer answer = try_to_begin(*entry, most, now);
+    if (answer == Throttle::Answer::give_back) continue;
+    if (answer != Throttle::Answer::begun) break;
+    entry->budget = claim->terms.budget - used;
+    entry->times.has_joined = !batch.empty();
+    batch.push_back(&*entry);
+  }
   return batch;
 }
 
-void Window::end_batch(std::span<BegunEvent* const> batch, std::vector<Outcome> outcomes) {
+// The throttle hears of deliveries first, so that any of them outweighs the failures of its batch.
+void Window::end_together(std::span<BegunEvent* const> batch, std::vector<Outcome> outcomes, std::size_t next) {
   const Duration now = time();
   const std::lock_guard lock(mutex_);
-  const auto waits_again = [](const Outcome& one) {
-    return one.kind == Outcome::Kind::not_attempted && !one.claim_again;
+  const auto for_each = [&](const auto& is_meant, const auto& end) {
+    for (std::size_t at = 0; at < batch.size(); ++at)
+      if (Entry& entry = static_cast<Entry&>(*batch[at]); entry.state == State::under_way && is_meant(outcomes[at]))
+        end(entry, outcomes[at]);
   };
-  for (std::size_t at = 0; at < batch.size(); ++at)
-    if (waits_again(outcomes[at])) {
-      static_cast<Entry*>(batch[at])->outcome = outcomes[at];
-      wait_again(static_cast<Entry&>(*batch[at]), now);
-    }
-  for (std::size_t at = 0; at < batch.size(); ++at)
-    if (!waits_again(outcomes[at])) finish(static_cast<Entry&>(*batch[at]), std::move(outcomes[at]), now);
+  const auto ends = [&](Entry& entry, Outcome& outcome) { finish(entry, std::move(outcome), now); };
+  for_each([](const Outcome& one) { return one.kind == Outcome::Kind::not_attempted && !one.claim_again; },
+           [&](Entry& entry, Outcome& outcome) {
+             entry.outcome = std::move(outcome);
+             wait_again(entry, now);
+           });
+  for_each([](const Outcome& one) { return one.kind == Outcome::Kind::delivered; }, ends);
+  for_each([](const Outcome&) { return true; }, ends);
+  Claim& claim = *static_cast<Entry*>(batch.front())->claim;
+  claim.next_turn = next;
+  if (next == 0) give_back_waiting(claim, now);
+  load_.must_record = true;  // These outcomes have company enough.
 }
 
 // The rest changes the states, under the lock.
 
-bool Window::is_blocked(const Event& event) const {
-  return !blocked_.empty() && blocked_.contains(Endpoint::of(blocked_by_, event));
+/// `together` is 0 for an event that begins by itself.
+Throttle::Answer Window::try_to_begin(Entry& entry, std::size_t together, Duration now) {
+  const bool is_late = now >= entry.claim->terms.begin_until;
+  Throttle::Answer answer = Throttle::Answer::give_back;
+  if (is_late || is_delivery_paused()) {
+    entry.outcome.reason = is_late ? "the batch's time is up" : "the relay stops, or its destination was paused";
+  } else {
+    const std::size_t slots = together != 0 ? limits_.largest_batch : limits_.slots;
+    answer = throttle_ != nullptr ? throttle_->begin(*entry.event, slots, together, now, entry.ticket)
+                                  : Throttle::Answer::begun;
+    if (answer == Throttle::Answer::give_back) entry.outcome.reason = "the destination takes nothing now";
+  }
+  const std::size_t ended = load_.ended;
+  if (answer == Throttle::Answer::begun) begin(entry, now);
+  if (answer == Throttle::Answer::give_back) give_back(entry, now);
+  if (!is_late) blocked_events_ += load_.ended - ended;
+  return answer;
 }
 
 void Window::begin(Entry& entry, Duration now) {
   invariant(entry.state == State::waiting, "only an event that waits begins");
-  pace_.pass(slots_in_use(), now);
+  pace_.pass(slots_in_use(), limits_.slots * limits_.per_slot, now);
   set_ready(entry, false);
   entry.state = State::under_way;
   entry.times = {now, now, true};
+  entry.is_follower = false;
   ++entry.aggregate->under_way;
   --load_.waiting;
   ++load_.under_way;
   load_.last_begin = now;
 }
 
-void Window::leave_slot(Entry& entry, State state, Duration now) {
+void Window::leave_slot(Entry& entry, const Outcome& outcome, State state, Duration now) {
   invariant(entry.state == State::under_way, "only an event under way gets an outcome or is put back");
-  pace_.pass(slots_in_use(), now);
+  pace_.pass(slots_in_use(), limits_.slots * limits_.per_slot, now);
+  if (throttle_ != nullptr) throttle_->end(*entry.event, outcome, entry.ticket, now);
   entry.state = state;
   entry.times.ended = now;
   --entry.aggregate->under_way;
@@ -334,35 +365,19 @@ void Window::leave_slot(Entry& entry, State state, Duration now) {
 }
 
 void Window::finish(Entry& entry, Outcome outcome, Duration now) {
-  leave_slot(entry, State::finished, now);
-  if (!is_untried(outcome)) pace_.note_end(limits_.slots);
-  if (is_postponed(outcome)) ++blocked_events_;
+  leave_slot(entry, outcome, State::finished, now);
+  if (!is_untried(outcome)) pace_.note_end();
+  if (is_postponed(outcome) || outcome.kind == Outcome::Kind::unavailable) ++blocked_events_;
   entry.outcome = std::move(outcome);
-  if (entry.outcome.kind == Outcome::Kind::unavailable) block(entry, now);
-  if (entry.state == State::finished) move_on(*entry.aggregate, now);
+  move_on(*entry.aggregate, now);
 }
 
 void Window::wait_again(Entry& entry, Duration now) {
-  leave_slot(entry, State::waiting, now);
-  if (entry.is_behind_failure || is_blocked(*entry.event))
+  leave_slot(entry, Outcome{}, State::waiting, now);
+  if (entry.is_behind_failure)
     give_back(entry, now);
   else
     move_on(*entry.aggregate, now);
-}
-
-void Window::block(const Entry& failed, Duration now) {
-  ++blocked_events_;
-  if (is_blocked(*failed.event) && (failed.outcome.endpoint.any() || !blocked_by_.any())) return;
-  blocked_by_ = failed.outcome.endpoint;
-  blocked_.insert(Endpoint::of(blocked_by_, *failed.event));
-  const std::size_t ended = load_.ended;
-  for (Claim& claim : claims_)
-    for (Entry& entry : claim.entries)
-      if (entry.state == State::waiting && is_blocked(*entry.event)) {
-        entry.outcome.reason = "the destination takes nothing now";
-        give_back(entry, now);
-      }
-  blocked_events_ += load_.ended - ended;
 }
 
 void Window::give_back(Entry& entry, Duration now) {
@@ -392,8 +407,8 @@ void Window::hold_back_followers(const Entry& entry, Duration now) {
 void Window::move_on(Aggregate& aggregate, Duration now) {
   while (aggregate.first != nullptr && aggregate.first->state == State::finished) {
     Entry& entry = *aggregate.first;
-    // It has to arrive again, after the one that failed. What a transport says of a whole batch is taken as it is.
-    if (entry.is_behind_failure && limits_.slots != 0) entry.outcome = Outcome::not_attempted(kBehindFailure);
+    // It has to arrive again, after the one that failed.
+    if (entry.is_behind_failure && entry.is_follower) entry.outcome = Outcome::not_attempted(kBehindFailure);
     if (stops_aggregate(entry.claim->terms, *entry.event, entry.outcome)) hold_back_followers(entry, now);
     const bool is_last = entry.behind == nullptr && entry.claim->terms.ordering == Ordering::aggregate;
     load_.frees_aggregate = load_.frees_aggregate || is_last;
@@ -413,11 +428,12 @@ void Window::remove(Entry& entry, Duration now) {
   entry.state = State::ended;
   Claim& claim = *entry.claim;
   claim.ended.push_back(static_cast<std::size_t>(&entry - claim.entries.data()));
-  if (--claim.open == 0) load_.has_finished_claim = true;
+  --claim.open;
+  load_.retries -= is_retry(*entry.event) ? 1 : 0;
   --load_.waiting;
   if (load_.ended++ == 0) load_.first_end = now;
-  const Outcome::Kind kind = entry.outcome.kind;
-  load_.must_record = load_.must_record || kind == Outcome::Kind::unavailable || is_untried(entry.outcome);
+  const bool is_outage = entry.outcome.kind == Outcome::Kind::unavailable && !entry.outcome.in_doubt;
+  load_.must_record = load_.must_record || is_outage || is_untried(entry.outcome);
 }
 
 void Window::set_ready(Entry& entry, bool is_ready) {

@@ -2,15 +2,16 @@
 // The events that one destination has been given and that are not recorded yet. docs/contributing/architecture.md has
 // the rules.
 
+#include <condition_variable>
 #include <deque>
 #include <functional>
 #include <list>
 #include <memory>
 #include <mutex>
-#include <set>
 #include <unordered_map>
 
 #include "relay/pace.hpp"
+#include "relay/throttle.hpp"
 #include "relay/window_load.hpp"
 #include "waybill/event_repository.hpp"
 #include "waybill/gate.hpp"
@@ -30,7 +31,6 @@ struct ClaimTerms {
   DeadHead dead_head{DeadHead::block};
   Duration budget{0};                     ///< For each delivery.
   Duration begin_until{Duration::max()};  ///< Its events that still wait then are given back.
-  Duration send_until{Duration::max()};   ///< A batch that begins later might outlast its lease.
   std::shared_ptr<Gate::Pass> pass{};
   bool is_apart{false};  ///< Its events wait for none of other claims.
   bool is_probe{false};  ///< The destination was down at the claim.
@@ -43,24 +43,28 @@ struct EndedEvents {
     Duration begun{0};
     Duration ended{0};
     bool has_begun{false};
+    bool has_joined{false};  ///< It was one delivery with the event before it.
   };
   ClaimTerms terms{};
   std::vector<Event> events{};  ///< It is empty if they were only lent to the window.
   std::vector<Outcome> outcomes{};
   std::vector<Times> times{};
+  std::vector<std::size_t> superseded{};  ///< The outcomes at these indexes must not be recorded.
 };
 
 /// Decides which events may begin, and collects their outcomes. Thread-safe: one thread adds events and takes outcomes,
 /// while another delivers.
 class Window final : public IWindow {
  public:
-  explicit Window(std::function<Duration()> stopwatch) : stopwatch_(std::move(stopwatch)) {}
+  /// The throttle may be nullptr, and must otherwise outlive it.
+  Window(std::function<Duration()> stopwatch, Throttle* throttle)
+      : stopwatch_(std::move(stopwatch)), throttle_(throttle) {}
   [[nodiscard]] Duration time() const { return stopwatch_(); }
 
   // For the side that uses the store.
 
-  /// `held` lists the indexes of events that must not begin. Returns true if nobody delivers, so that somebody must.
-  [[nodiscard]] bool add(std::vector<Event> events, ClaimTerms terms, std::span<const std::size_t> held);
+  /// Returns true if nobody delivers, so that somebody must.
+  [[nodiscard]] bool add(std::vector<Event> events, ClaimTerms terms);
   /// As add(), for events that outlive the window.
   void lend(std::span<const Event> events, ClaimTerms terms);
   void set_limits(const WindowLimits& limits);
@@ -69,18 +73,17 @@ class Window final : public IWindow {
   [[nodiscard]] std::optional<Duration> plan_record();
   [[nodiscard]] bool is_slower_than(Duration time);
   [[nodiscard]] bool is_delivering() const;
-  /// Gives back the waiting events of the claims that `chosen` accepts, or of all.
-  void give_back(const std::function<bool(const ClaimTerms&)>& chosen = {});
+  /// Gives back the waiting events.
+  void give_back();
   /// Gives back those that have waited too long. Returns true, once for each claim, if others of it are under way.
   [[nodiscard]] bool give_back_late();
   /// Returns when give_back_late() has something to do.
   [[nodiscard]] std::optional<Duration> next_late() const;
-  /// Makes the store fence the outcomes of events whose tokens these new ones have too.
+  /// Marks the outcomes of events whose tokens these new ones have too.
   void supersede(std::span<const Event> claimed);
   /// Shows each event that has not ended, with how long it has been under way.
   void for_each_open(const std::function<void(const Event&, Duration)>& visit) const;
-  /// `blocked` is raised for each event that its destination has postponed, or that was given back because that is
-  /// down.
+  /// `blocked` is raised for each event that was postponed, or that found its endpoint unavailable or paused.
   [[nodiscard]] std::vector<EndedEvents> take_ended(std::size_t& blocked);
 
   // For the side that delivers.
@@ -99,14 +102,14 @@ class Window final : public IWindow {
   };
   [[nodiscard]] Turn end_turn();
 
-  // For a transport that takes whole batches. It works off one claim at a time.
+  /// Returns the time until an event may begin that a rate has made wait, or `longest` if that is shorter. If nothing
+  /// is under way, it sleeps for that time or until events are added, and returns 0.
+  [[nodiscard]] Duration await_opening(Duration longest);
 
-  /// Returns the terms of the oldest claim that has waiting events, which the next two methods then concern.
-  [[nodiscard]] std::optional<ClaimTerms> choose_claim();
-  /// Begins up to `most` events in their order, followers too. With 0, the rest of the claim is given back.
-  [[nodiscard]] std::vector<BegunEvent*> begin_batch(std::size_t most);
-  /// Events that were not attempted wait for another batch.
-  void end_batch(std::span<BegunEvent* const> batch, std::vector<Outcome> outcomes);
+  /// Begins the waiting events of the oldest claim in their order, followers too.
+  [[nodiscard]] std::vector<BegunEvent*> begin_together();
+  /// Those that were not attempted wait again. The claim's next turn takes up to `next` of them; with 0 they go back.
+  void end_together(std::span<BegunEvent* const> batch, std::vector<Outcome> outcomes, std::size_t next);
 
  private:
   /// An event is `finished` while its outcome waits for those before it in its aggregate.
@@ -128,7 +131,9 @@ class Window final : public IWindow {
     State state{State::waiting};
     bool is_ready{false};
     bool is_behind_failure{false};
+    bool is_follower{false};  ///< It began while the one before it was under way, by begin_follower().
     bool is_superseded{false};
+    Throttle::Ticket ticket{};
     EndedEvents::Times times{};
     Outcome outcome{};
   };
@@ -141,18 +146,18 @@ class Window final : public IWindow {
     std::size_t open{0};
     std::size_t bytes{0};
     bool is_late{false};
+    std::size_t next_turn{kUnlimited};     ///< See end_together().
+    std::optional<Duration> first_turn{};  ///< The turns of begin_together() share one budget from then.
   };
 
   void insert(Claim& claim, std::span<const Event> events);
   [[nodiscard]] std::size_t slots_in_use() const noexcept { return std::min(load_.under_way, limits_.slots); }
   [[nodiscard]] WindowLoad current_load();
-  [[nodiscard]] bool is_blocked(const Event& event) const;
-  [[nodiscard]] bool may_begin(Entry& entry, Duration now);
+  [[nodiscard]] Throttle::Answer try_to_begin(Entry& entry, std::size_t together, Duration now);
   void begin(Entry& entry, Duration now);
-  void leave_slot(Entry& entry, State state, Duration now);
+  void leave_slot(Entry& entry, const Outcome& outcome, State state, Duration now);
   void finish(Entry& entry, Outcome outcome, Duration now);
   void wait_again(Entry& entry, Duration now);
-  void block(const Entry& failed, Duration now);
   void give_back(Entry& entry, Duration now);
   void give_back_waiting(Claim& claim, Duration now);
   void hold_back_followers(const Entry& entry, Duration now);
@@ -165,20 +170,18 @@ class Window final : public IWindow {
   [[nodiscard]] static std::size_t count_and_check(const Aggregate& aggregate);
 
   const std::function<Duration()> stopwatch_;
+  Throttle* const throttle_;
   mutable std::mutex mutex_;
+  std::condition_variable added_;
   std::list<Claim> claims_;
   std::unordered_map<std::uint64_t, Aggregate> aggregates_;
   std::deque<Entry*> ready_;  ///< In the order of their numbers.
   std::uint64_t numbers_{0};
-  Claim* chosen_{nullptr};
   WindowLimits limits_;
   WindowLoad load_;
   Pace pace_;
   bool is_delivering_{false};
   std::optional<Duration> told_;  ///< The other side knows that the outcomes are due then.
-  // Until the gate has learnt of an outage from take_ended(), these keep events from its endpoints.
-  EndpointFields blocked_by_;
-  std::set<Endpoint> blocked_;
   std::size_t blocked_events_{0};
 };
 

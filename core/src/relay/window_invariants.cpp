@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "invariant.hpp"
+#include "relay/failure.hpp"
 #include "relay/window.hpp"
 
 namespace waybill {
@@ -17,6 +18,7 @@ void Window::check_invariants() const {
       counted.waiting += entry.state == State::waiting || entry.state == State::finished ? 1 : 0;
       counted.under_way += entry.state == State::under_way ? 1 : 0;
       counted.ended += entry.state == State::ended ? 1 : 0;
+      counted.retries += entry.state < State::ended && is_retry(*entry.event) ? 1 : 0;
       counted.ready += entry.is_ready ? 1 : 0;
       invariant(!entry.is_ready || entry.state == State::waiting, "only an event that waits is ready");
     }
@@ -26,6 +28,7 @@ void Window::check_invariants() const {
   }
   invariant(load_.waiting == counted.waiting && load_.under_way == counted.under_way && load_.ended == counted.ended,
             "a window counts its events by their states");
+  invariant(load_.retries == counted.retries, "a window counts its retries");
   invariant(load_.bytes == counted.bytes, "a window's bytes are those of its claims");
   invariant(ready_.size() == counted.ready, "each ready event is in the queue");
   invariant(std::is_sorted(ready_.begin(), ready_.end(), [](auto* a, auto* b) { return a->number < b->number; }),

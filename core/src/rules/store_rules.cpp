@@ -5,7 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "control/json_note.hpp"
-#include "relay/charges.hpp"
+#include "relay/failure.hpp"
 #include "rules/ruled_options.hpp"
 #include "utf8.hpp"
 #include "waybill/detail/background_maintenance.hpp"

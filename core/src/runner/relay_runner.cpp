@@ -134,7 +134,6 @@ RelayOptions RelayRunner::Impl::options_of_next_worker(std::size_t route) {
   RelayOptions options = options_.relay;
   if (worker_count() > 1) options.claim.owner += "/" + std::to_string(workers_.size());
   if (!options_.partition_group.empty()) options.partitions = [this, route] { return sharing_->held(route); };
-  options.drains = options_.drain;
   options.overlap = options_.overlap;
   options.on_outcomes = [this, number = workers_.size()] { idle_.note_outcomes(*workers_[number]); };
   options.on_claim = [this, number = workers_.size()] {

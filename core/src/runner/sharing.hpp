@@ -39,7 +39,8 @@ class Sharing {
     const std::vector<int> before = counts();
     const Duration begun = steady_time();
     std::vector<PartitionLease::Demand> demands;
-    for (const auto& gate : gates_) demands.push_back({gate->may_deliver(store.now())});
+    const Timestamp now = store.now();
+    for (const auto& gate : gates_) demands.push_back({gate->may_deliver(now), {0}, gate->next_time(now) <= now});
     const bool whole = lease_.renew_routes(store, demands);
     good_until_ = begun + length_ / 2;
     const std::vector<int> after = counts();

@@ -163,7 +163,7 @@ bool StatusWriter::is_news(const RouteState& route, const DestinationState& note
   return is_answer || has_wished || state.down_since != noted.down_since ||
          state.failing_since != noted.failing_since || state.has_ceased_failing != noted.has_ceased_failing ||
          (state.success_percent > 0U) != (noted.success_percent > 0U) ||
-         state.endpoints_paused != noted.endpoints_paused ||
+         state.endpoints_paused != noted.endpoints_paused || state.limits.size() != noted.limits.size() ||
          !std::equal(state.endpoints.begin(), state.endpoints.end(), noted.endpoints.begin(), noted.endpoints.end(),
                      is_same) ||
          kind_of_error(state.last_error) != kind_of_error(noted.last_error);

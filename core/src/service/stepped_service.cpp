@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "relay/shared_runs.hpp"
+#include "relay/outage_note.hpp"
 #include "service/store_plan.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/outage.hpp"
@@ -58,7 +58,7 @@ class SteppedService::Impl {
     if (relay_ && note == rules_note_) return;
     finish();
     relay_.reset();
-    const StorePlan& plan = ruled_.emplace(plan_, *store_, false).plan();
+    const StorePlan& plan = ruled_.emplace(plan_, *store_).plan();
     std::vector<Route> routes = plan.open_routes(0);
     routes.front().name = plan.served.routes.front().label;
     const auto no_jitter = [] { return 0.0; };

@@ -163,7 +163,6 @@ RunnerOptions StorePlan::runner_options() const {
   relay.smallest_batch = options.smallest_batch;
   relay.waits_while_failing = options.waits_while_failing;
   relay.probes_in_proportion = options.probes_in_proportion;
-  relay.drains = drains;
   relay.claim.lease = options.lease;
   relay.claim.ordering = options.ordering;
   relay.claim.dead_head = options.dead_head;
@@ -225,7 +224,7 @@ std::vector<Route> StorePlan::open_routes(std::size_t only, const std::optional<
   return routes;
 }
 
-RuledPlan::RuledPlan(const StorePlan& given, IEventQueries& store, bool drains)
+RuledPlan::RuledPlan(const StorePlan& given, IEventQueries& store)
     : rules_(read_rules(store)),
       options_(rules_.all().empty() ? std::nullopt : std::optional(options_by(rules_, given.options, given.log))),
       plan_{options_ ? *options_ : given.options,
@@ -236,8 +235,7 @@ RuledPlan::RuledPlan(const StorePlan& given, IEventQueries& store, bool drains)
             given.destinations,
             given.gates,
             given.listening,
-            rules_,
-            drains} {
+            rules_} {
   const bool names_workers =
       given.options.workers != 1 || std::count(given.options.named.begin(), given.options.named.end(), "workers") != 0;
   if (names_workers || rules_.value("pipeline") != "yes") return;

@@ -24,7 +24,6 @@ struct StorePlan {
   std::vector<std::shared_ptr<Gate>> gates{};  ///< Those of the destinations, but with a pause for this store alone.
   std::shared_ptr<void> listening{};           ///< The store's own warnings go to the log while this lives.
   StoreRules rules{};                          ///< They are empty until RuledPlan has read them.
-  bool drains{false};
   /// Each RuledPlan has its own, so that a relay which starts anew reads the store's origin anew.
   detail::TransportStore of_transports{[store = served.store] { return store.connect(); }};
 
@@ -50,7 +49,7 @@ struct StorePlan {
 class RuledPlan {
  public:
   /// The given plan must outlive this one. Throws StorageError.
-  RuledPlan(const StorePlan& given, IEventQueries& store, bool drains);
+  RuledPlan(const StorePlan& given, IEventQueries& store);
   RuledPlan(const RuledPlan&) = delete;
   RuledPlan& operator=(const RuledPlan&) = delete;
 

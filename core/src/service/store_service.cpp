@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
+#include "relay/outage_note.hpp"
 #include "relay/running.hpp"
-#include "relay/shared_runs.hpp"
 #include "runner/predecessors.hpp"
 #include "service/address_check.hpp"
 #include "waybill/detail/notes.hpp"
@@ -56,7 +56,7 @@ ListedRelay listed_relay(const StorePlan& plan, const std::string& owner, bool w
 StoreService::StoreService(const StorePlan& given, bool drain)
     : drain_(drain),
       side_(std::make_shared<SideConnection>(given.served.store)),
-      ruled_(given, *store_, drain),
+      ruled_(given, *store_),
       plan_(ruled_.plan()),
       traits_(store_->store_traits()),
       may_write_once_(store_->write_once_table() != nullptr && !plan_.served.routes.empty()),

@@ -45,7 +45,7 @@ StoreStatus StoreSupervisor::status() const {
     const DestinationState state = gate.state();
     status.routes.push_back({route.name(), route.pattern, !state.down_since && !gate.is_down(), gate.is_paused(),
                              gate.probe_interval() > Duration{0}, state.endpoints_paused,
-                             state.failing_since.has_value()});
+                             state.failing_since.has_value(), state.limits});
   }
   const std::lock_guard lock(mutex_);
   if (service_) {

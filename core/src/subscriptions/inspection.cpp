@@ -29,7 +29,8 @@ SubscriptionStats uncounted_stats(const Definition& definition, const Progress& 
           .success_percent = progress.success_percent,
           .failing_endpoint = progress.failing_endpoint,
           .endpoints_paused = progress.endpoints_paused,
-          .endpoints = std::vector(std::min<std::size_t>(progress.endpoints_paused, 1), progress.first_paused)};
+          .endpoints = std::vector(std::min<std::size_t>(progress.endpoints_paused, 1), progress.first_paused),
+          .limits = std::vector(std::min<std::size_t>(progress.first_limit.value, 1), progress.first_limit)};
 }
 
 void add_outage(const std::vector<Outage>& paused, SubscriptionStats& one) {
@@ -160,6 +161,7 @@ std::vector<SubscriptionStats> Subscriptions::stats() {
       stats.oldest = counts.oldest;
       if (counts.waiting + counts.retrying > 0) continue;
       // No probe will ever tell that they are back.
+      stats.down_since.reset();
       stats.endpoints_paused = 0;
       stats.endpoints.clear();
     }

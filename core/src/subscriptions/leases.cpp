@@ -4,6 +4,7 @@
 
 #include "deliveries.hpp"
 #include "noted_failing.hpp"
+#include "relay/gate_state.hpp"
 
 namespace waybill::subscribed {
 namespace {
@@ -20,11 +21,12 @@ Queue::Postponement postponement(const Gate& gate, const RouteRule& rule, Timest
   Outcome at_endpoint;
   at_endpoint.endpoint = rule.endpoints ? rule.endpoints->fields : rule.retries->fields;
   return [&gate, at_endpoint, now](const Event& event) -> std::optional<Timestamp> {
-    const Breaker breaker = gate.breaker_for(event, at_endpoint);
+    const LockedGate locked(gate);
+    const FlowControl& flow = locked.flow().judge_of(event, at_endpoint);
     // The deliveries to an endpoint that is only slow, or ramps up, make room by arriving.
-    if (breaker.condition() == DestinationCondition::up) return std::nullopt;
+    if (flow.condition() == DestinationCondition::up) return std::nullopt;
     Duration step = kLongestPostponement;
-    if (const Duration pause = breaker.proportional_pause(now); pause < step)
+    if (const Duration pause = flow.pause(now + locked.settings().clock_offset, locked.settings()); pause < step)
       while (step > kShortestPostponement && step > pause / 2) step /= 2;
     return now + step - now.time_since_epoch() % step;
   };
@@ -64,6 +66,7 @@ void note_destination(Progress& progress, const DestinationState& state) {
                                       [](const auto& a, const auto& b) { return a.since < b.since; });
   progress.first_paused = first != state.endpoints.end() ? *first : PausedEndpoint{};
   progress.first_paused.error = clip_reason(progress.first_paused.error);
+  progress.first_limit = state.limits.empty() ? EndpointLimit{} : state.limits.front();
   if (state.success_percent) progress.success_percent = state.success_percent;
   if (state.last_error_time <= progress.error_time) return;
   progress.error = clip_reason(state.last_error);

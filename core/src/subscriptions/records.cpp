@@ -142,6 +142,9 @@ void progress_members(Member& member, Record& progress) {
   member("endpoint_since", progress.first_paused.since);
   member("endpoint_next_try", progress.first_paused.next_try);
   member("endpoint_error", progress.first_paused.error);
+  member("limit", progress.first_limit.value);
+  member("limit_endpoint", progress.first_limit.endpoint);
+  member("limit_reason", progress.first_limit.reason);
   member("attempts", progress.attempts);
   member("error_time", progress.error_time);
   member("error", progress.error);

@@ -94,6 +94,7 @@ struct Progress {
   std::string failing_endpoint{};
   std::size_t endpoints_paused{0};
   PausedEndpoint first_paused{};
+  EndpointLimit first_limit{};                       ///< Its value is 0 if none is lowered.
   std::int32_t attempts{0};                          ///< RetryPolicy::attempts() of the relay that has claimed last.
   std::array<HistoryRing, kHistoryRings> history{};  ///< The first has the successes, the second all other attempts.
 

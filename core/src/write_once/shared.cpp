@@ -47,7 +47,7 @@ bool WriteOnce::Shared::is_renewal_due(Timestamp now) const {
   for (std::size_t route = 0; route < lease.routes(); ++route) {
     const bool wanted = lease.share(route).wanted;
     if (wanted != wants(route, now)) return true;
-    is_steady = is_steady && (!wanted || lease.held(route).all());
+    is_steady = is_steady && (lease.held(route).all() || (!wanted && options.gates[route]->next_time(now) > now));
   }
   return must_load_ || (!is_steady && !is_recent(renewed_at_, now, std::min(kLeaseLook, options.lease / 8)));
 }
@@ -90,7 +90,10 @@ std::optional<std::string> WriteOnce::Shared::keep_lease(IEventRepository& store
 
 void WriteOnce::Shared::renew(IEventRepository& store, Timestamp now) {
   std::vector<PartitionLease::Demand> demands(lease.routes());
-  for (std::size_t route = 0; route < demands.size(); ++route) demands[route].wanted = wants(route, now);
+  for (std::size_t route = 0; route < demands.size(); ++route) {
+    demands[route].wanted = wants(route, now);
+    demands[route].takes_rest = !demands[route].wanted && options.gates[route]->next_time(now) <= now;
+  }
   for (const auto& [id, flight] : underway.flights)
     if (flight.is_open() && !flight.lost) demands[flight.route].busy.bits |= flight.keys.partition().bits;
   renewed_at_.reset();

@@ -22,7 +22,7 @@ std::vector<RouteStatus> stored_routes(const Figures& figures) {
     const bool stays_down = route.paused && route.paused->down_since;
     routes.push_back({route.name, route.pattern, !route.destination.down_since && !stays_down,
                       route.paused && !stays_down, stays_down, route.destination.endpoints_paused,
-                      route.destination.failing_since.has_value()});
+                      route.destination.failing_since.has_value(), route.destination.limits});
   }
   return routes;
 }
@@ -54,6 +54,14 @@ void write_routes(const std::vector<RouteStatus>& routes, const Figures* figures
         "It is 1 while a route is paused because its destination has been down for the time set in pause_after.");
   gauge("waybill_endpoints_paused", &RouteStatus::endpoints_paused, Combine::sum,
         "This many of a route's endpoints are paused because they are down.");
+  page.metric("waybill_destination_limit", kGauge,
+              "The relay has lowered a route's or an endpoint's load to this: deliveries a second for the reason "
+              "overloaded, and otherwise deliveries at once.",
+              Combine::least);
+  for (const RouteStatus& route : routes)
+    for (const EndpointLimit& one : route.limits)
+      page.sample(static_cast<double>(one.value),
+                  {{"route", route.name}, {"endpoint", one.endpoint}, {"reason", one.reason}});
   if (figures == nullptr) return;
   const std::vector<std::uint64_t> counts = backlog_by_route(*figures, filter_of(routes));
   page.metric("waybill_route_backlog_events", kGauge, "This many events of the backlog belong to a route.");

@@ -36,6 +36,13 @@ void write_subscriptions(const std::vector<SubscriptionStats>& all, Timestamp ti
   gauge("waybill_subscription_endpoints_paused",
         "This many addresses or topics of a subscription's destination are down.",
         [](const SubscriptionStats& one) { return static_cast<double>(one.endpoints_paused); });
+  page.metric("waybill_subscription_limit", MetricsPage::Type::gauge,
+              "The relay has lowered a subscription's load to this: deliveries a second for the reason overloaded, and "
+              "otherwise deliveries at once.");
+  for (const SubscriptionStats& one : all)
+    for (const EndpointLimit& limit : one.limits)
+      page.sample(static_cast<double>(limit.value),
+                  {{"subscription", one.subscription.name}, {"endpoint", limit.endpoint}, {"reason", limit.reason}});
   gauge("waybill_subscription_failing",
         "It is 1 once three different deliveries in a row to a subscription have failed, until one succeeds.",
         [](const SubscriptionStats& one) { return one.failing_since ? 1 : 0; });

@@ -13,6 +13,15 @@ namespace waybill::cli {
 
 using nlohmann::ordered_json;
 
+ordered_json limits_json(const std::vector<EndpointLimit>& limits) {
+  ordered_json list = ordered_json::array();
+  for (const EndpointLimit& one : limits)
+    push_object(list, {{"endpoint", one.endpoint, !one.endpoint.empty()},
+                       {one.is_rate() ? "per_second" : "concurrency", one.value},
+                       {"reason", one.reason}});
+  return list;
+}
+
 ordered_json route_health_json(const DestinationHealth& route) {
   const DestinationState& state = route.state;
   ordered_json object = json_object(
@@ -30,6 +39,7 @@ ordered_json route_health_json(const DestinationHealth& route) {
        {"failing_since", state.failing_since, state.failing_since.has_value()},
        {"failing_endpoint", state.failing_endpoint, !state.failing_endpoint.empty()},
        {"success_percent", std::uint64_t{state.success_percent.value_or(0)}, state.success_percent.has_value()},
+       {"limits", limits_json(state.limits), !state.limits.empty()},
        {"label", route.label, !route.label.empty()},
        {"rate", route.rate, !route.rate.empty()}});
   if (state.endpoints_paused == 0) return object;

@@ -19,6 +19,7 @@ class Session;
 [[nodiscard]] std::string details_of(const std::vector<Explanation>& reasons);
 [[nodiscard]] std::string cures_of(const std::vector<Explanation>& reasons, const Session& session);
 
+[[nodiscard]] nlohmann::ordered_json limits_json(const std::vector<EndpointLimit>& limits);
 [[nodiscard]] nlohmann::ordered_json route_health_json(const DestinationHealth& route);
 [[nodiscard]] nlohmann::ordered_json problem_json(const Problem& problem);
 [[nodiscard]] nlohmann::ordered_json problems_json(const std::vector<Problem>& problems);

@@ -33,6 +33,7 @@ Reported reported_figures(const SubscriptionStats& one, Timestamp now) {
           {"failing_since", time_or_null(one.failing_since)},
           {"failing_endpoint", reported_text(one.failing_since ? one.failing_endpoint : "")},
           {"endpoints_paused", one.endpoints_paused},
+          {"limits", limits_json(one.limits)},
           {"success_percent", one.success_percent ? Reported(*one.success_percent) : Reported()},
           {"last_error", reported_text(one.last_error)},
           {"last_error_time", time_or_null(one.last_error_time)},

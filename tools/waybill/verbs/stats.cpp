@@ -74,6 +74,8 @@ void print_routes(const std::vector<DestinationHealth>& routes) {
     const DestinationState& state = route.state;
     table.add({route.name, std::to_string(route.backlog), status_text(route), time(state.next_try),
                time(state.last_error_time), state.last_error});
+    for (const EndpointLimit& one : state.limits)
+      if (!one.endpoint.empty()) table.add({"  " + one.endpoint, "", limit_text(one), "", "", ""});
     for (const PausedEndpoint& one : state.endpoints)
       table.add({"  " + one.name, "", "paused since " + time(one.since), time(one.next_try), "", one.error});
     if (state.endpoints_paused > state.endpoints.size())

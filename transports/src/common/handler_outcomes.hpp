@@ -45,7 +45,6 @@ using AskedWait = std::chrono::duration<double>;
 [[nodiscard]] inline Outcome dependency_down_outcome(std::string reason, AskedWait after = {}) {
   Outcome outcome = Outcome::unavailable(std::move(reason), bounded_wait(after, std::chrono::days{1}));
   outcome.endpoint.event_type = true;
-  outcome.in_doubt = true;
   outcome.never_counts = true;
   return outcome;
 }

@@ -14,6 +14,7 @@ using Kind = Outcome::Kind;
 
 constexpr long kForbidden = 403;
 constexpr long kGone = 410;
+constexpr long kTooMany = 429;
 constexpr long kBusy = 503;
 
 struct StatusRange {
@@ -34,7 +35,7 @@ constexpr std::array<StatusRange, 12> kStatuses{{
     {408, 408, Kind::retry, Blames::event},
     {kGone, kGone, Kind::unavailable, Blames::endpoint},
     {425, 425, Kind::retry, Blames::event},
-    {429, 429, Kind::unavailable, Blames::endpoint},
+    {kTooMany, kTooMany, Kind::unavailable, Blames::endpoint},
     {502, 504, Kind::unavailable, Blames::either},
     {500, 599, Kind::retry, Blames::event},
     {0, 999, Kind::rejected, Blames::event},
@@ -68,7 +69,7 @@ std::optional<Duration> parse_retry_after(std::string_view value, Timestamp now)
 }
 
 bool may_refuse_encoding(const Ended& ended) {
-  constexpr std::array<long, 7> kOfOtherTrouble{407, 408, kGone, 429, 502, kBusy, 504};
+  constexpr std::array<long, 7> kOfOtherTrouble{407, 408, kGone, kTooMany, 502, kBusy, 504};
   return ended.kind == Ended::Kind::answered && ended.status >= 400 && ended.retry_after.empty() &&
          std::find(kOfOtherTrouble.begin(), kOfOtherTrouble.end(), ended.status) == kOfOtherTrouble.end();
 }
@@ -77,7 +78,7 @@ Verdict judge(const Ended& ended, const HttpOptions& options, Timestamp now) {
   if (ended.kind == Ended::Kind::away) return {Blames::host, Outcome::unavailable(ended.reason)};
   if (ended.kind == Ended::Kind::silent) return {Blames::either, Outcome::unavailable(ended.reason)};
   const StatusRange meaning = meaning_of(ended.status, options);
-  Verdict verdict{meaning.blames, {meaning.kind, "HTTP " + std::to_string(ended.status), {}}, false};
+  Verdict verdict{meaning.blames, {meaning.kind, "HTTP " + std::to_string(ended.status), {}}};
   Outcome& outcome = verdict.outcome;
   if (!ended.location.empty() && outcome.kind != Kind::delivered)
     outcome.reason += " to " + redact_url(ended.location) + ", which is not followed";
@@ -85,8 +86,10 @@ Verdict judge(const Ended& ended, const HttpOptions& options, Timestamp now) {
   if (outcome.kind == Kind::delivered || outcome.kind == Kind::rejected) return verdict;
   outcome.retry_after = parse_retry_after(ended.retry_after, now);
   if (outcome.retry_after) outcome.retry_after = std::min(*outcome.retry_after, options.retry_after_max);
-  verdict.put_off = ended.status == kBusy && outcome.retry_after;
-  if (ended.status == kGone && outcome.kind == Kind::unavailable) {
+  if (outcome.kind != Kind::unavailable) return verdict;
+  outcome.overloaded = ended.status == kBusy || ended.status == kTooMany;
+  if (ended.status == kBusy && outcome.retry_after) verdict.blames = Blames::endpoint;
+  if (ended.status == kGone) {
     outcome.retry_after = options.gone_pause;
     outcome.reason += "; the receiver wants no more: this address pauses for " + format_duration(options.gone_pause);
   }
@@ -96,19 +99,10 @@ Verdict judge(const Ended& ended, const HttpOptions& options, Timestamp now) {
 void name_endpoint(Verdict& verdict, const Ended& ended, EndpointFields fields, bool is_alone) {
   Outcome& outcome = verdict.outcome;
   if (verdict.blames != Blames::host) outcome.endpoint = fields;
-  outcome.maybe_all =
-      verdict.blames == Blames::either && fields.any() && !verdict.put_off && ended.status != kForbidden;
+  outcome.maybe_all = verdict.blames == Blames::either && fields.any() && ended.status != kForbidden;
+  if (!is_alone) return;
   outcome.never_counts = verdict.blames == Blames::endpoint;
-  outcome.in_doubt = outcome.never_counts && is_alone;
-}
-
-Outcome outcome_of_doubt(const Verdict& verdict, bool is_alone, bool has_worked) {
-  Outcome outcome = verdict.outcome;
-  outcome.in_doubt = is_alone;
-  if (!has_worked || verdict.put_off) return outcome;
-  outcome.kind = Kind::retry;
-  outcome.maybe_all = false;
-  return outcome;
+  outcome.in_doubt = verdict.blames == Blames::either || (outcome.never_counts && ended.status != kGone);
 }
 
 }  // namespace waybill::transports

@@ -36,8 +36,6 @@ struct Verdict {
   };
   Blames blames{Blames::nobody};
   Outcome outcome{};
-  /// 503 with Retry-After speaks of the server: between events that it takes, its store may be busy for a moment.
-  bool put_off{false};
 };
 
 /// By the table of statuses and what the options say otherwise.
@@ -51,14 +49,7 @@ struct Verdict {
 /// else.
 [[nodiscard]] std::optional<Duration> parse_retry_after(std::string_view value, Timestamp now);
 
-/// After so many failures in a row that may be the destination's, it is asked no further. That is more than it takes to
-/// halve 10,000 events down to one.
-inline constexpr int kEnoughFailures = 16;
-
-/// Says in the outcome whom a failure concerns. `is_alone`: its endpoint has lately been sent no other event.
+/// Says in the outcome whom a failure concerns. `is_alone`: the request had no other event.
 void name_endpoint(Verdict& verdict, const Ended& ended, EndpointFields fields, bool is_alone);
-/// For a verdict that blames either. Where the endpoint has dealt with other events, this is one that it can't take.
-/// Otherwise it is down, unless the event was alone: the relay then decides by what happens to later ones.
-[[nodiscard]] Outcome outcome_of_doubt(const Verdict& verdict, bool is_alone, bool has_worked);
 
 }  // namespace waybill::transports

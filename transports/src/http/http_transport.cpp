@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <map>
 
 #include "http/http_sender.hpp"
 #include "waybill/codec.hpp"
@@ -18,6 +17,9 @@ using SteadyClock = std::chrono::steady_clock;
 using std::chrono::milliseconds;
 
 constexpr long kUnsupportedMedia = 415;
+/// After so many failures in a row that may be the destination's, it is asked no further. That is more than it takes to
+/// halve 10,000 events down to one.
+constexpr int kEnoughFailures = 16;
 
 class HttpTransport final : public ITransport {
  public:
@@ -26,19 +28,6 @@ class HttpTransport final : public ITransport {
   [[nodiscard]] std::vector<Outcome> deliver(std::span<const Event> events, Duration budget) override;
 
  private:
-  /// An event that is down as `unavailable`, but may be what the destination can't take.
-  struct Doubt {
-    std::size_t at;
-    Verdict verdict;
-  };
-
-  /// What an endpoint has done in one batch.
-  struct Address {
-    std::size_t events{0};
-    bool worked{false};  ///< it dealt with an event, at least once
-    bool closed{false};  ///< it takes nothing now
-  };
-
   /// What is known of whether the receiver reads compressed requests.
   enum class Gzip { not_asked, read, refused, unclear };
 
@@ -48,11 +37,9 @@ class HttpTransport final : public ITransport {
     Duration budget;
     SteadyClock::time_point deadline{SteadyClock::now() + budget};
     std::vector<Outcome> outcomes{};
-    std::map<Endpoint, Address> addresses{};
-    std::vector<Address*> address_of{};  ///< by event
-    int failures{0};                     ///< in a row that may be the destination's; see kEnoughFailures
-    std::vector<Doubt> doubtful{};
+    int failures{0};  ///< in a row that may be the destination's; see kEnoughFailures
     Gzip gzip{Gzip::not_asked};
+    bool has_worked{false};     ///< The receiver has dealt with a request.
     std::string gzip_answer{};  ///< to the last compressed request that failed
   };
 
@@ -67,16 +54,14 @@ class HttpTransport final : public ITransport {
                                               std::span<const std::string_view> objects, HttpCompression compression,
                                               Outcome& instead);
   [[nodiscard]] Gzip ask_about_gzip(const Batch& batch, std::size_t first);
-  [[nodiscard]] Verdict verdict_of(Batch& batch, const Ended& ended) const;
+  [[nodiscard]] Verdict verdict_of(Batch& batch, const Ended& ended, bool is_alone) const;
   [[nodiscard]] bool is_taken(const Ended& ended) const;
-  static void settle_doubts(Batch& batch);
   /// How long a request may take that begins now; nullopt: none may begin, and why is in `instead`.
-  [[nodiscard]] std::optional<milliseconds> time_for_one(const Batch& batch, std::size_t at, Outcome& instead) const;
+  [[nodiscard]] std::optional<milliseconds> time_for_one(const Batch& batch, Outcome& instead) const;
 
   HttpOptions options_;
   RequestWriter writer_;
   HttpClient client_;
-  EndpointFields fields_{writer_.address().fields()};
 };
 
 Timestamp wall_clock() { return SystemClock().now(); }
@@ -89,23 +74,18 @@ std::vector<Outcome> HttpTransport::deliver(std::span<const Event> events, Durat
   client_.abandon();  // what a call left behind that ended by an exception
   Batch batch{.events = events, .budget = budget};
   batch.outcomes.resize(events.size());
-  batch.address_of.reserve(events.size());
-  for (const Event& event : events) {
-    const bool as_before = !fields_.any() && !batch.address_of.empty();
-    Address* address = as_before ? batch.address_of.back() : &batch.addresses[Endpoint::of(fields_, event)];
-    ++address->events;
-    batch.address_of.push_back(address);
-  }
   deliver_batches(batch);
-  settle_doubts(batch);
+  // Where the receiver has dealt with the other halves, a doubtful failure is the event's own.
+  for (Outcome& outcome : batch.outcomes)
+    if (batch.has_worked && outcome.in_doubt && !outcome.never_counts) outcome.kind = Outcome::Kind::retry;
   hold_back_followers(events, batch.outcomes);
   return std::move(batch.outcomes);
 }
 
-std::optional<milliseconds> HttpTransport::time_for_one(const Batch& batch, std::size_t at, Outcome& instead) const {
+std::optional<milliseconds> HttpTransport::time_for_one(const Batch& batch, Outcome& instead) const {
   const auto left = std::chrono::floor<milliseconds>(batch.deadline - SteadyClock::now());
   const auto full = std::chrono::ceil<milliseconds>(options_.timeout);
-  const bool open = batch.failures < kEnoughFailures && !batch.address_of[at]->closed;
+  const bool open = batch.failures < kEnoughFailures;
   if (open && left >= shortest_try(full, batch.budget)) return std::min(left, full);
   instead = Outcome::not_attempted(open ? "the batch's time is up" : "the destination takes nothing now");
   return std::nullopt;
@@ -153,14 +133,13 @@ void HttpTransport::deliver_part(Batch& batch, std::span<const std::size_t> part
   if (tried.empty() || is_delivery_paused()) return;
   Verdict verdict;
   if (const std::optional<Ended> ended = send_part(batch, tried.front(), texts, verdict.outcome)) {
-    verdict = verdict_of(batch, *ended);
+    verdict = verdict_of(batch, *ended, tried.size() == 1);
     if (may_blame_an_event(verdict) && ended->kind == Ended::Kind::answered && tried.size() > 1) {
       const std::size_t half = tried.size() / 2;
       deliver_part(batch, std::span(tried).first(half), objects, stopped);
       deliver_part(batch, std::span(tried).subspan(half), objects, stopped);
       return;
     }
-    if (verdict.blames == Blames::either && tried.size() == 1) batch.doubtful.push_back({tried.front(), verdict});
   }
   for (const std::size_t at : tried)
     batch.outcomes[at] = deliver_in_turn(stopped, batch.events[at], [&](const Event&) { return verdict.outcome; });
@@ -191,7 +170,7 @@ std::optional<Ended> HttpTransport::send_part(Batch& batch, std::size_t first,
 std::optional<Ended> HttpTransport::exchange(const Batch& batch, std::size_t first,
                                              std::span<const std::string_view> objects, HttpCompression compression,
                                              Outcome& instead) {
-  const auto time = time_for_one(batch, first, instead);
+  const auto time = time_for_one(batch, instead);
   if (!time) return std::nullopt;
   client_.start(first, writer_.write_batch(batch.events[first], objects, compression, wall_clock()), *time);
   return client_.next();
@@ -210,22 +189,19 @@ HttpTransport::Gzip HttpTransport::ask_about_gzip(const Batch& batch, std::size_
   return differs ? Gzip::refused : Gzip::unclear;
 }
 
-Verdict HttpTransport::verdict_of(Batch& batch, const Ended& ended) const {
+Verdict HttpTransport::verdict_of(Batch& batch, const Ended& ended, bool is_alone) const {
   Verdict verdict = judge(ended, options_, wall_clock());
-  Address& address = *batch.address_of[ended.tag];
-  name_endpoint(verdict, ended, fields_, address.events == 1);
+  name_endpoint(verdict, ended, {}, is_alone);
   switch (verdict.blames) {
     case Blames::nobody:
     case Blames::event:
-      address.worked = true;
+      batch.has_worked = true;
       if (batch.failures < kEnoughFailures) batch.failures = 0;
       break;
     case Blames::either:
       ++batch.failures;
       break;
     case Blames::endpoint:
-      address.closed = true;
-      break;
     case Blames::host:
       batch.failures = kEnoughFailures;
       break;
@@ -235,13 +211,6 @@ Verdict HttpTransport::verdict_of(Batch& batch, const Ended& ended) const {
 
 bool HttpTransport::is_taken(const Ended& ended) const {
   return judge(ended, options_, wall_clock()).blames == Blames::nobody;
-}
-
-void HttpTransport::settle_doubts(Batch& batch) {
-  for (const Doubt& doubt : batch.doubtful) {
-    const Address& address = *batch.address_of[doubt.at];
-    batch.outcomes[doubt.at] = outcome_of_doubt(doubt.verdict, address.events == 1, address.worked);
-  }
 }
 
 }  // namespace

@@ -12,6 +12,7 @@ import { count, t } from "./texts.js";
 
 /**
  * @typedef {{since: string, by: string, reason: string, down_since?: string}} Pause
+ * @typedef {{endpoint?: string, per_second?: number, concurrency?: number, reason: string}} Limit
  * @typedef {{route: string, pattern: string, backlog: number, status: string, destination: string, since: ?string,
  *   next_try: ?string, last_error: ?string, last_error_time: ?string, advice: ?string, endpoints_paused?: number,
  *   failing_since?: string, success_percent?: number, paused: ?Pause, subscription?: string}} Route A subscription has
@@ -28,10 +29,13 @@ const link = (href, text) => h("a", { href, "data-key": href }, text);
 
 const note = (/** @type {unknown[]} */ ...children) => h("div", { class: "faint" }, children);
 
+const limitNote = (/** @type {Limit} */ { endpoint, per_second, concurrency, reason }) =>
+  note(endpoint && `${endpoint}: `, t(`limit_${reason}`, { n: per_second ?? concurrency }));
+
 /**
  * Shows the status of a route or a subscription. A pause with `down_since` is Waybill's own, and ends by itself.
  * @param {{status: string, paused: ?Pause, since: ?string, next_try?: ?string, endpoints_paused?: number,
- *   failing_since?: ?string, failing_endpoint?: ?string, success_percent?: ?number}} destination
+ *   failing_since?: ?string, failing_endpoint?: ?string, success_percent?: ?number, limits?: Limit[]}} destination
  */
 export function destinationState(destination) {
   const { status, paused, since, next_try, endpoints_paused, failing_since, success_percent } = destination;
@@ -49,6 +53,7 @@ export function destinationState(destination) {
     !since && typeof success_percent === "number" && note(t("success_percent", { n: success_percent })),
     next_try && note(t("next_try"), " ", relative(next_try)),
     !!endpoints_paused && note(t("endpoints_down", { n: endpoints_paused })),
+    ...(destination.limits ?? []).map(limitNote),
   ];
 }
 

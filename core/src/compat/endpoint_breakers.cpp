@@ -1,3 +1,5 @@
+// The relay does not use this class. It is kept for programs that do.
+
 #include "waybill/endpoint_breakers.hpp"
 
 #include <algorithm>
@@ -9,15 +11,19 @@
 namespace waybill {
 namespace {
 
-constexpr std::size_t kEndpointsShown = 20;
+constexpr std::size_t kPausedShown = 20;
 constexpr std::size_t kSilentForHost = 16;
-constexpr Duration kLongestProbe = std::chrono::minutes{1};  // a worker that hangs must not keep the others out
-constexpr Duration kForgetAfter = std::chrono::minutes{10};  // if no event came for it while it could have had one
+constexpr Duration kLongestOwnProbe = std::chrono::minutes{1};  // a worker that hangs must not keep the others out
+constexpr Duration kForgottenAfter = std::chrono::minutes{10};  // if no event came for it while it could have had one
 /// For a step of the ramp, and for a probe that may hang by its own fault.
 constexpr Duration kLongestStep = std::chrono::seconds{1};
 
 bool pauses_endpoint(const Outcome& outcome) {
   return outcome.endpoint.any() && (outcome.kind == Outcome::Kind::unavailable || outcome.maybe_all);
+}
+
+Breaker::Failure failure_of(const Event& event, const Outcome& outcome, FailureWeight weight) {
+  return {event.id, weight, is_retry(event), outcome.kind == Outcome::Kind::rejected};
 }
 
 bool is_dealt_with(const Outcome& outcome) {
@@ -27,18 +33,12 @@ bool is_dealt_with(const Outcome& outcome) {
 
 }  // namespace
 
-FailureUnit FailureUnit::of(const Event& event, const Outcome& outcome) {
-  const EndpointFields fields =
-      outcome.endpoint.any() ? outcome.endpoint : EndpointFields{.event_type = outcome.of_handler};
-  return {fields, Endpoint::of(fields, event)};
-}
-
 std::shared_ptr<const EndpointLimits> EndpointBreakers::limits(std::size_t batch, Timestamp now) {
   recoveries_ += std::erase_if(entries_, [&](const auto& one) {
     const Entry& entry = one.second;
     if (entry.breaker.run() && !entry.down_since) return false;  // Other relays may be probing it.
     return entry.breaker.state(now) != Breaker::State::open &&
-           std::chrono::abs(now - std::max(entry.heard, entry.breaker.probe_time())) > kForgetAfter;
+           std::chrono::abs(now - std::max(entry.heard, entry.breaker.probe_time())) > kForgottenAfter;
   });
   if (entries_.empty()) return nullptr;
   // Every other probe of the host is left to endpoints that were never tried, since their events are not the oldest.
@@ -78,7 +78,7 @@ void EndpointBreakers::pass_turn(Timestamp now) {
 
 std::size_t EndpointBreakers::allowance(const Entries::value_type& one, Timestamp now) const {
   const Entry& entry = one.second;
-  const Duration longest = entry.down_since && !entry.breaker.is_in_doubt() ? kLongestProbe : kLongestStep;
+  const Duration longest = entry.down_since && !entry.breaker.is_in_doubt() ? kLongestOwnProbe : kLongestStep;
   if (entry.probed && std::chrono::abs(now - *entry.probed) < longest) return 0;
   if (entry.maybe_all && turns_.state(now) != Breaker::State::closed && !(turn_open_ && one.first == turn_)) return 0;
   return entry.breaker.most_events(now, probing_);
@@ -292,7 +292,7 @@ void EndpointBreakers::describe(DestinationState& state) const {
   Timestamp next = Timestamp::max();
   for (const auto& one : entries_) {
     if (!one.second.down_since) continue;
-    if (++state.endpoints_paused <= kEndpointsShown) state.endpoints.push_back(shown(one));
+    if (++state.endpoints_paused <= kPausedShown) state.endpoints.push_back(shown(one));
     next = std::min(next, one.second.breaker.probe_time());
   }
   if (state.down_since || state.endpoints_paused == 0 || !nothing_since_) return;

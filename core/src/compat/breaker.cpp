@@ -1,18 +1,17 @@
+// The relay does not use this class. It is kept for programs that do.
+
 #include "waybill/breaker.hpp"
 
 #include <algorithm>
-#include <tuple>
 
-#include "utf8.hpp"
-#include "waybill/error.hpp"
 #include "waybill/wait.hpp"
 
 namespace waybill {
 namespace {
 
-constexpr std::size_t kRampEnd = 1024;  // from here on a batch is not shortened any more
-constexpr Duration kLongestWish = std::chrono::hours{24};
-constexpr int kTroublePerPause = 5;
+constexpr std::size_t kEndOfRamp = 1024;  // from here on a batch is not shortened any more
+constexpr Duration kLongestAskedPause = std::chrono::hours{24};
+constexpr int kPausesOfTrouble = 5;
 /// A round has several probes, so that a few bad events can't keep a destination shut. It ends before they are due
 /// again.
 constexpr std::size_t kProbesOfRound = 5;
@@ -21,28 +20,9 @@ constexpr Duration kLongestRound = std::chrono::milliseconds{400};
 constexpr std::size_t kFailuresBeforeTrickle = 16;
 constexpr Duration kTrickleStep = std::chrono::milliseconds{333};
 constexpr Duration kTrickleAhead = 5 * kTrickleStep;
-constexpr Duration kProbeIsOverdue = std::chrono::seconds{2};
+constexpr Duration kOverdue = std::chrono::seconds{2};
 
 }  // namespace
-
-BreakerOptions BreakerOptions::parse(std::string_view text) {
-  const std::size_t comma = text.find(',');
-  const Duration first = parse_duration(text.substr(0, comma)).value_or(Duration{0});
-  const Duration longest =
-      comma == std::string_view::npos ? first : parse_duration(text.substr(comma + 1)).value_or(Duration{0});
-  if (first <= Duration{0} || longest < first)
-    throw ConfigError("'" + utf8::for_message(text) +
-                      "' is no pause of a breaker; write the first and the longest one, such as 1s,30s");
-  return {first, longest, true};
-}
-
-void FailureRun::merge(const FailureRun& other) noexcept {
-  since = std::min(since, other.since);
-  is_failing = is_failing || other.is_failing;
-  if (const auto theirs = std::tie(other.joined, other.hours, other.hour_began);
-      std::tie(joined, hours, hour_began) < theirs)
-    std::tie(joined, hours, hour_began) = theirs;
-}
 
 void Breaker::signal(DestinationSignal signal) noexcept { condition_ = next_condition(condition_, signal); }
 
@@ -69,7 +49,7 @@ void Breaker::succeeded() noexcept {
     ramp_ = 2;
     next_round_ = {};
   } else if (ramp_ != kAll) {
-    ramp_ = ramp_ * 2 < kRampEnd ? ramp_ * 2 : kAll;
+    ramp_ = ramp_ * 2 < kEndOfRamp ? ramp_ * 2 : kAll;
   }
   signal(DestinationSignal::answered);
   follow_run();
@@ -90,12 +70,12 @@ void Breaker::refused(Timestamp now, Duration wish, Probing probing, bool in_dou
   in_doubt_ = probing.in_proportion && in_doubt;
   if (in_proportion) pause = in_doubt_ ? options_.first_pause : proportional_pause(now);
   if (in_doubt_ && (now >= next_round_ || next_round_ - now > proportional_pause(now))) rest_from_probes(now);
-  pause_ = std::max(pause, std::min(wish, kLongestWish));
+  pause_ = std::max(pause, std::min(wish, kLongestAskedPause));
   open_until_ = now + pause_;
 }
 
 void Breaker::prolong(Timestamp now, Duration wish) noexcept {
-  wish = std::min(wish, kLongestWish);
+  wish = std::min(wish, kLongestAskedPause);
   if (wish <= Duration{0} || (state(now) == State::open && now + wish <= open_until_)) return;
   if (!is_down()) down_since_ = now;
   signal(DestinationSignal::unavailable);
@@ -176,14 +156,14 @@ void Breaker::end_run(DestinationSignal cause) noexcept {
 }
 
 bool Breaker::lacks_probe(Timestamp now) const noexcept {
-  return run_ && !is_down() && now > std::max(next_round_, failed_at_) + kProbeIsOverdue;
+  return run_ && !is_down() && now > std::max(next_round_, failed_at_) + kOverdue;
 }
 
 // Probes and the trickle
 
 Duration Breaker::proportional_pause(Timestamp now) const noexcept {
   const Timestamp since = is_down() ? down_since_ : run_.value_or(FailureRun{now, now}).joined;
-  return std::min(std::max((now - since) / kTroublePerPause, options_.first_pause), options_.max_pause);
+  return std::min(std::max((now - since) / kPausesOfTrouble, options_.first_pause), options_.max_pause);
 }
 
 void Breaker::rest_from_probes(Timestamp now) noexcept { next_round_ = now + proportional_pause(now); }

@@ -1,0 +1,111 @@
+// The methods of Gate with which a program delivers by itself, or looks at breakers. The relay uses none of them.
+
+#include "relay/failure.hpp"
+#include "relay/gate_state.hpp"
+
+namespace waybill {
+
+class DoubtfulFailures {};
+
+namespace {
+
+Breaker as_breaker(const FlowControl& flow, const LockedGate& gate) {
+  Breaker breaker(gate.settings().pauses);
+  if (const std::optional<Timestamp> delivered = flow.delivered_at()) breaker.delivered(gate.to_store(*delivered), {});
+  if (flow.run()) breaker.adopt(shifted(*flow.run(), -gate.settings().clock_offset));
+  if (const std::optional<Timestamp> since = flow.down_since())
+    breaker.unavailable(gate.to_store(*since), flow.next_try(gate.settings()) - *since);
+  return breaker;
+}
+
+}  // namespace
+
+Gate::Pass Gate::admit(std::size_t most, Timestamp now) {
+  LockedGate gate(*this);
+  return gate.admit(most, {}, gate.follow_store(now));
+}
+
+std::vector<std::size_t> Gate::screen(std::span<const Event> events, Timestamp now) {
+  LockedGate gate(*this);
+  now = gate.follow_store(now);
+  std::vector<std::size_t> held;
+  for (std::size_t at = 0; at < events.size(); ++at) {
+    FlowControl* const own = gate.flow().find(events[at]);
+    if (own != nullptr && own->most_events(now) == 0) {
+      held.push_back(at);
+      continue;
+    }
+    if (own != nullptr) own->begin(events[at], now, gate.settings());
+    if (!gate.whole().is_probed()) gate.whole().begin(events[at], now, gate.flow().of_whole(gate.settings()));
+  }
+  return held;
+}
+
+Gate::News Gate::report(Pass& pass, std::span<const Outcome> outcomes, Timestamp now) {
+  return report(pass, {}, outcomes, now).destination;
+}
+
+Gate::Report Gate::report(Pass& pass, std::span<const Event> events, std::span<const Outcome> outcomes, Timestamp now) {
+  return report(pass, events, outcomes, std::vector(events.size(), FailureWeight::full), now);
+}
+
+// Deliveries go first, so that any of them outweighs the failures of its batch.
+Gate::Report Gate::report(Pass& pass, std::span<const Event> events, std::span<const Outcome> outcomes,
+                          std::span<const FailureWeight> weights, Timestamp now) {
+  LockedGate gate(*this);
+  now = gate.follow_store(now);
+  const Try tried{{now, pass.number_ != 0 ? pass.number_ : gate.tick(now).number}};
+  const Event unknown;
+  for (const bool takes_deliveries : {true, false})
+    for (std::size_t at = 0; at < outcomes.size(); ++at) {
+      Outcome outcome = outcomes[at];
+      if ((outcome.kind == Outcome::Kind::delivered) != takes_deliveries || is_screened_out(outcome)) continue;
+      // Without its event, a failure belongs to no endpoint and to no run.
+      if (at >= events.size()) outcome.endpoint = {};
+      gate.flow().record(at < events.size() ? events[at] : unknown, outcome, tried, 1, gate.tick(now), gate.settings(),
+                         at < events.size() ? weights[at] : FailureWeight::none);
+    }
+  return gate.account(pass, outcomes, now);
+}
+
+Timestamp Gate::next_time_for(const Event& event, Timestamp now) {
+  const Timestamp of_whole = next_time(now);
+  const LockedGate gate(*this);
+  const FlowControl* const own = gate.flow().find(event);
+  return own != nullptr ? std::max(of_whole, gate.to_store(own->pause_end())) : of_whole;
+}
+
+bool Gate::remembers(const Event& event) const {
+  const LockedGate gate(*this);
+  const FlowControl* const own = gate.flow().find(event);
+  return own != nullptr && !own->is_calm();
+}
+
+Breaker Gate::breaker_for(const Event& event, const Outcome& outcome) const {
+  const LockedGate gate(*this);
+  return as_breaker(gate.flow().judge_of(event, outcome), gate);
+}
+
+void Gate::for_each_run(const std::function<void(const FailureUnit&, const Breaker&)>& visit) const {
+  const LockedGate gate(*this);
+  gate.flow().for_each([&](const FailureUnit& unit, const FlowControl& flow) {
+    if (flow.run()) visit(unit, as_breaker(flow, gate));
+  });
+}
+
+void Gate::adopt_run(const FailureUnit& unit, const FailureRun& run) {
+  const LockedGate gate(*this);
+  if (FlowControl* const flow = gate.flow().open(unit)) flow->adopt(shifted(run, gate.settings().clock_offset));
+}
+
+void Gate::end_run(const FailureUnit& unit) {
+  LockedGate gate(*this);
+  gate.end_run(unit, shared_->latest.time);
+}
+
+DoubtfulFailures& Gate::doubts() const noexcept {
+  static DoubtfulFailures none;
+  return none;
+}
+
+}  // namespace waybill

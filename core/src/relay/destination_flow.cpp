@@ -1,0 +1,237 @@
+#include "relay/destination_flow.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "relay/failure.hpp"
+
+namespace waybill {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr std::size_t kMostEndpoints = 10'000;
+constexpr std::size_t kEndpointsShown = 20;
+constexpr std::size_t kSpreadOfWhole = 16;
+constexpr Duration kSlow = 1s;
+constexpr Duration kSlowEndpointLasts = 30s;
+/// An endpoint that has had no event for so long begins anew, unless other relays may be probing it.
+constexpr Duration kForgetAfter = 10min;
+
+}  // namespace
+
+FailureUnit FailureUnit::of(const Event& event, const Outcome& outcome) {
+  const EndpointFields fields =
+      outcome.endpoint.any() ? outcome.endpoint : EndpointFields{.event_type = outcome.of_handler};
+  return {fields, Endpoint::of(fields, event)};
+}
+
+void DestinationFlow::set_fields(EndpointFields fields) {
+  if (!fields.any() || std::exchange(fields_, fields) == fields) return;
+  troubled_.clear();
+  entries_.clear();
+}
+
+FlowControl* DestinationFlow::find(const Event& event) {
+  const auto found = entries_.empty() ? entries_.end() : entries_.find(Endpoint::of(fields_, event));
+  return found == entries_.end() ? nullptr : &found->second.flow;
+}
+
+FlowControl& DestinationFlow::judge_of(const Event& event, const Outcome& outcome) {
+  FlowControl* const own = outcome.endpoint.any() || outcome.of_handler ? find(event) : nullptr;
+  return own != nullptr ? *own : whole_;
+}
+
+DestinationFlow::Entries::value_type* DestinationFlow::entry_of(const Endpoint& endpoint) {
+  if (const auto found = entries_.find(endpoint); found != entries_.end()) return &*found;
+  if (troubled_.size() == kMostEndpoints) return nullptr;
+  if (entries_.size() - troubled_.size() == kMostEndpoints)
+    std::erase_if(entries_, [](const auto& one) { return !one.second.is_listed; });
+  return &*entries_.try_emplace(endpoint).first;
+}
+
+void DestinationFlow::list(Entries::value_type& one) {
+  if (!std::exchange(one.second.is_listed, true)) troubled_.push_back(&one);
+}
+
+FlowControl* DestinationFlow::open(const FailureUnit& unit) {
+  if (!unit.fields.any()) return &whole_;
+  if (!fields_.any()) set_fields(unit.fields);
+  Entries::value_type* const one = unit.fields == fields_ ? entry_of(unit.endpoint) : nullptr;
+  if (one == nullptr) return nullptr;
+  list(*one);
+  return &one->second.flow;
+}
+
+void DestinationFlow::record(const Event& event, const Outcome& outcome, const Try& tried, std::size_t load, Moment now,
+                             const FlowSettings& settings, std::optional<FailureWeight> weight) {
+  const bool is_delivered = outcome.kind == Outcome::Kind::delivered;
+  const bool is_unavailable = outcome.kind == Outcome::Kind::unavailable;
+  const EndpointFields named =
+      outcome.endpoint.any() ? outcome.endpoint : EndpointFields{.event_type = outcome.of_handler};
+  if (outcome.kind == Outcome::Kind::not_attempted) {
+    if (FlowControl* const own = find(event)) own->cancel(tried);
+    return whole_.cancel(tried);
+  }
+  set_fields(named);
+  bool is_new_trouble = !is_delivered;
+  if (auto* const one =
+          fields_.any() && (is_delivered || named.any()) ? entry_of(Endpoint::of(fields_, event)) : nullptr) {
+    Entry& entry = one->second;
+    const bool was_down = entry.flow.down_since().has_value();
+    is_new_trouble = !entry.flow.has_failed_last();
+    entry.flow.record(event, outcome, {tried.begun, load, tried.slots, tried.is_paced}, now, settings, weight);
+    is_new_trouble = is_new_trouble && entry.flow.has_failed_last();
+    entry.heard = now.time;
+    if (!is_delivered) entry.error = outcome.reason;
+    if (now.time - tried.begun.time >= kSlow) entry.slow_until = now.time + kSlowEndpointLasts;
+    if (!was_down && entry.flow.down_since() && !nothing_since_) nothing_since_ = now.time;
+    if (!entry.flow.is_calm() || now.time < entry.slow_until) list(*one);
+  } else if (FlowControl* const own = find(event)) {
+    own->cancel(tried);
+  }
+  spread_ = is_delivered ? 0 : spread_ + (is_new_trouble ? 1 : 0);
+  has_failed_ = has_failed_ || !is_delivered;
+  if (!is_unavailable) nothing_since_.reset();
+
+  if (!is_unavailable || !named.any()) return whole_.record(event, outcome, tried, now, of_whole(settings), weight);
+  whole_.cancel(tried);
+  if (!outcome.maybe_all) return whole_.note_answer(tried, now);
+  // An event that is not in doubt keeps its place, and so would be each probe of the whole.
+  if (spread_ < kSpreadOfWhole || !(is_new_trouble || outcome.in_doubt)) return;
+  Outcome silence = Outcome::unavailable({});
+  silence.in_doubt = true;
+  whole_.record(event, silence, tried, now, settings, weight);
+}
+
+FlowSettings DestinationFlow::of_whole(FlowSettings settings) const noexcept {
+  if (fields_.any() && spread_ < kSpreadOfWhole) settings.probing.while_failing = false;
+  return settings;
+}
+
+bool DestinationFlow::gives_way(Timestamp now, const FlowSettings& settings) const {
+  const auto gives_way = [&](const auto* one) { return one->second.flow.gives_way(now, settings); };
+  return whole_.gives_way(now, of_whole(settings)) ||
+         (spread_ > 0 && std::any_of(troubled_.begin(), troubled_.end(), gives_way));
+}
+
+void DestinationFlow::note_claim(Timestamp now, const FlowSettings& settings) {
+  whole_.note_claim(now, of_whole(settings));
+  for (auto* const one : troubled_) one->second.flow.note_claim(now, settings);
+}
+
+void DestinationFlow::try_now(Timestamp now) {
+  whole_.try_now(now);
+  for (auto* const one : troubled_) one->second.flow.try_now(now);
+  ++recoveries_;
+}
+
+std::shared_ptr<const EndpointLimits> DestinationFlow::limit_endpoints(std::size_t batch, const WindowUse& use,
+                                                                       Timestamp now) {
+  for (const auto& [endpoint, held] : use.endpoints)
+    if (auto* const one = use.share != 0 && held.longest >= kSlow ? entry_of(endpoint) : nullptr) {
+      one->second.slow_until = now + kSlowEndpointLasts;
+      list(*one);
+    }
+  EndpointLimits limits{fields_, {}, std::max<std::size_t>(1, batch / 4)};
+  std::erase_if(troubled_, [&](Entries::value_type* one) {
+    Entry& entry = one->second;
+    const FlowControl& flow = entry.flow;
+    if (!flow.run() && now - std::max(entry.heard, flow.pause_end()) > kForgetAfter) entry.flow = {};
+    // At its concurrency, as many again may wait for a slot.
+    std::size_t most = std::min({flow.most_events(now), flow.begins_within(use.ahead),
+                                 flow.concurrency() == kUnlimited ? kUnlimited : 2 * flow.concurrency(),
+                                 use.share != 0 && now < entry.slow_until ? use.share : kUnlimited});
+    const auto held = use.endpoints.find(one->first);
+    if (most != kUnlimited && held != use.endpoints.end()) most -= std::min(most, held->second.events);
+    if (most != kUnlimited) limits.most.emplace(one->first, most);
+    // A store that searched its backlog anew for each probe would never get past it.
+    if (std::exchange(entry.last_most, most) < most && !flow.is_probed()) ++recoveries_;
+    entry.is_listed = !flow.is_calm() || now < entry.slow_until || entry.is_told_down || entry.is_told_failing;
+    return !entry.is_listed;
+  });
+  limits.recoveries = recoveries_;
+  return limits.most.empty() ? nullptr : std::make_shared<const EndpointLimits>(std::move(limits));
+}
+
+// Until something fails, claims go without limits, which are work for a store.
+std::shared_ptr<const RetryLimits> DestinationFlow::limit_retries(const WindowUse& use, Timestamp now,
+                                                                  const FlowSettings& settings) {
+  RetryLimits limits{whole_.most_retries(now, of_whole(settings)), fields_};
+  if (has_failed_ && use.slots != kUnlimited)
+    limits.all = std::min(limits.all, whole_.take_share_of_retries(use.slots, use.retries));
+  for (const auto* const one : troubled_)
+    if (const std::size_t most = one->second.flow.most_retries(now, settings); most != kUnlimited)
+      limits.most.emplace(one->first, most);
+  if (limits.all == kUnlimited && limits.most.empty()) return nullptr;
+  return std::make_shared<const RetryLimits>(std::move(limits));
+}
+
+std::optional<Timestamp> DestinationFlow::next_probe(Timestamp now, const FlowSettings& settings) const {
+  std::optional<Timestamp> next;
+  const auto consider = [&](const FlowControl& flow, const FlowSettings& own) {
+    for (const std::optional<Timestamp>& time :
+         {std::optional(flow.pause_end()), flow.next_round(now, own), flow.lapses_at()})
+      if (time > now) next = std::min(next.value_or(*time), *time);
+  };
+  consider(whole_, of_whole(settings));
+  for (const auto* const one : troubled_) consider(one->second.flow, settings);
+  return next;
+}
+
+PausedEndpoint DestinationFlow::shown(const Entries::value_type& one, const FlowSettings& settings) const {
+  const Entry& entry = one.second;
+  return {one.first.name(fields_), entry.flow.down_since().value_or(entry.heard) - settings.clock_offset,
+          entry.flow.next_try(settings) - settings.clock_offset, entry.error};
+}
+
+// Without a preset, only the whole is called failing.
+void DestinationFlow::tell(EndpointBreakers::News& news, const FlowSettings& settings) {
+  for (auto* const one : troubled_) {
+    Entry& entry = one->second;
+    const bool is_down = entry.flow.down_since().has_value();
+    if (std::exchange(entry.is_told_down, is_down) != is_down) {
+      if (is_down) news.paused.push_back(shown(*one, settings));
+      if (!is_down) news.back.push_back(one->first.name(fields_));
+    }
+    const bool is_failing =
+        entry.flow.is_failing() && (settings.probing.while_failing || settings.probing.in_proportion);
+    if (std::exchange(entry.is_told_failing, is_failing) != is_failing) {
+      if (is_failing) news.failing.push_back(shown(*one, settings));
+      if (!is_failing) news.recovered.push_back(one->first.name(fields_));
+    }
+  }
+}
+
+void DestinationFlow::describe(DestinationState& state, const FlowSettings& settings) const {
+  const Duration offset = settings.clock_offset;
+  whole_.add_limits({}, state.limits);
+  std::vector<const Entries::value_type*> sorted(troubled_.begin(), troubled_.end());
+  std::sort(sorted.begin(), sorted.end(), [](const auto* a, const auto* b) { return a->first < b->first; });
+  Timestamp next = Timestamp::max();
+  for (const auto* const one : sorted) {
+    const FlowControl& flow = one->second.flow;
+    if (state.limits.size() < kEndpointsShown) flow.add_limits(one->first.name(fields_), state.limits);
+    if (flow.is_failing() && (settings.probing.while_failing || settings.probing.in_proportion) &&
+        !whole_.is_failing() && flow.run()->since - offset < state.failing_since.value_or(Timestamp::max())) {
+      state.failing_since = flow.run()->since - offset;
+      state.failing_endpoint = one->first.name(fields_);
+    }
+    if (!flow.down_since()) continue;
+    if (++state.endpoints_paused <= kEndpointsShown) state.endpoints.push_back(shown(*one, settings));
+    next = std::min(next, flow.next_try(settings));
+  }
+  if (whole_.is_failing()) state.failing_since = whole_.run()->since - offset;
+  if (whole_.down_since()) next = whole_.next_try(of_whole(settings));
+  const std::optional<Timestamp> since = whole_.down_since() ? whole_.down_since() : nothing_since_;
+  if (!since || next == Timestamp::max()) return;
+  state.down_since = *since - offset;
+  state.next_try = next - offset;
+}
+
+void DestinationFlow::for_each(const std::function<void(const FailureUnit&, const FlowControl&)>& visit) const {
+  visit({}, whole_);
+  for (const auto* const one : troubled_) visit({fields_, one->first}, one->second.flow);
+}
+
+}  // namespace waybill

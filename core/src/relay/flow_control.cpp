@@ -1,0 +1,484 @@
+#include "relay/flow_control.hpp"
+
+#include <algorithm>
+#include <cmath>
+
+#include "relay/failure.hpp"
+
+namespace waybill {
+namespace {
+
+using namespace std::chrono_literals;
+using Seconds = std::chrono::duration<double>;
+using Kind = Outcome::Kind;
+
+// Streaks and pauses.
+
+/// A receiver that fails every other request fails so many in a row once in 65,000.
+constexpr std::size_t kStreak = 16;
+/// An endpoint that has delivered within this time is not called down for one doubtful answer. A gap in its deliveries
+/// is no outage unless it lasts so long.
+constexpr Duration kLately = 1s;
+constexpr int kTroublePerPause = 5;
+constexpr Duration kLongestWish = 24h;
+/// A round of retries has several, so that a few bad events can't keep the others waiting.
+constexpr std::size_t kRetriesOfRound = 5;
+/// One customer's refused events may stand in front of all others. Rounds that grow so fast pass 300 of them in three
+/// pauses, while a receiver that refuses everything gets no more than the largest round after each.
+constexpr std::size_t kRoundGrowth = 4;
+constexpr std::size_t kLargestRound = 1000;
+constexpr std::uint64_t kProbesOfEvent = 3;  ///< See wait_of().
+constexpr std::size_t kRampEnd = 1024;       ///< No usual batch is larger.
+/// A probe that has been due for so long has found no event. Relays that share a store may each have to wait their
+/// turn.
+constexpr Duration kProbeIsOverdue = 2s;
+constexpr Duration kDownLapses = 20s;
+
+// Attempts.
+
+/// An event that is refused while others arrive waits twice as long each time, up to this.
+constexpr Duration kLongestRefusedWait = 5min;
+constexpr std::size_t kMostRefused = 100'000;  ///< They take about 5 MB.
+/// Under a policy without `attempts`, the first delay may be minutes. A probe must be at hand sooner.
+constexpr Duration kLongestFreeDelay = 5s;
+
+// Limits.
+
+constexpr double kCut = 0.7;
+/// Each delivery raises a limit by so much. At its limit, a receiver then refuses about one request in 25.
+constexpr double kGrowth = 0.02;
+/// A low rate grows by more than a high one, so that relays which share a limit get equal parts of it.
+constexpr double kGrowthOfRate = 0.75;
+constexpr double kLeastGrowth = 0.01;
+constexpr double kMostGrowth = 0.035;
+/// The answer to a higher limit comes a round trip later, so the limit must not run away meanwhile.
+constexpr double kGrowthOfRound = 0.3;
+/// The first cut goes straight to twice the last second's deliveries. They may be few only because little was sent, so
+/// that leaves so many a second at least.
+constexpr double kLeastFirstRate = 30;
+constexpr double kLowestRate = 1;
+/// Timers are late by about so much, which the next requests may make up for.
+constexpr Duration kSlackOfPace = 5ms;
+/// A limit on the rate asks for a short wait. A longer one is that of a quota, or of one customer.
+constexpr Duration kLongestWishOfRate = 2s;
+/// So many rounds of the slots may all time out, in case those events hang by their own fault.
+constexpr std::size_t kRoundsOfTimeouts = 4;
+/// After the load has brought an endpoint down, its limit stays level for so many times that outage.
+constexpr int kLevelPerOutage = 10;
+constexpr Duration kLongestLevel = 1min;
+
+/// Returns whether the policy sets the event's limit of attempts, so that they count only with a witness: another event
+/// that has arrived since its last failure.
+bool needs_witness(const Event& event, const FlowSettings& settings) {
+  return settings.probing.while_suspect && settings.retry != nullptr &&
+         event.max_retry_count == settings.retry->attempts();
+}
+
+bool is_proven_bad(const Event& event, const FlowSettings& settings) {
+  return needs_witness(event, settings) && event.retry_count >= kAttemptsAsProof;
+}
+
+/// Without a preset, one refusal is enough.
+bool pauses_at_once(const Outcome& outcome, const FlowSettings& settings) {
+  return outcome.kind == Kind::unavailable &&
+         (!outcome.in_doubt || (outcome.never_counts && !settings.probing.in_proportion));
+}
+
+Duration wish_of(const Outcome& outcome) { return std::min(outcome.retry_after.value_or(0s), kLongestWish); }
+
+}  // namespace
+
+// What may go
+
+std::size_t FlowControl::most_events(Timestamp now) const noexcept {
+  if (now < pause_end_ || now < probe_until_) return 0;
+  return is_probed() ? 1 : ramp_;
+}
+
+bool FlowControl::holds_retries(const FlowSettings& settings) const noexcept {
+  return (settings.probing.while_failing && (streak_ >= kStreak || (is_run_noted_ && is_failing()))) ||
+         (settings.probing.in_proportion && down_since_ && !is_unreachable());
+}
+
+std::size_t FlowControl::most_retries(Timestamp now, const FlowSettings& settings) const noexcept {
+  if (!holds_retries(settings)) return kUnlimited;
+  return now < next_round_ ? 0 : kRetriesOfRound;
+}
+
+std::optional<Timestamp> FlowControl::next_round(Timestamp now, const FlowSettings& settings) const noexcept {
+  return most_retries(now, settings) == 0 ? std::optional(next_round_) : std::nullopt;
+}
+
+std::size_t FlowControl::take_share_of_retries(std::size_t slots, std::size_t held) noexcept {
+  const std::size_t quarter = std::max<std::size_t>(1, std::min(slots, concurrency()) / 4);
+  return quarter - std::min(quarter, held) + std::exchange(room_for_retries_, 0);
+}
+
+// A receiver that is far behind answers nothing in time, so there is no delivery by which its queue would show.
+std::size_t FlowControl::concurrency() const noexcept {
+  std::size_t most = concurrency_ == kNoLimit ? kUnlimited : static_cast<std::size_t>(concurrency_);
+  if (timeouts_ / kRoundsOfTimeouts > slots_) most = std::min(most, kRoundsOfTimeouts * slots_ * slots_ / timeouts_);
+  return std::max<std::size_t>(most, 1);
+}
+
+std::size_t FlowControl::begins_within(Duration time) const noexcept {
+  return rate_ == kNoLimit ? kUnlimited : 1 + static_cast<std::size_t>(rate_ * Seconds{time}.count());
+}
+
+// Only its own failures count: the run that it has adopted may be that of the relay which is refused.
+bool FlowControl::gives_way(Timestamp now, const FlowSettings& settings) const noexcept {
+  return (down_since_ && most_events(now) == 0) || ((down_since_ || streak_ >= kStreak) && next_round(now, settings));
+}
+
+// What happens
+
+void FlowControl::begin(const Event& event, Timestamp now, const FlowSettings& settings) noexcept {
+  idle_since_.reset();
+  if (is_probed()) probe_until_ = now + (is_unreachable() ? kLongestProbe : settings.pauses.first_pause);
+  if (is_retry(event) && holds_retries(settings)) next_round_ = now + pause(now, settings);
+  if (rate_ != kNoLimit)
+    next_begin_ = std::max(next_begin_, now - kSlackOfPace) + std::chrono::ceil<Duration>(Seconds{1 / rate_});
+}
+
+void FlowControl::cancel(const Try& tried) noexcept {
+  if (tried.begun.number > paused_at_) probe_until_ = {};
+}
+
+void FlowControl::record(const Event& event, const Outcome& outcome, const Try& tried, Moment now,
+                         const FlowSettings& settings, std::optional<FailureWeight> weight) {
+  cancel(tried);
+  if (outcome.kind == Kind::not_attempted) return;
+  slots_ = tried.slots;
+  if (outcome.kind == Kind::delivered) return note_delivery(event, tried, now, settings);
+  if (outcome.kind == Kind::unavailable)
+    open_gap(tried, now);
+  else
+    note_answer(tried, now);
+  note_failure(event, outcome, tried, now, settings, weight);
+}
+
+void FlowControl::note_answer(const Try& tried, Moment now) noexcept {
+  // An answer to an earlier request does not take back what the endpoint has said since.
+  if (tried.begun.number < paused_at_ && probes_ != Probes::of_doubtful) return;
+  if (is_probed() || (ramp_ != kUnlimited && tried.begun.number > ramped_at_)) {
+    ramp_ = is_probed() ? 2 : 2 * ramp_ < kRampEnd ? 2 * ramp_ : kUnlimited;
+    ramped_at_ = now.number;
+  }
+  end_pause();
+}
+
+void FlowControl::end_pause() noexcept {
+  down_since_.reset();
+  idle_since_.reset();
+  probes_ = Probes::none;
+  pause_ = 0s;
+  pause_end_ = probe_until_ = wished_until_ = {};
+  paused_at_ = doubts_ = doubts_for_pause_ = 0;
+}
+
+void FlowControl::note_delivery(const Event& event, const Try& tried, Moment now, const FlowSettings& settings) {
+  const Duration took = now.time - tried.begun.time;
+  const bool has_waited = is_retry(event) || is_probed();
+  deliveries_ = recent_deliveries(now.time) + 1;
+  delivered_ = now;
+  fastest_ = std::min(fastest_, took);
+  unqueued_ = tried.load == 1 ? took : std::min(unqueued_, took);
+  if (!has_queued(tried, settings) || took <= 2 * unqueued_)
+    raise_limits(tried, now.time);
+  else if (tried.begun.number > concurrency_cut_at_)
+    cut_concurrency(tried.load, "queueing", now);
+  latest_begun_ = std::max(latest_begun_, tried.begun.number);
+  close_gap(has_waited, tried, now);
+  note_answer(tried, now);
+  if (is_retry(event)) room_for_retries_ += 2;
+  if (!refused_.empty()) refused_.erase(event.id);
+  streak_ = timeouts_ = 0;
+  end_run(std::nullopt);
+}
+
+void FlowControl::note_failure(const Event& event, const Outcome& outcome, const Try& tried, Moment now,
+                               const FlowSettings& settings, std::optional<FailureWeight> weight) {
+  const bool is_own = may_concern_event(outcome) && remember(event, outcome, now);
+  const bool has_timed_out = settings.timeout > 0s && now.time - tried.begun.time > settings.timeout / 2;
+  if (outcome.overloaded && wish_of(outcome) <= kLongestWishOfRate) note_overload(repeats_of(event), tried, now);
+  if (has_timed_out && has_queued(tried, settings) && tried.begun.number > concurrency_cut_at_)
+    cut_concurrency(tried.load, "queueing", now);
+  if (pauses_at_once(outcome, settings) && !is_own) {
+    begin_pause(outcome.never_counts ? Probes::of_refusing : Probes::of_unreachable, outcome, tried, now, settings);
+    if (!outcome.never_counts) return;
+  }
+  if (!weight) weight = weigh(event, outcome, settings);
+  if (delivered_.number > tried.begun.number || weight == FailureWeight::none) return;
+
+  if (streak_++ == 0) streak_since_ = now.time;
+  timeouts_ += has_timed_out ? 1 : 0;
+  failed_at_ = now.time;
+  if (outcome.kind == Kind::unavailable && !pauses_at_once(outcome, settings) && !is_own &&
+      weight == FailureWeight::full)
+    count_doubt(outcome, tried, now, settings);
+  if (is_failed_attempt(outcome) || (is_doubtful(outcome) && !down_since_))
+    extend_run(event, outcome, *weight, now.time);
+  next_round_ = now.time + pause(now.time, settings);
+}
+
+/// Returns whether the failure is the event's own, because it has had it before while others arrived.
+bool FlowControl::remember(const Event& event, const Outcome& outcome, Moment now) {
+  if (refused_.size() == kMostRefused) refused_.clear();  // Those that were cancelled would stay for ever.
+  const auto [found, is_first] = refused_.try_emplace(event.id, Refused{now.number});
+  Refused& refused = found->second;
+  const bool has_witness = std::exchange(refused.at, now.number) < delivered_.number;
+  // An idle endpoint is no reason to take a refusal for an outage again. A doubtful failure would cost an attempt.
+  const bool is_own = !is_first && (has_witness || (outcome.never_counts && refused.repeats > 0 && !down_since_));
+  refused.repeats += is_own ? 1 : 0;
+  return is_own;
+}
+
+void FlowControl::count_doubt(const Outcome& outcome, const Try& tried, Moment now, const FlowSettings& settings) {
+  if (++doubts_ < kStreak && delivered_.number != 0 && now.time - delivered_.time < kLately) return;
+  if (!settings.probing.in_proportion) return begin_pause(Probes::of_doubtful, outcome, tried, now, settings);
+  // The probes of a destination that is down count as outages, and its other failures don't.
+  if (!down_since_ || tried.begun.time >= next_round_ || tried.load == 1) go_down(now.time);
+  wished_until_ = std::max(wished_until_, now.time + wish_of(outcome));
+  if (!outcome.never_counts || doubts_ < std::max(kStreak, doubts_for_pause_)) return;
+  doubts_for_pause_ = std::min(kRoundGrowth * doubts_, doubts_ + kLargestRound);
+  pause_end_ = std::max(now.time + pause(now.time, settings), wished_until_);
+  paused_at_ = now.number;
+}
+
+void FlowControl::go_down(Timestamp now) noexcept {
+  ++outages_;
+  idle_since_.reset();
+  if (!down_since_) down_since_ = now;
+}
+
+void FlowControl::begin_pause(Probes probes, const Outcome& outcome, const Try& tried, Moment now,
+                              const FlowSettings& settings) {
+  // What was under way when the pause began brings at most a longer wish.
+  if (tried.begun.number > paused_at_) {
+    go_down(now.time);
+    const BreakerOptions& pauses = settings.pauses;
+    if (!settings.probing.in_proportion || pauses.always_doubles)
+      pause_ = std::min(is_probed() ? 2 * pause_ : pauses.first_pause, pauses.max_pause);
+    else  // The probe may have been refused for itself, so new events wait only briefly. Retries wait for their round.
+      pause_ = probes == Probes::of_refusing ? pauses.first_pause : pause(now.time, settings);
+    probes_ = probes;
+    pause_end_ = now.time + pause_;
+    paused_at_ = now.number;
+    pause_ = std::max(pause_, wish_of(outcome));
+  }
+  pause_end_ = std::max(pause_end_, now.time + wish_of(outcome));
+}
+
+Duration FlowControl::pause(Timestamp now, const FlowSettings& settings) const noexcept {
+  const Duration trouble = has_failed_last() || run_ ? now - down_since_.value_or(streak_since_) : 0s;
+  return std::min(std::max(trouble / kTroublePerPause, settings.pauses.first_pause), settings.pauses.max_pause);
+}
+
+void FlowControl::note_claim(Timestamp now, const FlowSettings& settings) noexcept {
+  if (!down_since_ || now < std::max(next_try(settings), probe_until_)) return;
+  if (now - idle_since_.emplace(idle_since_.value_or(now)) >= kDownLapses) end_pause();
+}
+
+std::optional<Timestamp> FlowControl::lapses_at() const noexcept {
+  return idle_since_ ? std::optional(*idle_since_ + kDownLapses) : std::nullopt;
+}
+
+void FlowControl::try_now(Timestamp now) noexcept {
+  pause_end_ = std::min(pause_end_, now);
+  next_round_ = probe_until_ = wished_until_ = {};
+}
+
+// The limits
+
+/// Returns whether the endpoint was still delivering earlier requests half a timeout after this one began, and has
+/// delivered no later one. A request that is slow by itself is overtaken, or is alone.
+bool FlowControl::has_queued(const Try& tried, const FlowSettings& settings) const noexcept {
+  return settings.timeout > 0s && tried.load > 1 && tried.begun.number > latest_begun_ &&
+         delivered_.time - tried.begun.time > settings.timeout / 2;
+}
+
+double FlowControl::highest_rate(const Try& tried) const noexcept {
+  return static_cast<double>(tried.slots) / Seconds{std::max<Duration>(fastest_, 100us)}.count();
+}
+
+// A limit for the whole endpoint refuses any event by chance, and so rarely the same one three times. Such an event is
+// refused for itself, as by a limit for its customer, and shows that the cut for it was in vain.
+void FlowControl::note_overload(unsigned repeats, const Try& tried, Moment now) noexcept {
+  if (!tried.is_paced || delivered_.number == 0) return;
+  if (repeats > 1) rate_ /= kCut;
+  if (repeats == 0 && tried.begun.number > rate_cut_at_ && delivered_.number > rate_cut_at_) {
+    const double recent = recent_deliveries(now.time);
+    const double cut = std::min(kCut * std::min(rate_, highest_rate(tried)), std::max(kLeastFirstRate, 2 * recent));
+    rate_ = std::max({cut, std::min(rate_, kCut * recent), kLowestRate});
+    rate_cut_at_ = now.number;
+  }
+  // An endpoint that delivers nothing at all has no limit, but an outage or a run of bad events.
+  if (rate_ >= highest_rate(tried) || now.time - delivered_.time > 2 * (kLately + fastest_)) rate_ = kNoLimit;
+}
+
+/// Returns about how many there were in the last second.
+double FlowControl::recent_deliveries(Timestamp now) const noexcept {
+  return now == delivered_.time ? deliveries_ : deliveries_ * std::exp(-Seconds{now - delivered_.time}.count());
+}
+
+void FlowControl::cut_concurrency(std::size_t load, const char* reason, Moment now) noexcept {
+  concurrency_ = std::max(1.0, kCut * std::min(concurrency_, static_cast<double>(load)));
+  concurrency_cut_at_ = now.number;
+  concurrency_reason_ = reason;
+}
+
+void FlowControl::raise_limits(const Try& tried, Timestamp now) noexcept {
+  if (rate_ == kNoLimit && concurrency_ == kNoLimit) return;
+  const double most = kGrowthOfRound / static_cast<double>(tried.load);
+  rate_ *= 1 + std::min(most, std::clamp(kGrowthOfRate / rate_, kLeastGrowth, kMostGrowth));
+  if (now >= level_until_) concurrency_ *= 1 + std::min(most, kGrowth);
+  if (rate_ >= highest_rate(tried)) rate_ = kNoLimit;
+  if (concurrency_ >= static_cast<double>(tried.slots)) concurrency_ = kNoLimit;
+}
+
+// An outage may have any cause. One that begins while the load is being raised, and ends with the delivery of an event
+// that had failed in it, was caused by the load: the receiver has crashed, or a batch was too large for the link.
+
+bool FlowControl::has_just_recovered(Timestamp now) const noexcept {
+  constexpr int kRoundsOfRecovery = 10;
+  return last_gap_.length > 0s &&
+         now - (last_gap_.begun.time + last_gap_.length) < kLately + kRoundsOfRecovery * fastest_;
+}
+
+void FlowControl::open_gap(const Try& tried, Moment now) noexcept {
+  if (gap_) return;
+  const bool was_raised = ramp_ != kUnlimited || has_just_recovered(now.time) || tried.load >= concurrency();
+  gap_ = Gap{{tried.begun.time, now.number}, was_raised && tried.slots != kUnlimited ? tried.load : 0};
+}
+
+void FlowControl::close_gap(bool has_waited, const Try& tried, Moment now) noexcept {
+  if (gap_ && tried.begun.number > gap_->begun.number) {
+    gap_->length = now.time - gap_->begun.time;
+    if (gap_->length >= kLately) last_gap_ = *gap_;
+    gap_.reset();
+  }
+  if (last_gap_.load < 2 || !has_waited || !has_just_recovered(now.time)) return;
+  cut_concurrency(std::exchange(last_gap_.load, 0), "outage", now);
+  level_until_ = now.time + std::min(kLevelPerOutage * last_gap_.length, kLongestLevel);
+}
+
+void FlowControl::add_limits(const std::string& endpoint, std::vector<EndpointLimit>& limits) const {
+  if (rate_ != kNoLimit) limits.push_back({endpoint, "overloaded", static_cast<std::size_t>(std::lround(rate_))});
+  if (const std::size_t most = concurrency(); most != kUnlimited)
+    limits.push_back(
+        {endpoint, static_cast<double>(most) <= concurrency_ - 1 ? "timeouts" : concurrency_reason_, most});
+}
+
+// What a failure costs
+
+// A claim overwrites the time of the last try, but keeps the due time that followed from it.
+bool FlowControl::has_witness(const Event& event, const Outcome& outcome, const FlowSettings& settings) const {
+  if (!event.fail_reason || !event.next_retry_time) return false;
+  const Duration delay = std::max(settings.retry->delay(event.retry_count, 1), outcome.retry_after.value_or(0s));
+  return delivered_at() >= *event.next_retry_time + settings.clock_offset - delay;
+}
+
+// Three bad events in a quiet hour are no outage, and one that is proven bad would be a probe all night.
+FailureWeight FlowControl::weigh(const Event& event, const Outcome& outcome, const FlowSettings& settings) const {
+  if (!needs_witness(event, settings)) return FailureWeight::full;
+  if (is_proven_bad(event, settings)) return FailureWeight::none;
+  return event.retry_count > 1 || has_witness(event, outcome, settings) ? FailureWeight::light : FailureWeight::full;
+}
+
+std::int32_t FlowControl::attempts_for(const Event& event, const Outcome& outcome, bool was_failing,
+                                       const FlowSettings& settings) const {
+  if (!needs_witness(event, settings) || is_proven_bad(event, settings)) return was_failing ? 0 : 1;
+  if (has_witness(event, outcome, settings)) return 1;
+  if (was_failing) return 0;
+  if (event.retry_count == 0) return 1;
+  // No witness may ever come, as for the first event of the only aggregate. It must not block that for ever.
+  const bool has_had_its_time =
+      run_ && !is_failing() && std::chrono::hours{run_->hours} > settings.retry->total_delay();
+  return has_had_its_time ? event.max_retry_count - event.retry_count : 0;
+}
+
+unsigned FlowControl::repeats_of(const Event& event) const {
+  const auto found = refused_.find(event.id);
+  return found == refused_.end() ? 0 : found->second.repeats;
+}
+
+Duration FlowControl::wait_of(const Event& event, const Outcome& outcome, const FlowSettings& settings) const {
+  if (const unsigned repeats = outcome.never_counts ? repeats_of(event) : 0)
+    return std::max(wish_of(outcome), std::min<Duration>(1s * (1 << std::min(repeats, 16U)), kLongestRefusedWait));
+  // The wish that has paused the endpoint is kept there, where `waybill try` can overrule it.
+  const Duration wish = pauses_at_once(outcome, settings) ? 0s : wish_of(outcome);
+  // Without a preset, no round holds it back, and it would be the oldest due event at each probe. So it misses some.
+  if (outcome.kind == Kind::unavailable && !settings.probing.in_proportion) {
+    const Duration missed = outages_ % kProbesOfEvent == 0 ? std::min(pause_, settings.pauses.max_pause) : 0s;
+    return std::max(wish, settings.pauses.first_pause + missed);
+  }
+  if (!needs_witness(event, settings)) return std::max(wish, std::min(settings.retry->delay(1, 0), kLongestFreeDelay));
+  return std::max(wish, settings.retry->delay(std::min(event.retry_count, kAttemptsAsProof - 1), 0));
+}
+
+// The run of failures
+
+void FlowControl::extend_run(const Event& event, const Outcome& outcome, FailureWeight weight, Timestamp now) noexcept {
+  FailureRun& run = run_ ? *run_ : run_.emplace(FailureRun{now, now, false, 0, now});
+  if (!run.is_failing && !is_retry(event)) {
+    run = {run.since, now, false, 0, now};
+    streak_since_ = now;  // An event's retries do not wait for the pauses that earlier failures have earned.
+  }
+  if (!run.is_failing && std::chrono::abs(now - run.hour_began) >= 1h) {
+    ++run.hours;
+    run.hour_began = now;
+  }
+  has_failed_retry_ = has_failed_retry_ || (is_retry(event) && outcome.kind != Kind::rejected);
+  if (weight != FailureWeight::full) return;
+  const auto has_room = [&](const auto& id) { return !id || id == event.id; };
+  if (auto* const place = std::find_if(first_failed_.begin(), first_failed_.end(), has_room);
+      place != first_failed_.end())
+    *place = event.id;
+  else
+    run.is_failing = true;
+}
+
+bool FlowControl::has_outlived(const FailureRun& run) const noexcept {
+  return std::max(delivered_.time, emptied_at_) > run.since;
+}
+
+bool FlowControl::lacks_probe(Timestamp now) const noexcept {
+  return run_ && !down_since_ && now > std::max(next_round_, failed_at_) + kProbeIsOverdue;
+}
+
+void FlowControl::adopt(const FailureRun& noted) noexcept {
+  (run_ ? *run_ : run_.emplace(noted)).merge(noted);
+  streak_since_ = run_->joined;
+  has_failed_retry_ = is_run_noted_ = true;
+}
+
+void FlowControl::end_run(std::optional<Timestamp> emptied_at) noexcept {
+  emptied_at_ = emptied_at.value_or(emptied_at_);
+  run_.reset();
+  first_failed_ = {};
+  has_failed_retry_ = is_run_noted_ = false;
+  next_round_ = {};
+  if (emptied_at) streak_ = timeouts_ = 0;
+}
+
+// Views
+
+DestinationCondition FlowControl::condition() const noexcept {
+  if (down_since_) return DestinationCondition::down;
+  if (!run_) return DestinationCondition::up;
+  return is_failing() ? DestinationCondition::failing : DestinationCondition::suspect;
+}
+
+Timestamp FlowControl::next_try(const FlowSettings& settings) const noexcept {
+  return std::max({pause_end_, wished_until_, holds_retries(settings) ? next_round_ : Timestamp{}});
+}
+
+std::optional<Timestamp> FlowControl::delivered_at() const noexcept {
+  return delivered_.number != 0 ? std::optional(delivered_.time) : std::nullopt;
+}
+
+bool FlowControl::is_calm() const noexcept {
+  return !has_failed_last() && !run_ && ramp_ == kUnlimited && rate_ == kNoLimit && concurrency_ == kNoLimit;
+}
+
+}  // namespace waybill

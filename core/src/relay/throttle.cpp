@@ -1,0 +1,45 @@
+#include "relay/throttle.hpp"
+
+#include "relay/gate_state.hpp"
+
+namespace waybill {
+
+Throttle::Answer Throttle::begin(const Event& event, std::size_t slots, std::size_t batch, Duration now,
+                                 Ticket& ticket) {
+  constexpr std::size_t kMostCounted = 1000;
+  LockedGate gate(*route_.gate, &route_.retry, route_.timeout);
+  const Moment moment = gate.tick(zero_.load() + now);
+  FlowControl& whole = gate.whole();
+  FlowControl* const own = gate.flow().find(event);
+  if (whole.most_events(moment.time) == 0 || (own != nullptr && own->most_events(moment.time) == 0))
+    return Answer::give_back;
+
+  const auto is_at_limit = [&](const FlowControl& flow, std::size_t under_way) {
+    if (under_way >= flow.concurrency()) return true;
+    if (batch != 0 || flow.next_begin() <= moment.time) return false;
+    opening_ = std::min(opening_.value_or(Duration::max()), now + (flow.next_begin() - moment.time));
+    return true;
+  };
+  if (is_at_limit(whole, under_way_)) return Answer::all_wait;
+  if (at_endpoints_.size() > kMostCounted + under_way_)
+    std::erase_if(at_endpoints_, [](const auto& one) { return one.second == 0; });
+  const EndpointFields fields = gate.flow().fields();
+  std::size_t* const count = fields.any() ? &at_endpoints_[Endpoint::of(fields, event)] : nullptr;
+  if (own != nullptr && count != nullptr && is_at_limit(*own, *count)) return Answer::wait;
+
+  whole.begin(event, moment.time, gate.flow().of_whole(gate.settings()));
+  if (own != nullptr) own->begin(event, moment.time, gate.settings());
+  const std::size_t load = std::max(++under_way_, std::min(batch, whole.concurrency()));
+  ticket = {{moment, load, slots, batch == 0}, count != nullptr ? ++*count : load, count};
+  return Answer::begun;
+}
+
+void Throttle::end(const Event& event, const Outcome& outcome, const Ticket& ticket, Duration now) {
+  --under_way_;
+  if (ticket.count_of_endpoint != nullptr) --*ticket.count_of_endpoint;
+  LockedGate gate(*route_.gate, &route_.retry, route_.timeout);
+  gate.flow().record(event, outcome, ticket.tried, ticket.load_at_endpoint, gate.tick(zero_.load() + now),
+                     gate.settings());
+}
+
+}  // namespace waybill
