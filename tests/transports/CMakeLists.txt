@@ -29,6 +29,7 @@ if(WAYBILL_WITH_HTTP)
   find_package(OpenSSL REQUIRED)
   target_sources(waybill_transports_tests PRIVATE
     confined_test.cpp
+    http_connect_test.cpp
     http_outcome_test.cpp
     http_secrets_test.cpp
     http_server.cpp

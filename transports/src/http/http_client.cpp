@@ -133,7 +133,7 @@ class HttpClient::Transfer {
     tag_ = tag;
     head_.clear();
     refusal_.clear();
-    has_socket_ = false;
+    has_socket_ = is_connected_ = false;
     received_ = 0;
     request_ = std::move(request);
     if (options_.debug) show_request();
@@ -166,6 +166,7 @@ class HttpClient::Transfer {
         std::chrono::floor<std::chrono::milliseconds>(begun_ + timeout_ - std::chrono::steady_clock::now());
     if (connects != 0 || status != 0 || left.count() <= 0) return false;
     fresh_ = true;
+    is_connected_ = false;
     set(CURLOPT_FRESH_CONNECT, 1L);
     set(CURLOPT_TIMEOUT_MS, static_cast<long>(left.count()));
     return true;
@@ -263,6 +264,8 @@ class HttpClient::Transfer {
     set(CURLOPT_ERRORBUFFER, error_.data());
     set(CURLOPT_WRITEFUNCTION, &Transfer::take_body);
     set(CURLOPT_WRITEDATA, this);
+    set(CURLOPT_PREREQFUNCTION, &Transfer::note_connection);
+    set(CURLOPT_PREREQDATA, this);
     set(CURLOPT_SSL_VERIFYPEER, options_.verify ? 1L : 0L);
     set(CURLOPT_SSL_VERIFYHOST, options_.verify ? 2L : 0L);
     set_text(CURLOPT_CAINFO, options_.ca_file);
@@ -298,6 +301,12 @@ class HttpClient::Transfer {
     return ::socket(to->family, to->socktype | SOCK_CLOEXEC, to->protocol);
   }
 
+  /// libcurl calls it after all handshakes. Its timers can't tell: 8.23 also sets them when connecting fails.
+  static int note_connection(void* self, char*, char*, int, int) noexcept {
+    static_cast<Transfer*>(self)->is_connected_ = true;
+    return CURL_PREREQFUNC_OK;
+  }
+
   static std::size_t take_body(char* bytes, std::size_t, std::size_t count, void* self) {
     Transfer& transfer = *static_cast<Transfer*>(self);
     const std::size_t limit = transfer.options_.response_limit;
@@ -329,13 +338,10 @@ class HttpClient::Transfer {
     return curl_easy_header(easy_, name, 0, CURLH_HEADER, -1, &found) == CURLHE_OK ? found->value : std::string{};
   }
 
-  /// A handshake that does not end is no connection yet.
   void describe_timeout(const std::string& text, Ended& ended) const {
-    curl_off_t ready = 0;
-    curl_easy_getinfo(easy_, CURLINFO_PRETRANSFER_TIME_T, &ready);
-    ended.kind = ready == 0 ? Ended::Kind::away : Ended::Kind::silent;
+    ended.kind = is_connected_ ? Ended::Kind::silent : Ended::Kind::away;
     ended.reason =
-        ready == 0 ? "no connection in time: " + text : "no whole answer within " + format_duration(timeout_);
+        is_connected_ ? "no whole answer within " + format_duration(timeout_) : "no connection in time: " + text;
   }
 
   void describe(CURLcode code, Ended& ended) const {
@@ -385,6 +391,7 @@ class HttpClient::Transfer {
   std::size_t received_{0};  ///< bytes of it
   std::string refusal_;      ///< of the first address that was not allowed
   bool has_socket_{false};   ///< another one was
+  bool is_connected_{false};
   std::array<char, CURL_ERROR_SIZE> error_{};
 };
 
