@@ -51,11 +51,12 @@ if(WAYBILL_WITH_ZMQ)
     zmq_guard_test.cpp
     zmq_held_test.cpp
     zmq_pub_test.cpp
+    zmq_slow_name_test.cpp
     zmq_stream_test.cpp
     zmq_subscriber_test.cpp
     zmq_flood_test.cpp)
   target_compile_definitions(waybill_transports_tests PRIVATE WAYBILL_WITH_ZMQ=1)
-  target_link_libraries(waybill_transports_tests PRIVATE PkgConfig::WAYBILL_ZMQ)
+  target_link_libraries(waybill_transports_tests PRIVATE PkgConfig::WAYBILL_ZMQ ${CMAKE_DL_LIBS})
 endif()
 
 if(TARGET waybill_service_link)

@@ -153,7 +153,7 @@ void Gate::admit() {
                                   : -1};
   if (!caller) rest_until_ = SteadyClock::now() + kAcceptRest;
   if (!caller || (dials_ && !is_own_process(caller.get()))) return;
-  OwnedDescriptor called = dials_ ? dial(caller.get()) : connect_to(onward_);
+  OwnedDescriptor called = dials_ ? dial() : connect_to(onward_);
   if (!called || (!dials_ && !is_own_process(called.get()))) return;
 
   auto made = std::make_unique<Link>();
@@ -172,21 +172,23 @@ void Gate::admit() {
   links_[link.name] = std::move(made);
 }
 
-/// It may wait, since libzmq has no other connection meanwhile. It ends when libzmq gives this one up.
-OwnedDescriptor Gate::dial(int for_connection) {
+/// It may wait, since libzmq has no other connection meanwhile. But libzmq's time for the handshake runs from when it
+/// has called. So after a slow dial its calls are turned away, and the connection waits for the next one.
+OwnedDescriptor Gate::dial() {
   constexpr std::chrono::milliseconds kShortestPause{50};
   constexpr std::chrono::milliseconds kLongestPause{1000};
-  std::array<pollfd, 2> interruptions{{{for_connection, POLLRDHUP, 0}, {bell_.item().fd, POLLIN, 0}}};
-  for (;;) {
+  constexpr std::chrono::milliseconds kSlowDial{250};
+  const auto called_at = SteadyClock::now();
+  std::array<pollfd, 1> interruption{{{bell_.item().fd, POLLIN, 0}}};
+  for (std::chrono::milliseconds pause{0}; !dialled_; pause = std::clamp(2 * pause, kShortestPause, kLongestPause)) {
     bell_.hush();
+    if (!stop_) ::poll(interruption.data(), interruption.size(), static_cast<int>(pause.count()));
     if (stop_) return OwnedDescriptor{};
-    ::poll(interruptions.data(), interruptions.size(), static_cast<int>(dial_pause_.count()));
-    if (stop_ || interruptions.front().revents != 0) return OwnedDescriptor{};
-    OwnedDescriptor connection = connect_to(onward_, interruptions);
-    dial_pause_ =
-        connection ? std::chrono::milliseconds{0} : std::clamp(2 * dial_pause_, kShortestPause, kLongestPause);
-    if (connection) return connection;
+    dialled_ = connect_to(onward_, interruption);
   }
+  if (SteadyClock::now() - called_at < kSlowDial) return std::move(dialled_);
+  while (OwnedDescriptor{::accept4(entrance_.listening.get(), nullptr, nullptr, SOCK_CLOEXEC)}) continue;
+  return OwnedDescriptor{};
 }
 
 void Gate::on_event(End& end, std::uint32_t events) {

@@ -80,7 +80,7 @@ class Gate {
   void start();
   void run();
   void admit();
-  [[nodiscard]] OwnedDescriptor dial(int for_connection);
+  [[nodiscard]] OwnedDescriptor dial();
   void on_event(End& end, std::uint32_t events);
   void pass_on(End& from, End& to);
   static void send_to(End& end, std::string_view bytes);
@@ -111,7 +111,7 @@ class Gate {
   OwnedDescriptor epoll_;
   std::uint32_t awaited_connections_{0};
   SteadyClock::time_point rest_until_{};  ///< No connection is accepted before.
-  std::chrono::milliseconds dial_pause_{0};
+  OwnedDescriptor dialled_;               ///< A connection to the peer that waits for libzmq's next call.
   int ungreeted_{0};
   std::deque<Link*> held_;
   std::vector<Link*> ended_;
