@@ -52,11 +52,12 @@ class AnsweringBroker {
   }
   Outcome outcome_of(const std::string& number) {
     REQUIRE(window.run_until_ended(*transport, number));
-    return window.ended.at(number);
+    return window.ended.extract(number).mapped();
   }
 
   const VirtualTime time;
   bool keeps_order{false};
+  brokers::Hold hold{brokers::Hold::none};
   std::function<void()> on_connect{[] {}};
   std::function<void(const std::string&)> on_send{[](const std::string&) {}};
   int connections{0};
@@ -81,6 +82,7 @@ class AnsweringBroker {
     [[nodiscard]] bool keeps_order_behind(const brokers::Message& /*sent*/) const override {
       return current->keeps_order;
     }
+    [[nodiscard]] brokers::Hold hold() const override { return current->hold; }
   };
 
   static inline AnsweringBroker* current{nullptr};  ///< A broker connects through a plain function.
@@ -186,6 +188,96 @@ TEST_CASE_METHOD(AnsweringBroker, "a slow name server fails the first try in tim
   add("b");
   CHECK(outcome_of("b").kind == Outcome::Kind::delivered);
   CHECK(connections == 1);
+}
+
+TEST_CASE_METHOD(AnsweringBroker, "a partition that takes nothing sets its events aside, and the others go on") {
+  open("{event_type}?in_flight=1");
+  on_send = [this](const std::string& number) {
+    answer(number, number == "good" ? Receipt::Kind::confirmed : Receipt::Kind::no_partition);
+  };
+  for (int round = 0; round < 2; ++round) {
+    for (const char* number : {"a", "b", "good"}) add(number);
+    const Outcome first = outcome_of("a");
+    CHECK(first.kind == Outcome::Kind::unavailable);
+    CHECK((first.in_doubt && first.never_counts && first.endpoint.event_type));
+    const Outcome second = outcome_of("b");
+    CHECK(second.kind == Outcome::Kind::not_attempted);
+    CHECK(second.retry_after == Duration{4s});
+    CHECK(outcome_of("good").kind == Outcome::Kind::delivered);
+  }
+}
+
+TEST_CASE_METHOD(AnsweringBroker, "the pause of a quota is no silence, and nothing is added during it") {
+  open("orders?timeout=1s");
+  add("a");
+  work();
+  hold = brokers::Hold::quota;
+  add("b");
+  for (int turn = 0; turn < 500; ++turn) transport->window_sender()->advance(window, 100ms);
+  CHECK(window.ended.empty());
+  CHECK(sent == Numbers{"a"});
+  hold = brokers::Hold::none;
+  CHECK(time_of([&] { CHECK(outcome_of("a").kind == Outcome::Kind::unavailable); }) >= 1s);
+}
+
+TEST_CASE_METHOD(AnsweringBroker, "a message that a live broker holds back is sent once, however often it is tried") {
+  open("orders?timeout=1s");
+  hold = GENERATE(brokers::Hold::quota, brokers::Hold::stall);
+  const auto kind = hold == brokers::Hold::quota ? Outcome::Kind::not_attempted : Outcome::Kind::unavailable;
+  for (const char* number : {"a", "a", "b", "a"}) {
+    add(number, "PAID", 2s);
+    CHECK(outcome_of(number).kind == kind);
+  }
+  CHECK(sent == Numbers{"a"});
+  hold = brokers::Hold::none;
+  answer("a");
+  on_send = [this](const std::string& number) { answer(number); };
+  // The receipt counts once, and only for the same message.
+  for (const auto& [number, type] : {std::pair{"b", "PAID"}, {"a", "OTHER"}, {"a", "PAID"}, {"a", "PAID"}}) {
+    add(number, type);
+    CHECK(outcome_of(number).kind == Outcome::Kind::delivered);
+  }
+  CHECK(sent == Numbers{"a", "b", "a", "a"});
+  CHECK(connections == 1);
+}
+
+TEST_CASE_METHOD(AnsweringBroker, "a message that was held back is sent again unless a receipt soon confirms it") {
+  open("orders?timeout=1s");
+  hold = brokers::Hold::stall;
+  add("a");
+  REQUIRE(outcome_of("a").kind == Outcome::Kind::unavailable);
+  hold = brokers::Hold::none;
+  on_send = [this](const std::string& number) { answer(number); };
+  const auto deliver = [this](const char* number) {
+    add(number);
+    return outcome_of(number).kind == Outcome::Kind::delivered;
+  };
+  SECTION("it is refused") { answer("a", Receipt::Kind::no_topic); }
+  SECTION("the connection is lost") { answer("a", Receipt::Kind::no_broker); }
+  SECTION("the broker falls silent") { CHECK_FALSE(deliver("a")); }
+  SECTION("nobody asks for long") { std::this_thread::sleep_for(11min); }
+  SECTION("its receipt is old") {
+    answer("a");
+    CHECK(deliver("b"));
+    std::this_thread::sleep_for(11min);
+  }
+  CHECK(deliver("a"));
+  CHECK(std::count(sent.begin(), sent.end(), "a") == 2);
+}
+
+TEST_CASE_METHOD(AnsweringBroker, "a message whose time is up on a slow link is not sent again") {
+  open("orders?timeout=4s");
+  add("a");
+  add("b", "PAID", 2s);
+  work();
+  std::this_thread::sleep_for(1500ms);
+  answer("a");
+  CHECK(outcome_of("b").kind == Outcome::Kind::not_attempted);
+  add("b");
+  work();
+  answer("b");
+  CHECK(outcome_of("b").kind == Outcome::Kind::delivered);
+  CHECK(sent == Numbers{"a", "b"});
 }
 
 TEST_CASE_METHOD(AnsweringBroker, "at the deadline of a stop, a relay waits no longer for a broker's receipts") {

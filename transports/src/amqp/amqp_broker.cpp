@@ -32,6 +32,8 @@ constexpr std::array<OptionSpec, 3> kAmqpConsumerOptions{{
     kAmqpSasl,
 }};
 constexpr std::size_t kAmqpShortString = 255;
+/// Without heartbeats, a server that dies during an alarm looks as if the alarm went on.
+constexpr std::chrono::minutes kAlarmIsBelieved{2};
 
 /// RabbitMQ writes these into a message, and its clients and plugins act on them. Those that a publisher is meant to
 /// set, such as `x-delay`, are not among them.
@@ -100,6 +102,7 @@ class AmqpProducer final : public IProducer {
   }
 
   [[nodiscard]] std::string trouble() const override { return blocked_; }
+  [[nodiscard]] Hold hold() const override { return blocked_.empty() || alarm_.over() ? Hold::none : Hold::stall; }
 
  private:
   /// Each exchange has its own channel, as a missing or forbidden one closes it with all its messages unconfirmed.
@@ -150,8 +153,10 @@ class AmqpProducer final : public IProducer {
 
   void hear(const amqp_frame_t& frame) {
     const amqp_method_t method = frame.frame_type == AMQP_FRAME_METHOD ? frame.payload.method : amqp_method_t{};
-    if (method.id == AMQP_CONNECTION_BLOCKED_METHOD)
+    if (method.id == AMQP_CONNECTION_BLOCKED_METHOD) {
       blocked_ = "publishers are blocked: " + amqp_text(amqp_fields<amqp_connection_blocked_t>(method).reason);
+      alarm_ = Countdown{kAlarmIsBelieved};
+    }
     if (method.id == AMQP_CONNECTION_UNBLOCKED_METHOD) blocked_.clear();
     if (frame.channel == 0 || frame.channel > channels_.size()) return;
     Channel& channel = channels_[frame.channel - 1U];
@@ -220,6 +225,7 @@ class AmqpProducer final : public IProducer {
   std::vector<amqp_table_entry_t> headers_;
   std::vector<Receipt> ready_;
   std::string blocked_;
+  Countdown alarm_{Duration{0}};
   std::string failure_;
 };
 

@@ -7,6 +7,7 @@
 
 #include "broker/binding.hpp"
 #include "broker/connector.hpp"
+#include "broker/late_receipts.hpp"
 #include "broker/repeats.hpp"
 #include "common/store_origin.hpp"
 #include "waybill/sender.hpp"
@@ -26,6 +27,8 @@ constexpr std::chrono::milliseconds kLastReceipts{250};
 constexpr std::size_t kRefusalsPerWitness = 100;
 constexpr std::chrono::seconds kWitnessLasts{1};
 constexpr std::size_t kMostSuspects = 20'000;
+/// A connection with open questions is closed after so long without an event. Probes come more often.
+constexpr std::chrono::minutes kLongestAbsence{10};
 
 class BrokerTransport final : public ITransport, private ISender {
  public:
@@ -57,6 +60,8 @@ class BrokerTransport final : public ITransport, private ISender {
     Lanes::iterator lane;
     Time sent_at;
     Time deadline;
+    bool is_sent{false};  ///< If not, it waits for the receipts of `unanswered_`.
+    std::string name{};   ///< In `unanswered_`, where `delivery` and `lane` have ended: its name among late receipts.
   };
   using Flights = std::map<std::size_t, Flight>;  ///< By tag, so the oldest is first.
 
@@ -89,7 +94,12 @@ class BrokerTransport final : public ITransport, private ISender {
 
   // Sending
 
-  [[nodiscard]] bool has_room() const { return flights_.size() < slots() && bytes_ < kMostBytesInFlight; }
+  /// It is asked only while something is in flight.
+  [[nodiscard]] bool has_room() const {
+    return flights_.size() < slots() && bytes_ < kMostBytesInFlight && unanswered_.empty() && hold() == Hold::none;
+  }
+
+  [[nodiscard]] Hold hold() const { return connector_.client()->hold(); }
 
   [[nodiscard]] bool may_begin(Time now) const {
     if (refusals_.size() >= kRefusalsPerWitness || (!refusals_.empty() && now >= refusals_.front().deadline))
@@ -102,6 +112,7 @@ class BrokerTransport final : public ITransport, private ISender {
 
   void fill_slots() {
     if (flights_.empty()) turn_ = Turn::shared;
+    if (flights_.empty() && !unanswered_.empty() && Clock::now() > left_at_ + kLongestAbsence) hang_up();
     for (const Time now = Clock::now(); may_begin(now);) {
       BegunEvent* next = window_->begin_next();
       if (next == nullptr) {
@@ -131,6 +142,7 @@ class BrokerTransport final : public ITransport, private ISender {
     } catch (const TransportError& error) {
       return window_->end(delivery, Outcome::unavailable(error.what()));
     }
+    if (late_.take(*delivery.event, message)) return window_->end(delivery, Outcome::delivered());
     if (is_suspect(delivery)) turn_ = Turn::alone;
     for (const Flight* last = &hand_over(delivery, std::move(message)); last != nullptr;)
       last = send_follower_of(*last);
@@ -174,7 +186,8 @@ class BrokerTransport final : public ITransport, private ISender {
       note_new_oldest(flight.sent_at);
     }
     collect_wait_ = kFirstCollect;
-    connector_.client()->send(tag, flight.message);
+    flight.is_sent = unanswered_.empty();
+    if (flight.is_sent) connector_.client()->send(tag, flight.message);
     return flight;
   }
 
@@ -188,7 +201,10 @@ class BrokerTransport final : public ITransport, private ISender {
     connector_.client()->collect(std::max(wait, Duration{0}), receipts_);
     if (!take_receipts()) return;
     if (is_delivery_interrupted()) return end_all(Outcome::not_attempted("the relay stopped"));
-    if (!flights_.empty() && Clock::now() >= give_up_at()) end_the_overdue();
+    if (flights_.empty()) return;
+    if (unanswered_.empty() && !flights_.begin()->second.is_sent) return put_back(ground_flights());
+    if (hold() == Hold::quota) note_new_oldest(heard_at_ = Clock::now());  // Silence counts from the pause's end.
+    if (Clock::now() >= give_up_at()) end_the_overdue();
   }
 
   /// Returns false if one of them says that the broker takes nothing, which ends the connection.
@@ -198,6 +214,11 @@ class BrokerTransport final : public ITransport, private ISender {
     const std::size_t oldest = flights_.empty() ? 0 : flights_.begin()->first;
     std::optional<std::string> down;
     for (const Receipt& receipt : receipts_) {
+      if (auto late = unanswered_.extract(receipt.tag)) {
+        if (receipt.kind == Receipt::Kind::confirmed) late_.note_confirmed(std::move(late.mapped().name), now);
+        if (receipt.kind == Receipt::Kind::no_broker) down = receipt.reason;
+        note_new_oldest(now);
+      }
       const auto found = flights_.find(receipt.tag);
       if (found == flights_.end()) continue;
       longest_gap_ = std::max(longest_gap_, now - std::max(heard_at_, found->second.sent_at));
@@ -224,6 +245,7 @@ class BrokerTransport final : public ITransport, private ISender {
     if (turn_ == Turn::alone && receipt.kind != Receipt::Kind::again) suspects_.erase(delivery.event->event_no);
     switch (receipt.kind) {
       case Receipt::Kind::confirmed:
+        has_told_of_partition_ = false;
         flight.lane->second.confirmed_at = confirmed_at_ = now;
         witnessed_ = 0;
         repeats_.note_confirmed(flight.lane->first, delivery.event->event_no);
@@ -237,10 +259,23 @@ class BrokerTransport final : public ITransport, private ISender {
       case Receipt::Kind::no_topic:
         if (earns_repeat(flight, now)) return window_->put_back(delivery);
         return take_refusal(flight, receipt.reason, now);
+      case Receipt::Kind::no_partition:
+        return window_->end(delivery, outcome_of_sick_partition(receipt.reason));
       case Receipt::Kind::again:
       case Receipt::Kind::no_broker:
         return window_->put_back(delivery);
     }
+  }
+
+  /// The event waits alone and uses no attempt, while those for the topic's other partitions go on. A run of failures
+  /// would pause them all, so only the first since a confirmation is one, by which the relay learns the reason.
+  [[nodiscard]] Outcome outcome_of_sick_partition(const std::string& reason) {
+    if (std::exchange(has_told_of_partition_, true))
+      return {Outcome::Kind::not_attempted, connector_.told(reason), timeout_};
+    Outcome outcome = Outcome::unavailable(connector_.told(reason));
+    outcome.endpoint = fields_;
+    outcome.in_doubt = outcome.never_counts = true;
+    return outcome;
   }
 
   /// A slow failure is not repeated, because the relay would learn of an outage only after twice that time.
@@ -280,8 +315,8 @@ class BrokerTransport final : public ITransport, private ISender {
   /// A message's time counts from when none before it is in flight, since on a slow link it waits behind those.
   [[nodiscard]] Time overdue_at() const { return oldest_since_ + timeout_; }
 
-  /// A producer can't withdraw one message, so the connection goes with it. What else is in flight then may arrive
-  /// twice, which is why the connection stays while receipts keep coming at their pace.
+  /// A producer can't withdraw one message, so all in flight end with it. They may then arrive twice, which is why
+  /// they are waited for while receipts keep coming at their pace.
   [[nodiscard]] Time give_up_at() const {
     const auto moment = std::min<Clock::duration>(timeout_, std::max<Clock::duration>(kLastReceipts, 2 * longest_gap_));
     const Time quiet = std::max(heard_at_, flights_.rbegin()->second.sent_at) + moment;
@@ -306,11 +341,23 @@ class BrokerTransport final : public ITransport, private ISender {
       else
         overdue.emplace_back(flight.delivery, lacked_time ? Outcome::not_attempted("its time was up on a slow link")
                                                           : outcome_of_silence(flight, reason));
-    hang_up();
+    if (lacked_time || hold() != Hold::none)
+      leave_unanswered(now);
+    else
+      hang_up();
     // They wait again first, so that `unavailable` gives them back with the rest of their endpoint.
     std::for_each(young.rbegin(), young.rend(), [&](BegunEvent* delivery) { window_->put_back(*delivery); });
     for (auto& [delivery, outcome] : overdue) window_->end(*delivery, std::move(outcome));
     end_refusals(Outcome::Kind::unavailable);
+  }
+
+  /// The broker is alive, so its receipts will come. The connection stays for them, though their events can't.
+  void leave_unanswered(Time now) {
+    Flights flights = ground_flights();
+    std::erase_if(flights, [](const auto& one) { return !one.second.is_sent; });
+    for (auto& [tag, flight] : flights) flight.name = LateReceipts::name_of(*flight.delivery->event, flight.message);
+    unanswered_.merge(flights);  // The messages keep their addresses.
+    left_at_ = now;
   }
 
   /// Silence pauses only its endpoint, and the relay learns from the others whether all are down. If the endpoint has
@@ -332,8 +379,11 @@ class BrokerTransport final : public ITransport, private ISender {
     if (!flights_.empty() && now >= stale_until_ &&
         (connector_.client() == nullptr || !earns_repeat(flights_.begin()->second, now)))
       return end_all(Outcome::unavailable(connector_.told(reason)));
-    const Flights lost = hang_up();
-    std::for_each(lost.rbegin(), lost.rend(), [&](const auto& one) { window_->put_back(*one.second.delivery); });
+    put_back(hang_up());
+  }
+
+  void put_back(const Flights& flights) {
+    std::for_each(flights.rbegin(), flights.rend(), [&](const auto& one) { window_->put_back(*one.second.delivery); });
   }
 
   void end_all(const Outcome& outcome) {
@@ -341,9 +391,14 @@ class BrokerTransport final : public ITransport, private ISender {
     end_refusals(Outcome::Kind::unavailable);
   }
 
-  /// Returns what was in flight, without its lanes.
   Flights hang_up() {
     connector_.disconnect();
+    unanswered_.clear();
+    return ground_flights();
+  }
+
+  /// Returns what was in flight, without its lanes.
+  Flights ground_flights() {
     lanes_.clear();
     bytes_ = 0;
     return std::exchange(flights_, {});
@@ -353,6 +408,8 @@ class BrokerTransport final : public ITransport, private ISender {
   enum class Turn { shared, awaited, alone };
 
   Flights flights_;  ///< The client may refer to the messages, so they end after the connector.
+  /// Their events have gone back to the store. Until their receipts have come, one event waits and none is sent.
+  Flights unanswered_;
   Connector<IProducer> connector_;
   const MessageWriter writer_;
   const EndpointFields fields_{writer_.fields()};
@@ -371,11 +428,14 @@ class BrokerTransport final : public ITransport, private ISender {
   std::unordered_set<std::string> suspects_;  ///< Their event numbers.
   Turn turn_{Turn::shared};
   Repeats repeats_;
+  LateReceipts late_;
+  bool has_told_of_partition_{false};
   std::vector<Refusal> refusals_;
   Time confirmed_at_{Time::min()};
   std::size_t witnessed_{0};  ///< So many refusals have followed the last confirmation.
 
   Time heard_at_{};
+  Time left_at_{};  ///< An event last gave up waiting for `unanswered_` then.
   Time oldest_since_{};
   Clock::duration longest_gap_{};  ///< The longest that a receipt was waited for, since `oldest_since_`.
   Time stale_until_{};             ///< A connection that the broker closed while it was idle fails before this time.

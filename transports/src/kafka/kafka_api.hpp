@@ -32,6 +32,7 @@ struct KafkaApi {
   WAYBILL_IMPORT(rd_kafka_conf_set_oauthbearer_token_refresh_cb);
   WAYBILL_IMPORT(rd_kafka_conf_set_opaque);
   WAYBILL_IMPORT(rd_kafka_conf_set_rebalance_cb);
+  WAYBILL_IMPORT(rd_kafka_conf_set_throttle_cb);
   WAYBILL_IMPORT(rd_kafka_ConfigEntry_name);
   WAYBILL_IMPORT(rd_kafka_ConfigEntry_value);
   WAYBILL_IMPORT(rd_kafka_ConfigResource_configs);

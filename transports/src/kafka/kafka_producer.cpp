@@ -62,7 +62,9 @@ struct TopicHealth {
   std::map<std::int32_t, std::string> sick{};  ///< The map says why each failing partition accepts nothing.
   bool asked{false};                           ///< The topic was looked up since the last collect().
   Countdown creation{Duration{0}};             ///< Until it is over, the broker may still be creating it.
+  bool is_new{true};                           ///< It was never looked up.
 
+  [[nodiscard]] bool takes_some() const { return error == RD_KAFKA_RESP_ERR_NO_ERROR && std::ssize(sick) < partitions; }
   [[nodiscard]] bool is_being_created() const {
     return (error == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART || error == RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE) &&
            !creation.over();
@@ -74,6 +76,7 @@ class KafkaProducer final : public IProducer, private KafkaClient {
   explicit KafkaProducer(const Settings& settings) : KafkaClient(settings) {
     auto conf = configuration(kafka_producer_properties(settings_));
     api_.rd_kafka_conf_set_dr_msg_cb(conf.get(), on_report);
+    api_.rd_kafka_conf_set_throttle_cb(conf.get(), on_throttle);
     const std::string partitioner = property(conf.get(), "partitioner");
     if (partitioner.starts_with("consistent")) partition_of_ = api_.rd_kafka_msg_partitioner_consistent;
     if (partitioner.starts_with("fnv1a")) partition_of_ = api_.rd_kafka_msg_partitioner_fnv1a;
@@ -89,12 +92,15 @@ class KafkaProducer final : public IProducer, private KafkaClient {
     accepted_.reset();
     // By itself the library asks for a new topic only at its next tick, up to a second later, and it remembers for
     // minutes that a topic was missing or forbidden.
-    const auto [found, is_new] = topics_.try_emplace(message.topic);
-    TopicHealth& health = found->second;
-    if (is_new || (!health.asked && !obstacle(health, message).empty())) look_up(message.topic, health, is_new);
+    TopicHealth& health = topics_[message.topic];
+    if (health.is_new || (!health.asked && !obstacle(health, message).empty())) {
+      if (hold() == Hold::quota) return held_.push_back({tag, &message});  // The broker would not answer.
+      look_up(message.topic, health);
+    }
     if (health.is_being_created()) return held_.push_back({tag, &message});
     if (const std::string reason = obstacle(health, message); !reason.empty())
-      return reports_.push_back({tag, Receipt::Kind::no_topic, "topic '" + message.topic + "': " + reason});
+      return reports_.push_back({tag, health.takes_some() ? Receipt::Kind::no_partition : Receipt::Kind::no_topic,
+                                 "topic '" + message.topic + "': " + reason});
     if (const auto code = produce(tag, message)) return refuse(tag, code, message.topic);
     accepted_ = tag;
   }
@@ -127,6 +133,8 @@ class KafkaProducer final : public IProducer, private KafkaClient {
     return trouble_.empty() ? "a partition has no leader or too few replicas in sync, or the broker hangs" : trouble_;
   }
 
+  [[nodiscard]] Hold hold() const override { return pause_.over() ? Hold::none : Hold::quota; }
+
  private:
   [[nodiscard]] rd_kafka_resp_err_t fatal_error() const { return api_.rd_kafka_fatal_error(handle_, nullptr, 0); }
   [[nodiscard]] bool stopped_at_gap() const { return fatal_error() == RD_KAFKA_RESP_ERR__GAPLESS_GUARANTEE; }
@@ -155,14 +163,15 @@ class KafkaProducer final : public IProducer, private KafkaClient {
   [[nodiscard]] std::string obstacle(const TopicHealth& health, const Message& message) const {
     if (health.error != RD_KAFKA_RESP_ERR_NO_ERROR) return api_.rd_kafka_err2str(health.error);
     if (health.sick.empty()) return {};
-    if (message.key.empty()) return std::ssize(health.sick) == health.partitions ? health.sick.begin()->second : "";
+    if (message.key.empty()) return health.takes_some() ? "" : health.sick.begin()->second;
     const auto found = health.sick.find(
         partition_of_(nullptr, message.key.data(), message.key.size(), health.partitions, nullptr, nullptr));
     return found == health.sick.end() ? "" : found->second;
   }
 
-  void look_up(const std::string& name, TopicHealth& health, bool is_new) {
-    health = {.error = RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION, .asked = true, .creation = health.creation};
+  void look_up(const std::string& name, TopicHealth& health) {
+    const bool is_new = health.is_new;
+    health = {.error = RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION, .asked = true, .creation = health.creation, .is_new = false};
     asked_.push_back(&health);
     const auto handle = topic_named(name);
     if (!handle) return;
@@ -246,6 +255,13 @@ class KafkaProducer final : public IProducer, private KafkaClient {
     if (is_followed) self.remember_key(*report);
   }
 
+  /// A broker enforces a quota by reading nothing from the connection for the time that its last answer has named.
+  static void on_throttle(rd_kafka_t* /*handle*/, const char* /*broker*/, std::int32_t /*id*/, int pause,
+                          void* opaque) {
+    auto& self = static_cast<KafkaProducer&>(*static_cast<KafkaClient*>(opaque));
+    self.pause_ = Countdown{std::max<Duration>(self.pause_.left(), std::chrono::milliseconds{pause})};
+  }
+
   /// Debezium, too, sends a payload that is NULL as a record without a value.
   bool tombstones_{settings_.options.boolean("tombstones") || settings_.options.text("mode") == "debezium"};
   decltype(KafkaApi::rd_kafka_msg_partitioner_murmur2) partition_of_{api_.rd_kafka_msg_partitioner_murmur2};
@@ -253,8 +269,9 @@ class KafkaProducer final : public IProducer, private KafkaClient {
   std::map<std::string, TopicHealth> topics_;
   std::vector<TopicHealth*> asked_;
   std::optional<bool> creates_topics_;  ///< The flag is also true if the broker does not say.
-  std::vector<Unconfirmed> held_;       ///< These wait until their topic is created.
+  std::vector<Unconfirmed> held_;       ///< These wait until their topic is created, or can be looked up.
   Countdown next_look_up_{Duration{0}};
+  Countdown pause_{Duration{0}};
   bool pipeline_{false};
   std::optional<std::size_t> accepted_;  ///< The tag of the last send(), if the library has taken its message.
   /// The tags of the messages behind which another of their key has waited. Only those keys are worth remembering.

@@ -1,5 +1,6 @@
 // Each message is a request of its own, to the queue that its key chooses.
 
+#include <algorithm>
 #include <unordered_map>
 #include <utility>
 
@@ -40,8 +41,12 @@ class Producer final : public IProducer {
     const std::size_t count = route.queues.size();
     if (count == 0) return refuse(sent, Receipt::Kind::no_topic, route.refusal);
     const Queue& queue = route.queues[message.key.empty() ? turn_++ % count : queue_of_key(message.key, count)];
-    if (queue.address.empty())  // in another queue it could overtake those of its key
-      return refuse(sent, Receipt::Kind::no_topic, "broker " + queue.broker + " has no master");
+    const auto lacks_master = [](const Queue& one) { return one.address.empty(); };
+    if (lacks_master(queue)) {  // in another queue it could overtake those of its key
+      const bool all_do = std::all_of(route.queues.begin(), route.queues.end(), lacks_master);
+      return refuse(sent, all_do ? Receipt::Kind::no_topic : Receipt::Kind::no_partition,
+                    "broker " + queue.broker + " has no master");
+    }
     const auto now = std::chrono::floor<std::chrono::milliseconds>(SystemClock{}.now().time_since_epoch());
     Fields fields{{"a", group_},
                   {"b", message.topic},

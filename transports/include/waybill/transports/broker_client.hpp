@@ -48,13 +48,21 @@ struct Receipt {
     no_topic,   ///< topic, exchange or queue is missing, forbidden or full; others may work
     no_broker,  ///< it takes nothing now: as if TransportError were thrown
     again,      ///< lost with another message, which has a receipt that says why: is sent again
+    no_partition,  ///< the part of the topic that its key chooses takes nothing now, but other parts do
   };
   std::size_t tag{0};
   Kind kind{Kind::confirmed};
   std::string reason{};  ///< no payload, no secret; the broker's address is put in front
 };
 
-/// One connection that sends. Thread-compatible. After a TransportError, and whenever receipts are waited for in vain,
+/// Why a broker that is known to be alive holds receipts back.
+enum class Hold {
+  none,   ///< It does not, or has not said so.
+  quota,  ///< It has announced a pause, which is not over. That is no outage.
+  stall,  ///< It waits for something, such as a replica. IProducer::trouble() says for what.
+};
+
+/// One connection that sends. Thread-compatible. After a TransportError, and when the broker is silent without a Hold,
 /// it is destroyed: that must be quick, and send nothing more. Nobody calls it while there is nothing to send.
 class IProducer {
  public:
@@ -71,6 +79,9 @@ class IProducer {
   /// sent before its receipt, because the broker will store none of them unless it has stored all before it. By
   /// default they wait, since a broker that refuses one message may well take the next.
   [[nodiscard]] virtual bool keeps_order_behind(const Message& /*sent*/) const { return false; }
+  /// During a hold the connection stays, nothing more is sent, and what is in flight is not sent again. So a hold must
+  /// end by itself if the broker dies.
+  [[nodiscard]] virtual Hold hold() const { return Hold::none; }
 };
 
 /// One connection that receives. Thread-compatible; destroyed after a TransportError. What was not acknowledged goes
