@@ -3,7 +3,9 @@
 import contextlib
 import json
 import os
+import subprocess
 import sys
+import time
 import unittest
 from pathlib import Path
 from typing import Any
@@ -11,12 +13,11 @@ from typing import Any
 import scripted
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
-from testkit import new_folder, sql, unique_name, waybill  # noqa: E402
+from testkit import WAYBILL, eventually, new_folder, sql, unique_name, waybill  # noqa: E402
 
 EVENT = json.dumps({"event_no": "E1", "aggregate_type": "ORDER", "aggregate_id": "1", "event_type": "PAID",
                     "topic": "orders", "event_payload": {"cents": 5}})
 ENVIRONMENT = os.environ | {"AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "secret"}
-PATIENT = "timeout=15s&connect_timeout=15s"
 
 
 class Answers(unittest.TestCase):
@@ -26,9 +27,9 @@ class Answers(unittest.TestCase):
         self.stack = self.enterContext(contextlib.ExitStack())
         self.folder = new_folder(self.stack)
 
-    def url(self, *servers: Any, options: str = "", login: str = "") -> str:
+    def url(self, *servers: Any, options: str = "", login: str = "", timeout: str = "15s") -> str:
         hosts = ",".join(server.listen(self.stack).address for server in servers)
-        return f"{self.pattern.format(login + hosts)}{PATIENT}&{options}".rstrip("&")
+        return f"{self.pattern.format(login + hosts)}timeout={timeout}&connect_timeout=15s&{options}".rstrip("&")
 
     def new_store(self, preset: bool = True) -> None:
         self.store = f"sqlite:{self.folder}/{unique_name()}.db"
@@ -39,7 +40,26 @@ class Answers(unittest.TestCase):
         waybill("put", self.store, stdin=EVENT)
         self.log = waybill("relay", self.store, "--to", self.url(*servers, **more), "--drain", status=None,
                            env=ENVIRONMENT).stderr
+        return self.is_delivered()
+
+    def is_delivered(self) -> bool:
         return sql(self.store, "SELECT publish_status FROM biz_outbox_event") == [(2,)]
+
+    def outlasts(self, reason: str, server: Any, **cure: Any) -> None:
+        """The server is cured after the first try has failed, and there was time for a probe."""
+        self.new_store()
+        waybill("put", self.store, stdin=EVENT)
+        log = self.folder / "log"
+        relay = self.stack.enter_context(subprocess.Popen(
+            [WAYBILL, "relay", "--store", self.store, "--to", self.url(server, timeout="1s")],
+            stderr=self.stack.enter_context(log.open("w"))))
+        self.stack.callback(relay.terminate)
+        try:
+            eventually(lambda: reason in log.read_text())
+            time.sleep(3)
+        finally:
+            vars(server).update(cure)
+        eventually(self.is_delivered)
 
     def confirms(self, *servers: Any, **more: Any) -> None:
         self.assertTrue(self.delivers(*servers, **more), self.log)
@@ -73,11 +93,12 @@ class Redis(Answers):
 
     def test_one_replica_is_not_two(self) -> None:
         self.confirms(scripted.Redis(replicas=2), preset=False, options="replicas=2")
-        self.waits("only 1 of 2", scripted.Redis(replicas=2, confirming=1), preset=False, options="replicas=2")
+        self.waits("only 1 of 2", scripted.Redis(replicas=2, confirming=1), preset=False, options="replicas=2",
+                   timeout="2s")
 
     def test_a_preset_waits_for_all_replicas_unless_the_url_says_otherwise(self) -> None:
         self.confirms(scripted.Redis(replicas=2))
-        self.waits("only 1 of 2", scripted.Redis(replicas=2, confirming=1))
+        self.waits("only 1 of 2", scripted.Redis(replicas=2, confirming=1), timeout="2s")
         self.assertIn("only 1 of 2", waybill("check", self.store, status=1).stdout)
         self.confirms(scripted.Redis(replicas=2, confirming=1), options="replicas=1")
         self.confirms(scripted.Redis(replicas=2, confirming=0), preset=False)
@@ -85,7 +106,7 @@ class Redis(Answers):
     def test_so_does_a_subscription(self) -> None:
         for confirming, said in [(0, "only 0 of 1"), (1, "delivered 1")]:
             self.new_store()
-            url = self.url(scripted.Redis(replicas=1, confirming=confirming))
+            url = self.url(scripted.Redis(replicas=1, confirming=confirming), timeout="15s" if confirming else "2s")
             waybill("subscriptions", self.store, "add", "one", "--to", url)
             waybill("put", self.store, stdin=EVENT)
             done = waybill("relay", self.store, "--allow-destination", url.partition("/orders")[0], "--drain",
@@ -93,8 +114,20 @@ class Redis(Answers):
             self.assertIn(said, done.stderr)
 
     def test_a_replica_that_has_joined_must_confirm_too(self) -> None:
-        self.waits("only 0 of 1", scripted.Redis(confirming=0, after_xadd={"replicas": 1, "syncs": 1}))
+        self.waits("only 0 of 1", scripted.Redis(confirming=0, after_xadd={"replicas": 1, "syncs": 1}), timeout="2s")
         self.confirms(scripted.Redis(after_xadd={"replicas": 1, "syncs": 1}))
+
+    def test_an_entry_is_written_once_however_long_a_replica_takes(self) -> None:
+        self.outlasts("only 1 of 2", server := scripted.Redis(replicas=2, confirming=1), confirming=2)
+        self.assertEqual(server.entries, 1)
+
+    def test_a_replica_that_has_long_been_silent_is_not_waited_for(self) -> None:
+        self.confirms(server := scripted.Redis(replicas=2, confirming=1, after_xadd={"lag": 30}))
+        self.assertEqual(server.entries, 1)
+
+    def test_a_primary_whose_replica_was_promoted_is_not_waited_for(self) -> None:
+        promoted = scripted.Redis(history="second", parent="first")
+        self.waits("a primary too", scripted.Redis(replicas=1, confirming=0), promoted, options="replicas=1")
 
     def test_a_primary_that_may_have_been_replaced_confirms_nothing(self) -> None:
         self.waits("no replica left", scripted.Redis(syncs=1, sentinels=1))
@@ -107,7 +140,7 @@ class Redis(Answers):
     def test_a_user_with_few_rights(self) -> None:
         least = ("INFO", "WAIT", "PUBSUB")
         self.confirms(scripted.Redis(forbidden=least))
-        self.waits("only 1 of 2", scripted.Redis(forbidden=("INFO",), replicas=2, confirming=1))
+        self.waits("only 1 of 2", scripted.Redis(forbidden=("INFO",), replicas=2, confirming=1), timeout="2s")
         self.waits("without WAIT", scripted.Redis(forbidden=least), scripted.Redis(role="replica"))
 
     def test_a_word_before_the_host_is_a_password_or_a_user_without_one(self) -> None:
@@ -179,6 +212,10 @@ class Amqp(Answers):
 
     def test_one_error_is_no_outage(self) -> None:
         self.confirms(scripted.Amqp("ack").at_first(outcome="nack"))
+
+    def test_an_alarm_is_waited_out_on_one_connection(self) -> None:
+        self.outlasts("publishers are blocked", server := scripted.Amqp("alarm"), outcome="ack")
+        self.assertEqual(server.connections, 1)
 
     def test_only_the_ack_of_a_routed_message_confirms(self) -> None:
         self.confirms(server := scripted.Amqp("ack"))

@@ -7,6 +7,7 @@ import re
 import socketserver
 import struct
 import threading
+import time
 from dataclasses import dataclass, field
 from typing import Any, BinaryIO
 
@@ -55,6 +56,8 @@ class Redis(Scripted):
     role: str = "master"
     replicas: int = 0
     confirming: int | None = None  # So many replicas get the entries; by default all.
+    lag: int = 0  # of the first replica
+    entries: int = 0  # So many have come.
     syncs: int = 0
     sentinels: int = 0
     history: str = "first"
@@ -81,7 +84,12 @@ class Redis(Scripted):
             return "-NOPERM"
         if verb == "XADD":
             vars(self).update(self.after_xadd)
+            self.entries += 1
             return self.now("entry")
+        if verb == "WAIT":
+            count = self.confirming if has_written and self.confirming is not None else self.replicas
+            time.sleep(0.05 * (count < int(words[0])))
+            return count
         if words == ["stats"]:
             return f"sync_full:{self.syncs}\r\n"
         info = {"role": self.role, "connected_slaves": self.replicas, "repl_backlog_active": int(self.syncs > 0),
@@ -89,10 +97,10 @@ class Redis(Scripted):
                 "aof_enabled": self.appendonly}
         role = self.role.replace("slave", "replica")  # HELLO and INFO have different words for it.
         return {"AUTH": "OK", "HELLO": ["role", role], "PUBSUB": ["hello", self.sentinels],
-                "WAIT": self.confirming if has_written and self.confirming is not None else self.replicas,
                 "CONFIG": ["appendfsync", self.appendfsync],
                 "INFO": "".join(f"{name}:{value}\r\n" for name, value in info.items())
-                + "".join(f"slave{at}:port=1,state=online\r\n" for at in range(self.replicas))}[verb]
+                + "".join(f"slave{at}:port=1,state=online,lag={0 if at else self.lag}\r\n"
+                          for at in range(self.replicas))}[verb]
 
 
 @dataclass
@@ -136,8 +144,9 @@ class Mqtt(Scripted):
 
 @dataclass
 class Amqp(Scripted):
-    outcome: str  # ack, nack, unroutable, or `other` for the ack of another message
+    outcome: str  # ack, nack, unroutable, `other` for the ack of another message, or `alarm` until it is changed
     is_persistent: bool = False
+    connections: int = 0
 
     def talk(self, source: BinaryIO, sink: BinaryIO) -> None:
         def send(kind: int, payload: bytes) -> None:
@@ -148,6 +157,7 @@ class Amqp(Scripted):
 
         channel, confirms, tag = 0, False, 0
         source.read(8)
+        self.connections += 1
         method(10, 10, b"\0\x09\0\0\0\0" + b"\0\0\0\5PLAIN" + b"\0\0\0\5en_US")
         answers = {(10, 11): (10, 30, struct.pack(">HIH", 10, 131072, 0)), (10, 40): (10, 41, b"\0"),
                    (10, 50): (10, 51), (20, 10): (20, 11, bytes(4)), (85, 10): (85, 11)}
@@ -169,6 +179,10 @@ class Amqp(Scripted):
                     method(60, 50, b"\x01\x38\0\0\0")
                     send(2, header)
                     send(3, payload)
+                if self.outcome == "alarm":
+                    sink.write(b"\1\0\0\0\0\0\x0b\0\x0a\0\x3c\6memory\xce")  # connection.blocked
+                    while self.outcome == "alarm":
+                        time.sleep(0.01)
                 tag += 1 + (self.outcome == "other")
                 method(60, 120 if self.now("outcome") == "nack" else 80, struct.pack(">QB", tag, 0))
                 if self.outcome == "other":

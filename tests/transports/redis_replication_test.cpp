@@ -53,6 +53,27 @@ TEST_CASE("a Redis primary that has lost a replica is trusted only after a failo
   CHECK_FALSE(host.trusts(primary_with(left), seconds{200}));
 }
 
+TEST_CASE("a silent Redis replica is waited for once, and not again when Redis drops it") {
+  const auto info = [](int lag) {
+    return read_primary("connected_slaves:1\r\nslave0:state=online,offset=9,lag=" + std::to_string(lag) + "\r\n");
+  };
+  CHECK(info(29) == Primary{.replicas = 1, .had_replicas = false});
+  CHECK(info(30) == Primary{.had_replicas = false, .silent = 1});
+  const auto with_a_silent_one = [](Observation seen) {
+    seen.primary.silent = 1;
+    return seen;
+  };
+  Watched host;
+  const std::int64_t left = GENERATE(0, 1);
+  CHECK(host.trusts(primary_with(left + 1), seconds{0}));
+  CHECK(host.trusts(with_a_silent_one(primary_with(left)), seconds{100}));
+  CHECK(host.trusts(primary_with(left), seconds{110}));
+  // It excuses no other sign of a failover.
+  CHECK_FALSE(host.trusts(with_a_silent_one(primary_with(left, Rival::unrelated)), seconds{120}));
+  CHECK(host.trusts(primary_with(left + 2), seconds{130}));
+  CHECK_FALSE(host.trusts(with_a_silent_one(primary_with(left)), seconds{140}));
+}
+
 TEST_CASE("an old doubt about a Redis primary does not excuse a new failover") {
   Watched host;
   Observation seen = primary_with(0);

@@ -19,11 +19,12 @@ constexpr std::array<OptionSpec, 3> kStreamOptions{{
     {"maxlen", OptionType::integer, "0",
      "trim each stream to about this many entries, whether they were read or not; 0: never trim", "0.."},
     {"replicas", OptionType::text, "0",
-     "how many replicas must have an entry, within half of timeout, before its event counts as delivered: a number, or "
+     "how many replicas must have an entry before its event counts as delivered: a number, or "
      "all that the primary has. A store with a preset defaults to all"},
 }};
 
 constexpr std::string_view kBodyField = "data";
+constexpr std::chrono::seconds kLongestWait{1};
 /// Redis takes no lower value for client-query-buffer-limit.
 constexpr std::size_t kLeastBufferLimit = std::size_t{1} << 20U;
 
@@ -43,10 +44,10 @@ class StreamProducer final : public IProducer {
     if (!fixed_replicas(settings)) {
       primary_ = ask_primary(connection_);
       replicas_ = all_replicas(settings_, host_, primary_ ? primary_ : count_replicas(connection_));
+    } else if (replicas_ > 0) {  // A primary that lacks replicas gives way to the URL's next host.
+      take_wait(*connection_.call({"WAIT", std::to_string(replicas_), text_of(settings.connect_timeout / 2)}));
+      if (!enough_replicas(confirmed_, replicas_)) throw TransportError(shortfall());
     }
-    // Without this, each probe would add one more copy of its event while the replicas are away.
-    if (replicas_ > 0)
-      take_wait(*connection_.call({"WAIT", std::to_string(replicas_), half_of(settings.connect_timeout)}));
   }
 
   void send(std::size_t tag, const Message& message) override {
@@ -61,7 +62,7 @@ class StreamProducer final : public IProducer {
   }
 
   void collect(Duration wait, std::vector<Receipt>& receipts) override {
-    if (!unanswered_.empty() && unanswered_.back().asked == Asked::xadd) ask_for_proof();
+    if (!is_proving_) ask_for_proof();
     connection_.transfer(wait);
     while (!unanswered_.empty()) {
       const Reply reply = next_reply(receipts);
@@ -70,10 +71,11 @@ class StreamProducer final : public IProducer {
       unanswered_.pop_front();
       take_reply(request, *reply, receipts);
     }
-    if (!reason_to_leave_.empty()) throw TransportError(reason_to_leave_);
+    if (!reason_to_leave_.empty() && (unreplicated_.empty() || !stall_.empty())) throw TransportError(reason_to_leave_);
   }
 
-  [[nodiscard]] std::string trouble() const override { return reason_to_leave_; }
+  [[nodiscard]] std::string trouble() const override { return hold() == Hold::stall ? stall_ : reason_to_leave_; }
+  [[nodiscard]] Hold hold() const override { return stall_.empty() || answer_due_.over() ? Hold::none : Hold::stall; }
 
  private:
   enum class Asked { xadd, wait, stats, replication };
@@ -82,16 +84,21 @@ class StreamProducer final : public IProducer {
     Unconfirmed sent{};  ///< Only an XADD has a message.
   };
 
-  /// WAIT gets half of a time limit, in milliseconds, so that its answer comes before the limit is reached.
-  static std::string half_of(Duration limit) { return std::to_string(whole_milliseconds(limit / 2)); }
+  static std::string text_of(Duration wait) { return std::to_string(whole_milliseconds(wait)); }
 
-  /// INFO shows whether the replicas that WAIT has counted are still all that there are.
+  [[nodiscard]] std::string shortfall() const {
+    return "only " + std::to_string(confirmed_) + " of " + std::to_string(replicas_) + " replicas have confirmed";
+  }
+
+  /// INFO shows whether the replicas that WAIT has counted are still all that there are. One proof is asked for at a
+  /// time, since each WAIT holds up what is behind it.
   void ask_for_proof() {
     const auto ask = [&](Asked asked, const Command& command) {
       connection_.post(command);
       unanswered_.push_back({asked});
+      is_proving_ = true;
     };
-    if (replicas_ > 0) ask(Asked::wait, {"WAIT", std::to_string(replicas_), half_of(settings_.timeout)});
+    if (replicas_ > 0) ask(Asked::wait, {"WAIT", std::to_string(replicas_), text_of(wait_)});
     if (!primary_) return;
     ask(Asked::stats, {"INFO", "stats"});
     ask(Asked::replication, {"INFO", "replication"});
@@ -114,9 +121,14 @@ class StreamProducer final : public IProducer {
         return;
       case Asked::replication:
         follow_primary(read_primary(info_.append(info_in(reply))));
-        if (!enough_replicas(confirmed_, replicas_)) return ask_for_proof();  // A replica has joined.
     }
-    for (const std::size_t tag : std::exchange(unreplicated_, {})) receipts.push_back({tag});
+    is_proving_ = false;
+    // Only this connection can ask for its entries again: WAIT speaks of the writes of the client that sends it.
+    if (!enough_replicas(confirmed_, replicas_)) look_for_failover();
+    stall_ = enough_replicas(confirmed_, replicas_) ? "" : shortfall();
+    if (stall_.empty())
+      for (const std::size_t tag : std::exchange(unreplicated_, {})) receipts.push_back({tag});
+    answer_due_ = Countdown{wait_ + settings_.timeout / 2};
   }
 
   void take_wait(const redisReply& reply) {
@@ -124,9 +136,6 @@ class StreamProducer final : public IProducer {
       throw TransportError("no replica can confirm without WAIT; allow it, or write replicas=0: " + error_of(reply));
     if (reply.type != REDIS_REPLY_INTEGER) throw TransportError("WAIT has failed: " + error_of(reply));
     confirmed_ = reply.integer;
-    if (!enough_replicas(confirmed_, replicas_))
-      throw TransportError("only " + std::to_string(confirmed_) + " of " + std::to_string(replicas_) +
-                           " replicas have confirmed");
   }
 
   void follow_primary(const std::optional<Primary>& now) {
@@ -134,6 +143,15 @@ class StreamProducer final : public IProducer {
     if (!now || info_field(info_, "role") != "master") throw TransportError("INFO no longer shows it as the primary");
     replicas_ = all_replicas(settings_, host_, now);
     primary_ = now;
+  }
+
+  /// A replica that does not confirm may have been promoted. Throws if it looks so.
+  void look_for_failover() {
+    if (!fixed_replicas(settings_))
+      replicas_ = all_replicas(settings_, host_,
+                               primary_ ? primary_ : count_replicas(*std::make_unique<Connection>(settings_, host_)));
+    else if (has_rival(settings_, host_))
+      throw TransportError(shortfall() + ", and another of the URL's hosts is a primary too");
   }
 
   void take_refusal(const Unconfirmed& sent, const std::string& error, std::vector<Receipt>& receipts) {
@@ -197,6 +215,10 @@ class StreamProducer final : public IProducer {
   std::int64_t confirmed_{0};       ///< So many have confirmed every entry that is answered.
   std::optional<Primary> primary_;  ///< It is set with `replicas=all`, if the server tells.
   std::string info_;
+  Duration wait_{std::min<Duration>(settings_.timeout / 2, kLongestWait)};  ///< One WAIT takes so long at most.
+  bool is_proving_{false};             ///< A proof has been asked for, and has not come.
+  std::string stall_;                  ///< It says what the last proof lacked.
+  Countdown answer_due_{Duration{0}};  ///< If it is over before the next proof, the primary itself is silent.
   Connection connection_{settings_, host_};
   Command command_;
   std::deque<Request> unanswered_;

@@ -98,6 +98,10 @@ std::optional<Primary> count_replicas(Connection& connection) {
   return reply->type == REDIS_REPLY_INTEGER ? std::optional{Primary{reply->integer}} : std::nullopt;
 }
 
+bool has_rival(const Settings& settings, const Host& host) {
+  return ask_other_hosts(settings, host, {}).rival != Rival::none;
+}
+
 // The other hosts are asked after this one, so a replica that it has lost to a promotion shows as a primary.
 std::int64_t all_replicas(const Settings& settings, const Host& host, const std::optional<Primary>& primary) {
   const OtherHosts others = ask_other_hosts(settings, host, primary.value_or(Primary{}));

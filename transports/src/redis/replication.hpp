@@ -29,14 +29,23 @@ inline constexpr std::chrono::seconds kLongestDoubt{30};
 
 /// What a primary says about its replication. Without the right to INFO, only `replicas` is known.
 struct Primary {
-  std::int64_t replicas{0};  ///< Those that are online. WAIT counts no other.
+  std::int64_t replicas{0};  ///< Those that are online and not `silent`. WAIT counts no other.
   std::optional<bool> had_replicas{};
   std::string history{};   ///< Its replication id, which is new after each promotion.
   std::string parent{};    ///< The history that it was promoted from.
   std::uint64_t syncs{0};  ///< It grows whenever a replica connects, also one that has left again.
+  std::int64_t silent{0};  ///< So many have said nothing for kLongestDoubt. Redis drops them only at `repl-timeout`.
 
   bool operator==(const Primary&) const = default;
 };
+
+/// Reads a replica's line of INFO. A replica reports each second, even while it loads its data.
+[[nodiscard]] inline std::chrono::seconds silence_of_replica(std::string_view line) {
+  for (std::string_view field : detail::split_at(',', detail::trim(line)))
+    if (detail::cut_word(field, '=') == "lag")
+      return std::chrono::seconds{detail::parse_number<std::int64_t>(field).value_or(0)};
+  return {};
+}
 
 /// Reads the sections `stats` and `replication` of INFO. Returns nullopt if the second is not there.
 [[nodiscard]] inline std::optional<Primary> read_primary(std::string_view info) {
@@ -48,7 +57,8 @@ struct Primary {
                   .parent = std::string{info_field(info, "master_replid2")},
                   .syncs = count("sync_full") + count("sync_partial_ok")};
   for (const std::string_view line : detail::split_at('\n', info))
-    if (line.starts_with("slave") && line.find("state=online") != std::string_view::npos) ++primary.replicas;
+    if (line.starts_with("slave") && line.find("state=online") != std::string_view::npos)
+      ++(silence_of_replica(line) < kLongestDoubt ? primary.replicas : primary.silent);
   // The backlog outlasts the last replica by an hour. A promoted node has one from its time as a replica.
   const bool is_only_promoted = primary.syncs == 0 && count("second_repl_offset") > 0;
   primary.had_replicas = count("repl_backlog_active") == 1 && !is_only_promoted;
@@ -97,11 +107,15 @@ struct Recollection {
 }
 
 /// Returns why nothing may be sent to this primary now. If the text is empty, all its replicas confirm an entry.
-[[nodiscard]] inline std::string reason_to_wait(const Observation& seen, Recollection& known,
+[[nodiscard]] inline std::string reason_to_wait(Observation seen, Recollection& known,
                                                 std::chrono::steady_clock::time_point now) {
   if (seen.rival == Rival::successor) return "it is the old primary: another of the URL's hosts has been promoted";
+  // Events have waited for a silent replica already, and it is no news when Redis drops it.
+  const std::int64_t silent = std::exchange(seen.primary.silent, 0);
+  const bool has_waited = silent > 0 && seen.rival == Rival::none && seen.primary.replicas + silent >= known.replicas;
   const std::string sign = sign_of_failover(seen, known.replicas);
   if (!sign.empty() && std::exchange(known.doubted, seen) != seen) known.doubted_since = now;
+  if (has_waited) known.doubted_since = now - kLongestDoubt;
   if (!sign.empty() && now - known.doubted_since < kLongestDoubt)
     return sign + ", so a failover may be under way; events wait until that ends, or for " +
            std::to_string(kLongestDoubt.count()) + "s";
