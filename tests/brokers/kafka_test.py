@@ -17,6 +17,7 @@ from kafka_source import KafkaSource
 from peer import eventually
 from source_contract import SourceContract
 from stage import SUCCEEDED, Stage, event, stop
+from testkit import run
 
 # A payload column, and the values that Debezium 3.7.1 sent for it with the StringConverter and the JsonConverter.
 DEBEZIUM_VALUES = [('{"b": 1,  "a":2}', b'{"b": 1,  "a":2}', rb'"{\"b\": 1,  \"a\":2}"'),
@@ -43,6 +44,14 @@ class Kafka(Contract, Partitioned, SourceContract, KafkaSource, KafkaLogin, Kafk
         self.put([1], event_payload="x" * 100_000)
         self.finish(self.relay(compression="gzip"))
         self.assertLess(sum(log.stat().st_size for log in self.peer.folder.glob(f"data/{self.topic}-*/*.log")), 5000)
+        self.audit()
+
+    def test_a_quota_is_no_outage_and_repeats_nothing(self):
+        run("java", "@jvm", "kafka.admin.ConfigCommand", "--bootstrap-server", f"127.0.0.1:{self.peer.port}", "--alter",
+            "--client", "limited", "--add-config", "producer_byte_rate=100000", cwd=self.peer.folder)
+        self.put(range(200), aggregates=200, event_payload="x" * 10_000)
+        self.finish(self.relay(timeout="3s", librdkafka="client.id=limited"))
+        self.assertNotIn("unavailable", self.stage.log())
         self.audit()
 
     def test_tombstones_on_request(self):
