@@ -14,7 +14,9 @@ TEST_CASE("a sweep waits a minute at most for a tail that keeps passing over eve
       walks_from_the_front += after == 0 ? 1 : 0;
       return {.walked = NewEventCursor::kQuantum, .last_id = after + 1000};
     }
-    std::size_t follow(std::int64_t /*event_id*/, std::int64_t /*until*/, std::size_t /*most*/) override { return 0; }
+    std::size_t follow(std::span<const std::int64_t> /*hints*/, std::int64_t /*until*/, std::size_t /*most*/) override {
+      return 0;
+    }
     int walks_from_the_front{0};
   } rows;
   NewEventCursor cursor;

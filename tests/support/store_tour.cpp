@@ -114,6 +114,13 @@ void claim_in_every_way(IEventRepository& store, ManualClock& clock) {
   failed.charge = AttemptCharge{};
   (void)settle(store, failed);
   (void)store.claim(claim_request());
+  events.clear();
+  for (int i = 0; i < 300; ++i) events.push_back(make_event("L" + std::to_string(i), "long"));
+  events.back().next_retry_time = clock.now() - 1h;  // It is found by that time, far behind its aggregate's head.
+  (void)store.append(events);
+  request = claim_request();
+  request.ordering = Ordering::aggregate;
+  (void)store.claim(request);
 }
 
 void settle_in_every_way(IEventRepository& store, ManualClock& clock) {

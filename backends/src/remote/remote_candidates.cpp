@@ -58,9 +58,9 @@ Candidates CandidateReader::fresh_ids(std::int64_t after, std::size_t most) {
   return candidates;
 }
 
-Candidates CandidateReader::aggregate_of(std::int64_t event_id, std::int64_t until, std::size_t most) {
+Candidates CandidateReader::run_of(const Candidate::AggregateKey& aggregate, std::int64_t until, std::size_t most) {
   Statement& look = statements_.get(statements_.text("aggregate_run"), kLean.data(), {{"lean", kLean}});
-  return read(look.add_id(event_id).add_id(until).add(most));
+  return read(look.add(aggregate.first, aggregate.second).add_id(until).add(most));
 }
 
 bool CandidateReader::find_released() {

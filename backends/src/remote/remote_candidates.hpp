@@ -46,8 +46,8 @@ class CandidateReader {
   [[nodiscard]] Candidates fresh(std::int64_t after, std::int64_t until, std::size_t most);
   /// Reads only the ids of new events in the claim's partitions, but no released ones. Some may be marked as deleted.
   [[nodiscard]] Candidates fresh_ids(std::int64_t after, std::size_t most);
-  /// Reads the unsettled events of that event's aggregate.
-  [[nodiscard]] Candidates aggregate_of(std::int64_t event_id, std::int64_t until, std::size_t most);
+  /// Reads those of the aggregate's first `most` pending events that are due.
+  [[nodiscard]] Candidates run_of(const Candidate::AggregateKey& aggregate, std::int64_t until, std::size_t most);
 
   /// With the seed's index, new events that were tried before (and released, or set back by hand) stand in runs of
   /// their own: by how often they were tried, and only then by id. Finds those runs, and returns whether there are any.

@@ -4,7 +4,6 @@
 #include <limits>
 
 #include "common/event_row.hpp"
-#include "waybill/detail/hash.hpp"
 #include "waybill/detail/write_once_table.hpp"
 
 namespace waybill::remote {
@@ -16,7 +15,6 @@ constexpr std::size_t kSmallestPage = 50;
 constexpr std::size_t kLargeClaim = 32;
 constexpr Pacing kLookPacing{20, std::chrono::milliseconds{200}, std::chrono::seconds{5}};
 constexpr std::int32_t kIntEnd = std::numeric_limits<std::int32_t>::max();
-constexpr std::size_t kMostRemembered = 10'000;  ///< events whose aggregates are known
 
 /// Candidates are dear with ordering, where each one's front is read: only as many as are wanted, and when they do not
 /// do, so many that the rows to pass over take few round trips.
@@ -43,6 +41,7 @@ ClaimResult ClaimScanner::claim(const ClaimRequest& request, IndexFront front) {
   reader_.begin_claim(std::move(front), request.partitions);
   order_.begin_claim(request.dead_head);
   followed_.clear();
+  hinted_.clear();
   return run_passes(request, connection_.now());
 }
 
@@ -114,13 +113,10 @@ void ClaimScanner::take(std::vector<Event> events) {
   rows.add_list(events, [](const Event& event) { return event.id; });
   if (rows.run() != events.size())
     throw StorageError(ErrorCode::corrupt, "claim: an index and its table disagree; check and repair the table");
-  if (aggregates_.size() > kMostRemembered) aggregates_.clear();
   for (Event& event : events) {
-    if (request_->ordering == Ordering::aggregate)
-      aggregates_[event.id] = detail::fnv1a(event.aggregate_id, detail::fnv1a(event.aggregate_type));
     event.version %= kIntEnd;  // as the statement does
     event.retry_count = std::min(event.retry_count, kIntEnd - 1);
-    order_.note_taken(event.id);
+    if (request_->ordering == Ordering::aggregate) order_.note_taken(event);
   }
   add_claimed(std::move(events));
 }
@@ -204,19 +200,29 @@ ClaimScanner::Walk ClaimScanner::walk(std::int64_t after, std::int64_t until, st
 }
 
 // Each settled event is a hint, but one look serves its whole aggregate. Under an old snapshot a look is slow.
-std::size_t ClaimScanner::follow(std::int64_t event_id, std::int64_t until, std::size_t most) {
-  const auto known = aggregates_.find(event_id);
-  const bool is_known = known != aggregates_.end();
-  const std::uint64_t aggregate = is_known ? known->second : 0;
-  if (is_known && followed_.contains(aggregate)) return 0;
+std::size_t ClaimScanner::follow(std::span<const std::int64_t> hints, std::int64_t until, std::size_t most) {
+  const std::optional<Candidate::AggregateKey>& aggregate = aggregate_of_last(hints);
+  if (!aggregate || followed_.contains(*aggregate)) return 0;
   const std::size_t fit = fitting(most);
-  Candidates run = reader_.aggregate_of(event_id, until, most);
+  Candidates run = reader_.run_of(*aggregate, until, most);
   if (!takes_new_)
     run.erase(std::find_if(run.begin(), run.end(), [](const Candidate& one) { return !one.due; }), run.end());
   const std::size_t taken = take_candidates(run, most, 0).taken;
   if (budget_.pass().spent() || taken == fit) return most;
-  if (is_known) followed_.insert(aggregate);
+  followed_.insert(*aggregate);
   return taken;
+}
+
+// One statement serves the hints of about a batch.
+const std::optional<Candidate::AggregateKey>& ClaimScanner::aggregate_of_last(std::span<const std::int64_t> hints) {
+  if (!hinted_.contains(hints.back())) {
+    const auto ids =
+        hints.last(std::min(hints.size(), std::clamp(request_->limit, kSmallestPage, backends::kMostPlaces)));
+    for (const std::int64_t id : ids) hinted_.try_emplace(id);
+    for (const Query row(statements_.named_list("aggregates_of", ids.size()).add_list(ids)); row->next();)
+      hinted_[row->integer(0)].emplace(row->text(1), row->text(2));
+  }
+  return hinted_.at(hints.back());
 }
 
 ClaimScanner::Looked ClaimScanner::take_candidates(const Candidates& candidates, std::size_t most, std::size_t passed) {

@@ -2,8 +2,9 @@
 // Finding claimable events under SKIP LOCKED, so that several relays all get work at once and none of them breaks an
 // aggregate's order.
 
+#include <optional>
+#include <set>
 #include <unordered_map>
-#include <unordered_set>
 #include <vector>
 
 #include "common/claim/claim_passes.hpp"
@@ -54,7 +55,9 @@ class ClaimScanner final : public backends::ClaimPasses {
   [[nodiscard]] Candidates look_fresh();
   std::size_t take_fresh(const Candidates& fresh);
   Walk walk(std::int64_t after, std::int64_t until, std::size_t most) override;
-  std::size_t follow(std::int64_t event_id, std::int64_t until, std::size_t most) override;
+  std::size_t follow(std::span<const std::int64_t> hints, std::int64_t until, std::size_t most) override;
+  /// Returns the aggregate of the last of these events, or nothing if its row is gone.
+  [[nodiscard]] const std::optional<Candidate::AggregateKey>& aggregate_of_last(std::span<const std::int64_t> hints);
 
   [[nodiscard]] std::vector<Event> read_locked(Statement& scan);
   /// Takes from the candidates' front, until kQuantum are passed over, those `passed` before included.
@@ -71,11 +74,10 @@ class ClaimScanner final : public backends::ClaimPasses {
   bool (*id_before_)(std::int64_t, std::int64_t){statements_.driver().id_before};
   // Of the running claim:
   Candidates fresh_;                            ///< the new events to take, unless some have to be passed over
-  std::unordered_set<std::uint64_t> followed_;  ///< Aggregates in which a hint can find nothing more.
+  std::set<Candidate::AggregateKey> followed_;  ///< Aggregates in which a hint can find nothing more.
   bool looking_{true};                          ///< from the front, and not only behind the last one taken
+  std::unordered_map<std::int64_t, std::optional<Candidate::AggregateKey>> hinted_;  ///< The aggregates of hints.
   // Kept between claims:
-  /// The hashed aggregates of events that were lately claimed in order. A collision only leaves an event to a sweep.
-  std::unordered_map<std::int64_t, std::uint64_t> aggregates_;
   std::int64_t newest_taken_{0};
   std::size_t spare_{0};  ///< new events that others held last time: so many more are looked at
   Pacer looks_;           ///< Paces the looks from the front.

@@ -1,12 +1,11 @@
 #include "remote/remote_order.hpp"
 
 #include <algorithm>
-#include <set>
 
 namespace waybill::remote {
 
 void OrderCheck::begin_claim(DeadHead dead_head) {
-  skips_dead_ = dead_head == DeadHead::skip;
+  dead_blocks_ = dead_head == DeadHead::block;
   taken_.clear();
 }
 
@@ -14,33 +13,78 @@ void OrderCheck::begin_claim(DeadHead dead_head) {
 void OrderCheck::read_fronts(const Candidates& candidates) {
   const std::unordered_set<std::int64_t> standing = standing_blockers(candidates);
   fronts_.clear();
-  std::map<std::string_view, std::vector<std::string_view>> by_type;
-  std::int64_t last = 0;
+  std::map<std::string_view, std::vector<Fronts::value_type*>> by_type;
   for (const Candidate& one : candidates) {
     if (!one.ours) continue;
-    last = std::max(last, one.id, id_before_);
     const auto known = blockers_.find(one.aggregate);
     if (known != blockers_.end() && id_before_(known->second, one.id) && standing.contains(known->second)) continue;
-    if (fronts_.try_emplace(one.aggregate).second) by_type[one.aggregate.first].push_back(one.aggregate.second);
+    const auto [entry, is_first] = fronts_.try_emplace(one.aggregate, Front{.last = one.id});
+    if (is_first) by_type[one.aggregate.first].push_back(&*entry);
   }
-  for (const auto& [type, ids] : by_type) {
-    Statement& look = statements_.named_list("unsettled", ids.size());
-    for (const Query row(look.add(type).add_list(ids).add_id(last)); row->next();)
-      fronts_[{std::string(type), std::string(row->text(0))}].events.push_back({row->integer(1), row->integer(2) != 0});
+  for (const Candidate& one : candidates)
+    if (const auto found = fronts_.find(one.aggregate); found != fronts_.end()) {
+      ++found->second.length;
+      found->second.last = std::max(found->second.last, one.id, id_before_);
+    }
+  for (auto& [aggregate, front] : fronts_)
+    if (const auto taken = taken_.find(aggregate); taken != taken_.end()) front.length += taken->second.size();
+  for (const auto& [type, fronts] : by_type) read_together(fronts);
+  for (auto& [aggregate, front] : fronts_) {
+    std::sort(front.ids.begin(), front.ids.end(), id_before_);
+    if (const auto taken = taken_.find(aggregate); taken != taken_.end())
+      std::erase_if(front.ids, [&](std::int64_t id) { return taken->second.contains(id); });
   }
-  for (auto& [key, front] : fronts_)
-    std::sort(front.events.begin(), front.events.end(),
-              [&](Unsettled a, Unsettled b) { return id_before_(a.id, b.id); });
+}
+
+// A statement has one limit for all its aggregates, and if it reaches that, any event may be missing.
+void OrderCheck::read_together(std::span<Fronts::value_type* const> fronts) {
+  constexpr std::size_t kSpareRows = 250;  // Reading so many costs about as much as another statement.
+  std::size_t most = kSpareRows;
+  std::int64_t last = fronts.front()->second.last;
+  std::map<std::string_view, Front*> by_id;
+  for (Fronts::value_type* one : fronts) {
+    most += one->second.length;
+    last = std::max(last, one->second.last, id_before_);
+    one->second.ids.clear();
+    by_id.emplace(one->first.second, &one->second);
+  }
+  Statement& look = statements_.named_list("unsettled", by_id.size()).add(fronts.front()->first.first);
+  look.add_list(by_id, [](const auto& one) { return one.first; }).add_id(last).add(dead_blocks_, most);
+  std::size_t count = 0;
+  for (const Query row(look); row->next(); ++count)
+    if (const auto found = by_id.find(row->text(0)); found != by_id.end())
+      found->second->ids.push_back(row->integer(1));
+  if (count < most) return;
+  if (fronts.size() == 1) return read_alone(fronts.front()->first, fronts.front()->second);
+  read_together(fronts.first(fronts.size() / 2));
+  read_together(fronts.subspan(fronts.size() / 2));
+}
+
+void OrderCheck::read_alone(const Candidate::AggregateKey& aggregate, Front& front) {
+  Statement& look = statements_.named("first_unsettled");
+  const auto add_part = [&](auto... more) {
+    look.add(aggregate.first, aggregate.second, aggregate.second).add_id(front.last).add(more..., front.length);
+  };
+  add_part(dead_blocks_);  // Failed events, and then those in progress and the pending ones.
+  add_part();
+  add_part();
+  front.ids = integers(look);
+  std::sort(front.ids.begin(), front.ids.end(), id_before_);
+  if (front.ids.size() > front.length) front.ids.resize(front.length);  // Beyond that, a status may have gaps.
 }
 
 std::unordered_set<std::int64_t> OrderCheck::standing_blockers(const Candidates& candidates) {
   std::set<std::int64_t> ids;
-  for (const Candidate& one : candidates)
-    if (const auto known = blockers_.find(one.aggregate); known != blockers_.end()) ids.insert(known->second);
+  for (const Candidate& one : candidates) {
+    const auto known = blockers_.find(one.aggregate);
+    if (known == blockers_.end()) continue;
+    const auto taken = taken_.find(one.aggregate);
+    if (taken == taken_.end() || !taken->second.contains(known->second)) ids.insert(known->second);
+  }
   std::unordered_set<std::int64_t> standing;
   if (ids.empty()) return standing;
-  for (const Query row(statements_.named_list("unsettled_rows", ids.size()).add_list(ids)); row->next();)
-    if (blocks({row->integer(0), row->integer(1) != 0})) standing.insert(row->integer(0));
+  Statement& look = statements_.named_list("unsettled_rows", ids.size()).add_list(ids).add(dead_blocks_);
+  for (const Query row(look); row->next();) standing.insert(row->integer(0));
   return standing;
 }
 
@@ -48,15 +92,14 @@ bool OrderCheck::may_go(const Candidate& one, bool open) {
   constexpr std::size_t kMostBlockers = 100'000;  // So many take about 20 MB. Beyond, all are found again.
   const auto found = fronts_.find(one.aggregate);
   if (found == fronts_.end()) return false;  // The aggregate waits as before.
-  auto& [events, at] = found->second;
-  while (at < events.size() && !blocks(events[at])) ++at;
-  if (at == events.size()) return false;
-  if (open && events[at].id == one.id) {
-    ++at;
+  Front& front = found->second;
+  if (front.at == front.ids.size()) return false;
+  if (open && front.ids[front.at] == one.id) {
+    ++front.at;
     return true;
   }
   if (blockers_.size() == kMostBlockers) blockers_.clear();
-  blockers_[one.aggregate] = events[at].id;
+  blockers_[one.aggregate] = front.ids[front.at];
   return false;
 }
 

@@ -20,6 +20,7 @@ constexpr std::string_view kByteKeys = "byte_keys";  // a counter, so that the n
 // What a constrained scan looks at: columns of the row's front, in this order.
 constexpr std::string_view kLean =
     "id, next_retry_time, aggregate_type, aggregate_id, publish_channel, topic, event_type, routing_key";
+constexpr int kIsDueColumn = 8;  // behind kLean in aggregate_run and held_run
 constexpr std::string_view kAggregateOnly = "id, next_retry_time, aggregate_type, aggregate_id";
 constexpr std::string_view kWhole = "{columns}";
 
@@ -228,12 +229,13 @@ ClaimScanner::Walk ClaimScanner::walk(std::int64_t after, std::int64_t until, st
   return walk;
 }
 
-std::size_t ClaimScanner::follow(std::int64_t event_id, std::int64_t until, std::size_t most) {
+std::size_t ClaimScanner::follow(std::span<const std::int64_t> hints, std::int64_t until, std::size_t most) {
   std::vector<Event> found;
   {
     const std::string_view text = reads_front_ ? texts::held_run : texts::aggregate_run;
-    const Query run(statements_.get(text, kLean.data(), {{"what", kLean}}).add(event_id, until, now_));
-    while (has_room(found, most) && run->next() && (takes_new_ || !run->is_null(1)) && may_take(*run))
+    const Query run(statements_.get(text, kLean.data(), {{"what", kLean}}).add(hints.back(), until, now_));
+    while (has_room(found, most) && run->next() && run->integer(kIsDueColumn) != 0 &&
+           (takes_new_ || !run->is_null(1)) && may_take(*run))
       read_whole(*run, found);
   }
   return take_places(std::move(found), most);

@@ -49,7 +49,7 @@ class ClaimScanner final : public backends::ClaimPasses {
   /// Takes what the scan meets, and returns true at its end.
   bool take_all(Statement& scan, std::size_t most);
   Walk walk(std::int64_t after, std::int64_t until, std::size_t most) override;
-  std::size_t follow(std::int64_t event_id, std::int64_t until, std::size_t most) override;
+  std::size_t follow(std::span<const std::int64_t> hints, std::int64_t until, std::size_t most) override;
   [[nodiscard]] bool may_take(const Statement& row);
   [[nodiscard]] bool blocked(const Statement& row, Aggregate& aggregate);
   /// Reads the new events before this id. Returns false if they are too many.

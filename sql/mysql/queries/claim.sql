@@ -27,24 +27,46 @@ WHERE publish_status = 0 AND next_retry_time IS NULL AND retry_count {tries} AND
 ORDER BY id LIMIT ?
 
 -- name: unsettled
--- ? type, ids…, ? not beyond this id: what stands in front, by aggregate in order.
-SELECT aggregate_id, id, {dead} FROM biz_outbox_event FORCE INDEX (idx_aggregate)
+-- ? type, ids…, ? not beyond this id, ? whether dead events block, ? limit: what stands in front, in no order.
+SELECT aggregate_id, id FROM biz_outbox_event FORCE INDEX (idx_aggregate)
 WHERE aggregate_type = ? AND aggregate_id IN ({list}) AND publish_status IN (0, 1, 3) AND deleted = 0 AND id <= ?
+  AND (? = 1 OR NOT {dead})
+LIMIT ?
+
+-- name: first_unsettled
+-- The first of them in one aggregate. The index has each status in an order of its own, so each has a part: ? type,
+-- ? ? id, ? not beyond this id, ? whether dead events block (in the first part only), ? limit. The id is also compared
+-- as bytes, because a user's column may ignore case, and another aggregate's events must not use up the limit.
+(SELECT id FROM biz_outbox_event FORCE INDEX (idx_aggregate)
+ WHERE aggregate_type = ? AND aggregate_id = ? AND CONVERT(aggregate_id USING utf8mb4) = CAST(? AS BINARY)
+   AND publish_status = 3 AND deleted = 0 AND id <= ? AND (? = 1 OR NOT {dead}) ORDER BY id LIMIT ?)
+UNION ALL
+(SELECT id FROM biz_outbox_event FORCE INDEX (idx_aggregate)
+ WHERE aggregate_type = ? AND aggregate_id = ? AND CONVERT(aggregate_id USING utf8mb4) = CAST(? AS BINARY)
+   AND publish_status = 1 AND deleted = 0 AND id <= ? ORDER BY id LIMIT ?)
+UNION ALL
+(SELECT id FROM biz_outbox_event FORCE INDEX (idx_aggregate)
+ WHERE aggregate_type = ? AND aggregate_id = ? AND CONVERT(aggregate_id USING utf8mb4) = CAST(? AS BINARY)
+   AND publish_status = 0 AND deleted = 0 AND id <= ? ORDER BY id LIMIT ?)
 
 -- name: unsettled_rows
--- ids…: those that are unsettled, and whether they are dead. By the primary key: the other indexes hold what was
--- settled.
-SELECT id, {dead} FROM biz_outbox_event FORCE INDEX (PRIMARY)
-WHERE id IN ({list}) AND publish_status IN (0, 1, 3) AND deleted = 0
+-- ids…, ? whether dead events block: those that still stand in front. By the primary key: the other indexes hold what
+-- was settled.
+SELECT id FROM biz_outbox_event FORCE INDEX (PRIMARY)
+WHERE id IN ({list}) AND publish_status IN (0, 1, 3) AND deleted = 0 AND (? = 1 OR NOT {dead})
+
+-- name: aggregates_of
+-- ids…
+SELECT id, aggregate_type, aggregate_id FROM biz_outbox_event FORCE INDEX (PRIMARY) WHERE id IN ({list})
 
 -- name: aggregate_run
--- ? id of an event, ? not beyond this id, ? limit. New and due scheduled events of its aggregate, in order.
-SELECT {lean} FROM biz_outbox_event AS follower FORCE INDEX (idx_aggregate)
-JOIN (SELECT aggregate_type AS head_type, aggregate_id AS head_id FROM biz_outbox_event WHERE id = ?) AS head
-  ON follower.aggregate_type = head.head_type AND follower.aggregate_id = head.head_id
-WHERE publish_status = 0 AND deleted = 0 AND (next_retry_time IS NULL OR next_retry_time <= UTC_TIMESTAMP(6))
-  AND id <= ?
-ORDER BY id LIMIT ?
+-- ? ? aggregate, ? not beyond this id, ? limit. Those of its first pending events that are due, in order.
+-- The aggregate must be a constant: if a join brings it, the server sorts all of its events.
+SELECT {lean} FROM (
+    SELECT {lean}, next_retry_time AS due FROM biz_outbox_event FORCE INDEX (idx_aggregate)
+    WHERE aggregate_type = ? AND aggregate_id = ? AND publish_status = 0 AND deleted = 0 AND id <= ?
+    ORDER BY id LIMIT ?) AS front
+WHERE due IS NULL OR due <= UTC_TIMESTAMP(6) ORDER BY id
 
 -- name: lock_rows
 -- ids…, ? limit: those that are still claimable and that nobody else has locked.

@@ -18,18 +18,31 @@ WHERE {is_waiting} AND publish_status + 0 = 3 AND next_retry_time <= $now AND re
 ORDER BY {order} LIMIT ?
 
 -- name: unsettled
-SELECT aggregate_id, id, {dead} FROM biz_outbox_event
-WHERE {is_unsettled} AND aggregate_type = ? AND aggregate_id IN ({list}) AND id + 0 <= ?
+SELECT aggregate_id, id FROM biz_outbox_event
+WHERE {is_unsettled} AND aggregate_type = ? AND aggregate_id IN ({list}) AND id + 0 <= ? AND (? = 1 OR NOT {dead})
+LIMIT ?
+
+-- name: first_unsettled
+-- The index has all statuses in one order, so one part does.
+SELECT id FROM biz_outbox_event
+WHERE {is_unsettled} AND aggregate_type = ? AND aggregate_id = ? AND aggregate_id COLLATE "C" = ? AND id + 0 <= ?
+  AND (? = 1 OR NOT {dead})
+ORDER BY id + 0 LIMIT ?
 
 -- name: unsettled_rows
-SELECT id, {dead} FROM biz_outbox_event WHERE id IN ({list}) AND publish_status IN (0, 1, 3) AND deleted + 0 = 0
+SELECT id FROM biz_outbox_event
+WHERE id IN ({list}) AND publish_status IN (0, 1, 3) AND deleted + 0 = 0 AND (? = 1 OR NOT {dead})
+
+-- name: aggregates_of
+SELECT id, aggregate_type, aggregate_id FROM biz_outbox_event WHERE id IN ({list})
 
 -- name: aggregate_run
-SELECT {lean} FROM biz_outbox_event
-WHERE {is_unsettled} AND aggregate_type = (SELECT aggregate_type FROM biz_outbox_event WHERE id = $1)
-  AND aggregate_id = (SELECT aggregate_id FROM biz_outbox_event WHERE id = $1) AND id + 0 BETWEEN $open_floor AND $2
-  AND publish_status = 0 AND COALESCE(next_retry_time <= $now, true)
-ORDER BY id + 0 LIMIT $3
+SELECT {lean} FROM (
+    SELECT {lean}, next_retry_time AS due FROM biz_outbox_event
+    WHERE {is_unsettled} AND aggregate_type = ? AND aggregate_id = ? AND id + 0 BETWEEN $open_floor AND ?
+      AND publish_status = 0
+    ORDER BY id + 0 LIMIT ?) AS front
+WHERE COALESCE(due <= $now, true) ORDER BY id
 
 -- name: lock_rows
 -- FOR UPDATE would also skip a row whose foreign key another transaction is checking.

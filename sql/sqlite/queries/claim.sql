@@ -20,12 +20,13 @@ WHERE publish_status = 3 AND deleted = 0 AND next_retry_time <= ?1 AND (next_ret
 ORDER BY next_retry_time, id
 
 -- name: aggregate_run
--- ?1: id of an event; ?2: not beyond this id; ?3 now. New and due scheduled events of its aggregate, in order.
-SELECT {what} FROM biz_outbox_event INDEXED BY idx_outbox_order
+-- ?1: id of an event; ?2: not beyond this id; ?3 now. The pending events of its aggregate, in order, and whether
+-- each is due. As a condition, that would walk past all that are not.
+SELECT {what}, next_retry_time IS NULL OR next_retry_time <= ?3 FROM biz_outbox_event INDEXED BY idx_outbox_order
 WHERE aggregate_type = (SELECT aggregate_type FROM biz_outbox_event WHERE id = ?1)
   AND aggregate_id = (SELECT aggregate_id FROM biz_outbox_event WHERE id = ?1)
   AND publish_status <> 2 AND publish_status <> 4 AND deleted = 0
-  AND publish_status = 0 AND (next_retry_time IS NULL OR next_retry_time <= ?3) AND id <= ?2
+  AND publish_status = 0 AND id <= ?2
 ORDER BY id
 
 -- name: earlier_unsettled
@@ -86,9 +87,9 @@ LIMIT 1
 
 -- name: held_run
 -- As aggregate_run, without new events.
-SELECT {what} FROM biz_outbox_event INDEXED BY idx_outbox_held
+SELECT {what}, next_retry_time <= ?3 FROM biz_outbox_event INDEXED BY idx_outbox_held
 WHERE aggregate_type = (SELECT aggregate_type FROM biz_outbox_event WHERE id = ?1)
   AND aggregate_id = (SELECT aggregate_id FROM biz_outbox_event WHERE id = ?1)
   AND publish_status <> 2 AND publish_status <> 4 AND deleted = 0
-  AND (publish_status <> 0 OR next_retry_time IS NOT NULL) AND publish_status = 0 AND next_retry_time <= ?3 AND id <= ?2
+  AND (publish_status <> 0 OR next_retry_time IS NOT NULL) AND publish_status = 0 AND id <= ?2
 ORDER BY id

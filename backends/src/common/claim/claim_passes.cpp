@@ -89,7 +89,7 @@ std::size_t ClaimPasses::follow_leaders(std::size_t most) {
   std::size_t used = 0;
   while (!settled_leaders_.empty() && used < most) {
     const std::size_t before = result_.events.size();
-    used += follow(settled_leaders_.back(), kNoEnd, most - used);
+    used += follow(settled_leaders_, kNoEnd, most - used);
     if (used < most) settled_leaders_.pop_back();  // Otherwise the next pass may have room for more of it.
     if (result_.events.size() > before) note_leaders(result_.events.size() - 1);
   }

@@ -113,7 +113,7 @@ void NewEventCursor::rest(Timestamp now) {
 std::size_t NewEventCursor::take_hinted(Rows& rows, std::size_t most) {
   std::size_t taken = 0;
   while (!hints_.empty() && taken < most) {
-    const std::size_t run = rows.follow(hints_.back(), tail_, most - taken);
+    const std::size_t run = rows.follow(hints_, tail_, most - taken);
     if (run < most - taken) hints_.pop_back();  // else there may be more of it
     taken += run;
   }

@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <vector>
 
 #include "waybill/time.hpp"
@@ -39,8 +40,9 @@ class NewEventCursor {
     virtual ~Rows() = default;
     /// Takes at most `most` of those with after < id <= until, and passes over kQuantum at most.
     virtual Walk walk(std::int64_t after, std::int64_t until, std::size_t most) = 0;
-    /// Takes at most `most` from the front of that event's aggregate, not beyond `until`; how many.
-    virtual std::size_t follow(std::int64_t event_id, std::int64_t until, std::size_t most) = 0;
+    /// Takes at most `most` from the front of the last hint's aggregate, not beyond `until`; how many. The other hints
+    /// come next, so a store may read ahead for them.
+    virtual std::size_t follow(std::span<const std::int64_t> hints, std::int64_t until, std::size_t most) = 0;
   };
 
   /// Takes at most `most`; true when it stopped before all was seen.
