@@ -15,6 +15,10 @@ COMMAND, KIND = sys.argv[1:3]
 SECONDS_AGO = {"sqlite": "(strftime('%s', 'now') - ({})) * 1000000", "postgres": "now() - ({}) * interval '1 second'"}
 
 
+def seconds_ago(count):
+    return SECONDS_AGO.get(KIND, "UTC_TIMESTAMP() - INTERVAL ({}) SECOND").format(count)
+
+
 class Backlog(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
@@ -49,8 +53,8 @@ class Backlog(unittest.TestCase):
         self.rows += count
         self.database.settle()
 
-    def drain(self, expected):
-        cost = self.waybill("relay --to stdout: --drain --upkeep-every never")
+    def drain(self, expected, flags=""):
+        cost = self.waybill(f"relay --to stdout: --drain --upkeep-every never {flags}")
         events, last = [json.loads(line) for line in (self.folder / "out").read_text().splitlines()], {}
         self.assertEqual(len(events), expected)
         for event in events:
@@ -59,7 +63,7 @@ class Backlog(unittest.TestCase):
         return cost
 
     def test_mixed_delays_cost_the_same_at_any_length(self):
-        due = SECONDS_AGO.get(KIND, "UTC_TIMESTAMP() - INTERVAL ({}) SECOND").format("n * n % 7919")
+        due = seconds_ago("n * n % 7919")
         costs = []
         for count in 600, 6000:
             self.create(f"mixed{count}")
@@ -69,6 +73,31 @@ class Backlog(unittest.TestCase):
             print(f"{count} events: {claims} claims, and {costs[-1]:.1f} {self.database.unit} read for each")
             self.assertLess(claims, 50 + count / 20)
         self.assertLess(costs[1], 2 * costs[0])
+
+    def assert_same_cost_at_any_length(self, name, read_for):
+        costs = []
+        for count in 2000, 8000:
+            self.create(f"{name}{count}")
+            costs.append(read_for(count) / count)
+            print(f"{name}, {count} events: {costs[-1]:.1f} {self.database.unit} read for each")
+        self.assertLess(costs[1], 1.5 * costs[0])
+
+    def test_one_aggregate_that_was_blocked_costs_the_same_at_any_length(self):
+        def read_for(count):
+            self.insert(1, "'BIG'", status=3)
+            self.insert(count, "'BIG'")
+            self.drain(0, "--write-once=false")  # The next relay begins behind them.
+            self.database.run("UPDATE biz_outbox_event SET publish_status = 4 WHERE publish_status = 3")
+            return self.drain(count, "--write-once=false --batch 100")[0]
+
+        self.assert_same_cost_at_any_length("blocked", read_for)
+
+    def test_one_aggregate_that_is_due_from_its_end_costs_the_same_at_any_length(self):
+        def read_for(count):
+            self.insert(count, "CASE WHEN n % 100 = 0 THEN n ELSE 0 END", seconds_ago("n"))
+            return self.drain(count, "--batch 100")[0]
+
+        self.assert_same_cost_at_any_length("reversed", read_for)
 
     def test_a_backlog_is_written_once_beside_thousands_of_waiting_events(self):
         self.create("waiting")
