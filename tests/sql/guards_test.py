@@ -10,6 +10,7 @@ import adopted_models  # noqa: F401  (it adds cases)
 import databases
 import guards
 import models
+import order_models  # noqa: F401  (it adds cases)
 import postgres_models
 import salvage_models  # noqa: F401  (it adds cases)
 import schema_models  # noqa: F401  (it adds cases)

@@ -2,7 +2,7 @@
 
 from collections import Counter
 
-from cases import (CANCELLED, DONE, FAILED, FAR, HELD, LIMIT, ONE, PENDING, SOME, SOME_JSON, aggregate, case, change,
+from cases import (CANCELLED, DONE, FAILED, FAR, HELD, LIMIT, ONE, PENDING, SOME, SOME_JSON, case, change,
                    claimable, counts, dead, due, groups, is_in, least, new, ours, ran_out, recent, retryable, rows,
                    scheduled, timed, unsettled)
 from world import DAY, EARLY, FIVE_MINUTES_AGO, LATER, NOW, PAST, TODAY
@@ -45,28 +45,6 @@ MAKES_NO_DIFFERENCE = {
 
 # --- claims
 
-def run_behind(keep):
-    def model(w):
-        head = [aggregate(e) for e in w.event if e.id == ONE]
-        return [(e.id, int(due(e))) for e in w.event
-                if aggregate(e) in head and is_in(e, PENDING) and keep(e) and e.id <= 9]
-    return model
-
-
-def due_front(w):
-    front = rows(lambda e: aggregate(e) == "aa" and is_in(e, PENDING) and e.id <= 9, lambda e: e, limit=LIMIT)
-    return [e.id for e in front(w) if due(e)]
-
-
-def in_front(e, dead_blocks):
-    return unsettled(e) and aggregate(e) == "aa" and e.id <= 9 and (dead_blocks or not dead(e))
-
-
-def first_of_each_status(dead_blocks):
-    return lambda w: [id_ for status in (PENDING, HELD, FAILED)
-                      for id_ in rows(lambda e, s=status: is_in(e, s) and in_front(e, dead_blocks), limit=2)(w)]
-
-
 def signs(w):
     def having(status, *times):
         return [e.id for e in w.event if e.publish_status == status and e.next_retry_time in times]
@@ -81,10 +59,6 @@ def in_claim_index(w, *statuses):
 
 def index_front(w):
     return [(e.publish_status, int(due(e)) if timed(e) else None) for e in in_claim_index(w, PENDING, FAILED)]
-
-
-def earlier(e):
-    return unsettled(e) and aggregate(e) == "aa" and 3 < e.id < 6
 
 
 for name, kind in (("retries", retryable), ("scheduled", scheduled)):
@@ -102,28 +76,10 @@ for tries, more in ((-1, (1, 2)), (1, (2,))):
 case("lock_rows", rows(lambda e: e.id in SOME and claimable(e), limit=LIMIT), mysql=[LIMIT])
 case("claim_rows", rows(lambda e: e.id in SOME and e.publish_status in (PENDING, FAILED)),
      sqlite=["me", FAR, NOW, SOME_JSON], mysql=["me", FAR, NOW, NOW])
-case("aggregate_run", run_behind(lambda e: True), sqlite=[ONE, 9, NOW], columns=2)
-case("aggregate_run", due_front, mysql=["a", "a", 9, LIMIT])
-case("aggregates_of", rows(lambda e: e.id in SOME, lambda e: (e.id, e.aggregate_type, e.aggregate_id)), mysql=[],
-     columns=3)
 case("claimable_counts", signs, mysql=[PAST, PAST], columns=4)
 case("index_front", index_front, mysql=[99, 99], columns=2, names={"tries": "0"})
 case("last_due", lambda w: [e.id for e in in_claim_index(w, PENDING) if due(e)][::-1], mysql=[99],
      names={"by_tries": ""})
-case("earlier_unsettled", rows(earlier, lambda e: 1, limit=1), sqlite=["a", "a", 3, 6])
-case("earlier_undead", rows(lambda e: earlier(e) and not dead(e), lambda e: 1, limit=1), sqlite=["a", "a", 3, 6])
-for blocks in 0, 1:
-    held = rows(lambda e, blocks=blocks: earlier(e) and not new(e) and (blocks or not dead(e)), lambda e: 1, limit=1)
-    case("earlier_held", held, sqlite=["a", "a", 3, 6, blocks])
-    case("unsettled", rows(lambda e, blocks=blocks: in_front(e, blocks), lambda e: ("a", e.id)),
-         mysql=["a", 9, blocks, 99], columns=2, names={"list": "'a'"})
-    case("first_unsettled", first_of_each_status(blocks),
-         mysql=["a", "a", "a", 9, blocks, 2] + ["a", "a", "a", 9, 2] * 2)
-    case("first_unsettled", rows(lambda e, blocks=blocks: in_front(e, blocks), limit=LIMIT),
-         postgres=["a", "a", "a", 9, blocks, LIMIT], names={"floor": "4"})
-    case("unsettled_rows", rows(lambda e, blocks=blocks: unsettled(e) and e.id in SOME and (blocks or not dead(e))),
-         mysql=[blocks])
-case("held_run", run_behind(timed), sqlite=[ONE, 9, NOW], columns=2)
 case("next_due", least(lambda e: (scheduled(e) or retryable(e)) and not due(e), lambda e: e.next_retry_time),
      sqlite=[NOW], mysql=[])
 
