@@ -2,7 +2,7 @@
 
 from collections import Counter
 
-from cases import (CANCELLED, DONE, FAILED, FAR, HELD, LIMIT, ONE, PENDING, SOME, SOME_JSON, aggregate, case, change,
+from cases import (CANCELLED, DONE, FAILED, FAR, HELD, LIMIT, ONE, PENDING, SOME, SOME_JSON, case, change,
                    claimable, counts, dead, due, groups, is_in, least, new, ours, ran_out, recent, retryable, rows,
                    scheduled, timed, unsettled)
 from world import DAY, EARLY, FIVE_MINUTES_AGO, LATER, NOW, PAST, TODAY
@@ -37,16 +37,13 @@ MAKES_NO_DIFFERENCE = {
     "has_deleted": "without deleted IS NULL",  # Only a table that a tool has altered can hold a NULL there.
     "schema_parts": "without sql IS NOT NULL", "set_note": "without value <>",
     "held_run": "without publish_status <> 0",
+    # Of the two comparisons of the id, one leads to the index, and one is for a user's column that ignores case.
+    "first_unsettled": ("without aggregate_id", "without CONVERT(aggregate_id"),
     "unowed": ("without EXISTS", "without first.subscription", "without queue.subscription = busy"),
 }
 
 
 # --- claims
-
-def run_behind(w):
-    head = [aggregate(e) for e in w.event if e.id == ONE]
-    return [e.id for e in w.event if aggregate(e) in head and is_in(e, PENDING) and due(e) and e.id <= 9]
-
 
 def signs(w):
     def having(status, *times):
@@ -64,10 +61,6 @@ def index_front(w):
     return [(e.publish_status, int(due(e)) if timed(e) else None) for e in in_claim_index(w, PENDING, FAILED)]
 
 
-def earlier(e):
-    return unsettled(e) and aggregate(e) == "aa" and 3 < e.id < 6
-
-
 for name, kind in (("retries", retryable), ("scheduled", scheduled)):
     behind = rows(lambda e, kind=kind: kind(e) and due(e) and (e.next_retry_time, e.id) > (PAST, ONE),
                   by="next_retry_time")
@@ -83,20 +76,10 @@ for tries, more in ((-1, (1, 2)), (1, (2,))):
 case("lock_rows", rows(lambda e: e.id in SOME and claimable(e), limit=LIMIT), mysql=[LIMIT])
 case("claim_rows", rows(lambda e: e.id in SOME and e.publish_status in (PENDING, FAILED)),
      sqlite=["me", FAR, NOW, SOME_JSON], mysql=["me", FAR, NOW, NOW])
-case("aggregate_run", run_behind, sqlite=[ONE, 9, NOW], mysql=[ONE, 9, 99])
 case("claimable_counts", signs, mysql=[PAST, PAST], columns=4)
 case("index_front", index_front, mysql=[99, 99], columns=2, names={"tries": "0"})
 case("last_due", lambda w: [e.id for e in in_claim_index(w, PENDING) if due(e)][::-1], mysql=[99],
      names={"by_tries": ""})
-case("earlier_unsettled", rows(earlier, lambda e: 1, limit=1), sqlite=["a", "a", 3, 6])
-case("earlier_undead", rows(lambda e: earlier(e) and not dead(e), lambda e: 1, limit=1), sqlite=["a", "a", 3, 6])
-for blocks in 0, 1:
-    held = rows(lambda e, blocks=blocks: earlier(e) and not new(e) and (blocks or not dead(e)), lambda e: 1, limit=1)
-    case("earlier_held", held, sqlite=["a", "a", 3, 6, blocks])
-case("held_run", lambda w: [e.id for e in w.event if timed(e) and e.id in run_behind(w)], sqlite=[ONE, 9, NOW])
-case("unsettled", rows(lambda e: unsettled(e) and aggregate(e) == "aa" and e.id <= 9, lambda e: ("a", e.id)),
-     mysql=["a", 9], columns=2, names={"list": "'a'"})
-case("unsettled_rows", rows(lambda e: unsettled(e) and e.id in SOME), mysql=[])
 case("next_due", least(lambda e: (scheduled(e) or retryable(e)) and not due(e), lambda e: e.next_retry_time),
      sqlite=[NOW], mysql=[])
 

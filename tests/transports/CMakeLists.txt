@@ -29,6 +29,7 @@ if(WAYBILL_WITH_HTTP)
   find_package(OpenSSL REQUIRED)
   target_sources(waybill_transports_tests PRIVATE
     confined_test.cpp
+    http_connect_test.cpp
     http_outcome_test.cpp
     http_secrets_test.cpp
     http_server.cpp
@@ -50,11 +51,12 @@ if(WAYBILL_WITH_ZMQ)
     zmq_guard_test.cpp
     zmq_held_test.cpp
     zmq_pub_test.cpp
+    zmq_slow_name_test.cpp
     zmq_stream_test.cpp
     zmq_subscriber_test.cpp
     zmq_flood_test.cpp)
   target_compile_definitions(waybill_transports_tests PRIVATE WAYBILL_WITH_ZMQ=1)
-  target_link_libraries(waybill_transports_tests PRIVATE PkgConfig::WAYBILL_ZMQ)
+  target_link_libraries(waybill_transports_tests PRIVATE PkgConfig::WAYBILL_ZMQ ${CMAKE_DL_LIBS})
 endif()
 
 if(TARGET waybill_service_link)
