@@ -7,6 +7,7 @@ waybill_test(engine QUICK LIBS waybill::backends waybill_virtual_time SOURCES
   endpoint_test.cpp
   engine_fixture.cpp
   error_code_test.cpp
+  flow_control_test.cpp
   gate_test.cpp
   id_set_test.cpp
   lease_test.cpp

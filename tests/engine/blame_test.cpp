@@ -153,7 +153,7 @@ TEST_CASE_METHOD(Blaming, "an event that a gateway refuses lets others pass, and
   run_for(routes, 10s);
   CHECK(get("bad").retry_count == 0);
   append({"good"});
-  run_for(routes, 50s);
+  run_for(routes, 1min);
   CHECK(get("good").publish_status == Status::succeeded);
   CHECK(get("bad").retry_count == 1);
   run_for(routes, 10min);

@@ -38,7 +38,7 @@ waybill_test(simulation QUICK_UNLESS "[slow]" LIBS ${simulation} SOURCES simulat
 target_compile_options(waybill_simulation_tests PRIVATE -O1)  # For the same reason.
 
 # The same simulation on an engine with deliberate faults, which are put into copies of these sources.
-set(core_sources relay/breaker.cpp event_repository.cpp lifecycle.cpp relay/relay.cpp
+set(core_sources relay/flow_control.cpp relay/gate.cpp event_repository.cpp lifecycle.cpp relay/relay.cpp
   retry_policy.cpp write_once/new_event_queue.cpp write_once/settlements.cpp write_once/shared.cpp
   relay/batch_sender.cpp relay/judge.cpp relay/route_window.cpp relay/window.cpp)
 set(backend_sources memory/memory_repository.cpp memory/memory_selection.hpp memory/memory_waits.hpp

@@ -14,6 +14,8 @@ using Seconds = std::chrono::duration<double>;
 
 constexpr double kLeastShare = 0.7;
 constexpr Duration kShortestBacklog = 15s;
+constexpr Duration kLongestPause = 30s;
+constexpr int kRefusalsForPause = 16;
 
 // The presets' policy is exponential:500ms,1.5 with a tenth of jitter.
 constexpr double kRetryFactor = 1.5;
@@ -29,7 +31,11 @@ Duration slack_of(const Scenario& scenario, const DestinationPlan& plan) {
   return (plan.receiver.has_only_outages() ? 2s : 10s) + others * 2500ms + (scenario.poll - 1s);
 }
 
-std::string address_of(const DestinationPlan& plan, const Owed& one) { return plan.has_endpoints ? one.topic : ""; }
+/// These ask the sender to wait, and don't say whether that is meant for one event.
+bool is_refusal(const Failure& failure) {
+  return failure.status == 301 || failure.status == 401 || failure.status == 429 ||
+         (failure.status == 503 && failure.retry_after);
+}
 
 }  // namespace
 
@@ -76,10 +82,11 @@ Duration FlowJudge::excused_until(std::string_view topic) const {
 
 void FlowJudge::pass_time(Duration until) {
   if (until <= time_) return;
-  idle_ += std::max<Duration>(0s, until - std::max({time_, busy_until_, world_.calm_from}));
+  idle_ += std::max<Duration>(0s, until - std::max({time_, busy_until_, believed_until_, world_.calm_from}));
   const Duration before = std::exchange(time_, until);
   if (waiting_.size() > 2 * plan_.slots)
-    backlog_time_ += std::max<Duration>(0s, until - std::max({before, world_.calm_from, excused_until("")}));
+    backlog_time_ +=
+        std::max<Duration>(0s, until - std::max({before, believed_until_, world_.calm_from, excused_until("")}));
 }
 
 void FlowJudge::check_waits() {
@@ -128,15 +135,31 @@ void FlowJudge::check_resumption() {
 void FlowJudge::begun(const Link& link, const Owed& one) {
   if (plan_.slots == 0) return;
   const auto own = retry_after_.find(one.id);
-  const auto paused = link.paused_until.find(address_of(plan_, one));
-  Duration until = paused != link.paused_until.end() ? paused->second : 0s;
-  if (own != retry_after_.end() && (own->second.first == nullptr || own->second.first == &link.process))
-    until = std::max(until, own->second.second);
+  if (own == retry_after_.end() || (own->second.first != nullptr && own->second.first != &link.process)) return;
+  const Duration until = own->second.second;
   // An operator's retry, a lost lease and a step of the clock all make an event due sooner.
   if (!is_judging_ || world_.scenario.has_operator || world_.disturbed_until >= 0s) return;
   world_.expect(elapsed() >= until, "retry-after", destination_, [&] {
     return link.process.caller.name + " sends " + one.event_no + ", and was told to wait until " + in_seconds(until);
   });
+}
+
+// The relay must believe a run of refusals. It can find a receiver's limit only by passing it, and that costs a
+// restart, or a queue of requests that have timed out. How often it does so is judged as waste.
+void FlowJudge::excuse(const Answer& answer) {
+  refusals_ = answer.cause == Cause::none ? 0 : refusals_ + (is_refusal(answer.failure) ? 1 : 0);
+  Duration length{0};
+  if (refusals_ >= kRefusalsForPause && answer.cause != Cause::outage && answer.cause != Cause::overload)
+    length = std::max<Duration>(answer.failure.retry_after.value_or(0s), std::min(elapsed() / 5, kLongestPause));
+  if (answer.cause == Cause::overload && receiver_.capacity.kind == Capacity::Kind::crash) {
+    length = Capacity::kRestart;
+    if (elapsed() >= crashed_at_ + Capacity::kRestart || crashes_ == 0) {
+      ++crashes_;
+      crashed_at_ = elapsed();
+    }
+  }
+  if (answer.cause == Cause::overload && answer.failure.hangs()) length = 2 * plan_.timeout;
+  if (length > 0s) believed_until_ = std::max(believed_until_, elapsed() + answer.after + length);
 }
 
 void FlowJudge::requested(const Owed& one, const Answer& answer) {
@@ -147,6 +170,7 @@ void FlowJudge::requested(const Owed& one, const Answer& answer) {
   if (answer.cause == Cause::none && resumed_ < receiver_.outages.size())
     if (const Outage& outage = receiver_.outages[resumed_]; elapsed() >= outage.ends() && outage.concerns(one.topic))
       ++resumed_;
+  excuse(answer);
   // Nobody can know a bad event before its first try. Its retries can be kept to a part of the slots, if they have
   // parts.
   const bool is_useful = answer.cause == Cause::none || answer.cause == Cause::chance ||
@@ -160,8 +184,8 @@ void FlowJudge::requested(const Owed& one, const Answer& answer) {
                     is_rate ? std::chrono::ceil<Duration>(Seconds{1 / *most}) : answer.work / receiver_.capacity.limit);
   }
   busy_until_ = std::min(std::max(busy_until_, elapsed()) + 2 * cost, elapsed() + 2 * plan_.timeout);
-  const bool is_in_backlog =
-      waiting_.size() >= 2 * plan_.slots && elapsed() > std::max(world_.calm_from, excused_until(""));
+  const bool is_in_backlog = waiting_.size() >= 2 * plan_.slots &&
+                             elapsed() > std::max({believed_until_, world_.calm_from, excused_until("")});
   if (is_useful && is_in_backlog) ++useful_in_backlog_;
 }
 
@@ -170,12 +194,12 @@ Duration FlowJudge::ended(Link& link, Owed& one, Cause cause, const Outcome& out
   if (asked > 0s && outcome.kind != Outcome::Kind::not_attempted) {
     // Other relays learn of it only from an event that has failed for itself.
     retry_after_[one.id] = {outcome.kind == Outcome::Kind::retry ? nullptr : &link.process, elapsed() + asked};
-    if (receiver_.has_only_outages() && outcome.kind == Outcome::Kind::unavailable)
-      link.paused_until[address_of(plan_, one)] = elapsed() + asked;
     world_.history.count("Retry-After");
   }
   if (cause == Cause::chance) ++one.failures_by_chance;
-  return cause == Cause::none ? 0s : std::max(asked, retry_delay(one.failures_by_chance + 1));
+  if (cause == Cause::none) return 0s;
+  // After a run of other events' failures, its retry waits for a round.
+  return std::max(asked, retry_delay(one.failures_by_chance + 1)) + (receiver_.has_only_outages() ? 0s : kLongestPause);
 }
 
 void FlowJudge::warned() {
@@ -207,6 +231,8 @@ std::size_t FlowJudge::allowed_failures(Cause cause) const {
   const std::size_t events = events_[static_cast<std::size_t>(cause)].size();
   if (cause == Cause::bad_event) return events * tries_within(elapsed()) + probes_in(elapsed());
   if (cause == Cause::refused_relay) return events + probes_in(elapsed());
+  if (cause == Cause::overload && receiver_.capacity.kind == Capacity::Kind::crash)
+    return events + crashes_ * probes_in(2 * Capacity::kRestart);
   if (cause == Cause::overload) {
     // Finding the limit costs a few rounds of the slots, and each new burst may meet it again.
     constexpr std::size_t kRounds = 4;
@@ -234,6 +260,9 @@ void FlowJudge::check_sums() {
              std::to_string(allowed_failures(one.first));
     });
   }
+  const std::size_t most_crashes = 6 * links_ + static_cast<std::size_t>(elapsed() / 20s);
+  world_.expect(crashes_ <= most_crashes, "waste", destination_,
+                [&] { return std::to_string(crashes_) + " crashes; the bound is " + std::to_string(most_crashes); });
   Duration down{0};
   for (const Outage& outage : receiver_.outages) down += outage.length;
   const std::size_t most = links_ * (10 * receiver_.outages.size() + static_cast<std::size_t>(down / 10s));

@@ -46,6 +46,7 @@ class FlowJudge {
   };
 
   void enqueue(std::int64_t id, Queue& queue, Duration key, Duration since);
+  void excuse(const Answer& answer);
   void pass_time(Duration until);
   void check_resumption();
   [[nodiscard]] Duration end_of(const Outage& outage) const;
@@ -69,6 +70,10 @@ class FlowJudge {
   Duration time_{0};  ///< All below is up to date until then.
   Duration idle_{0};
   Duration busy_until_{0};
+  Duration believed_until_{0};  ///< Until then the receiver has given a reason to send nothing.
+  int refusals_{0};
+  std::size_t crashes_{0};
+  Duration crashed_at_{0};
   std::size_t resumed_{0};  ///< After so many outages, delivery has resumed or has been judged.
 
   Duration backlog_time_{0};  ///< For so long the receiver was up, and there were more events than it could take.

@@ -11,10 +11,9 @@ namespace waybill::simulation {
 struct Link {
   Process& process;
   bool is_open{true};
-  std::size_t busy{0};                             ///< So many events have begun and have no outcome yet.
-  Duration free_since{elapsed()};                  ///< It has had a free slot since then, or has none: kNever.
-  std::map<std::int64_t, Answer> answers{};        ///< For those events, by id.
-  std::map<std::string, Duration> paused_until{};  ///< By address, what the Retry-After of an outage has asked for.
+  std::size_t busy{0};                       ///< So many events have begun and have no outcome yet.
+  Duration free_since{elapsed()};            ///< It has had a free slot since then, or has none: kNever.
+  std::map<std::int64_t, Answer> answers{};  ///< For those events, by id.
 };
 
 }  // namespace waybill::simulation

@@ -43,7 +43,7 @@ class WindowJudge {
   const Duration begin_bound_;
   const std::size_t ahead_bound_;
   bool is_judging_;
-  bool may_hold_back_{false};
+  bool may_hold_back_;
   bool has_had_failures_{false};
   int failures_in_a_row_{0};
   std::set<std::pair<Duration, std::int64_t>> ready_;            ///< Only events that have never begun.

@@ -36,7 +36,8 @@ constexpr Duration kDownLapses = 20s;
 
 // Attempts.
 
-/// An event that is refused while others arrive waits twice as long each time, up to this.
+/// An event that is refused while others arrive waits longer each time, as under the presets' retry policy.
+constexpr double kRefusedGrowth = 1.5;
 constexpr Duration kLongestRefusedWait = 5min;
 constexpr std::size_t kMostRefused = 100'000;  ///< They take about 5 MB.
 /// Under a policy without `attempts`, the first delay may be minutes. A probe must be at hand sooner.
@@ -149,12 +150,17 @@ void FlowControl::record(const Event& event, const Outcome& outcome, const Try& 
   cancel(tried);
   if (outcome.kind == Kind::not_attempted) return;
   slots_ = tried.slots;
-  if (outcome.kind == Kind::delivered) return note_delivery(event, tried, now, settings);
-  if (outcome.kind == Kind::unavailable)
+  if (outcome.kind == Kind::unavailable) {
     open_gap(tried, now);
-  else
+  } else {
+    fastest_ = std::min(fastest_, now.time - tried.begun.time);
+    close_gap(is_retry(event) || is_probed(), tried, now);
     note_answer(tried, now);
-  note_failure(event, outcome, tried, now, settings, weight);
+  }
+  if (outcome.kind == Kind::delivered)
+    note_delivery(event, tried, now, settings);
+  else
+    note_failure(event, outcome, tried, now, settings, weight);
 }
 
 void FlowControl::note_answer(const Try& tried, Moment now) noexcept {
@@ -178,20 +184,16 @@ void FlowControl::end_pause() noexcept {
 
 void FlowControl::note_delivery(const Event& event, const Try& tried, Moment now, const FlowSettings& settings) {
   const Duration took = now.time - tried.begun.time;
-  const bool has_waited = is_retry(event) || is_probed();
   deliveries_ = recent_deliveries(now.time) + 1;
   delivered_ = now;
-  fastest_ = std::min(fastest_, took);
   unqueued_ = tried.load == 1 ? took : std::min(unqueued_, took);
   if (!has_queued(tried, settings) || took <= 2 * unqueued_)
     raise_limits(tried, now.time);
   else if (tried.begun.number > concurrency_cut_at_)
     cut_concurrency(tried.load, "queueing", now);
   latest_begun_ = std::max(latest_begun_, tried.begun.number);
-  close_gap(has_waited, tried, now);
-  note_answer(tried, now);
   if (is_retry(event)) room_for_retries_ += 2;
-  if (!refused_.empty()) refused_.erase(event.id);
+  if (!refused_.empty() && refused_.erase(event.id) != 0) refused_arrived_at_ = now.number;
   streak_ = timeouts_ = 0;
   end_run(std::nullopt);
 }
@@ -200,8 +202,11 @@ void FlowControl::note_failure(const Event& event, const Outcome& outcome, const
                                const FlowSettings& settings, std::optional<FailureWeight> weight) {
   const bool is_own = may_concern_event(outcome) && remember(event, outcome, now);
   const bool has_timed_out = settings.timeout > 0s && now.time - tried.begun.time > settings.timeout / 2;
-  if (outcome.overloaded && wish_of(outcome) <= kLongestWishOfRate) note_overload(repeats_of(event), tried, now);
-  if (has_timed_out && has_queued(tried, settings) && tried.begun.number > concurrency_cut_at_)
+  if (outcome.overloaded && wish_of(outcome) <= kLongestWishOfRate)
+    note_overload(is_own ? repeats_of(event) : 0, tried, now);
+  // A queue that has outgrown the timeout shows no more, but must still be given the time to shrink.
+  const bool is_still_behind = concurrency_ != kNoLimit && delivered_.number < tried.begun.number;
+  if (has_timed_out && (is_still_behind || has_queued(tried, settings)) && tried.begun.number > concurrency_cut_at_)
     cut_concurrency(tried.load, "queueing", now);
   if (pauses_at_once(outcome, settings) && !is_own) {
     begin_pause(outcome.never_counts ? Probes::of_refusing : Probes::of_unreachable, outcome, tried, now, settings);
@@ -226,9 +231,11 @@ bool FlowControl::remember(const Event& event, const Outcome& outcome, Moment no
   if (refused_.size() == kMostRefused) refused_.clear();  // Those that were cancelled would stay for ever.
   const auto [found, is_first] = refused_.try_emplace(event.id, Refused{now.number});
   Refused& refused = found->second;
-  const bool has_witness = std::exchange(refused.at, now.number) < delivered_.number;
+  const std::uint64_t before = std::exchange(refused.at, now.number);
+  // An overload that has let another refused event through is not this one's alone.
+  if (is_first || (outcome.overloaded && refused_arrived_at_ > before)) return false;
   // An idle endpoint is no reason to take a refusal for an outage again. A doubtful failure would cost an attempt.
-  const bool is_own = !is_first && (has_witness || (outcome.never_counts && refused.repeats > 0 && !down_since_));
+  const bool is_own = delivered_.number > before || (outcome.never_counts && refused.repeats > 0 && !down_since_);
   refused.repeats += is_own ? 1 : 0;
   return is_own;
 }
@@ -336,7 +343,7 @@ void FlowControl::raise_limits(const Try& tried, Timestamp now) noexcept {
   if (concurrency_ >= static_cast<double>(tried.slots)) concurrency_ = kNoLimit;
 }
 
-// An outage may have any cause. One that begins while the load is being raised, and ends with the delivery of an event
+// An outage may have any cause. One that begins while the load is being raised, and ends with an answer to an event
 // that had failed in it, was caused by the load: the receiver has crashed, or a batch was too large for the link.
 
 bool FlowControl::has_just_recovered(Timestamp now) const noexcept {
@@ -403,8 +410,10 @@ unsigned FlowControl::repeats_of(const Event& event) const {
 }
 
 Duration FlowControl::wait_of(const Event& event, const Outcome& outcome, const FlowSettings& settings) const {
-  if (const unsigned repeats = outcome.never_counts ? repeats_of(event) : 0)
-    return std::max(wish_of(outcome), std::min<Duration>(1s * (1 << std::min(repeats, 16U)), kLongestRefusedWait));
+  if (const unsigned repeats = outcome.never_counts ? repeats_of(event) : 0) {
+    const Seconds wait = std::min<Seconds>(Seconds{std::pow(kRefusedGrowth, repeats)}, kLongestRefusedWait);
+    return std::max(wish_of(outcome), std::chrono::round<Duration>(wait));
+  }
   // The wish that has paused the endpoint is kept there, where `waybill try` can overrule it.
   const Duration wish = pauses_at_once(outcome, settings) ? 0s : wish_of(outcome);
   // Without a preset, no round holds it back, and it would be the oldest due event at each probe. So it misses some.

@@ -151,7 +151,7 @@ class FlowControl {
     std::uint64_t at{0};
     unsigned repeats{0};
   };
-  /// A time in which events found the endpoint unavailable, and none that was sent since has arrived.
+  /// A time in which events found the endpoint unavailable, and none that was sent since has had an answer.
   struct Gap {
     Moment begun{};
     std::size_t load{0};  ///< It is 0 unless the load was being raised then.
@@ -199,6 +199,7 @@ class FlowControl {
   Timestamp next_round_{};
   std::size_t room_for_retries_{0};
   std::unordered_map<std::int64_t, Refused> refused_;  ///< The key is the event's id.
+  std::uint64_t refused_arrived_at_{0};                ///< One of those was last delivered then.
   std::optional<FailureRun> run_;
   std::array<std::optional<std::int64_t>, 2> first_failed_{};  ///< The run's first different events.
   bool has_failed_retry_{false};

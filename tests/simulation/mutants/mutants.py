@@ -15,6 +15,7 @@ JUDGE = "core/src/relay/judge.cpp"
 BATCHES = "core/src/relay/batch_sender.cpp"
 WINDOW = "core/src/relay/window.cpp"
 ROUTE_WINDOW = "core/src/relay/route_window.cpp"
+FLOW = "core/src/relay/flow_control.cpp"
 POLICY = "core/src/retry_policy.cpp"
 LIFECYCLE = "core/src/lifecycle.cpp"
 SELECTION = "backends/src/memory/memory_selection.hpp"
@@ -44,6 +45,8 @@ QUICK_BACKLOG = (f"{WINDOWS} && one.routes == 1 && first.slots == 16 && first.re
                  "one.traffic.shape == Traffic::Shape::backlog && one.traffic.aggregates > 100")
 OUTAGES = ("!one.has_faults() && one.has_preset() && first.receiver.has_only_outages() && "
            "!first.receiver.outages.empty()")
+LIMITED = ("!one.has_faults() && one.has_preset() && first.slots == 16 && one.traffic.aggregates > 100 && "
+           "one.traffic.shape == Traffic::Shape::backlog && first.receiver.capacity.kind")
 
 
 @dataclass
@@ -189,7 +192,7 @@ MUTANTS = [
            code=[(WINDOW, "const bool is_meant = ", "const bool is_meant = MUTANT || ")]),
     Mutant("a window is not refilled until it is empty", "begin", among=WINDOWS,
            code=[(ROUTE_WINDOW, "  quiet_until_.reset();",
-                  "  if (MUTANT && most.slots != 0 && load.open() > 0) return {};\n  quiet_until_.reset();")]),
+                  "  if (MUTANT && most.per_slot == 1 && load.open() > 0) return {};\n  quiet_until_.reset();")]),
     Mutant("a follower begins beside the event before it", "invariant", among=WINDOWS,
            code=[(WINDOW, "if (entry.before == nullptr) set_ready(",
                   "if (!entry.before || (MUTANT && claim.terms.ordering == Ordering::aggregate)) set_ready(")]),
@@ -205,14 +208,16 @@ MUTANTS = [
     Mutant("recovery rests until the clock is where it was", "recovery", seed=1270, among=CLOCK_STEPS,
            code=[(RELAY, "&& !stepped_back) return;", "&& (MUTANT || !stepped_back)) return;")]),
     Mutant("a route stays shut until the clock is where it was", "drain", among=CLOCK_STEPS,
-           code=[("core/src/relay/breaker.cpp", "&& open_until_ - now <= pause_",
-                  "&& (MUTANT || open_until_ - now <= pause_)")]),
-    *(Mutant(f"a destination that is {condition} ignores the signal {signal}", check, among=OUTAGES,
-             code=[("core/src/relay/breaker.cpp", "condition_ = next_condition(",
-                    f"if (!MUTANT || condition_ != DestinationCondition::{condition} || "
-                    f"signal != DestinationSignal::{signal}) condition_ = next_condition(")])
-      for condition, signal, check in (("up", "failed", "waste"), ("up", "unavailable", "waste"),
-                                       ("failing", "delivered", "delay"))),
+           code=[("core/src/relay/gate.cpp", "behind > kWorkersDiffer", "!MUTANT && behind > kWorkersDiffer")]),
+    Mutant("retries are not held in an outage", "waste", among=OUTAGES,
+           code=[(FLOW, "if (!holds_retries(settings)) return", "if (MUTANT || !holds_retries(settings)) return")]),
+    Mutant("a delivery does not release the retries", "delay", among=OUTAGES,
+           code=[(FLOW, "  streak_ = timeouts_ = 0;\n  end_run(std::nullopt);",
+                  "  if (MUTANT) return;\n  streak_ = timeouts_ = 0;\n  end_run(std::nullopt);")]),
+    Mutant("a rate is never lowered", "waste capacity", among=f"{LIMITED} == Capacity::Kind::rate",
+           code=[(FLOW, "if (!tried.is_paced ||", "if (MUTANT || !tried.is_paced ||")]),
+    Mutant("a queue is never noticed", "waste delay capacity", among=f"{LIMITED} == Capacity::Kind::workers",
+           code=[(FLOW, "return settings.timeout > 0s && tried.load", "return !MUTANT && tried.load")]),
     Mutant("events overtake those that are in flight without a claim", "order", among=WRITE_ONCE,
            code=[(QUEUE, "if (request.ordering == Ordering::aggregate)",
                   "if (!MUTANT && request.ordering == Ordering::aggregate)")]),

@@ -23,9 +23,6 @@ constexpr std::chrono::milliseconds kFirstCollect{2};
 constexpr std::chrono::milliseconds kLongestCollect{25};
 /// Before a connection is given up, its other messages get at least so long to be confirmed.
 constexpr std::chrono::milliseconds kLastReceipts{250};
-/// A confirmation shows for so many refusals, and for so long, that their addresses are at fault and not the broker.
-constexpr std::size_t kRefusalsPerWitness = 100;
-constexpr std::chrono::seconds kWitnessLasts{1};
 constexpr std::size_t kMostSuspects = 20'000;
 /// A connection with open questions is closed after so long without an event. Probes come more often.
 constexpr std::chrono::minutes kLongestAbsence{10};
@@ -65,13 +62,6 @@ class BrokerTransport final : public ITransport, private ISender {
   };
   using Flights = std::map<std::size_t, Flight>;  ///< By tag, so the oldest is first.
 
-  /// An event whose own address was refused, while it is not known whether the broker takes others.
-  struct Refusal {
-    BegunEvent* delivery;
-    Outcome outcome;
-    Time deadline;
-  };
-
   [[nodiscard]] std::size_t slots() const override { return connector_.settings().in_flight; }
   [[nodiscard]] EndpointFields shared_by() const override { return fields_; }
 
@@ -79,8 +69,7 @@ class BrokerTransport final : public ITransport, private ISender {
     window_ = &window;
     try {
       fill_slots();
-      if (flights_.empty()) return end_refusals(Outcome::Kind::unavailable);
-      await_receipts(wait);
+      if (!flights_.empty()) await_receipts(wait);
     } catch (const TransportError& error) {
       if (take_receipts()) lose_connection(error.what());
     }
@@ -88,7 +77,6 @@ class BrokerTransport final : public ITransport, private ISender {
 
   void abandon() noexcept override {
     hang_up();
-    refusals_.clear();
     receipts_.clear();
   }
 
@@ -102,8 +90,6 @@ class BrokerTransport final : public ITransport, private ISender {
   [[nodiscard]] Hold hold() const { return connector_.client()->hold(); }
 
   [[nodiscard]] bool may_begin(Time now) const {
-    if (refusals_.size() >= kRefusalsPerWitness || (!refusals_.empty() && now >= refusals_.front().deadline))
-      return false;
     if (flights_.empty()) return true;
     const Flight& oldest = flights_.begin()->second;
     const Duration last_moment = std::min<Duration>(kLastReceipts, oldest.delivery->budget / 4);
@@ -246,11 +232,9 @@ class BrokerTransport final : public ITransport, private ISender {
     switch (receipt.kind) {
       case Receipt::Kind::confirmed:
         has_told_of_partition_ = false;
-        flight.lane->second.confirmed_at = confirmed_at_ = now;
-        witnessed_ = 0;
+        flight.lane->second.confirmed_at = now;
         repeats_.note_confirmed(flight.lane->first, delivery.event->event_no);
-        window_->end(delivery, Outcome::delivered());
-        return end_refusals(Outcome::Kind::retry);
+        return window_->end(delivery, Outcome::delivered());
       case Receipt::Kind::suspect:
         if (turn_ != Turn::alone) return put_back_suspect(delivery);
         [[fallthrough]];
@@ -258,7 +242,7 @@ class BrokerTransport final : public ITransport, private ISender {
         return window_->end(delivery, Outcome::rejected(connector_.told(receipt.reason)));
       case Receipt::Kind::no_topic:
         if (earns_repeat(flight, now)) return window_->put_back(delivery);
-        return take_refusal(flight, receipt.reason, now);
+        return window_->end(delivery, outcome_of_refusal(receipt.reason));
       case Receipt::Kind::no_partition:
         return window_->end(delivery, outcome_of_sick_partition(receipt.reason));
       case Receipt::Kind::again:
@@ -290,19 +274,11 @@ class BrokerTransport final : public ITransport, private ISender {
   }
 
   /// A topic made from the aggregate can't be paused alone, so its events spend an attempt if others get through.
-  void take_refusal(const Flight& flight, const std::string& reason, Time now) {
+  [[nodiscard]] Outcome outcome_of_refusal(const std::string& reason) const {
     Outcome outcome = Outcome::unavailable(connector_.told(reason));
     outcome.endpoint = fields_;
-    if (writer_.fields_say_all()) return window_->end(*flight.delivery, std::move(outcome));
-    refusals_.push_back({flight.delivery, std::move(outcome), flight.deadline});
-    if (now < confirmed_at_ + kWitnessLasts && witnessed_++ < kRefusalsPerWitness) end_refusals(Outcome::Kind::retry);
-  }
-
-  void end_refusals(Outcome::Kind kind) {
-    for (Refusal& refusal : std::exchange(refusals_, {})) {
-      refusal.outcome.kind = kind;
-      window_->end(*refusal.delivery, std::move(refusal.outcome));
-    }
+    outcome.in_doubt = !writer_.fields_say_all();
+    return outcome;
   }
 
   // Time limits
@@ -345,10 +321,9 @@ class BrokerTransport final : public ITransport, private ISender {
       leave_unanswered(now);
     else
       hang_up();
-    // They wait again first, so that `unavailable` gives them back with the rest of their endpoint.
+    // They wait again first, so that they go back with the rest of an endpoint that is paused.
     std::for_each(young.rbegin(), young.rend(), [&](BegunEvent* delivery) { window_->put_back(*delivery); });
     for (auto& [delivery, outcome] : overdue) window_->end(*delivery, std::move(outcome));
-    end_refusals(Outcome::Kind::unavailable);
   }
 
   /// The broker is alive, so its receipts will come. The connection stays for them, though their events can't.
@@ -388,7 +363,6 @@ class BrokerTransport final : public ITransport, private ISender {
 
   void end_all(const Outcome& outcome) {
     for (const auto& [tag, flight] : hang_up()) window_->end(*flight.delivery, outcome);
-    end_refusals(Outcome::Kind::unavailable);
   }
 
   Flights hang_up() {
@@ -430,9 +404,6 @@ class BrokerTransport final : public ITransport, private ISender {
   Repeats repeats_;
   LateReceipts late_;
   bool has_told_of_partition_{false};
-  std::vector<Refusal> refusals_;
-  Time confirmed_at_{Time::min()};
-  std::size_t witnessed_{0};  ///< So many refusals have followed the last confirmation.
 
   Time heard_at_{};
   Time left_at_{};  ///< An event last gave up waiting for `unanswered_` then.

@@ -1,0 +1,366 @@
+// The rules of one endpoint, one by one. tests/simulation judges what they add up to.
+
+#include "../../core/src/relay/flow_control.hpp"
+
+#include "support/catch.hpp"
+#include "support/manual_clock.hpp"
+
+namespace waybill::test {
+namespace {
+
+using namespace std::chrono_literals;
+using Limits = std::vector<EndpointLimit>;
+
+Outcome doubtful(std::optional<Duration> wish = {}) {
+  Outcome outcome = Outcome::unavailable("HTTP 502", wish);
+  outcome.in_doubt = true;
+  return outcome;
+}
+
+Outcome refusal(std::optional<Duration> wish = {}) {
+  Outcome outcome = doubtful(wish);
+  outcome.never_counts = true;
+  return outcome;
+}
+
+Outcome overload(std::optional<Duration> wish = {}) {
+  Outcome outcome = refusal(wish);
+  outcome.overloaded = true;
+  return outcome;
+}
+
+/// An endpoint under a preset, with 16 slots and a timeout of 10 s.
+class Flowing {
+ protected:
+  struct Sent {
+    Event event;
+    Try tried;
+  };
+
+  Event fresh() {
+    Event event;
+    event.id = ++last_id;
+    event.max_retry_count = 40;
+    return event;
+  }
+  /// Returns the event as a claim has it that follows its failure now.
+  [[nodiscard]] Event failed(Event event, std::int32_t attempts = 0) const {
+    event.fail_reason = "failed";
+    event.retry_count = attempts;
+    event.next_retry_time = now + policy.delay(attempts, 1);
+    return event;
+  }
+  Sent begin(const Event& event, std::size_t load = 1) {
+    flow.begin(event, now, settings);
+    return {event, {{now, ++number}, load, 16, true}};
+  }
+  void end(const Sent& sent, const Outcome& outcome = Outcome::delivered()) {
+    flow.record(sent.event, outcome, sent.tried, {now, ++number}, settings);
+  }
+  void send(const Event& event, const Outcome& outcome, Duration takes = 10ms, std::size_t load = 1) {
+    const Sent sent = begin(event, load);
+    now += takes;
+    end(sent, outcome);
+  }
+  void send_new(int count, const Outcome& outcome = Outcome::delivered(), Duration takes = 10ms) {
+    for (; count > 0; --count) send(fresh(), outcome, takes);
+  }
+  std::vector<Sent> fill_slots() {
+    std::vector<Sent> all;
+    for (std::size_t load = 1; load <= 16; ++load) all.push_back(begin(fresh(), load));
+    return all;
+  }
+  [[nodiscard]] Limits limits() const {
+    Limits all;
+    flow.add_limits("", all);
+    return all;
+  }
+  [[nodiscard]] std::size_t rate() const { return limits().at(0).value; }
+
+  const RetryPolicy policy{RetryPolicy::parse("exponential:500ms,1.5,6h;attempts=40")};
+  FlowSettings settings{{}, {true, true, false, true}, &policy, 10s};
+  FlowControl flow;
+  Timestamp now{kNow};
+  std::uint64_t number{0};
+  std::int64_t last_id{0};
+};
+
+TEST_CASE_METHOD(Flowing, "failures hold back retries from the sixteenth on, and never a new event") {
+  send_new(1);
+  send_new(15, Outcome::retry("HTTP 500"));
+  CHECK(flow.most_retries(now, settings) == kUnlimited);
+  CHECK_FALSE(flow.gives_way(now, settings));
+  send_new(1, Outcome::retry("HTTP 500"));
+  CHECK(flow.most_retries(now + 999ms, settings) == 0);
+  CHECK(flow.gives_way(now, settings));
+  CHECK(flow.most_retries(now + 1s, settings) == 5);
+  CHECK_FALSE(flow.gives_way(now + 1s, settings));
+  send_new(10'000, GENERATE(Outcome::retry("HTTP 500"), doubtful()));
+  CHECK(flow.most_events(now) == kUnlimited);
+  CHECK(flow.pause(now, settings) > 19s);
+  now += 1min;
+  (void)begin(failed(fresh()));
+  CHECK(flow.next_round(now, settings) == now + 30s);
+  send_new(1);
+  CHECK(flow.most_retries(now, settings) == kUnlimited);
+  CHECK(flow.is_calm());
+}
+
+TEST_CASE_METHOD(Flowing, "a failure beside which another event has arrived says nothing of the endpoint") {
+  const std::vector<Sent> all = fill_slots();
+  end(all.back());
+  now += 2s;
+  for (const Sent& one : std::span(all).first(15)) end(one, doubtful());
+  CHECK(flow.is_calm());
+}
+
+TEST_CASE_METHOD(Flowing, "a doubtful answer makes an endpoint down after a second without a delivery, or sixteen") {
+  send_new(1);
+  SECTION("a second") {
+    send_new(1, doubtful(), 999ms);
+    CHECK(flow.condition() == DestinationCondition::suspect);
+    send_new(1, doubtful(), 1ms);
+  }
+  SECTION("sixteen") {
+    send_new(15, doubtful());
+    CHECK(flow.condition() == DestinationCondition::failing);
+    send_new(1, doubtful());
+  }
+  CHECK(flow.down_since() == now);
+  CHECK(flow.next_round(now, settings) == now + 1s);
+  send_new(1, Outcome::retry("HTTP 500"));
+  CHECK_FALSE(flow.down_since());
+}
+
+TEST_CASE_METHOD(Flowing, "refusals in a row bring a pause, and after it a round that is larger") {
+  std::vector<int> rounds(7);
+  const Duration wish = GENERATE(0s, 45s);
+  for (int& round : rounds) {
+    for (; flow.most_events(now) > 0; ++round) send_new(1, refusal(wish), 0s);
+    CHECK(flow.pause_end() == now + std::max(wish, flow.pause(now, settings)));
+    now = flow.pause_end();
+  }
+  CHECK(rounds == std::vector{16, 48, 192, 768, 1000, 1000, 1000});
+  send_new(1);
+  send_new(16, refusal());
+  CHECK(flow.most_events(now) == 0);
+}
+
+TEST_CASE_METHOD(Flowing, "without a preset, one refusal pauses an endpoint, unless it is known to be the event's") {
+  settings.probing = {};
+  const Event bad = fresh();
+  const Sent earlier = begin(fresh());
+  send(bad, refusal(1min));
+  end(earlier);
+  CHECK(flow.pause_end() == now + 1min);
+  CHECK(flow.wait_of(bad, refusal(1min), settings) == 1s);
+  flow.try_now(now);
+  CHECK(flow.most_events(now) == 1);
+  send_new(1);
+  for (const Duration wait : {1500ms, 2250ms, 3375ms}) {
+    send(bad, refusal());
+    CHECK(flow.wait_of(bad, refusal(), settings) == wait);
+  }
+  CHECK(flow.wait_of(bad, refusal(1min), settings) == 1min);
+  for (int count = 0; count < 40; ++count) send(bad, refusal());
+  CHECK(flow.wait_of(bad, refusal(), settings) == 5min);
+  CHECK_FALSE(flow.down_since());
+}
+
+TEST_CASE_METHOD(Flowing, "a probe has an unreachable endpoint to itself, until it ends or has hung for a minute") {
+  const Sent earlier = begin(fresh());
+  send_new(1, Outcome::unavailable("refused"));
+  now += 1s;
+  const Sent probe = begin(fresh());
+  end(earlier, Outcome::unavailable("refused"));
+  CHECK(flow.outages() == 1);
+  CHECK(flow.most_events(now + 59s) == 0);
+  CHECK(flow.most_events(now + 1min) == 1);
+  flow.cancel(probe.tried);
+  CHECK(flow.most_events(now) == 1);
+}
+
+TEST_CASE_METHOD(Flowing, "an endpoint that no event probes any more ceases to be down") {
+  send_new(1, GENERATE(Outcome::unavailable("refused", 1min), refusal(1min)));
+  const auto is_down_after = [&](Duration time) {
+    flow.note_claim(now += time, settings);
+    return flow.down_since().has_value();
+  };
+  CHECK(is_down_after(1s));
+  CHECK(is_down_after(59s));
+  CHECK(flow.lapses_at() == now + 20s);
+  CHECK(is_down_after(19s));
+  CHECK_FALSE(is_down_after(1s));
+}
+
+TEST_CASE_METHOD(Flowing, "retries get a quarter of the slots, and two more for each that arrives") {
+  CHECK(flow.take_share_of_retries(16, 1) == 3);
+  CHECK(flow.take_share_of_retries(2, 0) == 1);
+  send_new(5);
+  for (int count = 0; count < 3; ++count) send(failed(fresh()), Outcome::delivered());
+  CHECK(flow.take_share_of_retries(16, 9) == 6);
+  CHECK(flow.take_share_of_retries(16, 9) == 0);
+}
+
+TEST_CASE_METHOD(Flowing, "an overload cuts the rate once for each round trip, and deliveries raise it again") {
+  send_new(500);
+  const std::vector<Sent> all = fill_slots();
+  end(all[0], overload());
+  CHECK(limits() == Limits{{"", "overloaded", 200}});
+  end(all[1]);
+  end(all[2], overload());
+  CHECK(rate() == 202);
+  send_new(1, overload(2s), 0s);
+  send_new(3, overload(), 0s);
+  CHECK(rate() == 141);
+  CHECK(flow.begins_within(1s) == 142);
+  now += 1s;
+  (void)fill_slots();
+  CHECK(std::chrono::round<std::chrono::milliseconds>(flow.next_begin() - now) == 108ms);
+  send_new(240);
+  CHECK(rate() > 1400);
+  send_new(30);
+  CHECK(limits().empty());
+}
+
+TEST_CASE_METHOD(Flowing, "a rate does not fall far below what arrives, nor below one a second") {
+  const Duration takes = GENERATE(Duration{10ms}, Duration{900ms});
+  for (int count = 0; count < 500; ++count) {
+    send_new(1, Outcome::delivered(), takes);
+    send_new(1, overload(), 0s);
+  }
+  CHECK(rate() == (takes == 10ms ? 70 : 1));
+}
+
+TEST_CASE_METHOD(Flowing, "a long wish, an outage and one event's repeated refusals are no limit of the rate") {
+  send_new(10);
+  send_new(1, overload(3s));
+  CHECK(limits().empty());
+  const Event bad = fresh();
+  std::vector<std::size_t> rates;
+  for (int count = 0; count < 3; ++count) {
+    send(bad, overload());
+    rates.push_back(rate());
+    send_new(1);
+  }
+  CHECK(rates == std::vector<std::size_t>{30, 31, 45});
+  send_new(1, overload(), 2100ms);
+  CHECK(limits().empty());
+}
+
+TEST_CASE_METHOD(Flowing, "an overload is no event's own while other refused events get through") {
+  send_new(10);
+  const Event unlucky = fresh();
+  for (int count = 0; count < 3; ++count) {
+    const Event lucky = fresh();
+    send(lucky, overload());
+    send(unlucky, overload());
+    send(lucky, Outcome::delivered());
+  }
+  CHECK(flow.repeats_of(unlucky) == 0);
+}
+
+TEST_CASE_METHOD(Flowing, "requests that queue up cut the concurrency to less than was under way") {
+  const std::vector<Sent> all = fill_slots();
+  for (const Sent& one : std::span(all).first(14)) {
+    now += 700ms;
+    end(one);
+    CHECK(flow.concurrency() == (one.tried.load < 8 ? kUnlimited : 5));
+  }
+  CHECK(limits() == Limits{{"", "queueing", 5}});
+  send_new(50);
+  CHECK(flow.concurrency() == 15);
+  send_new(4);
+  CHECK(limits().empty());
+}
+
+TEST_CASE_METHOD(Flowing, "a timeout behind a slow delivery is a queue, but slow and hanging requests are none") {
+  send_new(1);
+  const std::vector<Sent> all = fill_slots();
+  now += 6s;
+  std::size_t expected = kUnlimited;
+  SECTION("all are slow") {
+    for (const Sent& one : all) end(one);
+  }
+  SECTION("a later one has overtaken") {
+    send_new(1);
+    end(all[5]);
+  }
+  SECTION("all hang") {
+    for (const Sent& one : all) end(one, doubtful());
+  }
+  SECTION("one has arrived") {
+    end(all[0]);
+    end(all[4], doubtful());
+    CHECK(flow.concurrency() == 3);
+    send(fresh(), doubtful(), 10s, 3);
+    expected = 2;
+  }
+  CHECK(flow.concurrency() == expected);
+}
+
+TEST_CASE_METHOD(Flowing, "an endpoint at which everything times out gets fewer and fewer requests at once") {
+  send_new(64, doubtful(), 10s);
+  CHECK(limits().empty());
+  send_new(64, doubtful(), 10s);
+  CHECK(limits() == Limits{{"", "timeouts", 8}});
+  send_new(1);
+  CHECK(limits().empty());
+}
+
+TEST_CASE_METHOD(Flowing, "an outage during the recovery from another lowers the concurrency for a while") {
+  const auto crash_and_recover = [&] {
+    const Event victim = fresh();
+    send(victim, doubtful(), 0s, 9);
+    send(fresh(), doubtful(), 5s, 16);
+    send_new(1, Outcome::delivered(), 0s);
+    CHECK(limits().empty());
+    send(failed(victim), Outcome::delivered());
+  };
+  send_new(1);
+  crash_and_recover();
+  CHECK(limits().empty());
+  const bool is_later = GENERATE(false, true);
+  now += is_later ? 2s : 500ms;
+  crash_and_recover();
+  REQUIRE(limits().empty() == is_later);
+  if (is_later) return;
+  send_new(49, Outcome::delivered(), 1s);
+  CHECK(limits() == Limits{{"", "outage", 6}});
+  send_new(10, Outcome::delivered(), 1s);
+  CHECK(flow.concurrency() == 7);
+}
+
+TEST_CASE_METHOD(Flowing,
+                 "a failure costs an attempt if it is the first, or another event has arrived since the last") {
+  const Outcome failure = Outcome::retry("HTTP 500");
+  CHECK(flow.attempts_for(fresh(), failure, false, settings) == 1);
+  CHECK(flow.attempts_for(fresh(), failure, true, settings) == 0);
+  send_new(1);
+  now += 1ms;
+  const Event event = failed(fresh(), 1);
+  CHECK(flow.attempts_for(event, failure, false, settings) == 0);
+  CHECK(flow.attempts_for(failed(fresh(), 5), failure, false, settings) == 1);
+  send_new(1);
+  CHECK(flow.attempts_for(event, failure, true, settings) == 1);
+  for (int count = 0; count < 3; ++count) send(failed(fresh(), 2), failure);
+  CHECK(flow.condition() == DestinationCondition::suspect);
+}
+
+TEST_CASE_METHOD(Flowing, "a run that another relay has noted holds retries, and is over once this one delivers") {
+  const FailureRun noted{now - 50s, now - 50s, true};
+  CHECK_FALSE(flow.has_outlived(noted));
+  flow.adopt(noted);
+  (void)begin(failed(fresh()));
+  CHECK(flow.next_round(now, settings) == now + 10s);
+  CHECK_FALSE(flow.gives_way(now, settings));
+  CHECK_FALSE(flow.lacks_probe(now + 12s));
+  CHECK(flow.lacks_probe(now + 13s));
+  SECTION("by a delivery") { send_new(1); }
+  SECTION("with no failed event left") { flow.end_run(now); }
+  CHECK(flow.has_outlived(noted));
+  CHECK(flow.is_calm());
+}
+
+}  // namespace
+}  // namespace waybill::test
