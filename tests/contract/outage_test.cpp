@@ -210,17 +210,17 @@ TEST_CASE_METHOD(WithOutage, "a store that takes no note or no event does not st
   CHECK(told().empty());
 }
 
-TEST_CASE_METHOD(WithOutage, "a clock that steps back delays neither the pause nor a probe") {
+TEST_CASE_METHOD(WithOutage, "a clock that steps back delays a probe by one interval at most") {
   begin();
   append({"e1"});
   pass(0s);
   clock().advance(-240h);
-  pass(1min);
+  pass(1min, 2);
   pass(1h);
   CHECK(is_paused());
   clock().advance(-240h);
   subscribers["one"].answer = {};
-  pass(5min);
+  pass(5min, 2);
   CHECK(told() == Numbers{"paused", "resumed"});
 }
 

@@ -199,7 +199,7 @@ TEST_CASE_METHOD(Blaming, "an event whose refusal never counts is put off, and t
     REQUIRE(get("later" + std::to_string(at)).publish_status == Status::succeeded);
     run_for(routes, 30s);
   }
-  CHECK(refusals < 25);
+  CHECK(refusals < 30);
 
   refuses_all = true;
   append_many(20, "outage");

@@ -51,7 +51,7 @@ class Flowing {
     return event;
   }
   Sent begin(const Event& event, std::size_t load = 1) {
-    flow.begin(event, now, settings);
+    flow.begin(event, load == 1, now, settings);
     return {event, {{now, ++number}, load, 16, true}};
   }
   void end(const Sent& sent, const Outcome& outcome = Outcome::delivered()) {
@@ -207,6 +207,7 @@ TEST_CASE_METHOD(Flowing, "an overload cuts the rate once for each round trip, a
   const std::vector<Sent> all = fill_slots();
   end(all[0], overload());
   CHECK(limits() == Limits{{"", "overloaded", 200}});
+  now += 10ms;
   end(all[1]);
   end(all[2], overload());
   CHECK(rate() == 202);
@@ -283,7 +284,7 @@ TEST_CASE_METHOD(Flowing, "a timeout behind a slow delivery is a queue, but slow
     for (const Sent& one : all) end(one);
   }
   SECTION("a later one has overtaken") {
-    send_new(1);
+    send(fresh(), Outcome::delivered(), 10ms, 16);
     end(all[5]);
   }
   SECTION("all hang") {
@@ -297,6 +298,27 @@ TEST_CASE_METHOD(Flowing, "a timeout behind a slow delivery is a queue, but slow
     expected = 2;
   }
   CHECK(flow.concurrency() == expected);
+}
+
+TEST_CASE_METHOD(Flowing, "a queue shows although the receiver takes a burst in another order") {
+  const std::vector<Sent> all = fill_slots();
+  for (std::size_t at = 15; at > 7; --at) {
+    now += 700ms;
+    end(all[at]);
+  }
+  CHECK(flow.concurrency() == 6);
+}
+
+TEST_CASE_METHOD(Flowing, "a burst for an endpoint that is down begins slowly, for a second at most") {
+  (void)begin(fresh());
+  CHECK(flow.has_room(15, now));
+  send_new(1, doubtful());
+  const Sent first = begin(fresh());
+  CHECK_FALSE(flow.has_room(1, now + 999ms));
+  CHECK(flow.has_room(15, now + 1s));
+  end(first);
+  CHECK(flow.has_room(1, now));
+  CHECK_FALSE(flow.has_room(2, now));
 }
 
 TEST_CASE_METHOD(Flowing, "an endpoint at which everything times out gets fewer and fewer requests at once") {
@@ -345,6 +367,14 @@ TEST_CASE_METHOD(Flowing,
   CHECK(flow.attempts_for(event, failure, true, settings) == 1);
   for (int count = 0; count < 3; ++count) send(failed(fresh(), 2), failure);
   CHECK(flow.condition() == DestinationCondition::suspect);
+}
+
+TEST_CASE_METHOD(Flowing, "stray failures of a slow endpoint are no outages") {
+  for (int count = 0; count < 5; ++count) {
+    send(fresh(), doubtful(), 2s, 16);
+    send(failed(fresh()), Outcome::delivered(), 2s, 16);
+  }
+  CHECK(limits().empty());
 }
 
 TEST_CASE_METHOD(Flowing, "a run that another relay has noted holds retries, and is over once this one delivers") {

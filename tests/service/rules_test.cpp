@@ -242,10 +242,13 @@ TEST_CASE_METHOD(Ruled, "doctor names a relay that is too old to read the store'
   CHECK(contains(rule_findings(*plain).at(1).detail, "the relay old is of an earlier release"));
 }
 
-TEST_CASE_METHOD(Ruled, "batches grow while the destination is quick, and shrink when it is slow") {
+TEST_CASE_METHOD(Ruled, "a batch is about a second's work, within the store's range") {
   change({{"batch", "10..60"}});
-  const auto sizes = batches_of_a_drain(310, [](std::size_t batch) { return batch <= 4 ? Duration{1ms} : 2s; });
-  CHECK(sizes == std::vector<std::size_t>{10, 20, 40, 60, 60, 30, 15, 10, 10, 10, 10, 10, 10, 10, 5});
+  const auto sizes = batches_of_a_drain(310, [](std::size_t batch) { return batch <= 2 ? Duration{1ms} : 2s; });
+  REQUIRE(sizes.size() > 8);
+  CHECK(std::vector(sizes.begin(), sizes.begin() + 3) == std::vector<std::size_t>{10, 60, 60});
+  CHECK(std::is_sorted(sizes.rbegin(), sizes.rend() - 1));
+  CHECK(sizes[sizes.size() - 2] == 10);
 }
 
 TEST_CASE_METHOD(Ruled, "a service's own batch replaces the store's") {

@@ -48,14 +48,15 @@ TESTED_DIRECTLY = {"tests/backends/sharing_test.cpp": "backends/src/sqlite/sqlit
                    "tests/sources/log_parsers/binlog_history_test.cpp": "backends/src/mysql/log/binlog_history.hpp",
                    "tests/sources/log_parsers/wal_history_test.cpp": "backends/src/postgres/log/wal_history.hpp",
                    "tests/simulation/http_client.cpp": "transports/src/http/http_client.hpp",
+                   "tests/engine/flow_control_test.cpp": "core/src/relay/flow_control.hpp",
                    "tests/engine/id_set_test.cpp": "backends/src/memory/id_set.hpp",
                    "tests/engine/wake_ups_test.cpp": "core/src/runner/wake_ups.hpp"}
 MODULE_PREFIXES = ("waybill/backends/", "waybill/transports/", "waybill_sql_")
 # The one header for applications. It includes all modules, so no module may include it.
 UMBRELLA = "waybill/waybill.hpp"
 # The folders of core/src, from the bottom. One may include those of its own layer and of those below.
-LAYERS = (("codec", "driver_urls"), ("relay", "process"), ("subscriptions", "write_once"), ("control", "admin"),
-          ("rules", "reconcile"), ("runner",), ("service",))
+LAYERS = (("codec", "driver_urls"), ("relay", "process", "compat"), ("subscriptions", "write_once"),
+          ("control", "admin"), ("rules", "reconcile"), ("runner",), ("service",))
 # Users implement and wrap this interface. A new ability of stores goes into an interface of its own, as IStoreCare.
 REPOSITORY, REPOSITORY_METHODS = "core/include/waybill/event_repository.hpp", 42
 

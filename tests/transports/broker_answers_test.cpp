@@ -133,12 +133,13 @@ TEST_CASE_METHOD(AnsweringBroker, "a second receipt for a message says nothing o
   CHECK(sent == Numbers{"a", "b"});
 }
 
-TEST_CASE_METHOD(AnsweringBroker, "a broker that refuses the topics of a hundred aggregates counts as down") {
-  open("{aggregate_id}?in_flight=1");
+TEST_CASE_METHOD(AnsweringBroker, "a refused topic leaves its event in doubt only if it is made from the aggregate") {
+  const bool is_of_aggregate = GENERATE(false, true);
+  open(is_of_aggregate ? "{aggregate_id}" : "orders");
   on_send = [this](const std::string& number) { answer(number, Receipt::Kind::no_topic); };
-  for (int at = 0; at < 150; ++at) add(std::to_string(at));
-  CHECK(outcome_of("0").kind == Outcome::Kind::unavailable);
-  CHECK(tags.size() == 100);
+  add("a");
+  CHECK(outcome_of("a").kind == Outcome::Kind::unavailable);
+  CHECK(outcome_of("a").in_doubt == is_of_aggregate);
 }
 
 TEST_CASE_METHOD(AnsweringBroker, "an event whose topic is refused ends in its time, however many wait behind it") {

@@ -173,7 +173,7 @@ TEST_CASE("http: a receiver that limits its rate costs no attempt, also between 
   CHECK(taken == 6);
 }
 
-TEST_CASE("http: a receiver that says when to come back costs no attempt, and leaves a lone event in doubt") {
+TEST_CASE("http: a receiver that says when to come back costs no attempt, and may mean one event or an overload") {
   HttpServer server([](const HttpRequest& request) {
     return request.body.find("E3") == std::string::npos ? http_reply(204) : http_reply(503, {}, retry_after("1"));
   });
@@ -183,10 +183,10 @@ TEST_CASE("http: a receiver that says when to come back costs no attempt, and le
   CHECK(kinds(outcomes) ==
         std::vector{Kind::delivered, Kind::delivered, Kind::delivered, Kind::unavailable, Kind::delivered});
   CHECK(outcomes[3].retry_after == Duration{1s});
-  CHECK_FALSE(outcomes[3].in_doubt);
-  const Outcome alone = transport->deliver({&events[3], 1}, kBudget).front();
-  CHECK(alone.kind == Kind::unavailable);
-  CHECK(alone.in_doubt);
+  CHECK((outcomes[3].in_doubt && outcomes[3].never_counts && outcomes[3].overloaded));
+  CHECK(meet(http_reply(429)).overloaded);
+  CHECK_FALSE(meet(http_reply(401)).overloaded);
+  CHECK_FALSE(meet(http_reply(410)).in_doubt);
 }
 
 TEST_CASE("http: what an address of its own answers is said of it alone, and costs no attempt") {

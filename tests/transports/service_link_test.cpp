@@ -227,7 +227,7 @@ TEST_CASE("a service may ask to wait or say that its dependency is down, with an
     CHECK(outcome_of(R"("later","after_ms":)" + odd).retry_after == 1s);
   CHECK(outcome_of(R"("later","after_ms":1e300)").retry_after == std::chrono::days{30});
   const Outcome down = outcome_of(R"("down")");
-  CHECK((sign_of(down) == '!' && down.endpoint.event_type && down.never_counts && down.in_doubt && !down.retry_after));
+  CHECK((sign_of(down) == '!' && down.endpoint.event_type && down.never_counts && !down.in_doubt && !down.retry_after));
   CHECK(sign_of(outcome_of(R"("of a later release")")) == '-');
 }
 

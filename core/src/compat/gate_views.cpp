@@ -35,8 +35,8 @@ std::vector<std::size_t> Gate::screen(std::span<const Event> events, Timestamp n
       held.push_back(at);
       continue;
     }
-    if (own != nullptr) own->begin(events[at], now, gate.settings());
-    if (!gate.whole().is_probed()) gate.whole().begin(events[at], now, gate.flow().of_whole(gate.settings()));
+    if (own != nullptr) own->begin(events[at], false, now, gate.settings());
+    if (!gate.whole().is_probed()) gate.whole().begin(events[at], false, now, gate.flow().of_whole(gate.settings()));
   }
   return held;
 }

@@ -8,65 +8,9 @@
 namespace waybill {
 namespace {
 
-using namespace std::chrono_literals;
+using namespace flow_constants;
 using Seconds = std::chrono::duration<double>;
 using Kind = Outcome::Kind;
-
-// Streaks and pauses.
-
-/// A receiver that fails every other request fails so many in a row once in 65,000.
-constexpr std::size_t kStreak = 16;
-/// An endpoint that has delivered within this time is not called down for one doubtful answer. A gap in its deliveries
-/// is no outage unless it lasts so long.
-constexpr Duration kLately = 1s;
-constexpr int kTroublePerPause = 5;
-constexpr Duration kLongestWish = 24h;
-/// A round of retries has several, so that a few bad events can't keep the others waiting.
-constexpr std::size_t kRetriesOfRound = 5;
-/// One customer's refused events may stand in front of all others. Rounds that grow so fast pass 300 of them in three
-/// pauses, while a receiver that refuses everything gets no more than the largest round after each.
-constexpr std::size_t kRoundGrowth = 4;
-constexpr std::size_t kLargestRound = 1000;
-constexpr std::uint64_t kProbesOfEvent = 3;  ///< See wait_of().
-constexpr std::size_t kRampEnd = 1024;       ///< No usual batch is larger.
-/// A probe that has been due for so long has found no event. Relays that share a store may each have to wait their
-/// turn.
-constexpr Duration kProbeIsOverdue = 2s;
-constexpr Duration kDownLapses = 20s;
-
-// Attempts.
-
-/// An event that is refused while others arrive waits longer each time, as under the presets' retry policy.
-constexpr double kRefusedGrowth = 1.5;
-constexpr Duration kLongestRefusedWait = 5min;
-constexpr std::size_t kMostRefused = 100'000;  ///< They take about 5 MB.
-/// Under a policy without `attempts`, the first delay may be minutes. A probe must be at hand sooner.
-constexpr Duration kLongestFreeDelay = 5s;
-
-// Limits.
-
-constexpr double kCut = 0.7;
-/// Each delivery raises a limit by so much. At its limit, a receiver then refuses about one request in 25.
-constexpr double kGrowth = 0.02;
-/// A low rate grows by more than a high one, so that relays which share a limit get equal parts of it.
-constexpr double kGrowthOfRate = 0.75;
-constexpr double kLeastGrowth = 0.01;
-constexpr double kMostGrowth = 0.035;
-/// The answer to a higher limit comes a round trip later, so the limit must not run away meanwhile.
-constexpr double kGrowthOfRound = 0.3;
-/// The first cut goes straight to twice the last second's deliveries. They may be few only because little was sent, so
-/// that leaves so many a second at least.
-constexpr double kLeastFirstRate = 30;
-constexpr double kLowestRate = 1;
-/// Timers are late by about so much, which the next requests may make up for.
-constexpr Duration kSlackOfPace = 5ms;
-/// A limit on the rate asks for a short wait. A longer one is that of a quota, or of one customer.
-constexpr Duration kLongestWishOfRate = 2s;
-/// So many rounds of the slots may all time out, in case those events hang by their own fault.
-constexpr std::size_t kRoundsOfTimeouts = 4;
-/// After the load has brought an endpoint down, its limit stays level for so many times that outage.
-constexpr int kLevelPerOutage = 10;
-constexpr Duration kLongestLevel = 1min;
 
 /// Returns whether the policy sets the event's limit of attempts, so that they count only with a witness: another event
 /// that has arrived since its last failure.
@@ -122,6 +66,11 @@ std::size_t FlowControl::concurrency() const noexcept {
   return std::max<std::size_t>(most, 1);
 }
 
+// A receiver that is down may have crashed under a burst, and the next one would crash it before its first answer.
+bool FlowControl::has_room(std::size_t under_way, Timestamp now) const noexcept {
+  return under_way < concurrency() && (under_way < slow_start_ || now >= slow_start_until_);
+}
+
 std::size_t FlowControl::begins_within(Duration time) const noexcept {
   return rate_ == kNoLimit ? kUnlimited : 1 + static_cast<std::size_t>(rate_ * Seconds{time}.count());
 }
@@ -133,8 +82,11 @@ bool FlowControl::gives_way(Timestamp now, const FlowSettings& settings) const n
 
 // What happens
 
-void FlowControl::begin(const Event& event, Timestamp now, const FlowSettings& settings) noexcept {
+void FlowControl::begin(const Event& event, bool is_alone, Timestamp now, const FlowSettings& settings) noexcept {
   idle_since_.reset();
+  if (is_alone) unqueued_ = Duration::max();
+  if (is_alone && down_since_) slow_start_ = 1;
+  if (is_alone) slow_start_until_ = now + kLately;
   if (is_probed()) probe_until_ = now + (is_unreachable() ? kLongestProbe : settings.pauses.first_pause);
   if (is_retry(event) && holds_retries(settings)) next_round_ = now + pause(now, settings);
   if (rate_ != kNoLimit)
@@ -150,6 +102,7 @@ void FlowControl::record(const Event& event, const Outcome& outcome, const Try& 
   cancel(tried);
   if (outcome.kind == Kind::not_attempted) return;
   slots_ = tried.slots;
+  slow_start_ = slow_start_ < slots_ ? slow_start_ + 1 : kUnlimited;
   if (outcome.kind == Kind::unavailable) {
     open_gap(tried, now);
   } else {
@@ -186,12 +139,12 @@ void FlowControl::note_delivery(const Event& event, const Try& tried, Moment now
   const Duration took = now.time - tried.begun.time;
   deliveries_ = recent_deliveries(now.time) + 1;
   delivered_ = now;
-  unqueued_ = tried.load == 1 ? took : std::min(unqueued_, took);
+  unqueued_ = std::min(unqueued_, took);
   if (!has_queued(tried, settings) || took <= 2 * unqueued_)
     raise_limits(tried, now.time);
   else if (tried.begun.number > concurrency_cut_at_)
     cut_concurrency(tried.load, "queueing", now);
-  latest_begun_ = std::max(latest_begun_, tried.begun.number);
+  latest_begun_ = std::max(latest_begun_, tried.begun.time);
   if (is_retry(event)) room_for_retries_ += 2;
   if (!refused_.empty() && refused_.erase(event.id) != 0) refused_arrived_at_ = now.number;
   streak_ = timeouts_ = 0;
@@ -200,7 +153,7 @@ void FlowControl::note_delivery(const Event& event, const Try& tried, Moment now
 
 void FlowControl::note_failure(const Event& event, const Outcome& outcome, const Try& tried, Moment now,
                                const FlowSettings& settings, std::optional<FailureWeight> weight) {
-  const bool is_own = may_concern_event(outcome) && remember(event, outcome, now);
+  const bool is_own = may_concern_event(outcome) && remember(event, outcome, tried.is_paced ? now : tried.begun);
   const bool has_timed_out = settings.timeout > 0s && now.time - tried.begun.time > settings.timeout / 2;
   if (outcome.overloaded && wish_of(outcome) <= kLongestWishOfRate)
     note_overload(is_own ? repeats_of(event) : 0, tried, now);
@@ -227,15 +180,17 @@ void FlowControl::note_failure(const Event& event, const Outcome& outcome, const
 }
 
 /// Returns whether the failure is the event's own, because it has had it before while others arrived.
+/// The events of one batch count as arriving after it.
 bool FlowControl::remember(const Event& event, const Outcome& outcome, Moment now) {
   if (refused_.size() == kMostRefused) refused_.clear();  // Those that were cancelled would stay for ever.
   const auto [found, is_first] = refused_.try_emplace(event.id, Refused{now.number});
   Refused& refused = found->second;
   const std::uint64_t before = std::exchange(refused.at, now.number);
+  const bool is_alone = std::exchange(refused.outages, outages_) == outages_;
   // An overload that has let another refused event through is not this one's alone.
   if (is_first || (outcome.overloaded && refused_arrived_at_ > before)) return false;
   // An idle endpoint is no reason to take a refusal for an outage again. A doubtful failure would cost an attempt.
-  const bool is_own = delivered_.number > before || (outcome.never_counts && refused.repeats > 0 && !down_since_);
+  const bool is_own = delivered_.number > before || (outcome.never_counts && refused.repeats > 0 && is_alone);
   refused.repeats += is_own ? 1 : 0;
   return is_own;
 }
@@ -298,9 +253,9 @@ void FlowControl::try_now(Timestamp now) noexcept {
 // The limits
 
 /// Returns whether the endpoint was still delivering earlier requests half a timeout after this one began, and has
-/// delivered no later one. A request that is slow by itself is overtaken, or is alone.
+/// delivered no clearly later one. A request that is slow by itself is overtaken, or is alone.
 bool FlowControl::has_queued(const Try& tried, const FlowSettings& settings) const noexcept {
-  return settings.timeout > 0s && tried.load > 1 && tried.begun.number > latest_begun_ &&
+  return settings.timeout > 0s && tried.load > 1 && latest_begun_ - tried.begun.time < settings.timeout / 20 &&
          delivered_.time - tried.begun.time > settings.timeout / 2;
 }
 
@@ -347,21 +302,20 @@ void FlowControl::raise_limits(const Try& tried, Timestamp now) noexcept {
 // that had failed in it, was caused by the load: the receiver has crashed, or a batch was too large for the link.
 
 bool FlowControl::has_just_recovered(Timestamp now) const noexcept {
-  constexpr int kRoundsOfRecovery = 10;
-  return last_gap_.length > 0s &&
-         now - (last_gap_.begun.time + last_gap_.length) < kLately + kRoundsOfRecovery * fastest_;
+  return last_gap_.length > 0s && now - last_gap_.ended < kLately + kRoundsOfRecovery * fastest_;
 }
 
 void FlowControl::open_gap(const Try& tried, Moment now) noexcept {
   if (gap_) return;
   const bool was_raised = ramp_ != kUnlimited || has_just_recovered(now.time) || tried.load >= concurrency();
-  gap_ = Gap{{tried.begun.time, now.number}, was_raised && tried.slots != kUnlimited ? tried.load : 0};
+  gap_ = Gap{now, was_raised && tried.slots != kUnlimited ? tried.load : 0, now.time - tried.begun.time};
 }
 
 void FlowControl::close_gap(bool has_waited, const Try& tried, Moment now) noexcept {
   if (gap_ && tried.begun.number > gap_->begun.number) {
-    gap_->length = now.time - gap_->begun.time;
-    if (gap_->length >= kLately) last_gap_ = *gap_;
+    gap_->length += now.time - gap_->begun.time;
+    gap_->ended = now.time;
+    if ((streak_ > 1 || is_probed()) && tried.begun.time - gap_->begun.time >= kLately) last_gap_ = *gap_;
     gap_.reset();
   }
   if (last_gap_.load < 2 || !has_waited || !has_just_recovered(now.time)) return;

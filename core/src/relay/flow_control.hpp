@@ -22,16 +22,13 @@
 #include <limits>
 #include <unordered_map>
 
+#include "flow_constants.hpp"
 #include "waybill/endpoint_breakers.hpp"
 #include "waybill/retry_policy.hpp"
 
 namespace waybill {
 
 inline constexpr std::size_t kUnlimited = std::numeric_limits<std::size_t>::max();
-/// A probe that hangs keeps other events out for no longer than this.
-inline constexpr Duration kLongestProbe = std::chrono::minutes{1};
-/// Of the good events for a receiver that fails one request in five, one in 3,000 fails so often.
-inline constexpr std::int32_t kAttemptsAsProof = 5;
 
 /// The time never goes back. The numbers rise, and so order what happens at the same time.
 struct Moment {
@@ -73,6 +70,8 @@ class FlowControl {
   /// Returns the retries' share of a window that has `held` of them. It spends the room that deliveries have made.
   [[nodiscard]] std::size_t take_share_of_retries(std::size_t slots, std::size_t held) noexcept;
   [[nodiscard]] std::size_t concurrency() const noexcept;
+  /// Returns whether one more delivery may begin. While the endpoint is down, a burst begins with one, then two.
+  [[nodiscard]] bool has_room(std::size_t under_way, Timestamp now) const noexcept;
   /// Returns how many deliveries may begin within that time.
   [[nodiscard]] std::size_t begins_within(Duration time) const noexcept;
   [[nodiscard]] Timestamp next_begin() const noexcept { return next_begin_; }
@@ -84,7 +83,7 @@ class FlowControl {
 
   // What happens.
 
-  void begin(const Event& event, Timestamp now, const FlowSettings& settings) noexcept;
+  void begin(const Event& event, bool is_alone, Timestamp now, const FlowSettings& settings) noexcept;
   /// The event was not sent after all.
   void cancel(const Try& tried) noexcept;
   /// Without a `weight`, it is found from the event's past.
@@ -149,13 +148,15 @@ class FlowControl {
   /// What is remembered of an event whose failure may have been its own, and has cost it nothing.
   struct Refused {
     std::uint64_t at{0};
+    std::uint64_t outages{0};
     unsigned repeats{0};
   };
   /// A time in which events found the endpoint unavailable, and none that was sent since has had an answer.
   struct Gap {
     Moment begun{};
     std::size_t load{0};  ///< It is 0 unless the load was being raised then.
-    Duration length{0};   ///< It is set once the gap has ended.
+    Duration length{0};   ///< From the beginning of its first delivery.
+    Timestamp ended{};
   };
 
   void note_delivery(const Event& event, const Try& tried, Moment now, const FlowSettings& settings);
@@ -185,10 +186,10 @@ class FlowControl {
 
   // The last deliveries.
   Moment delivered_{};
-  double deliveries_{0};           ///< Each has faded by e for each second before the last.
-  std::uint64_t latest_begun_{0};  ///< Of all that have arrived, the last to begin had this number.
+  double deliveries_{0};      ///< Each has faded by e for each second before the last.
+  Timestamp latest_begun_{};  ///< Of all that have arrived, the last began then.
   Duration fastest_{Duration::max()};
-  Duration unqueued_{0};  ///< So long takes a delivery that waits behind no other.
+  Duration unqueued_{Duration::max()};  ///< The quickest delivery since nothing was under way.
 
   // The failures since then. One beside which another event has arrived is not counted.
   std::size_t streak_{0};
@@ -229,6 +230,8 @@ class FlowControl {
   const char* concurrency_reason_{""};
   Timestamp level_until_{};  ///< The concurrency does not rise before then.
   std::size_t slots_{kUnlimited};
+  std::size_t slow_start_{kUnlimited};
+  Timestamp slow_start_until_{};  ///< A request that hangs keeps others out no longer.
   std::optional<Gap> gap_;
   Gap last_gap_;
 };

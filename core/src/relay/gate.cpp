@@ -6,6 +6,7 @@
 namespace waybill {
 namespace {
 
+using flow_constants::kLongestProbe;
 using Kind = Outcome::Kind;
 
 /// A destination that has answered again is not kept from all others by one delivery that hangs.

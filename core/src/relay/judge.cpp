@@ -77,7 +77,7 @@ void Outcomes::release(const Event& event) {
 Probing probing_of(const RelayOptions& options, const RetryPolicy& policy, bool holds_retries) {
   const bool waits = options.waits_while_failing && holds_retries;
   return {.while_failing = waits,
-          .while_suspect = waits && policy.attempts() > kAttemptsAsProof,
+          .while_suspect = waits && policy.attempts() > flow_constants::kAttemptsAsProof,
           .in_proportion = options.probes_in_proportion && holds_retries};
 }
 

@@ -15,8 +15,9 @@ Throttle::Answer Throttle::begin(const Event& event, std::size_t slots, std::siz
     return Answer::give_back;
 
   const auto is_at_limit = [&](const FlowControl& flow, std::size_t under_way) {
-    if (under_way >= flow.concurrency()) return true;
-    if (batch != 0 || flow.next_begin() <= moment.time) return false;
+    if (batch != 0) return under_way >= flow.concurrency();
+    if (!flow.has_room(under_way, moment.time)) return true;
+    if (flow.next_begin() <= moment.time) return false;
     opening_ = std::min(opening_.value_or(Duration::max()), now + (flow.next_begin() - moment.time));
     return true;
   };
@@ -27,8 +28,8 @@ Throttle::Answer Throttle::begin(const Event& event, std::size_t slots, std::siz
   std::size_t* const count = fields.any() ? &at_endpoints_[Endpoint::of(fields, event)] : nullptr;
   if (own != nullptr && count != nullptr && is_at_limit(*own, *count)) return Answer::wait;
 
-  whole.begin(event, moment.time, gate.flow().of_whole(gate.settings()));
-  if (own != nullptr) own->begin(event, moment.time, gate.settings());
+  whole.begin(event, under_way_ == 0, moment.time, gate.flow().of_whole(gate.settings()));
+  if (own != nullptr) own->begin(event, count == nullptr || *count == 0, moment.time, gate.settings());
   const std::size_t load = std::max(++under_way_, std::min(batch, whole.concurrency()));
   ticket = {{moment, load, slots, batch == 0}, count != nullptr ? ++*count : load, count};
   return Answer::begun;

@@ -217,7 +217,7 @@ MUTANTS = [
     Mutant("a rate is never lowered", "waste capacity", among=f"{LIMITED} == Capacity::Kind::rate",
            code=[(FLOW, "if (!tried.is_paced ||", "if (MUTANT || !tried.is_paced ||")]),
     Mutant("a queue is never noticed", "waste delay capacity", among=f"{LIMITED} == Capacity::Kind::workers",
-           code=[(FLOW, "return settings.timeout > 0s && tried.load", "return !MUTANT && tried.load")]),
+           code=[(FLOW, "return settings.timeout > 0s && tried.load", "return !MUTANT && settings.timeout > 0s && tried.load")]),
     Mutant("events overtake those that are in flight without a claim", "order", among=WRITE_ONCE,
            code=[(QUEUE, "if (request.ordering == Ordering::aggregate)",
                   "if (!MUTANT && request.ordering == Ordering::aggregate)")]),
