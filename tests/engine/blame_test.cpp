@@ -153,7 +153,7 @@ TEST_CASE_METHOD(Blaming, "an event that a gateway refuses lets others pass, and
   run_for(routes, 10s);
   CHECK(get("bad").retry_count == 0);
   append({"good"});
-  run_for(routes, 1min);
+  run_for(routes, 50s);
   CHECK(get("good").publish_status == Status::succeeded);
   CHECK(get("bad").retry_count == 1);
   run_for(routes, 10min);
@@ -272,6 +272,16 @@ TEST_CASE_METHOD(Blaming, "an event that was in doubt is dead at its first rejec
   run_for(routes, 10min);
   CHECK(is_dead(get("bad")));
   CHECK(rejections == 1);
+}
+
+TEST_CASE_METHOD(Blaming, "an event steps back more and more rarely, since that is a write") {
+  append({"e"});
+  refuse({});
+  Relay routes = make_relay();
+  std::vector<std::size_t> probes_before;
+  for (std::optional<Timestamp> due; probes_before.size() < 3; run_for(routes, 500ms))
+    if (std::exchange(due, get("e").next_retry_time) != due) probes_before.push_back(destination->calls);
+  CHECK(probes_before == std::vector<std::size_t>{3, 9, 27});
 }
 
 TEST_CASE_METHOD(Blaming, "a few bad events cost a good one a few probes each, however many workers take turns") {

@@ -153,7 +153,7 @@ TEST_CASE_METHOD(Flowing, "without a preset, one refusal pauses an endpoint, unl
   send(bad, refusal(1min));
   end(earlier);
   CHECK(flow.pause_end() == now + 1min);
-  CHECK(flow.wait_of(bad, refusal(1min), settings) == 1s);
+  CHECK_FALSE(flow.wait_of(bad, refusal(1min), settings));
   flow.try_now(now);
   CHECK(flow.most_events(now) == 1);
   send_new(1);
@@ -367,6 +367,16 @@ TEST_CASE_METHOD(Flowing,
   CHECK(flow.attempts_for(event, failure, true, settings) == 1);
   for (int count = 0; count < 3; ++count) send(failed(fresh(), 2), failure);
   CHECK(flow.condition() == DestinationCondition::suspect);
+}
+
+TEST_CASE_METHOD(Flowing, "a second outage of many events needs no retry to lower the concurrency, unless they hang") {
+  const Duration takes = GENERATE(Duration{100ms}, Duration{10s});
+  send_new(1);
+  for (int outage = 0; outage < 2; ++outage) {
+    for (int count = 0; count < 16; ++count) send(fresh(), doubtful(), count == 0 ? 0s : takes, 9);
+    send_new(1);
+  }
+  CHECK(flow.concurrency() == (takes == 10s ? kUnlimited : 6));
 }
 
 TEST_CASE_METHOD(Flowing, "stray failures of a slow endpoint are no outages") {

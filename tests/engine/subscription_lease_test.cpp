@@ -122,7 +122,7 @@ TEST_CASE_METHOD(Subscribing, "a delivery that its destination has put off keeps
   refusal.in_doubt = true;
   answer_with(refusal);
   for (; destination->calls < 3; wait(500ms)) (void)drain();
-  for (int look = 0; look < 9; ++look, wait(500ms)) (void)drain();
+  for (int look = 0; look < 13; ++look, wait(500ms)) (void)drain();
   CHECK(destination->calls == 3);
 }
 

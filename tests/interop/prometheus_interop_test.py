@@ -248,6 +248,8 @@ class Monitoring(Watched):
     def labels_in(pages):
         """The labels of each series' name. A broker that is down reports no waiting messages, and has no log."""
         found = {f"waybill_source_{name}": {"source": None} for name in ("lag_messages", "lag_bytes", "held_bytes")}
+        for kind, label in (("destination", "route"), ("subscription", "subscription")):  # No limit is lowered.
+            found[f"waybill_{kind}_limit"] = dict.fromkeys((label, "endpoint", "reason"))
         for name, labels, _ in samples("".join(pages.values())):
             found.setdefault(name, {}).update(labels)
         return found

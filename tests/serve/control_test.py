@@ -1,6 +1,7 @@
 """Pause, resume and try now; who is at work; what is said of a destination that is down; history by route."""
 
 import contextlib
+import http.client
 import json
 import random
 import re
@@ -159,13 +160,18 @@ class Findings(Controlled):
         self.store += "?profile=device"
         self.put(event(1))
         (self.folder / "a.toml").write_text('[[route]]\nto = "exec:./none"\nbreaker = "200ms,200ms"\n')
-        self.relay("--config", "a.toml")
+        self.relay("--config", "a.toml", "--listen", "127.0.0.1:0")
         eventually(lambda: self.routes().get("*", {}).get("destination") == "down")
         first = self.routes()["*"]
+        port = eventually(lambda: re.search(r"on port (\d+)", (self.folder / "log").read_text()))[1]
         def probes():
-            return (self.folder / "log").read_text().count("is unavailable")
+            with contextlib.closing(http.client.HTTPConnection("127.0.0.1", int(port))) as connection:
+                connection.request("GET", "/metrics")
+                page = connection.getresponse().read().decode()
+            return sum(map(int, re.findall(r"^waybill_destination_unavailable_total.* (\d+)$", page, re.M)))
         enough = probes() + 7
         eventually(lambda: probes() >= enough)
+        self.assertEqual((self.folder / "log").read_text().count("is unavailable"), 1)
         later = self.routes()["*"]
         self.assertEqual(later["last_error_time"], first["last_error_time"])
         self.assertGreater(later["next_try"], first["next_try"])

@@ -138,8 +138,9 @@ TEST_CASE_METHOD(AnsweringBroker, "a refused topic leaves its event in doubt onl
   open(is_of_aggregate ? "{aggregate_id}" : "orders");
   on_send = [this](const std::string& number) { answer(number, Receipt::Kind::no_topic); };
   add("a");
-  CHECK(outcome_of("a").kind == Outcome::Kind::unavailable);
-  CHECK(outcome_of("a").in_doubt == is_of_aggregate);
+  const Outcome outcome = outcome_of("a");
+  CHECK(outcome.kind == Outcome::Kind::unavailable);
+  CHECK(outcome.in_doubt == is_of_aggregate);
 }
 
 TEST_CASE_METHOD(AnsweringBroker, "an event whose topic is refused ends in its time, however many wait behind it") {

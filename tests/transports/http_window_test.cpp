@@ -7,6 +7,7 @@
 #include "waybill/backends/open.hpp"
 #include "waybill/new_event.hpp"
 #include "waybill/relay_service.hpp"
+#include "waybill/sender.hpp"
 #include "waybill/subscriptions.hpp"
 #include "waybill/transports/connectors.hpp"
 
@@ -48,6 +49,10 @@ TEST_CASE("a request that hangs holds up no other event of a route or a subscrip
   running.join();
   CHECK(server.requests().size() == 301);
   CHECK(connection->find("hangs").value().retry_count == 0);
+}
+
+TEST_CASE("the relay learns the timeout of a webhook whose URL names none") {
+  CHECK(open_http("http://127.0.0.1:9/")->window_sender()->timeout() == std::chrono::seconds{10});
 }
 
 }  // namespace

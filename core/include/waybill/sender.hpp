@@ -54,6 +54,9 @@ class ISender {
   [[nodiscard]] virtual EndpointFields shared_by() const { return {}; }
   /// If true, and the relay keeps no order, events of one aggregate wait for each other only within one claim.
   [[nodiscard]] virtual bool overlaps_claims() const { return false; }
+  /// Returns after how long a delivery is given up. Unless that is 0, the relay begins fewer at once when they queue up
+  /// at the destination for half as long.
+  [[nodiscard]] virtual Duration timeout() const { return Duration{0}; }
 };
 
 /// Implements ITransport::deliver() with a sender. `timeout` is how long one of its tries may take: none begins that
@@ -73,6 +76,7 @@ class ForwardingSender : public ISender, protected IWindow {
   void abandon() noexcept override { inner_.abandon(); }
   [[nodiscard]] EndpointFields shared_by() const override { return inner_.shared_by(); }
   [[nodiscard]] bool overlaps_claims() const override { return inner_.overlaps_claims(); }
+  [[nodiscard]] Duration timeout() const override { return inner_.timeout(); }
 
  protected:
   /// The other sender must outlive it.

@@ -25,8 +25,9 @@ inline constexpr std::size_t kRetriesOfRound = 5;
 /// pauses, while a receiver that refuses everything gets no more than the largest round after each.
 inline constexpr std::size_t kRoundGrowth = 4;
 inline constexpr std::size_t kLargestRound = 1000;
-inline constexpr std::uint64_t kProbesOfEvent = 3;  ///< See wait_of().
-inline constexpr std::size_t kRampEnd = 1024;       ///< No usual batch is larger.
+/// Without a preset, an event that may be refused for itself steps back at its third probe, its ninth, and so on.
+inline constexpr unsigned kProbesOfEvent = 3;
+inline constexpr std::size_t kRampEnd = 1024;  ///< No usual batch is larger.
 /// A probe that has been due for so long has found no event. Relays that share a store may each have to wait their
 /// turn.
 inline constexpr Duration kProbeIsOverdue = 2s;
@@ -41,7 +42,7 @@ inline constexpr std::int32_t kAttemptsAsProof = 5;
 /// An event that is refused while others arrive waits longer each time, as under the presets' retry policy.
 inline constexpr double kRefusedGrowth = 1.5;
 inline constexpr Duration kLongestRefusedWait = 5min;
-inline constexpr std::size_t kMostRefused = 100'000;  ///< They take about 5 MB.
+inline constexpr std::size_t kMostRefused = 100'000;  ///< They take about 6 MB.
 /// Under a policy without `attempts`, the first delay may be minutes. A probe must be at hand sooner.
 inline constexpr Duration kLongestFreeDelay = 5s;
 

@@ -107,7 +107,7 @@ void FlowControl::record(const Event& event, const Outcome& outcome, const Try& 
     open_gap(tried, now);
   } else {
     fastest_ = std::min(fastest_, now.time - tried.begun.time);
-    close_gap(is_retry(event) || is_probed(), tried, now);
+    close_gap(is_retry(event) || is_probed() || (doubts_ >= kStreak && timeouts_ == 0), tried, now);
     note_answer(tried, now);
   }
   if (outcome.kind == Kind::delivered)
@@ -153,7 +153,8 @@ void FlowControl::note_delivery(const Event& event, const Try& tried, Moment now
 
 void FlowControl::note_failure(const Event& event, const Outcome& outcome, const Try& tried, Moment now,
                                const FlowSettings& settings, std::optional<FailureWeight> weight) {
-  const bool is_own = may_concern_event(outcome) && remember(event, outcome, tried.is_paced ? now : tried.begun);
+  const bool is_own = may_concern_event(outcome) && remember(event, outcome, tried.is_paced ? now : tried.begun,
+                                                             now.time - tried.begun.time >= kLately);
   const bool has_timed_out = settings.timeout > 0s && now.time - tried.begun.time > settings.timeout / 2;
   if (outcome.overloaded && wish_of(outcome) <= kLongestWishOfRate)
     note_overload(is_own ? repeats_of(event) : 0, tried, now);
@@ -181,11 +182,13 @@ void FlowControl::note_failure(const Event& event, const Outcome& outcome, const
 
 /// Returns whether the failure is the event's own, because it has had it before while others arrived.
 /// The events of one batch count as arriving after it.
-bool FlowControl::remember(const Event& event, const Outcome& outcome, Moment now) {
+bool FlowControl::remember(const Event& event, const Outcome& outcome, Moment now, bool is_slow) {
   if (refused_.size() == kMostRefused) refused_.clear();  // Those that were cancelled would stay for ever.
   const auto [found, is_first] = refused_.try_emplace(event.id, Refused{now.number});
   Refused& refused = found->second;
   const std::uint64_t before = std::exchange(refused.at, now.number);
+  refused.steps_back = ++refused.failures == refused.patience || is_slow;
+  if (refused.failures == refused.patience) refused.patience *= kProbesOfEvent;
   const bool is_alone = std::exchange(refused.outages, outages_) == outages_;
   // An overload that has let another refused event through is not this one's alone.
   if (is_first || (outcome.overloaded && refused_arrived_at_ > before)) return false;
@@ -298,8 +301,8 @@ void FlowControl::raise_limits(const Try& tried, Timestamp now) noexcept {
   if (concurrency_ >= static_cast<double>(tried.slots)) concurrency_ = kNoLimit;
 }
 
-// An outage may have any cause. One that begins while the load is being raised, and ends with an answer to an event
-// that had failed in it, was caused by the load: the receiver has crashed, or a batch was too large for the link.
+// An outage may have any cause. One that begins while the load is being raised was caused by it: the receiver has
+// crashed, or a batch was too large for the link. Events that hang look the same, but get no answer afterwards.
 
 bool FlowControl::has_just_recovered(Timestamp now) const noexcept {
   return last_gap_.length > 0s && now - last_gap_.ended < kLately + kRoundsOfRecovery * fastest_;
@@ -311,14 +314,14 @@ void FlowControl::open_gap(const Try& tried, Moment now) noexcept {
   gap_ = Gap{now, was_raised && tried.slots != kUnlimited ? tried.load : 0, now.time - tried.begun.time};
 }
 
-void FlowControl::close_gap(bool has_waited, const Try& tried, Moment now) noexcept {
+void FlowControl::close_gap(bool shows_outage, const Try& tried, Moment now) noexcept {
   if (gap_ && tried.begun.number > gap_->begun.number) {
     gap_->length += now.time - gap_->begun.time;
     gap_->ended = now.time;
     if ((streak_ > 1 || is_probed()) && tried.begun.time - gap_->begun.time >= kLately) last_gap_ = *gap_;
     gap_.reset();
   }
-  if (last_gap_.load < 2 || !has_waited || !has_just_recovered(now.time)) return;
+  if (last_gap_.load < 2 || !shows_outage || !has_just_recovered(now.time)) return;
   cut_concurrency(std::exchange(last_gap_.load, 0), "outage", now);
   level_until_ = now.time + std::min(kLevelPerOutage * last_gap_.length, kLongestLevel);
 }
@@ -363,17 +366,20 @@ unsigned FlowControl::repeats_of(const Event& event) const {
   return found == refused_.end() ? 0 : found->second.repeats;
 }
 
-Duration FlowControl::wait_of(const Event& event, const Outcome& outcome, const FlowSettings& settings) const {
+std::optional<Duration> FlowControl::wait_of(const Event& event, const Outcome& outcome,
+                                             const FlowSettings& settings) const {
   if (const unsigned repeats = outcome.never_counts ? repeats_of(event) : 0) {
     const Seconds wait = std::min<Seconds>(Seconds{std::pow(kRefusedGrowth, repeats)}, kLongestRefusedWait);
     return std::max(wish_of(outcome), std::chrono::round<Duration>(wait));
   }
   // The wish that has paused the endpoint is kept there, where `waybill try` can overrule it.
   const Duration wish = pauses_at_once(outcome, settings) ? 0s : wish_of(outcome);
-  // Without a preset, no round holds it back, and it would be the oldest due event at each probe. So it misses some.
+  // Without a preset, it keeps its place, and so is the next probe. Now and then it misses one, which is a write.
   if (outcome.kind == Kind::unavailable && !settings.probing.in_proportion) {
-    const Duration missed = outages_ % kProbesOfEvent == 0 ? std::min(pause_, settings.pauses.max_pause) : 0s;
-    return std::max(wish, settings.pauses.first_pause + missed);
+    const auto found = refused_.find(event.id);
+    if (found == refused_.end() || !found->second.steps_back) return std::nullopt;
+    const Duration pause = std::min(std::max(pause_, settings.pauses.first_pause), settings.pauses.max_pause);
+    return std::max(wish, pause + std::min(pause, kDownLapses / 2));
   }
   if (!needs_witness(event, settings)) return std::max(wish, std::min(settings.retry->delay(1, 0), kLongestFreeDelay));
   return std::max(wish, settings.retry->delay(std::min(event.retry_count, kAttemptsAsProof - 1), 0));

@@ -104,7 +104,9 @@ class FlowControl {
   [[nodiscard]] std::int32_t attempts_for(const Event& event, const Outcome& outcome, bool was_failing,
                                           const FlowSettings& settings) const;
   /// Returns after how long an event that was not charged is due again. From then on it waits for most_retries().
-  [[nodiscard]] Duration wait_of(const Event& event, const Outcome& outcome, const FlowSettings& settings) const;
+  /// With nullopt it keeps its due time.
+  [[nodiscard]] std::optional<Duration> wait_of(const Event& event, const Outcome& outcome,
+                                                const FlowSettings& settings) const;
   /// Returns how often the event was refused again although others had arrived.
   [[nodiscard]] unsigned repeats_of(const Event& event) const;
   /// Returns a fifth of the trouble so far, within the pauses of the settings.
@@ -150,6 +152,9 @@ class FlowControl {
     std::uint64_t at{0};
     std::uint64_t outages{0};
     unsigned repeats{0};
+    unsigned failures{0};
+    unsigned patience{flow_constants::kProbesOfEvent};  ///< At so many failures it steps back.
+    bool steps_back{false};
   };
   /// A time in which events found the endpoint unavailable, and none that was sent since has had an answer.
   struct Gap {
@@ -162,7 +167,7 @@ class FlowControl {
   void note_delivery(const Event& event, const Try& tried, Moment now, const FlowSettings& settings);
   void note_failure(const Event& event, const Outcome& outcome, const Try& tried, Moment now,
                     const FlowSettings& settings, std::optional<FailureWeight> weight);
-  [[nodiscard]] bool remember(const Event& event, const Outcome& outcome, Moment now);
+  [[nodiscard]] bool remember(const Event& event, const Outcome& outcome, Moment now, bool is_slow);
   [[nodiscard]] FailureWeight weigh(const Event& event, const Outcome& outcome, const FlowSettings& settings) const;
   [[nodiscard]] bool has_witness(const Event& event, const Outcome& outcome, const FlowSettings& settings) const;
   void count_doubt(const Outcome& outcome, const Try& tried, Moment now, const FlowSettings& settings);
@@ -179,7 +184,7 @@ class FlowControl {
   void cut_concurrency(std::size_t load, const char* reason, Moment now) noexcept;
   void raise_limits(const Try& tried, Timestamp now) noexcept;
   void open_gap(const Try& tried, Moment now) noexcept;
-  void close_gap(bool has_waited, const Try& tried, Moment now) noexcept;
+  void close_gap(bool shows_outage, const Try& tried, Moment now) noexcept;
   [[nodiscard]] bool has_just_recovered(Timestamp now) const noexcept;
 
   static constexpr double kNoLimit = std::numeric_limits<double>::infinity();

@@ -230,21 +230,23 @@ void Judge::keep_uncharged(const Attempted& attempted, const Event& event, const
   {
     const LockedGate gate(*route_.gate, &route_.retry);
     const FlowControl& flow = gate.flow().judge_of(event, outcome);
-    Duration wait = flow.wait_of(event, outcome, gate.settings());
+    std::optional<Duration> wait = flow.wait_of(event, outcome, gate.settings());
     repeats = outcome.never_counts ? flow.repeats_of(event) : 0;
     if (is_held_by_gate && setting_.holds_retries && event.retry_count < event.max_retry_count) {
       settlement.charge = {0, event.max_retry_count};
     } else {
       // As a failed event it would be charged, or be dead. So its due time must do the work of the gate.
-      settlement.command = Command::release;
+      settlement = {token_of(event), Command::release, {}, {}, false};
       if (is_held_by_gate)
-        wait = std::max(wait, flow.pause(attempted.now + gate.settings().clock_offset, gate.settings()));
+        wait = std::max(wait.value_or(Duration{0}),
+                        flow.pause(attempted.now + gate.settings().clock_offset, gate.settings()));
     }
-    settlement.next_retry_time = attempted.now + wait;
+    settlement.next_retry_time = wait ? attempted.now + *wait : event.next_retry_time;
   }
   if (repeats == (outcome.overloaded ? 2 : 1))
     log(LogLevel::warning, route_.name + " takes other events, but not " + utf8::for_message(event.event_no) + ": " +
-                               outcome.reason + "; next try at " + format_time(*settlement.next_retry_time));
+                               outcome.reason + "; next try at " +
+                               format_time(settlement.next_retry_time.value_or(attempted.now)));
   done.add(std::move(settlement), place_, event.event_type);
 }
 

@@ -44,6 +44,7 @@ void RouteWindow::find_sender() {
   shared_by_ = sender->shared_by();
   overlaps_claims_ = sender->overlaps_claims();
   LockedGate(*route_.gate).flow().set_fields(shared_by_);
+  throttle_.set_timeout(std::min(sender->timeout(), budget_of(route_, setting_.options.delivery_budget)));
   window_.set_slots(slots_);
   sender_ = sender;
 }

@@ -7,7 +7,7 @@ namespace waybill {
 Throttle::Answer Throttle::begin(const Event& event, std::size_t slots, std::size_t batch, Duration now,
                                  Ticket& ticket) {
   constexpr std::size_t kMostCounted = 1000;
-  LockedGate gate(*route_.gate, &route_.retry, route_.timeout);
+  LockedGate gate(*route_.gate, &route_.retry, timeout_);
   const Moment moment = gate.tick(zero_.load() + now);
   FlowControl& whole = gate.whole();
   FlowControl* const own = gate.flow().find(event);
@@ -38,7 +38,7 @@ Throttle::Answer Throttle::begin(const Event& event, std::size_t slots, std::siz
 void Throttle::end(const Event& event, const Outcome& outcome, const Ticket& ticket, Duration now) {
   --under_way_;
   if (ticket.count_of_endpoint != nullptr) --*ticket.count_of_endpoint;
-  LockedGate gate(*route_.gate, &route_.retry, route_.timeout);
+  LockedGate gate(*route_.gate, &route_.retry, timeout_);
   gate.flow().record(event, outcome, ticket.tried, ticket.load_at_endpoint, gate.tick(zero_.load() + now),
                      gate.settings());
 }

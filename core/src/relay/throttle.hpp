@@ -30,6 +30,8 @@ class Throttle {
 
   /// Sets the flow control's time at which the window's stopwatch showed 0. Thread-safe.
   void set_zero(Timestamp zero) noexcept { zero_ = zero; }
+  /// Call it before a sender's first delivery, on its thread.
+  void set_timeout(Duration timeout) noexcept { timeout_ = timeout; }
   /// `batch` is the number of events that begin together, or 0 if they begin one by one.
   [[nodiscard]] Answer begin(const Event& event, std::size_t slots, std::size_t batch, Duration now, Ticket& ticket);
   void end(const Event& event, const Outcome& outcome, const Ticket& ticket, Duration now);
@@ -39,6 +41,7 @@ class Throttle {
  private:
   const Route& route_;
   std::atomic<Timestamp> zero_{};
+  Duration timeout_{0};
   std::size_t under_way_{0};
   std::map<Endpoint, std::size_t> at_endpoints_;
   std::optional<Duration> opening_;

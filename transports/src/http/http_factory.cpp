@@ -40,6 +40,7 @@ class FreshHttpTransport final : public ITransport, public ISender {
   [[nodiscard]] ISender* window_sender() override { return inner_->window_sender() != nullptr ? this : nullptr; }
 
   [[nodiscard]] std::size_t slots() const override { return sender_of(inner_).slots(); }
+  [[nodiscard]] Duration timeout() const override { return sender_of(inner_).timeout(); }
   // The requests that were begun with the old files go on beside the new ones.
   void advance(IWindow& window, Duration wait) override {
     const bool is_due = sender_of(inner_).is_idle() || steady_time() - looked_at_ >= kLookEvery;

@@ -18,6 +18,7 @@ class HttpSender final : public ITransport, public ISender {
   [[nodiscard]] ISender* window_sender() override { return this; }
 
   [[nodiscard]] std::size_t slots() const override { return options_.concurrency; }
+  [[nodiscard]] Duration timeout() const override { return options_.timeout; }
   void advance(IWindow& window, Duration wait) override;
   void wake() noexcept override { client_.wake(); }
   void abandon() noexcept override;
