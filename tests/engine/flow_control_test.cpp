@@ -245,7 +245,7 @@ TEST_CASE_METHOD(Flowing, "a long wish, an outage and one event's repeated refus
     send_new(1);
   }
   CHECK(rates == std::vector<std::size_t>{30, 31, 45});
-  send_new(1, overload(), 2100ms);
+  send_new(1, overload(), 5100ms);
   CHECK(limits().empty());
 }
 

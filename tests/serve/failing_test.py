@@ -1,9 +1,11 @@
 """A receiver that can be reached, but refuses all events or just one, as the command and the relay's log show it."""
 
 import json
+import re
 import unittest
 
 from server import WAYBILL, Receiver, Reply
+from testkit.prometheus import get
 from world import World, event, eventually
 
 STORE = "sqlite:events.db"
@@ -51,6 +53,25 @@ class Failing(unittest.TestCase):
         self.assertRegex(self.say("retry", "--all"), "^3 (events|deliveries) requeued")
         eventually(lambda: state() == ("up", 100), state)
         self.assertNotIn("failing", self.say("check"))
+
+    def test_a_lowered_rate_is_shown_with_its_reason(self):
+        self.say("init", "--preset", "production")
+        with Receiver(lambda request: 429 if request.number % 5 == 0 else 204) as receiver:
+            self.say("subscriptions", "add", "hook", "--to", receiver.url)
+            self.relay("--to", receiver.url, "--allow-destination", receiver.url, "--listen", "127.0.0.1:0")
+            self.world.put(event(n, n) for n in range(2000))
+
+            def reasons():
+                stats = json.loads(self.say("stats", "--json"))
+                shown = stats["routes"] + [one["figures"] for one in stats["subscriptions"]]
+                return [limit["reason"] for one in shown for limit in one.get("limits", []) if limit["per_second"] > 0]
+
+            eventually(lambda: reasons() == ["overloaded"] * 2, reasons)
+            eventually(lambda: re.search(r"limited to \d+ a second: it says that it is overloaded", self.say("stats")))
+            port = eventually(lambda: re.search(r"on port (\d+)", self.log()))[1]
+            for name in ("destination", "subscription"):
+                sample = rf'waybill_{name}_limit{{.*reason="overloaded"}} \d'
+                eventually(lambda sample=sample: re.search(sample, get(int(port), "/metrics")[1]))
 
     def test_a_route_that_takes_nothing_is_failing(self):
         with Receiver() as receiver:

@@ -49,8 +49,9 @@ inline constexpr Duration kLongestFreeDelay = 5s;
 // Limits.
 
 inline constexpr double kCut = 0.7;
-/// Each delivery raises a limit by so much. At its limit, a receiver then refuses about one request in 25.
+/// Each answer raises a limit by so much. At its limit, a receiver then refuses about one request in 25.
 inline constexpr double kGrowth = 0.02;
+inline constexpr double kLeastRise = 0.1;  ///< A slow receiver would stay at one request at a time for minutes.
 /// A low rate grows by more than a high one, so that relays which share a limit get equal parts of it.
 inline constexpr double kGrowthOfRate = 0.75;
 inline constexpr double kLeastGrowth = 0.01;
@@ -61,6 +62,8 @@ inline constexpr double kGrowthOfRound = 0.3;
 /// that leaves so many a second at least.
 inline constexpr double kLeastFirstRate = 30;
 inline constexpr double kLowestRate = 1;
+/// An endpoint that delivers nothing for so long has no limit, but an outage or a run of bad events.
+inline constexpr Duration kRateLapses = 5s;
 /// Timers are late by about so much, which the next requests may make up for.
 inline constexpr Duration kSlackOfPace = 5ms;
 /// A limit on the rate asks for a short wait. A longer one is that of a quota, or of one customer.

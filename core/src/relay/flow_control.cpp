@@ -147,8 +147,7 @@ void FlowControl::note_delivery(const Event& event, const Try& tried, Moment now
   latest_begun_ = std::max(latest_begun_, tried.begun.time);
   if (is_retry(event)) room_for_retries_ += 2;
   if (!refused_.empty() && refused_.erase(event.id) != 0) refused_arrived_at_ = now.number;
-  streak_ = timeouts_ = 0;
-  end_run(std::nullopt);
+  end_run(is_run_noted_ ? now.time + 1us : emptied_at_);  // A test's clock may not have moved since the run began.
 }
 
 void FlowControl::note_failure(const Event& event, const Outcome& outcome, const Try& tried, Moment now,
@@ -156,6 +155,7 @@ void FlowControl::note_failure(const Event& event, const Outcome& outcome, const
   const bool is_own = may_concern_event(outcome) && remember(event, outcome, tried.is_paced ? now : tried.begun,
                                                              now.time - tried.begun.time >= kLately);
   const bool has_timed_out = settings.timeout > 0s && now.time - tried.begun.time > settings.timeout / 2;
+  if (is_failed_attempt(outcome) && !has_timed_out) raise_limits(tried, now.time);
   if (outcome.overloaded && wish_of(outcome) <= kLongestWishOfRate)
     note_overload(is_own ? repeats_of(event) : 0, tried, now);
   // A queue that has outgrown the timeout shows no more, but must still be given the time to shrink.
@@ -277,8 +277,7 @@ void FlowControl::note_overload(unsigned repeats, const Try& tried, Moment now) 
     rate_ = std::max({cut, std::min(rate_, kCut * recent), kLowestRate});
     rate_cut_at_ = now.number;
   }
-  // An endpoint that delivers nothing at all has no limit, but an outage or a run of bad events.
-  if (rate_ >= highest_rate(tried) || now.time - delivered_.time > 2 * (kLately + fastest_)) rate_ = kNoLimit;
+  if (rate_ >= highest_rate(tried) || now.time - delivered_.time > kRateLapses + 2 * fastest_) rate_ = kNoLimit;
 }
 
 /// Returns about how many there were in the last second.
@@ -296,7 +295,7 @@ void FlowControl::raise_limits(const Try& tried, Timestamp now) noexcept {
   if (rate_ == kNoLimit && concurrency_ == kNoLimit) return;
   const double most = kGrowthOfRound / static_cast<double>(tried.load);
   rate_ *= 1 + std::min(most, std::clamp(kGrowthOfRate / rate_, kLeastGrowth, kMostGrowth));
-  if (now >= level_until_) concurrency_ *= 1 + std::min(most, kGrowth);
+  if (now >= level_until_) concurrency_ += std::max(kLeastRise, concurrency_ * std::min(most, kGrowth));
   if (rate_ >= highest_rate(tried)) rate_ = kNoLimit;
   if (concurrency_ >= static_cast<double>(tried.slots)) concurrency_ = kNoLimit;
 }

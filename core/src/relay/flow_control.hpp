@@ -11,7 +11,7 @@
 //  3. Retries get a quarter of the slots, and each that arrives makes room for two more. After 16 failures in a row,
 //     or while the endpoint is down, a few of them go after each pause. One delivery releases all.
 //  4. Two limits adapt, as a sender's window does in TCP. A sign of overload cuts one of them, once for each round
-//     trip, and each delivery raises both a little. The rate is cut when the endpoint says that it is overloaded. The
+//     trip, and each answer raises both a little. The rate is cut when the endpoint says that it is overloaded. The
 //     concurrency is cut when requests queue up there, or when raising the load has brought it down.
 //  5. A failure costs an attempt if it is the event's first, or if another event has arrived since its last one. So an
 //     outage kills nothing, and a bad event dies.
