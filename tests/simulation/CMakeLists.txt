@@ -7,7 +7,7 @@ find_package(SQLiteCpp REQUIRED)
 
 add_library(waybill_simulation STATIC)
 waybill_sources_in(waybill_simulation . deliveries delivery_audit destination director faulty_store flow_judge
-  receiver relay_process scenario simulation store_audit stores traffic transports upkeep_audit
+  known_failures receiver relay_process scenario simulation store_audit stores traffic transports upkeep_audit
   window_judge workload world write_once_audit)
 waybill_target(waybill_simulation)
 waybill_test_code(waybill_simulation -Og)

@@ -17,12 +17,15 @@ struct Arguments {
   int minutes{0};
   int load{kUsualLoad};
   bool trace{false};
+  bool shows_known{false};
   bool keep_going{false};
   std::vector<StoreKind> stores;
 };
 
-/// Returns whether the history was right on all stores.
-bool run(const Arguments& arguments, const Scenario& scenario) {
+using Counts = std::map<std::string_view, int>;
+
+/// Returns whether the history was right on all stores, and counts its known failures.
+bool run(const Arguments& arguments, const Scenario& scenario, Counts& known) {
   for (const StoreKind& kind : arguments.stores) {
     History::Reader reader;
     if (arguments.trace) {
@@ -31,6 +34,10 @@ bool run(const Arguments& arguments, const Scenario& scenario) {
     }
     const Verdict verdict = simulate(scenario, kind, reader);
     const std::string place = kind.name + ", " + scenario.to_string();
+    for (const auto& [name, what] : verdict.known_failures) {
+      ++known[name];
+      if (arguments.shows_known) std::cout << "known: " << name << ": " << what << "\n  " << place << std::endl;
+    }
     if (verdict.failure && arguments.keep_going)
       std::cout << "broken: " << verdict.failure->check << ": " << verdict.failure->what << "\n  " << place
                 << std::endl;
@@ -49,13 +56,18 @@ int run_all(const Arguments& arguments) {
   std::uint64_t seed = arguments.seed;
   int done = 0;
   int wrong = 0;
+  Counts known;
   for (; done < arguments.count || steady_clock::now() < end; ++done, ++seed) {
-    if (run(arguments, Scenario::draw(seed, arguments.load))) continue;
+    if (run(arguments, Scenario::draw(seed, arguments.load), known)) continue;
     if (!arguments.keep_going) return 1;
     ++wrong;
   }
+  for (const auto& [name, count] : known) std::cout << count << " x known failure: " << name << '\n';
   std::cout << done << " histories from seed " << arguments.seed << " on, "
-            << (wrong != 0 ? std::to_string(wrong) + " wrong" : "all right") << '\n';
+            << (wrong != 0      ? std::to_string(wrong) + " wrong"
+                : known.empty() ? "all right"
+                                : "no other failure")
+            << '\n';
   return wrong == 0 ? 0 : 1;
 }
 
@@ -73,6 +85,7 @@ int main(int argc, char** argv) try {
   app.add_option("--store", store, "memory, sqlite, local (both) or servers (those of WAYBILL_TEST_MYSQL)")
       ->capture_default_str();
   app.add_flag("--trace", arguments.trace, "tell each step");
+  app.add_flag("--known", arguments.shows_known, "print each history that has a known failure");
   app.add_flag("--keep-going", arguments.keep_going, "print a few lines for each history that fails, and go on");
   CLI11_PARSE(app, argc, argv);
   if (seed->count() == 0) arguments.seed = std::random_device{}();

@@ -4,6 +4,7 @@
 #include <deque>
 
 #include "simulation/director.hpp"
+#include "simulation/known_failures.hpp"
 #include "simulation/random_device.hpp"
 
 namespace waybill::simulation {
@@ -15,9 +16,13 @@ constexpr int kTimeSlice = 5'000'000;
 World* current_world = nullptr;
 
 Verdict verdict_of(const World& world) {
-  Verdict verdict{world.violation, world.history.counts()};
-  if (!verdict.failure && !world.findings.empty())
-    verdict.failure = {world.findings.front().check, world.findings.front().what};
+  Verdict verdict{world.violation, {}, world.history.counts()};
+  for (const Finding& finding : world.findings) {
+    if (const KnownFailure* const known = known_failure_for(world.scenario, finding))
+      verdict.known_failures.emplace(known->name, finding.check + ": " + finding.what);
+    else if (!verdict.failure)
+      verdict.failure = {finding.check, finding.what};
+  }
   return verdict;
 }
 

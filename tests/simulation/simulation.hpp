@@ -12,9 +12,10 @@
 namespace waybill::simulation {
 
 struct Verdict {
-  /// The promise that was broken, or else the first missed bound.
+  /// The promise that was broken, or else the first missed bound that is no known failure.
   std::optional<Violation> failure;
-  std::map<std::string_view, std::size_t> happened;  ///< By name, how often.
+  std::map<std::string_view, std::string> known_failures;  ///< By their names, what was found.
+  std::map<std::string_view, std::size_t> happened;        ///< By name, how often.
 };
 
 /// Runs it to its end or to the first broken promise.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "simulation/known_failures.hpp"
 #include "support/catch.hpp"
 #include "support/rounds.hpp"
 
@@ -53,7 +54,7 @@ TEST_CASE("every promise holds while stores, relays and clocks fail") {
   (void)require_right(25, memory_store(), has_faults, 50);
 }
 
-TEST_CASE("generated receivers are served within the bounds") {
+TEST_CASE("generated receivers are served within the bounds, apart from the known failures") {
   (void)require_right(30, memory_store(), has_only_troubled_receivers, 50);
 }
 
@@ -88,6 +89,13 @@ TEST_CASE("every promise holds in histories on MySQL and MariaDB", "[slow]") {
   for (const StoreKind& server : server_stores()) (void)require_right(test_rounds(10), server, is_small, 20);
 }
 #endif
+
+TEST_CASE("each known failure is still found") {
+  for (const KnownFailure& known : known_failures()) {
+    INFO("if it is mended, remove it from known_failures.cpp: " << known.name);
+    CHECK(require_right(Scenario::draw(known.seed), memory_store()).known_failures.contains(known.name));
+  }
+}
 
 // Few histories get there. If what a seed draws is changed, take the rule out of Queue::claim() to find new ones.
 TEST_CASE("a subscription whose address is paused does not claim again and again") {

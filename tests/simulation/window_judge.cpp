@@ -13,11 +13,6 @@ Duration bound_to_record(const World& world) {
   return (spares_flash ? 1000ms : 250ms) + 8 * world.scenario.store_takes;
 }
 
-/// Without order, the store hands out the followers of an event under way, and they may fill a window.
-bool may_fill_with_followers(const Scenario& scenario) {
-  return scenario.ordering == Ordering::none && scenario.traffic.aggregates_with_followers() > 0;
-}
-
 Duration bound_to_begin(const World& world) {
   const Scenario& scenario = world.scenario;
   constexpr Duration kFollowersGoBack = 250ms;
@@ -26,17 +21,13 @@ Duration bound_to_begin(const World& world) {
   const bool has_partitions = scenario.write_once || scenario.partitions;
   // Each other worker may take the event, and then hang.
   const int others = scenario.relays * static_cast<int>(scenario.workers) - 1;
-  const int fillings =
-      may_fill_with_followers(scenario) ? 1 + scenario.traffic.events / static_cast<int>(scenario.batch) : 0;
-  return kFollowersGoBack + bound_to_record(world) + fillings * kLongestWait +
-         others * (kLongestWait + (has_partitions ? 2 * kLeaseLook : 0s));
+  return kFollowersGoBack + bound_to_record(world) + others * (kLongestWait + (has_partitions ? 2 * kLeaseLook : 0s));
 }
 
 std::size_t bound_to_take_ahead(const Scenario& scenario, const DestinationPlan& plan) {
   const auto in_a_second = static_cast<std::size_t>(1s / (plan.receiver.usual / 2));
   const auto with_followers = static_cast<std::size_t>(scenario.traffic.aggregates_with_followers());
-  return plan.slots * (2 + in_a_second + std::min(with_followers, plan.slots)) +
-         (may_fill_with_followers(scenario) ? 2 * scenario.batch : 0);
+  return plan.slots * (2 + in_a_second + std::min(with_followers, plan.slots));
 }
 
 }  // namespace

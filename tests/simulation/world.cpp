@@ -76,7 +76,7 @@ bool World::has_requests_under_way(const Process& process) const {
 
 // The shortest poll is 50 ms. Each commit of another process wakes all runners too, so only quiet seconds count.
 void World::stepped(Process& process) {
-  // Without order, a window may take a step for each follower with which it fills up.
+  // Without order, a window may take a step for each follower with which it fills up; see known_failures.cpp.
   const std::size_t for_each_runner = 50 + (scenario.ordering == Ordering::none ? 2 * scenario.batch : 0);
   const auto most = static_cast<int>(for_each_runner * (scenario.workers * scenario.routes + 1));
   if (elapsed() - process.counts_steps_since > 1s || moved_at_ >= process.counts_steps_since) {

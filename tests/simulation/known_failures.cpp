@@ -1,0 +1,41 @@
+#include "simulation/known_failures.hpp"
+
+#include <algorithm>
+#include <array>
+
+namespace waybill::simulation {
+namespace {
+
+constexpr std::string_view kFlow = "delay capacity waste";
+
+constexpr std::array kKnown{
+    KnownFailure{"bad events use up the limit of a receiver with little capacity", kFlow,
+                 [](const Scenario&, const DestinationPlan& to) {
+                   return to.receiver.when_bad && to.receiver.capacity.kind != Capacity::Kind::unlimited;
+                 },
+                 305},
+    KnownFailure{"after faults of the relay, a slow or limited receiver gets less than it could take", kFlow,
+                 [](const Scenario& all, const DestinationPlan& to) {
+                   return all.has_faults() &&
+                          (to.receiver.usual >= 1s || to.receiver.capacity.kind != Capacity::Kind::unlimited);
+                 },
+                 734},
+    KnownFailure{"without order, followers of a slow event fill the window", "begin charge",
+                 [](const Scenario& all, const DestinationPlan&) {
+                   return all.ordering == Ordering::none && all.traffic.aggregates_with_followers() > 0;
+                 },
+                 17}};
+
+}  // namespace
+
+std::span<const KnownFailure> known_failures() { return kKnown; }
+
+const KnownFailure* known_failure_for(const Scenario& scenario, const Finding& finding) {
+  for (const KnownFailure& known : kKnown)
+    if (known.checks.find(finding.check) != std::string_view::npos &&
+        known.applies(scenario, scenario.destinations[finding.destination]))
+      return &known;
+  return nullptr;
+}
+
+}  // namespace waybill::simulation
