@@ -38,8 +38,8 @@ void OrderCheck::read_fronts(const Candidates& candidates) {
 
 // A statement has one limit for all its aggregates, and if it reaches that, any event may be missing.
 void OrderCheck::read_together(std::span<Fronts::value_type* const> fronts) {
-  constexpr std::size_t kSpareRows = 250;  // Reading so many costs about as much as another statement.
-  std::size_t most = kSpareRows;
+  constexpr std::size_t kRowsPerStatement = 250;  // Reading so many costs about as much as a statement.
+  std::size_t most = kRowsPerStatement;
   std::int64_t last = fronts.front()->second.last;
   std::map<std::string_view, Front*> by_id;
   for (Fronts::value_type* one : fronts) {
