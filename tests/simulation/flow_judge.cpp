@@ -15,7 +15,7 @@ using Seconds = std::chrono::duration<double>;
 constexpr double kLeastShare = 0.7;
 constexpr Duration kShortestBacklog = 15s;
 constexpr Duration kLongestPause = 30s;
-constexpr std::size_t kTopics = 3;
+constexpr std::size_t kEndpoints = 3;
 constexpr int kRefusalsForPause = 16;
 
 // The presets' policy is exponential:500ms,1.5 with a tenth of jitter.
@@ -224,7 +224,7 @@ std::size_t FlowJudge::probes_in(Duration trouble) const {
   constexpr std::size_t kProbes = 5;
   std::size_t pauses = 0;
   for (Duration age{0}; age < trouble; age += std::clamp<Duration>(age / 5, 1s, 30s)) ++pauses;
-  return links_ * (plan_.has_endpoints ? kTopics : 1) * (plan_.slots + kProbes * (pauses + pauses / 4 + 1));
+  return links_ * (plan_.has_endpoints ? kEndpoints : 1) * (plan_.slots + kProbes * (pauses + pauses / 4 + 1));
 }
 
 std::size_t FlowJudge::allowed_failures(Cause cause) const {
@@ -237,7 +237,7 @@ std::size_t FlowJudge::allowed_failures(Cause cause) const {
     // Finding the limit costs a few rounds of the slots, and each new burst may meet it again.
     constexpr std::size_t kRounds = 4;
     return events_[static_cast<std::size_t>(Cause::none)].size() / 4 +
-           links_ * (plan_.has_endpoints ? kTopics : 1) * (kRounds * plan_.slots + 20);
+           links_ * (plan_.has_endpoints ? kEndpoints : 1) * (kRounds * plan_.slots + 20);
   }
   std::size_t allowed = events;
   for (const Outage& outage : receiver_.outages) allowed += probes_in(outage.length);
