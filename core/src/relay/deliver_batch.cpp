@@ -98,8 +98,7 @@ std::vector<Outcome> deliver_batch(ISender& sender, std::span<const Event> event
     sender.abandon();
     throw;
   }
-  std::size_t blocked = 0;
-  std::vector<Outcome> outcomes = std::move(window.take_ended(blocked).front().outcomes);
+  std::vector<Outcome> outcomes = std::move(window.take_ended().front().outcomes);
   for (std::size_t at = 0; at < events.size(); ++at) limited.settle_doubt(events[at], outcomes[at]);
   return outcomes;
 }

@@ -82,6 +82,7 @@ void Dispatcher::set_next_due(StepResult& result, Timestamp now) {
 Dispatcher::Passes Dispatcher::admit(ClaimRequest& request, Timestamp now) {
   Passes passes(routes_.size());
   std::size_t most = 0;
+  credit_ = std::clamp(credit_, 1.0, 2 * static_cast<double>(options_.claim.limit));
   if (credit_ < static_cast<double>(request.limit)) request.limit = static_cast<std::size_t>(credit_);
   request.routes.clear();
   request.probe = true;
@@ -108,7 +109,7 @@ std::string_view Dispatcher::name_of(std::size_t route) const {
 
 // With order by aggregate, an event that follows one for another route must wait until that one is settled, so the rest
 // of its aggregate is released for a later claim.
-std::vector<std::vector<Event>> Dispatcher::split(std::vector<Event> claimed, Outcomes& done) const {
+std::vector<std::vector<Event>> Dispatcher::split(std::vector<Event> claimed, Outcomes& done) {
   const std::size_t nowhere = routes_.size();
   std::vector<std::vector<Event>> by_route(routes_.size());
   if (routes_.size() == 1 && routes_.front().pattern == RoutePattern{}) {
@@ -123,7 +124,7 @@ std::vector<std::vector<Event>> Dispatcher::split(std::vector<Event> claimed, Ou
       if (first != route) first = route = nowhere;
     }
     if (route == nowhere)
-      done.release(event);
+      release(event, done);
     else
       by_route[route].push_back(std::move(event));
   }
@@ -140,14 +141,13 @@ bool Dispatcher::take(std::vector<Event> claimed, Passes passes, Timestamp now, 
       for (const Event& event : events) done.release(event);
     return false;
   }
-  std::size_t blocked = 0;
   bool needs_delivery = false;
   const std::size_t first = turn_++;  // a slow route must not always be the first
   for (std::size_t place = 0; place < routes_.size(); ++place) {
     const std::size_t at = (first + place) % routes_.size();
     std::vector<Event>& events = by_route[at];
     // A claim for several routes may bring one of them more events than its gate admits.
-    for (std::size_t extra = passes[at].events(); extra < events.size(); ++extra) done.release(events[extra]);
+    for (std::size_t extra = passes[at].events(); extra < events.size(); ++extra) release(events[extra], done);
     events.resize(std::min(events.size(), passes[at].events()));
     if (events.empty()) continue;
     set_attempts(routes_[at], events);
@@ -156,9 +156,8 @@ bool Dispatcher::take(std::vector<Event> claimed, Passes passes, Timestamp now, 
     needs_delivery = windows_[at].add(std::move(events), std::move(passes[at]), now, left);
     if (beside_) continue;
     while (windows_[at].deliver(Duration{0}).goes_on) continue;
-    collect_from(at, Timestamp{}, done, blocked);
+    collect_from(at, Timestamp{}, done);
   }
-  adapt_claims(done.counts, blocked);
   return beside_ && needs_delivery;
 }
 
@@ -182,26 +181,20 @@ bool Dispatcher::has_suspect_in_company(const std::vector<std::vector<Event>>& b
   return false;
 }
 
-void Dispatcher::collect(Timestamp now, Outcomes& done) {
-  if (!beside_) return;
-  const StepResult before = done.counts;
-  std::size_t blocked = 0;
-  collect_from(*beside_, now - windows_[*beside_].window().time(), done, blocked);
-  adapt_claims({.delivered = done.counts.delivered - before.delivered,
-                .retried = done.counts.retried - before.retried,
-                .rejected = done.counts.rejected - before.rejected,
-                .released = done.counts.released - before.released,
-                .next_due = {},
-                .finished = {}},
-               blocked);
+void Dispatcher::release(const Event& event, Outcomes& done) {
+  done.release(event);
+  --credit_;
 }
 
-void Dispatcher::collect_from(std::size_t route, Timestamp zero, Outcomes& done, std::size_t& blocked) {
-  RouteWindow& window = windows_[route];
-  const WindowLoad held = window.window().load();
-  done.settlements.reserve(done.settlements.size() + held.ended);
-  done.origins.reserve(done.origins.size() + held.ended);
-  for (EndedEvents& ended : window.window().take_ended(blocked)) judges_[route].judge(ended, zero, done);
+void Dispatcher::collect(Timestamp now, Outcomes& done) {
+  if (beside_) collect_from(*beside_, now - windows_[*beside_].window().time(), done);
+}
+
+void Dispatcher::collect_from(std::size_t route, Timestamp zero, Outcomes& done) {
+  for (EndedEvents& ended : windows_[route].window().take_ended()) {
+    for (const Outcome& outcome : ended.outcomes) credit_ += is_untried(outcome) ? -1 : 0.5;
+    judges_[route].judge(ended, zero, done);
+  }
 }
 
 bool Dispatcher::deliver(Duration wait) {
@@ -214,15 +207,6 @@ bool Dispatcher::deliver(Duration wait) {
 std::optional<Duration> Dispatcher::step_due_in() {
   const std::optional<Duration> due = beside_ ? windows_[*beside_].next_step() : std::nullopt;
   return due ? std::optional(std::max(Duration{0}, *due - options_.stopwatch())) : std::nullopt;
-}
-
-// An event that is released untried (for order, time or a rate limit) is written twice for nothing, and the next claim
-// would often do the same. Each costs one credit and each attempt earns half of one, so claims exceed 1.5 times the
-// attempts by one batch at most. Outages cost no credit, because the flow control keeps claims small.
-void Dispatcher::adapt_claims(const StepResult& result, std::size_t blocked) {
-  const auto attempts = static_cast<double>(result.delivered + result.retried + result.rejected);
-  const auto wasted = static_cast<double>(result.released - std::min(result.released, blocked));
-  credit_ = std::clamp(credit_ + attempts / 2 - wasted, 1.0, 2 * static_cast<double>(options_.claim.limit));
 }
 
 void Dispatcher::expire(const ExpiredLease& lease, Timestamp now, Outcomes& done) const {

@@ -56,17 +56,19 @@ class Dispatcher {
 
  private:
   [[nodiscard]] bool is_delivering() { return beside_ && beside()->window().is_delivering(); }
-  [[nodiscard]] std::vector<std::vector<Event>> split(std::vector<Event> claimed, Outcomes& done) const;
+  [[nodiscard]] std::vector<std::vector<Event>> split(std::vector<Event> claimed, Outcomes& done);
+  void release(const Event& event, Outcomes& done);
   /// Returns whether the claim must be released untried, because it has a suspect that would not go alone.
   [[nodiscard]] bool has_suspect_in_company(const std::vector<std::vector<Event>>& by_route, std::size_t claimed,
                                             Passes& passes, Timestamp now);
   void set_attempts(const Route& route, std::vector<Event>& events) const;
-  void collect_from(std::size_t route, Timestamp zero, Outcomes& done, std::size_t& blocked);
-  void adapt_claims(const StepResult& result, std::size_t blocked);
+  void collect_from(std::size_t route, Timestamp zero, Outcomes& done);
 
   std::vector<Route> routes_;
   RelayOptions options_;
-  double credit_;  ///< A claim takes no more events than this; see adapt_claims().
+  /// A claim takes no more events than this. One that is released untried is written twice for nothing, and the next
+  /// claim would often do the same. It costs 1, and each try earns a half, so at most a third of the claims are wasted.
+  double credit_;
   std::function<double()> random_;
   LogSink log_;
   Clock store_clock_;

@@ -122,10 +122,8 @@ bool Window::give_back_late() {
     // window for as long as that takes. With a due time, they stand behind the new events.
     for (Entry& entry : claim.entries)
       if (entry.state == State::waiting && claim.terms.ordering == Ordering::none && entry.aggregate->under_way > 0 &&
-          now - entry.aggregate->first->times.begun >= kSlowLeader) {
+          now - entry.aggregate->first->times.begun >= kSlowLeader)
         entry.outcome.retry_after = Duration{0};
-        ++blocked_events_;
-      }
     give_back_waiting(claim, now);
     has_slow_events = has_slow_events || claim.open > 0;
   }
@@ -157,7 +155,7 @@ void Window::for_each_open(const std::function<void(const Event&, Duration)>& vi
         visit(*entry.event, entry.state == State::under_way ? now - entry.times.begun : Duration{0});
 }
 
-std::vector<EndedEvents> Window::take_ended(std::size_t& blocked) {
+std::vector<EndedEvents> Window::take_ended() {
   std::vector<EndedEvents> all;
   std::list<Claim> finished;  // They are freed after the lock, which the other side may be waiting for.
   const std::lock_guard lock(mutex_);
@@ -170,7 +168,6 @@ std::vector<EndedEvents> Window::take_ended(std::size_t& blocked) {
   }
   load_.frees_aggregate = load_.must_record = false;
   told_.reset();
-  blocked += std::exchange(blocked_events_, 0);
   return all;
 }
 
@@ -333,10 +330,8 @@ Throttle::Answer Window::try_to_begin(Entry& entry, std::size_t together, Durati
                                   : Throttle::Answer::begun;
     if (answer == Throttle::Answer::give_back) entry.outcome.reason = "the destination takes nothing now";
   }
-  const std::size_t ended = load_.ended;
   if (answer == Throttle::Answer::begun) begin(entry, now);
   if (answer == Throttle::Answer::give_back) give_back(entry, now);
-  if (!is_late) blocked_events_ += load_.ended - ended;
   return answer;
 }
 
@@ -367,7 +362,6 @@ void Window::leave_slot(Entry& entry, const Outcome& outcome, State state, Durat
 void Window::finish(Entry& entry, Outcome outcome, Duration now) {
   leave_slot(entry, outcome, State::finished, now);
   if (!is_untried(outcome)) pace_.note_end();
-  if (is_postponed(outcome) || outcome.kind == Outcome::Kind::unavailable) ++blocked_events_;
   entry.outcome = std::move(outcome);
   move_on(*entry.aggregate, now);
 }

@@ -83,8 +83,7 @@ class Window final : public IWindow {
   void supersede(std::span<const Event> claimed);
   /// Shows each event that has not ended, with how long it has been under way.
   void for_each_open(const std::function<void(const Event&, Duration)>& visit) const;
-  /// `blocked` is raised for each event that was postponed, or that found its endpoint unavailable or paused.
-  [[nodiscard]] std::vector<EndedEvents> take_ended(std::size_t& blocked);
+  [[nodiscard]] std::vector<EndedEvents> take_ended();
 
   // For the side that delivers.
 
@@ -182,7 +181,6 @@ class Window final : public IWindow {
   Pace pace_;
   bool is_delivering_{false};
   std::optional<Duration> told_;  ///< The other side knows that the outcomes are due then.
-  std::size_t blocked_events_{0};
 };
 
 }  // namespace waybill
