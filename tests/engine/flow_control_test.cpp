@@ -11,20 +11,20 @@ namespace {
 using namespace std::chrono_literals;
 using Limits = std::vector<EndpointLimit>;
 
-Outcome doubtful(std::optional<Duration> wish = {}) {
-  Outcome outcome = Outcome::unavailable("HTTP 502", wish);
+Outcome doubtful(std::optional<Duration> retry_after = {}) {
+  Outcome outcome = Outcome::unavailable("HTTP 502", retry_after);
   outcome.in_doubt = true;
   return outcome;
 }
 
-Outcome refusal(std::optional<Duration> wish = {}) {
-  Outcome outcome = doubtful(wish);
+Outcome refusal(std::optional<Duration> retry_after = {}) {
+  Outcome outcome = doubtful(retry_after);
   outcome.never_counts = true;
   return outcome;
 }
 
-Outcome overload(std::optional<Duration> wish = {}) {
-  Outcome outcome = refusal(wish);
+Outcome overload(std::optional<Duration> retry_after = {}) {
+  Outcome outcome = refusal(retry_after);
   outcome.overloaded = true;
   return outcome;
 }
@@ -134,10 +134,10 @@ TEST_CASE_METHOD(Flowing, "a doubtful answer makes an endpoint down after a seco
 
 TEST_CASE_METHOD(Flowing, "refusals in a row bring a pause, and after it a round that is larger") {
   std::vector<int> rounds(7);
-  const Duration wish = GENERATE(0s, 45s);
+  const Duration retry_after = GENERATE(0s, 45s);
   for (int& round : rounds) {
-    for (; flow.most_events(now) > 0; ++round) send_new(1, refusal(wish), 0s);
-    CHECK(flow.pause_end() == now + std::max(wish, flow.pause(now, settings)));
+    for (; flow.most_events(now) > 0; ++round) send_new(1, refusal(retry_after), 0s);
+    CHECK(flow.pause_end() == now + std::max(retry_after, flow.pause(now, settings)));
     now = flow.pause_end();
   }
   CHECK(rounds == std::vector{16, 48, 192, 768, 1000, 1000, 1000});
@@ -233,7 +233,7 @@ TEST_CASE_METHOD(Flowing, "a rate does not fall far below what arrives, nor belo
   CHECK(rate() == (takes == 10ms ? 70 : 1));
 }
 
-TEST_CASE_METHOD(Flowing, "a long wish, an outage and one event's repeated refusals are no limit of the rate") {
+TEST_CASE_METHOD(Flowing, "a long Retry-After, an outage and one event's repeated refusals are no limit of the rate") {
   send_new(10);
   send_new(1, overload(3s));
   CHECK(limits().empty());

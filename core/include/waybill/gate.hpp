@@ -133,7 +133,7 @@ class Gate {
   void for_each_run(const std::function<void(const FailureUnit&, const Breaker&)>& visit) const;
   void adopt_run(const FailureUnit& unit, const FailureRun& run);
   void end_run(const FailureUnit& unit);
-  /// The result has no use.
+  /// The relay does not use it. It stays so that released programs compile.
   [[nodiscard]] DoubtfulFailures& doubts() const noexcept;
 
   // As in EndpointBreakers.
@@ -144,11 +144,9 @@ class Gate {
  private:
   friend LockedGate;
   struct Shared;
+  struct Own;
   std::shared_ptr<Shared> shared_;
-  // The shared mutex guards these three.
-  Probing probing_;
-  mutable Duration clock_offset_{0};
-  mutable bool was_refused_{false};
+  std::shared_ptr<Own> own_;
   std::atomic<bool> paused_{false};
   std::atomic<bool> slow_{false};
   std::atomic<Duration> probe_interval_{Duration{0}};

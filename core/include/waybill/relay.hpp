@@ -68,7 +68,7 @@ struct RelayOptions {
   Duration record_within{std::chrono::milliseconds{250}};
   /// Pauses are in proportion to a destination's trouble, and a refusal that may be one event's holds up no other.
   bool probes_in_proportion{false};
-  /// It has no effect: a new event is always tried at once, even if the destination is failing.
+  /// It has no effect, and stays so that released programs compile: a new event is always tried at once.
   bool drains{false};
   /// While it returns false, nothing is claimed and no delivery begins. Must be quick and thread-safe.
   std::function<bool()> may_deliver{};

@@ -29,7 +29,9 @@ bool pauses_at_once(const Outcome& outcome, const FlowSettings& settings) {
          (!outcome.in_doubt || (outcome.never_counts && !settings.probing.in_proportion));
 }
 
-Duration wish_of(const Outcome& outcome) { return std::min(outcome.retry_after.value_or(0s), kLongestWish); }
+Duration retry_after_of(const Outcome& outcome) {
+  return std::min(outcome.retry_after.value_or(0s), kLongestRetryAfter);
+}
 
 }  // namespace
 
@@ -131,7 +133,7 @@ void FlowControl::end_pause() noexcept {
   idle_since_.reset();
   probes_ = Probes::none;
   pause_ = 0s;
-  pause_end_ = probe_until_ = wished_until_ = {};
+  pause_end_ = probe_until_ = retry_after_end_ = {};
   paused_at_ = doubts_ = doubts_for_pause_ = 0;
 }
 
@@ -156,7 +158,7 @@ void FlowControl::note_failure(const Event& event, const Outcome& outcome, const
                                                              now.time - tried.begun.time >= kLately);
   const bool has_timed_out = settings.timeout > 0s && now.time - tried.begun.time > settings.timeout / 2;
   if (is_failed_attempt(outcome) && !has_timed_out) raise_limits(tried, now.time);
-  if (outcome.overloaded && wish_of(outcome) <= kLongestWishOfRate)
+  if (outcome.overloaded && retry_after_of(outcome) <= kLongestRetryAfterOfRate)
     note_overload(is_own ? repeats_of(event) : 0, tried, now);
   // A queue that has outgrown the timeout shows no more, but must still be given the time to shrink.
   const bool is_still_behind = concurrency_ != kNoLimit && delivered_.number < tried.begun.number;
@@ -203,10 +205,10 @@ void FlowControl::count_doubt(const Outcome& outcome, const Try& tried, Moment n
   if (!settings.probing.in_proportion) return begin_pause(Probes::of_doubtful, outcome, tried, now, settings);
   // The probes of a destination that is down count as outages, and its other failures don't.
   if (!down_since_ || tried.begun.time >= next_round_ || tried.load == 1) go_down(now.time);
-  wished_until_ = std::max(wished_until_, now.time + wish_of(outcome));
+  retry_after_end_ = std::max(retry_after_end_, now.time + retry_after_of(outcome));
   if (!outcome.never_counts || doubts_ < std::max(kStreak, doubts_for_pause_)) return;
   doubts_for_pause_ = std::min(kRoundGrowth * doubts_, doubts_ + kLargestRound);
-  pause_end_ = std::max(now.time + pause(now.time, settings), wished_until_);
+  pause_end_ = std::max(now.time + pause(now.time, settings), retry_after_end_);
   paused_at_ = now.number;
 }
 
@@ -218,7 +220,7 @@ void FlowControl::go_down(Timestamp now) noexcept {
 
 void FlowControl::begin_pause(Probes probes, const Outcome& outcome, const Try& tried, Moment now,
                               const FlowSettings& settings) {
-  // What was under way when the pause began brings at most a longer wish.
+  // What was under way when the pause began brings at most a longer Retry-After.
   if (tried.begun.number > paused_at_) {
     go_down(now.time);
     const BreakerOptions& pauses = settings.pauses;
@@ -229,9 +231,9 @@ void FlowControl::begin_pause(Probes probes, const Outcome& outcome, const Try& 
     probes_ = probes;
     pause_end_ = now.time + pause_;
     paused_at_ = now.number;
-    pause_ = std::max(pause_, wish_of(outcome));
+    pause_ = std::max(pause_, retry_after_of(outcome));
   }
-  pause_end_ = std::max(pause_end_, now.time + wish_of(outcome));
+  pause_end_ = std::max(pause_end_, now.time + retry_after_of(outcome));
 }
 
 Duration FlowControl::pause(Timestamp now, const FlowSettings& settings) const noexcept {
@@ -250,7 +252,7 @@ std::optional<Timestamp> FlowControl::lapses_at() const noexcept {
 
 void FlowControl::try_now(Timestamp now) noexcept {
   pause_end_ = std::min(pause_end_, now);
-  next_round_ = probe_until_ = wished_until_ = {};
+  next_round_ = probe_until_ = retry_after_end_ = {};
 }
 
 // The limits
@@ -369,19 +371,20 @@ std::optional<Duration> FlowControl::wait_of(const Event& event, const Outcome& 
                                              const FlowSettings& settings) const {
   if (const unsigned repeats = outcome.never_counts ? repeats_of(event) : 0) {
     const Seconds wait = std::min<Seconds>(Seconds{std::pow(kRefusedGrowth, repeats)}, kLongestRefusedWait);
-    return std::max(wish_of(outcome), std::chrono::round<Duration>(wait));
+    return std::max(retry_after_of(outcome), std::chrono::round<Duration>(wait));
   }
-  // The wish that has paused the endpoint is kept there, where `waybill try` can overrule it.
-  const Duration wish = pauses_at_once(outcome, settings) ? 0s : wish_of(outcome);
+  // The Retry-After that has paused the endpoint is kept there, where `waybill try` can overrule it.
+  const Duration retry_after = pauses_at_once(outcome, settings) ? 0s : retry_after_of(outcome);
   // Without a preset, it keeps its place, and so is the next probe. Now and then it misses one, which is a write.
   if (outcome.kind == Kind::unavailable && !settings.probing.in_proportion) {
     const auto found = refused_.find(event.id);
     if (found == refused_.end() || !found->second.steps_back) return std::nullopt;
     const Duration pause = std::min(std::max(pause_, settings.pauses.first_pause), settings.pauses.max_pause);
-    return std::max(wish, pause + std::min(pause, kDownLapses / 2));
+    return std::max(retry_after, pause + std::min(pause, kDownLapses / 2));
   }
-  if (!needs_witness(event, settings)) return std::max(wish, std::min(settings.retry->delay(1, 0), kLongestFreeDelay));
-  return std::max(wish, settings.retry->delay(std::min(event.retry_count, kAttemptsAsProof - 1), 0));
+  if (!needs_witness(event, settings))
+    return std::max(retry_after, std::min(settings.retry->delay(1, 0), kLongestFreeDelay));
+  return std::max(retry_after, settings.retry->delay(std::min(event.retry_count, kAttemptsAsProof - 1), 0));
 }
 
 // The run of failures
@@ -438,7 +441,7 @@ DestinationCondition FlowControl::condition() const noexcept {
 }
 
 Timestamp FlowControl::next_try(const FlowSettings& settings) const noexcept {
-  return std::max({pause_end_, wished_until_, holds_retries(settings) ? next_round_ : Timestamp{}});
+  return std::max({pause_end_, retry_after_end_, holds_retries(settings) ? next_round_ : Timestamp{}});
 }
 
 std::optional<Timestamp> FlowControl::delivered_at() const noexcept {

@@ -220,7 +220,7 @@ class FlowControl {
   Timestamp pause_end_{};
   std::uint64_t paused_at_{0};  ///< What began before this number says nothing new.
   std::size_t doubts_for_pause_{0};
-  Timestamp wished_until_{};
+  Timestamp retry_after_end_{};
   Timestamp probe_until_{};  ///< The probe under way keeps other events out, but not for ever.
   std::optional<Timestamp> idle_since_;
   std::size_t ramp_{kUnlimited};

@@ -18,12 +18,13 @@ constexpr Duration kWorkersDiffer = std::chrono::seconds{1};
 constexpr unsigned kSinglePasses = 4;
 
 bool is_tried(const Outcome& outcome) { return outcome.kind != Kind::not_attempted; }
+bool is_outage_of_whole(const Outcome& one) { return one.kind == Kind::unavailable && !one.endpoint.any(); }
 
 }  // namespace
 
 Timestamp LockedGate::follow_store(Timestamp now) noexcept {
   if (const Duration behind = shared_.latest.time - (now + settings_.clock_offset); behind > kWorkersDiffer)
-    gate_.clock_offset_ = settings_.clock_offset += behind;
+    gate_.own_->clock_offset = settings_.clock_offset += behind;
   return tick(now + settings_.clock_offset).time;
 }
 
@@ -43,7 +44,7 @@ Gate::Pass LockedGate::admit(std::size_t most, const WindowUse& use, Timestamp n
   const std::size_t allowed = allowance(now);
   if (gate_.is_paused() || (allowed != kUnlimited && now < shared_.trial_until)) return {};
   // Another store's probe may have ended the outage. A bad event would then spoil the same batch again and again.
-  if (gate_.was_refused_) most = std::min<std::size_t>(most, 1);
+  if (gate_.own_->was_refused) most = std::min<std::size_t>(most, 1);
   Gate::Pass pass;
   pass.events_ = std::min({most, allowed, shared_.rate.available(now)});
   if (pass.events_ == 0) return {};
@@ -90,9 +91,7 @@ Gate::Report LockedGate::account(Gate::Pass& pass, std::span<const Outcome> outc
   if (std::exchange(shared_.is_told_down, is_down) && !is_down) report.destination = Gate::News::back;
   if (report.destination == Gate::News::down || (tried > 0 && shared_.trial == pass.number_)) shared_.trial_until = {};
   if (tried > 0)
-    gate_.was_refused_ = whole().is_probed() && std::any_of(outcomes.begin(), outcomes.end(), [](const Outcome& one) {
-                           return one.kind == Kind::unavailable && !one.endpoint.any();
-                         });
+    gate_.own_->was_refused = whole().is_probed() && std::any_of(outcomes.begin(), outcomes.end(), is_outage_of_whole);
   report.endpoints.answered = tried > 0 && !is_down;
   flow().tell(report.endpoints, settings_);
   report.attempts = count_attempts(outcomes, now);
@@ -149,7 +148,8 @@ void LockedGate::end_run(const FailureUnit& unit, std::optional<Timestamp> empti
 
 // The public class
 
-Gate::Gate(BreakerOptions breaker, RateLimit rate) : shared_(std::make_shared<Shared>(breaker, rate)) {}
+Gate::Gate(BreakerOptions breaker, RateLimit rate)
+    : shared_(std::make_shared<Shared>(breaker, rate)), own_(std::make_shared<Own>()) {}
 
 std::shared_ptr<Gate> Gate::with_own_pause() const {
   auto gate = std::make_shared<Gate>();
@@ -185,7 +185,7 @@ bool Gate::isolate(Pass& pass, Timestamp now) {
 
 void Gate::set_probing(Probing probing) {
   const LockedGate gate(*this);
-  probing_ = probing;
+  own_->probing = probing;
 }
 
 Probing Gate::probing() const { return LockedGate(*this).settings().probing; }

@@ -39,6 +39,13 @@ struct Gate::Shared {
   bool is_told_failing{false};
 };
 
+/// What holds for one store's gate alone. The shared mutex guards it.
+struct Gate::Own {
+  Probing probing;
+  Duration clock_offset{0};  ///< See FlowSettings.
+  bool was_refused{false};   ///< Its last batch found the destination unavailable.
+};
+
 /// Holds a gate's lock. The gate's own methods must not be called meanwhile.
 ///
 /// The flow control has a time of its own, which is the store's time without its steps back. So no rule has to think of
@@ -50,7 +57,7 @@ class LockedGate {
       : gate_(gate),
         shared_(*gate.shared_),
         lock_(shared_.mutex),
-        settings_{shared_.pauses, gate.probing_, retry, timeout, gate.clock_offset_} {}
+        settings_{shared_.pauses, gate.own_->probing, retry, timeout, gate.own_->clock_offset} {}
 
   [[nodiscard]] DestinationFlow& flow() const noexcept { return shared_.flow; }
   [[nodiscard]] FlowControl& whole() const noexcept { return shared_.flow.whole(); }
