@@ -8,6 +8,7 @@
 
 #include "utf8.hpp"
 #include "waybill/detail/checked_event.hpp"
+#include "waybill/detail/threads.hpp"
 #include "waybill/memory_budget.hpp"
 
 namespace waybill {
@@ -129,7 +130,7 @@ Appender::Appender(std::unique_ptr<IEventRepository> repository, AppenderOptions
   impl_->repository = std::move(repository);
   impl_->options = options;
   impl_->options.max_queue_bytes = queue_budget(options.max_queue_bytes);
-  impl_->writer = std::thread([impl = impl_.get()] { impl->run(); });
+  impl_->writer = detail::start_thread([impl = impl_.get()] { impl->run(); });
 }
 
 Appender::~Appender() {

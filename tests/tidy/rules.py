@@ -77,13 +77,14 @@ TOO_NEW = ("std::format", "std::expected", "std::views", "std::ranges::views", "
 TOO_NEW_HEADERS = ("format", "expected", "source_location")
 
 # The domain and Relay get time, chance and settings as arguments. These files exist to supply them.
-SUPPLIERS = ("time.cpp", "appender.cpp", "appender.hpp", "owner.cpp", "running.hpp", "event_no.cpp")
+SUPPLIERS = ("time.cpp", "appender.cpp", "appender.hpp", "owner.cpp", "running.hpp", "event_no.cpp",
+             "detail/threads.hpp")
 SUPPLIER_FOLDERS = ("core/src/runner/", "core/src/service/", "core/src/control/", "core/src/process/",
                     "core/include/waybill/detail/periodic_task.hpp")
 AMBIENT = re.compile(
     r"\b(system_clock|steady_clock|high_resolution_clock)::now\b|\bsleep_(for|until)\b|\b(u|nano)?sleep\s*\("
     r"|\brandom_device\b|\b(secure_)?getenv\b|\bstd::j?thread\b|\bstd::async\b|\bgettimeofday\b|\bclock_gettime\b"
-    r"|\bs?rand\s*\(|\bSystemClock\s*[({]")
+    r"|\bstart_(thread|async)\b|\bs?rand\s*\(|\bSystemClock\s*[({]")
 
 
 @dataclass(frozen=True, order=True)
@@ -311,6 +312,21 @@ def check_ambient(sources):
                               "come into core's domain as arguments")
 
 
+_THREAD_START = re.compile(r"\bstd::j?thread(\s+\w+)?\s*[({]\s*\[|\bstd::async\b|\bpthread_create\b"
+                           r"|\bthreads_\.emplace_back\b")
+
+
+def check_threads(sources: list[Source]) -> Iterator[Finding]:
+    for source in sources:
+        is_product = source.module in MODULES or source.path.startswith("tools/waybill/")
+        if not (source.is_cpp and is_product) or "/bench/" in source.path or source.path.endswith("detail/threads.hpp"):
+            continue
+        for number, line in enumerate(without_text(source.text).splitlines(), 1):
+            if _THREAD_START.search(line):
+                yield Finding(source.path, number, "this thread would take the program's signals: start it with "
+                              "waybill/detail/threads.hpp")
+
+
 def check_folders(folders, readmes):
     """`folders`: those at the root; `readmes`: those of them that have a README.md."""
     for folder in sorted(folders - {*FOLDERS, "docs"}):
@@ -379,4 +395,4 @@ def check_dialects(sources):
 
 
 CHECKS = (check_includes, check_size, check_functions, check_language, check_ambient, check_test_names, check_markup,
-          check_adopted, check_dialects, check_folder_size, check_layers, check_repository)
+          check_adopted, check_dialects, check_folder_size, check_layers, check_repository, check_threads)

@@ -98,6 +98,12 @@ class LanguageRules(unittest.TestCase):
         check("x = std::chrono::system_clock::now();\n", [], "core/src/time.cpp")
         check("x = std::chrono::system_clock::now();\n", [], "backends/src/a.cpp")
 
+    def test_threads_start_in_one_place(self):
+        starts = "x = std::thread([] {});\nstd::jthread a{[] {}};\nstd::async(f);\n"
+        self.check(starts, [1, 2, 3], "backends/src/a.cpp", rules.check_threads)
+        self.check(starts, [], "tests/a.cpp", rules.check_threads)
+        self.check("std::thread a = detail::start_thread([] {});\n", [], "backends/src/a.cpp", rules.check_threads)
+
 
 class TestNameRules(unittest.TestCase):
     def test_names_that_ctest_would_tear_apart(self):

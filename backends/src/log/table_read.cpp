@@ -4,6 +4,7 @@
 #include <sys/socket.h>
 
 #include "common/text_lists.hpp"
+#include "waybill/detail/threads.hpp"
 
 namespace waybill::logs {
 
@@ -71,7 +72,7 @@ void TableRead::open_table() {
     sql = table_->select(order_.terms) + " WHERE " + backends::list_of(conditions, " AND ") + " ORDER BY " +
           backends::list_of(terms);
   }
-  first_row_ = std::async(is_beside_log() ? std::launch::async : std::launch::deferred, [this, sql] {
+  first_row_ = detail::start_async(is_beside_log() ? std::launch::async : std::launch::deferred, [this, sql] {
     statement_ = snapshot_.connection->statements().driver().prepare(sql);
     for (const std::optional<std::string>& one : parameters_) statement_->add(one);
     rows_.emplace(statement_->streamed());

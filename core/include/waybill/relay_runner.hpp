@@ -112,7 +112,8 @@ class RelayRunner {
 };
 
 /// While it lives, SIGINT, SIGTERM and those named besides call `on_signal` (on a thread of its own) instead of ending
-/// the process. Make it before any other thread is started: it blocks the signals for all of them.
+/// the process. Make it before the program starts threads of its own: it blocks the signals for those that follow.
+/// Waybill's threads take no signals, whenever they have started.
 class StopOnSignals {
  public:
   explicit StopOnSignals(std::function<void(int)> on_signal, std::initializer_list<int> besides = {});

@@ -179,8 +179,8 @@ class RelayService {
   RelayService(const RelayService&) = delete;
   RelayService& operator=(const RelayService&) = delete;
 
-  /// Opens stores and destinations, so that errors show before run(). Calling it is optional. It starts threads, so a
-  /// StopOnSignals must be made first. Throws ConfigError, StorageError and TransportError.
+  /// Opens stores and destinations, so that errors show before run(). Calling it is optional.
+  /// Throws ConfigError, StorageError and TransportError.
   void open(Until until = Until::stopped);
   /// Works until stop() is called or a destination is gone for good. Errors of stores and destinations are logged and
   /// waited out. Throws as open(), and what has ended a source.

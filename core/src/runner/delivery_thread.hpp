@@ -7,6 +7,7 @@
 #include <thread>
 #include <utility>
 
+#include "waybill/detail/threads.hpp"
 #include "waybill/relay.hpp"
 
 namespace waybill {
@@ -24,7 +25,7 @@ class DeliveryThread {
   /// Implements RelayOptions::on_work.
   void notify() {
     try {
-      if (!thread_.joinable()) thread_ = std::thread([this] { serve(); });
+      if (!thread_.joinable()) thread_ = detail::start_thread([this] { serve(); });
     } catch (const std::system_error&) {
       return deliver();  // The system has no thread to spare.
     }

@@ -19,6 +19,7 @@
 #include "runner/sharing.hpp"
 #include "waybill/detail/connection_pool.hpp"
 #include "waybill/detail/periodic_task.hpp"
+#include "waybill/detail/threads.hpp"
 #include "waybill/owner.hpp"
 #include "waybill/store_care.hpp"
 #include "waybill/writer_findings.hpp"
@@ -166,7 +167,7 @@ RunSummary RelayRunner::Impl::run() {
   for (const auto& worker : workers_) worker->status.note_step();
   heartbeat_.note_start_of_workers();
   idle_.start(care != nullptr && care->can_doze() && !options_.drain ? options_.idle_poll : Duration{0});
-  for (const auto& worker : workers_) worker->thread = std::thread([this, &worker] { work(*worker); });
+  for (const auto& worker : workers_) worker->thread = detail::start_thread([this, &worker] { work(*worker); });
   const bool have_ended = heartbeat_.run(*store_, stop_, renewals(true));
 
   if (sharing_) sharing_->resign(*store_);
@@ -207,7 +208,7 @@ void RelayRunner::Impl::end_stuck_deliveries() {
     heartbeat_.release(*store_);
   } else {
     log_(LogLevel::error, "a delivery did not end within the shutdown deadline; its events stay leased until it does");
-    lingering_ = std::thread([this] { heartbeat_.run_to_the_end(*store_, renewals(false)); });
+    lingering_ = detail::start_thread([this] { heartbeat_.run_to_the_end(*store_, renewals(false)); });
   }
 }
 

@@ -8,6 +8,7 @@
 #include <csignal>
 #include <thread>
 
+#include "waybill/detail/threads.hpp"
 #include "waybill/relay_runner.hpp"
 
 namespace waybill {
@@ -41,7 +42,7 @@ StopOnSignals::StopOnSignals(std::function<void(int)> on_signal, std::initialize
   pthread_sigmask(SIG_BLOCK, &set, &impl_->before);
   impl_->signals = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
   impl_->end = eventfd(0, EFD_CLOEXEC);
-  impl_->thread = std::thread([impl = impl_.get()] { impl->listen(); });
+  impl_->thread = detail::start_thread([impl = impl_.get()] { impl->listen(); });
 }
 
 StopOnSignals::~StopOnSignals() {

@@ -10,6 +10,7 @@
 #include "subscriptions/transaction.hpp"
 #include "waybill/detail/connection_pool.hpp"
 #include "waybill/detail/periodic_task.hpp"
+#include "waybill/detail/threads.hpp"
 #include "waybill/owner.hpp"
 #include "waybill/store_care.hpp"
 
@@ -152,7 +153,7 @@ class SubscriptionRunner::Impl {
       work_came_.notify_one();
     }
     try {
-      while (threads_.size() < running_) threads_.emplace_back([this] { deliver(); });
+      while (threads_.size() < running_) threads_.push_back(detail::start_thread([this] { deliver(); }));
     } catch (const std::system_error&) {
       if (threads_.empty()) throw;  // else those that there are do it
     }

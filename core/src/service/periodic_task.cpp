@@ -1,5 +1,7 @@
 #include "waybill/detail/periodic_task.hpp"
 
+#include "waybill/detail/threads.hpp"
+
 namespace waybill {
 
 void StopFlag::stop() noexcept {
@@ -15,7 +17,7 @@ bool StopFlag::sleep(Duration time) const {
 }
 
 void PeriodicTask::start(Task task, Duration first_wait) {
-  thread_ = std::thread([this, own = std::move(task), first_wait] { run(own, first_wait); });
+  thread_ = detail::start_thread([this, own = std::move(task), first_wait] { run(own, first_wait); });
 }
 
 void PeriodicTask::wake() {

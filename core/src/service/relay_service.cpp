@@ -9,6 +9,7 @@
 #include "relay/running.hpp"
 #include "service/address_check.hpp"
 #include "service/store_supervisor.hpp"
+#include "waybill/detail/threads.hpp"
 
 namespace waybill {
 
@@ -51,7 +52,7 @@ class RelayService::Impl {
 
   void run_in_background() {
     const std::lock_guard lock(mutex_);
-    background_ = std::thread([this] {
+    background_ = detail::start_thread([this] {
       Ending ending = run_and_log();
       const std::lock_guard at_end(mutex_);
       ending_ = std::move(ending);
@@ -131,7 +132,8 @@ class RelayService::Impl {
 
   /// After a stop it waits neither for a store that is being opened, nor for long for one that hangs.
   void run_on_threads(bool drain) {
-    for (const auto& supervisor : supervisors_) threads_.emplace_back([&one = *supervisor, drain] { one.run(drain); });
+    for (const auto& supervisor : supervisors_)
+      threads_.push_back(detail::start_thread([&one = *supervisor, drain] { one.run(drain); }));
     const auto is_awaited = [this](const State& state) {
       return state.phase != Phase::ended && !(give_up_ && state.phase == Phase::opening);
     };

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "waybill/detail/threads.hpp"
+
 namespace waybill {
 
 SourceThreads::SourceThreads(const StorePlan& plan, bool drain) : log_(plan.log), drain_(drain) {
@@ -18,7 +20,7 @@ void SourceThreads::start(const std::function<void()>& on_error) {
   running_ = sources_.size();
   for (const auto& source : sources_) source->prepare();
   for (const auto& source : sources_)
-    threads_.emplace_back([this, &source = *source, on_error] {
+    threads_.push_back(detail::start_thread([this, &source = *source, on_error] {
       try {
         source.run();
         --running_;
@@ -30,7 +32,7 @@ void SourceThreads::start(const std::function<void()>& on_error) {
         lock.unlock();
         on_error();
       }
-    });
+    }));
 }
 
 // A stop ends a source's wait for its store, which is no failure: a reload or a restart must go on.

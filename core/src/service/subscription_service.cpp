@@ -7,6 +7,7 @@
 
 #include "relay/running.hpp"
 #include "waybill/detail/route_state.hpp"
+#include "waybill/detail/threads.hpp"
 #include "waybill/health.hpp"
 #include "waybill/subscription_runner.hpp"
 #include "waybill/subscriptions.hpp"
@@ -77,7 +78,7 @@ class SubscriptionThread final : public SubscriptionService {
   void start() {
     started_ = true;
     if (stopped_) runner_->stop();
-    thread_ = std::thread([this] { summary_ = runner_->run(); });
+    thread_ = detail::start_thread([this] { summary_ = runner_->run(); });
   }
 
   [[nodiscard]] std::unique_ptr<SubscriptionRunner> open_runner() const {

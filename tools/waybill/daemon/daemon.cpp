@@ -13,6 +13,7 @@
 #include "daemon/reload.hpp"
 #include "process_memory.hpp"
 #include "server/service_manager.hpp"
+#include "waybill/detail/threads.hpp"
 #include "waybill/transports/exec.hpp"
 
 namespace waybill::cli {
@@ -51,7 +52,7 @@ void Daemon::attend(const std::function<void()>& work, const std::function<void(
   std::atomic<bool> done{false};
   std::exception_ptr error;
   announce();
-  std::thread worker{[&, attendant = pthread_self()] {
+  std::thread worker = detail::start_thread([&, attendant = pthread_self()] {
     try {
       work();
     } catch (...) {
@@ -59,7 +60,7 @@ void Daemon::attend(const std::function<void()>& work, const std::function<void(
     }
     done = true;
     pthread_kill(attendant, SIGCHLD);
-  }};
+  });
   while (!done && next_ == Next::run) await_signal();
   if (!done) stop();
   while (!done && !hurried_) await_signal();

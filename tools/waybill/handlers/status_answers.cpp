@@ -8,6 +8,7 @@
 #include "output/check_report.hpp"
 #include "output/json_text.hpp"
 #include "output/text.hpp"
+#include "waybill/detail/threads.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -40,7 +41,7 @@ class ServiceVerdicts {
 
   void begin_reading() {
     outdated_at_ = Clock::now() + std::chrono::minutes{2};
-    facts_ = std::async(std::launch::async, [this] {
+    facts_ = detail::start_async(std::launch::async, [this] {
       HealthFacts facts;
       relay_.inspect([&](IEventRepository& store) { facts = read_health_facts(store, expected_sources(session_)); });
       return facts;
@@ -93,7 +94,7 @@ std::size_t StatusAnswers::await_requests() {
 }
 
 std::shared_ptr<void> StatusAnswers::serve(const RelayService& relay, const Session& session, Send send) {
-  thread_ = std::thread([this, &relay, &session, send = std::move(send)] {
+  thread_ = detail::start_thread([this, &relay, &session, send = std::move(send)] {
     ServiceVerdicts verdicts(relay, session);
     while (std::size_t requests = await_requests()) {
       const std::string message = status_message(verdicts.next(), relay, session);

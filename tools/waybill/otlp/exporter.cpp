@@ -3,11 +3,11 @@
 #include <pthread.h>
 
 #include <algorithm>
-#include <csignal>
 #include <iterator>
 #include <utility>
 
 #include "metrics/store_figures.hpp"
+#include "waybill/detail/threads.hpp"
 
 namespace waybill::otlp {
 
@@ -34,7 +34,7 @@ void Exporter::add(std::vector<Span> spans, std::size_t sampled) {
 
 void Exporter::start(cli::Observer::WriteMetrics write) {
   write_ = std::move(write);
-  thread_ = std::thread{[this] { run(); }};
+  thread_ = detail::start_thread([this] { run(); });
 }
 
 void Exporter::stop() {
@@ -47,9 +47,6 @@ void Exporter::stop() {
 }
 
 void Exporter::run() {
-  sigset_t all;  // Signals are for the verb, and a collector that hangs up must not end it by SIGPIPE.
-  sigfillset(&all);
-  pthread_sigmask(SIG_BLOCK, &all, nullptr);
   try {
     send_until_stopped();
     while (unsent() > 0 && !is_overdue()) {

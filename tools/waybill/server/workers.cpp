@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "waybill/detail/threads.hpp"
+
 namespace waybill::server {
 namespace {
 
@@ -36,7 +38,7 @@ void Workers::admit() {
     bytes_ += waiting_.front().bytes;
     admitted_.push_back(std::move(waiting_.front()));
     waiting_.pop_front();
-    if (threads_.size() < under_way_ && !ending_) threads_.emplace_back([this] { work(); });
+    if (threads_.size() < under_way_ && !ending_) threads_.push_back(detail::start_thread([this] { work(); }));
     changed_.notify_one();
   }
 }

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "broker/client_support.hpp"
+#include "waybill/detail/threads.hpp"
 
 namespace waybill::brokers {
 
@@ -64,7 +65,7 @@ class SocketWatchdog {
   std::optional<Countdown> call_;
   bool busy_{true};  ///< While it is set the thread wakes by itself, so calls need not notify it.
   bool leaving_{false};
-  std::thread thread_{[this] { guard(); }};
+  std::thread thread_{detail::start_thread([this] { guard(); })};
 };
 
 }  // namespace waybill::brokers

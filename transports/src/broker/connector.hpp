@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "broker/client_support.hpp"
+#include "waybill/detail/threads.hpp"
 #include "waybill/quoting.hpp"
 #include "waybill/transports/broker.hpp"
 
@@ -90,10 +91,10 @@ class Connector {
     try {
       attempt_->end = {};
       attempt_->ended = attempt_->end.get_future();
-      std::thread closer{[attempt = attempt_] {
+      std::thread closer = detail::start_thread([attempt = attempt_] {
         attempt->client.reset();
         attempt->end.set_value();
-      }};
+      });
       ends_within(settings_.timeout + longest_attempt()) ? closer.join() : closer.detach();
     } catch (const std::exception&) {
       attempt_->client.reset();  // The system has no thread to spare.
@@ -112,7 +113,7 @@ class Connector {
     std::vector<Host>& hosts = attempt_->settings.hosts;  // one that hangs must not always be the first
     std::rotate(hosts.begin(), hosts.begin() + static_cast<std::ptrdiff_t>(attempts_++ % hosts.size()), hosts.end());
     patience_ = Countdown{longest_attempt()};
-    thread_ = std::thread([attempt = attempt_, open = connect_] {
+    thread_ = detail::start_thread([attempt = attempt_, open = connect_] {
       try {
         run_password_command(attempt->settings);
         attempt->client = open(attempt->settings);

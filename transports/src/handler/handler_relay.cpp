@@ -4,6 +4,7 @@
 #include <stop_token>
 #include <utility>
 
+#include "waybill/detail/threads.hpp"
 #include "waybill/relay_service.hpp"
 
 namespace waybill {
@@ -53,7 +54,7 @@ RunSummary HandlerRelay::drain() const { return handler_service(store_, options_
 std::jthread HandlerRelay::start() const {
   std::unique_ptr<RelayService> opened = handler_service(store_, options_, handlers_);
   opened->open();
-  return std::jthread([opened = std::move(opened)](const std::stop_token& token) mutable {
+  return detail::start_thread<std::jthread>([opened = std::move(opened)](const std::stop_token& token) mutable {
     // The thread owns the service, so that the handlers are released before a join ends.
     const std::unique_ptr<RelayService> service = std::move(opened);
     const std::stop_callback on_stop(token, [&] { service->stop(); });

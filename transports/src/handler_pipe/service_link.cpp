@@ -4,12 +4,12 @@
 
 #include <algorithm>
 #include <charconv>
-#include <csignal>
 #include <thread>
 
 #include "common/handler_outcomes.hpp"
 #include "handler_pipe/service_transport.hpp"
 #include "waybill/detail/text.hpp"
+#include "waybill/detail/threads.hpp"
 #include "waybill/json.hpp"
 #include "waybill/quoting.hpp"
 
@@ -108,12 +108,8 @@ std::string ServiceLink::read_line() { return impl_->pipes.read_line().value_or(
 void ServiceLink::listen(ServiceHandlers handlers, ServiceListener listener) {
   impl_->calls = std::make_unique<OpenCalls>(handlers.concurrency);
   impl_->handlers = std::move(handlers);
-  impl_->reader = std::thread([service = impl_->service(), listener = std::move(listener)] {
-    sigset_t all;
-    sigfillset(&all);
-    pthread_sigmask(SIG_BLOCK, &all, nullptr);
-    read_service(service, listener);
-  });
+  impl_->reader = detail::start_thread(
+      [service = impl_->service(), listener = std::move(listener)] { read_service(service, listener); });
 }
 
 void ServiceLink::send(const std::string& line) { impl_->pipes.write(line + '\n'); }

@@ -4,6 +4,8 @@
 #include <system_error>
 #include <utility>
 
+#include "waybill/detail/threads.hpp"
+
 namespace waybill::input {
 
 ReadAhead::ReadAhead(EventReader& reader, std::size_t bytes, std::function<void(Item&)> prepare)
@@ -39,7 +41,7 @@ void ReadAhead::take_part() {
   std::swap(current_, ahead_);
   if (bytes_ == 0 || current_.is_last || current_.error) return;
   try {
-    thread_ = std::thread([this] { read_part(); });
+    thread_ = detail::start_thread([this] { read_part(); });
   } catch (const std::system_error&) {
     bytes_ = 0;  // The process may have no more threads, so the caller reads the rest.
   }

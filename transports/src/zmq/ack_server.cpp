@@ -4,6 +4,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "waybill/detail/threads.hpp"
 #include "waybill/error.hpp"
 #include "waybill/memory_budget.hpp"
 
@@ -30,7 +31,7 @@ AckServer::AckServer(Premises& premises, const ZmqAckOptions& options)
       unsent_(queue_budget(options.high_water_bytes), options.high_water),
       listener_(premises, zmq::socket_type::router, options.endpoint,
                 {.outgoing = options.high_water, .largest_frame = kLargestFrame}, kMostWaitingAckBytes) {
-  thread_ = std::thread([this] { run(); });
+  thread_ = detail::start_thread([this] { run(); });
 }
 
 AckServer::~AckServer() {

@@ -8,10 +8,11 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
-#include <csignal>
 #include <span>
 #include <system_error>
 #include <utility>
+
+#include "waybill/detail/threads.hpp"
 
 namespace waybill::transports {
 namespace {
@@ -28,22 +29,6 @@ constexpr int kSmallPiece = 4096;
 constexpr int kMostUngreeted = 8;
 constexpr std::chrono::milliseconds kAcceptRest{100};
 constexpr std::chrono::seconds kLastFlush{1};
-
-/// A new thread inherits this. Like libzmq's own, it must not take a signal that the program waits for later.
-class SignalsBlocked {
- public:
-  SignalsBlocked() {
-    sigset_t all;
-    sigfillset(&all);
-    pthread_sigmask(SIG_BLOCK, &all, &before_);
-  }
-  ~SignalsBlocked() { pthread_sigmask(SIG_SETMASK, &before_, nullptr); }
-  SignalsBlocked(const SignalsBlocked&) = delete;
-  SignalsBlocked& operator=(const SignalsBlocked&) = delete;
-
- private:
-  sigset_t before_{};
-};
 
 bool may_pass_later() { return errno == EAGAIN || errno == EINTR; }
 
@@ -76,8 +61,7 @@ void Gate::start() {
   std::uint32_t none = 0;
   watch(bell_.item().fd, &bell_, none, EPOLLIN);
   buffer_.resize(kLargePiece);
-  const SignalsBlocked for_thread;
-  thread_ = std::thread([this] { run(); });
+  thread_ = detail::start_thread([this] { run(); });
 }
 
 Gate::~Gate() {

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "waybill/detail/threads.hpp"
 #include "waybill/memory_budget.hpp"
 
 namespace waybill::transports {
@@ -37,7 +38,7 @@ Publisher::Publisher(Premises& premises, const ZmqPubOptions& options, Head head
                 {.outgoing = options.high_water, .largest_frame = kLargestSubscriptionFrame},
                 kMostWaitingSubscriptionBytes),
       head_(std::move(head)) {
-  thread_ = std::thread([this] { run(); });
+  thread_ = detail::start_thread([this] { run(); });
 }
 
 Publisher::~Publisher() {

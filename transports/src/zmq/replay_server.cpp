@@ -6,6 +6,7 @@
 #include "waybill/binary_body.hpp"
 #include "waybill/codec.hpp"
 #include "waybill/detail/long_texts.hpp"
+#include "waybill/detail/threads.hpp"
 #include "waybill/detail/write_once_table.hpp"
 #include "waybill/error.hpp"
 #include "waybill/memory_budget.hpp"
@@ -52,7 +53,7 @@ ReplayServer::ReplayServer(Premises& premises, const ZmqPubOptions& options, con
   listener_.emplace(premises, zmq::socket_type::router, options.replay,
                     SocketLimits{.outgoing = static_cast<int>(kMostCredit) + 100, .largest_frame = kLargestReplayFrame},
                     kMostWaitingRequestBytes);
-  thread_ = std::thread([this] { run(); });
+  thread_ = detail::start_thread([this] { run(); });
 }
 
 ReplayServer::~ReplayServer() {

@@ -6,6 +6,8 @@
 
 #include <random>
 
+#include "waybill/detail/threads.hpp"
+
 #ifdef MARIADB_PACKAGE_VERSION
 #include <mariadb_rpl.h>
 #endif
@@ -103,7 +105,7 @@ BinlogStream::BinlogStream(const MysqlOptions& options, const BinlogPlace& start
   dump_ = start.has_gtids ? std::make_unique<Dump>(connection_.handle(), "", 4, by_state ? "" : start.gtids.encoded())
                           : std::make_unique<Dump>(connection_.handle(), start.file, start.offset, "");
   socket_ = ::fcntl(connection_.handle()->net.fd, F_DUPFD_CLOEXEC, 0);
-  thread_ = std::thread([this] { fetch_all(); });
+  thread_ = detail::start_thread([this] { fetch_all(); });
 }
 
 BinlogStream::~BinlogStream() {

@@ -5,6 +5,7 @@
 
 #include "sqlite/recovery/sqlite_damage.hpp"
 #include "sqlite/sqlite_operations.hpp"
+#include "waybill/detail/threads.hpp"
 
 namespace waybill::sqlite {
 namespace {
@@ -161,7 +162,7 @@ class FileWatch {
     asked_.mode = OpenMode::read_write;
     asked_.verify = false;
     wakeup_.follow(path_ + "-wal");
-    thread_ = std::thread([this] { run(); });
+    thread_ = detail::start_thread([this] { run(); });
   }
   ~FileWatch() {
     wakeup_.wake();
