@@ -162,9 +162,10 @@ def check_includes(sources):
 
 
 _MAY_ALSO_INCLUDE = {
-    "backends/include/waybill/backends/mysql_outbox.hpp": "mysql.h",  # Its interface takes the caller's connection.
-    "core/include/waybill/detail/typed_fields.hpp": "nlohmann/json.hpp",  # Only the optional typed.hpp includes it.
-    "core/include/waybill/detail/cxx20.hpp": "Waybill needs C++20: compile with -std=c++20",  # a message, not a file
+    "backends/include/waybill/backends/mysql_outbox.hpp": ("mysql.h",),  # Its interface takes the caller's connection.
+    "core/include/waybill/detail/typed_fields.hpp": ("nlohmann/json.hpp",),  # Only the optional typed.hpp includes it.
+    "core/include/waybill/detail/cxx20.hpp": ("Waybill needs C++20: compile with -std=c++20",  # messages, not files
+                                              "Waybill needs RTTI: compile the files that include it with -frtti"),
 }
 
 
@@ -179,7 +180,7 @@ def _forbidden_include(source, name, paths):
             if name.startswith(prefix) and prefix not in MAY_KNOW[source.module]:
                 return f"{source.module} may not know {name}"
     if source.is_public_header and not name.startswith("waybill/") and name not in STANDARD \
-            and name != _MAY_ALSO_INCLUDE.get(source.path):
+            and name not in _MAY_ALSO_INCLUDE.get(source.path, ()):
         return f"a public header may include waybill's public headers and the standard library only, not {name}"
     return None
 

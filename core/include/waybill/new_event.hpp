@@ -1,6 +1,7 @@
 #pragma once
 
 #include <functional>
+#include <span>
 #include <string>
 #include <utility>
 
@@ -35,6 +36,22 @@ using IdGenerator = std::function<std::int64_t()>;
 /// Does the same with new_event_no(). Appending the result twice is a duplicate; making it twice is not.
 [[nodiscard]] inline NewEvent new_event(OrderingKey about, std::string event_type, std::string json_payload) {
   return new_event(new_event_no(), std::move(about), std::move(event_type), std::move(json_payload));
+}
+
+/// Appends one event to an outbox, an Appender, a TestRelay, a Store, or a store's connection or a pointer to that. For
+/// a Store it opens a connection each time, so keep one if you append often. Throws as `outbox.append()`.
+template <class Outbox>
+[[nodiscard]] auto append_event(Outbox&& outbox, const NewEvent& event) {
+  if constexpr (requires { outbox.append(event); })
+    return outbox.append(event);
+  else if constexpr (requires { outbox.append(std::span(&event, 1)).front(); })
+    return outbox.append(std::span(&event, 1)).front();
+  else if constexpr (requires { outbox.connect(); })
+    return waybill::append_event(*outbox.connect(), event);
+  else if constexpr (requires { *outbox; })
+    return waybill::append_event(*outbox, event);
+  else
+    return outbox.append(std::span(&event, 1));
 }
 
 }  // namespace waybill

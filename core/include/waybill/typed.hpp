@@ -5,17 +5,16 @@
 //   WAYBILL_EVENT(OrderPlaced, "ORDER_PLACED", customer)
 //
 //   waybill::append_event(outbox, {"ORDER", "7"}, OrderPlaced{"Ada"});
-//   relay.on<OrderPlaced>([](const OrderPlaced& order) { ... });
+//   relay.on([](const OrderPlaced& order) { ... });
 
 #include <functional>
-#include <span>
-#include <stdexcept>
 #include <string>
 #include <string_view>
 #include <utility>
 
 #include "waybill/detail/typed_event.hpp"
-#include "waybill/detail/typed_fields.hpp"
+#include "waybill/detail/typed_read.hpp"
+#include "waybill/detail/typed_write.hpp"
 #include "waybill/error.hpp"
 #include "waybill/new_event.hpp"
 
@@ -27,14 +26,36 @@
   }                                                                                                     \
   WAYBILL_FIELDS(Type, __VA_ARGS__)
 
-/// Does the same for a struct that is only a part of events.
-#define WAYBILL_FIELDS(Type, ...)                                                                  \
-  [[maybe_unused]] constexpr auto waybill_fields(::waybill::detail::typed::Tag<Type>) {            \
-    return []([[maybe_unused]] auto& waybill_struct, [[maybe_unused]] const auto& waybill_visit) { \
-      __VA_OPT__(NLOHMANN_JSON_PASTE(WAYBILL_DETAIL_FIELD, __VA_ARGS__))                           \
-    };                                                                                             \
+/// Does the same, and gives each event that topic, by which routes and subscribers choose.
+#define WAYBILL_EVENT_WITH_TOPIC(Type, event_type, topic, ...)                                           \
+  [[maybe_unused]] constexpr std::string_view waybill_event_topic(::waybill::detail::typed::Tag<Type>) { \
+    return topic;                                                                                        \
+  }                                                                                                      \
+  WAYBILL_EVENT(Type, event_type, __VA_ARGS__)
+
+/// Lists the fields of a struct that is only a part of events.
+#define WAYBILL_FIELDS(Type, ...)                                                                             \
+  [[maybe_unused]] constexpr auto waybill_fields(::waybill::detail::typed::Tag<Type>) {                       \
+    static_assert(::waybill::detail::typed::check_members(                                                    \
+        ::waybill::detail::typed::HasMoreMembers<Type, 0 __VA_OPT__(NLOHMANN_JSON_PASTE(WAYBILL_DETAIL_COUNT, \
+                                                                                        __VA_ARGS__))>{}));   \
+    return []([[maybe_unused]] auto& waybill_struct, [[maybe_unused]] const auto& waybill_visit) {            \
+      __VA_OPT__(NLOHMANN_JSON_PASTE(WAYBILL_DETAIL_FIELD, __VA_ARGS__))                                      \
+    };                                                                                                        \
   }
-#define WAYBILL_DETAIL_FIELD(name) waybill_visit(#name, waybill_struct.name);
+
+/// In a list of fields: older events may lack this one, and the member then keeps its default value.
+#define WAYBILL_DEFAULTED(name) (waybill_visit(#name, waybill_struct.name, true))
+/// In a list of fields: this member is left out of events on purpose, so the compiler need not warn of it.
+#define WAYBILL_OMITTED(name) (static_cast<void>(waybill_struct.name))
+
+// A field in parentheses is a statement already. Only such a one calls the probe, which moves the second argument.
+#define WAYBILL_DETAIL_FIELD(field) WAYBILL_DETAIL_PICK(WAYBILL_DETAIL_PROBE field, WAYBILL_DETAIL_REQUIRED, ~)(field);
+#define WAYBILL_DETAIL_PROBE(...) ~,
+#define WAYBILL_DETAIL_PICK(...) WAYBILL_DETAIL_SECOND(__VA_ARGS__)
+#define WAYBILL_DETAIL_SECOND(first, second, ...) second
+#define WAYBILL_DETAIL_REQUIRED(name) waybill_visit(#name, waybill_struct.name, false)
+#define WAYBILL_DETAIL_COUNT(field) +1  // NOLINT(bugprone-macro-parentheses)
 
 namespace waybill {
 
@@ -48,17 +69,6 @@ concept EventStruct = requires {
 template <EventStruct T>
 inline constexpr std::string_view kEventType = waybill_event_type(detail::typed::Tag<T>{});
 
-/// A payload does not fit the struct that it is read into. The text names the field, and not its value.
-class PayloadError : public std::runtime_error {
- public:
-  PayloadError(std::string field, const std::string& what) : std::runtime_error(what), field_(std::move(field)) {}
-  /// Returns a path such as `lines[2].cents`, or an empty text for the payload as a whole.
-  [[nodiscard]] const std::string& field() const noexcept { return field_; }
-
- private:
-  std::string field_;
-};
-
 namespace detail::typed {
 
 [[nodiscard]] inline std::string message_of(const Misfit& misfit) {
@@ -68,7 +78,7 @@ namespace detail::typed {
 }  // namespace detail::typed
 
 /// Reads a payload, such as Event::event_payload. It ignores unknown fields, and needs each field of T that is no
-/// std::optional. Throws PayloadError.
+/// std::optional and not WAYBILL_DEFAULTED. Throws PayloadError.
 template <class T>
 [[nodiscard]] T parse_payload(std::string_view payload) {
   const auto json = detail::typed::Json::parse(payload, nullptr, false);
@@ -87,8 +97,11 @@ template <class T>
 template <EventStruct T>
 [[nodiscard]] NewEvent new_event(std::string event_no, OrderingKey about, const T& payload) {
   try {
-    return new_event(std::move(event_no), std::move(about), std::string{kEventType<T>},
-                     detail::typed::write(payload, {}).dump());
+    NewEvent event =
+        new_event(std::move(event_no), std::move(about), std::string{kEventType<T>}, detail::typed::write(payload, {}));
+    if constexpr (requires { waybill_event_topic(detail::typed::Tag<T>{}); })
+      event.topic = std::string{waybill_event_topic(detail::typed::Tag<T>{})};
+    return event;
   } catch (const detail::typed::Misfit& misfit) {
     throw InvalidEvent("event_payload", detail::typed::message_of(misfit));
   }
@@ -100,15 +113,12 @@ template <EventStruct T>
   return waybill::new_event(new_event_no(), std::move(about), payload);
 }
 
-/// Appends a struct to an outbox, an Appender, a store's connection or a TestRelay, and returns the event's number.
-/// That is new, so there is no duplicate or conflict to check for. Throws as new_event() and `outbox.append()`.
+/// Appends a struct to anything that the append_event() of new_event.hpp takes, and returns the event's number. That is
+/// new, so there is no duplicate or conflict to check for. Throws as new_event() and `outbox.append()`.
 template <class Outbox, EventStruct T>
 std::string append_event(Outbox&& outbox, OrderingKey about, const T& payload) {
   const NewEvent event = waybill::new_event(std::move(about), payload);
-  if constexpr (requires { outbox.append(event); })
-    (void)outbox.append(event);
-  else
-    (void)outbox.append(std::span(&event, 1));
+  (void)waybill::append_event(outbox, event);
   return event.event_no;
 }
 
@@ -117,17 +127,27 @@ struct detail::TypedEvent {
   static_assert(EventStruct<T>, "write WAYBILL_EVENT after the struct, in its namespace");
 
   [[nodiscard]] static std::string type() { return std::string{kEventType<T>}; }
-  [[nodiscard]] static T read(const Event& event) { return parse_payload<T>(event.event_payload); }
+  [[nodiscard]] static T read(const Event& event) { return read(event.event_payload); }
+  [[nodiscard]] static T read(std::string_view payload) { return parse_payload<T>(payload); }
 
-  // A PayloadError is a failed attempt, and no rejection: a newer instance of the program may understand the event.
+  /// Returns whether these CloudEvents attributes are those of a T.
+  [[nodiscard]] static bool is_named_in(std::string_view attributes) {
+    const auto json = typed::Json::parse(attributes, nullptr, false);
+    const auto found = json.find("type");
+    return found != json.end() && *found == type();
+  }
+
+  template <class Function, class Whole>
+  static void call(Function& function, T payload, const Whole& event) {
+    if constexpr (std::is_invocable_v<Function&, T, const Whole&>)
+      (void)function(std::move(payload), event);
+    else
+      (void)function(std::move(payload));
+  }
+
   template <class Function>
   [[nodiscard]] static std::function<void(const Event&)> handler(Function function) {
-    return [call = std::move(function)](const Event& event) mutable {
-      if constexpr (std::is_invocable_v<Function&, T, const Event&>)
-        call(read(event), event);
-      else
-        call(read(event));
-    };
+    return [own = std::move(function)](const Event& event) mutable { call(own, read(event), event); };
   }
 };
 

@@ -52,12 +52,26 @@ class HandlerMap {
   using Handler = std::function<void(const Event&)>;
   /// Throws ConfigError when the type has a handler already. The type "*" takes what no other handler does.
   void add(const std::string& event_type, Handler handler);
-  /// Adds a function that takes T, a struct of waybill/typed.hpp, and if it wishes the Event too. A payload that does
-  /// not fit is a failed attempt.
-  template <class T, class Function>
+  /// Adds a function that takes T, a struct of waybill/typed.hpp, and if it wishes the Event too. T need be named only
+  /// if the function takes `auto`. A payload that does not fit is a failed attempt, and with the preset `device` dead.
+  template <class T = void, class Function>
   void add(Function handler) {
-    add(detail::TypedEvent<T>::type(), detail::TypedEvent<T>::handler(std::move(handler)));
+    using Typed = detail::TypedEvent<detail::PayloadOf<T, Function>>;
+    add(Typed::type(), Typed::handler(std::move(handler)));
   }
+
+  // These two do the same, and warn.
+  template <detail::HasResult<const Event&> Function>
+  WAYBILL_DETAIL_IGNORES_RESULT void add(const std::string& event_type, Function handler) {
+    add(event_type, Handler(std::move(handler)));
+  }
+  template <class T = void, class Function>
+  requires detail::TypedHasResult<Function, detail::PayloadOf<T, Function>, Event> WAYBILL_DETAIL_IGNORES_RESULT void
+  add(Function handler) {
+    using Typed = detail::TypedEvent<detail::PayloadOf<T, Function>>;
+    add(Typed::type(), Typed::handler(std::move(handler)));
+  }
+
   [[nodiscard]] const std::map<std::string, Handler, std::less<>>& all() const { return handlers_; }
   [[nodiscard]] const Handler* find(const std::string& event_type) const;
   [[nodiscard]] bool empty() const { return handlers_.empty(); }
@@ -66,7 +80,8 @@ class HandlerMap {
   std::map<std::string, Handler, std::less<>> handlers_;
 };
 
-/// A type without a handler is rejected. An exception is an outcome, never an end.
+/// A type without a handler is rejected, unless a store with the preset `production` keeps it for another instance.
+/// An exception is an outcome, never an end.
 [[nodiscard]] std::unique_ptr<ITransport> make_handler_transport(std::shared_ptr<const HandlerMap> handlers);
 [[nodiscard]] inline std::unique_ptr<ITransport> make_handler_transport(HandlerMap handlers) {
   return make_handler_transport(std::make_shared<const HandlerMap>(std::move(handlers)));

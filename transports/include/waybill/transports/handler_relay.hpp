@@ -39,8 +39,9 @@ struct HandlerRelayOptions {
 /// Delivers a store's events to C++ functions, at least once. Thread-compatible.
 ///
 /// Handlers run on the relay's threads. One that returns has delivered its event; after an exception the event is tried
-/// again later; after RejectEvent it is dead, and so is one whose type has no handler. RetryLater and DependencyDown
-/// cost no attempt. Like any relay it obeys `waybill pause`, and shows itself in `waybill who` and on the dashboard.
+/// again later; after RejectEvent it is dead. RetryLater and DependencyDown cost no attempt. With the preset
+/// `production`, an event whose type has no handler waits for an instance that has one, and otherwise it is dead.
+/// Like any relay it obeys `waybill pause`, and shows itself in `waybill who` and on the dashboard.
 class HandlerRelay {
  public:
   explicit HandlerRelay(Store store, HandlerRelayOptions options = {});
@@ -51,14 +52,25 @@ class HandlerRelay {
   /// while the relay runs.
   HandlerRelay& on(const std::string& event_type, HandlerMap::Handler handler);
   /// Does the same for a struct of waybill/typed.hpp; see HandlerMap::add().
-  template <class T, class Function>
+  template <class T = void, class Function, class Typed = detail::TypedEvent<detail::PayloadOf<T, Function>>>
   HandlerRelay& on(Function handler) {
-    return on(detail::TypedEvent<T>::type(), detail::TypedEvent<T>::handler(std::move(handler)));
+    return on(Typed::type(), Typed::handler(std::move(handler)));
   }
   /// Does the same for each handler of a map, which a unit test can use too.
   HandlerRelay& on(const HandlerMap& handlers) {
     for (const auto& [event_type, handler] : handlers.all()) on(event_type, handler);
     return *this;
+  }
+
+  // These two do the same, and warn.
+  template <detail::HasResult<const Event&> Function>
+  WAYBILL_DETAIL_IGNORES_RESULT HandlerRelay& on(const std::string& event_type, Function handler) {
+    return on(event_type, HandlerMap::Handler(std::move(handler)));
+  }
+  template <class T = void, class Function, class Typed = detail::TypedEvent<detail::PayloadOf<T, Function>>>
+  requires detail::TypedHasResult<Function, detail::PayloadOf<T, Function>, Event>
+      WAYBILL_DETAIL_IGNORES_RESULT HandlerRelay& on(Function handler) {
+    return on(Typed::type(), Typed::handler(std::move(handler)));
   }
 
   /// Delivers until nothing is due, and may be called again. Throws ConfigError without a handler or for a wrong

@@ -9,8 +9,10 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
+#include "waybill/detail/typed_event.hpp"
 #include "waybill/options.hpp"
 #include "waybill/published.hpp"
 #include "waybill/telemetry.hpp"
@@ -64,6 +66,21 @@ struct SubscriberCallbacks {
   /// May be empty. After events, and now and then while it is quiet: the time to keep what was received, and the
   /// bookmark. zmq+ack acknowledges events when it has returned, and not before.
   std::function<void(const Bookmark&)> progress;
+
+  /// Gives the events of one type to a function that takes T, a struct of waybill/typed.hpp, and if it wishes the
+  /// ReceivedEvent too. T need be named only if the function takes `auto`. Other types go to the `event` that was set
+  /// before, if any. For a payload that does not fit, poll() throws PayloadError.
+  template <class T = void, class Function>
+  SubscriberCallbacks& on(Function handler) {
+    using Payload = detail::PayloadOf<T, Function>;
+    static_assert(!detail::TypedHasResult<Function, Payload, ReceivedEvent>, "return void, and throw to fail");
+    event = [own = std::move(handler), others = std::move(event)](const ReceivedEvent& one) mutable {
+      using Typed = detail::TypedEvent<Payload>;
+      if (Typed::is_named_in(one.attributes)) return Typed::call(own, Typed::read(one.payload), one);
+      if (others) others(one);
+    };
+    return *this;
+  }
 };
 
 struct SubscriberStats {
