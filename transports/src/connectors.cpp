@@ -42,8 +42,12 @@ std::string url_by_rules(const std::string& url, const StoreRules& rules) {
 
 Connectors builtin_connectors(const AllowedDestinations& allowed, std::shared_ptr<const HandlerMap> handlers) {
   TransportRegistry transports{"transport"};
-  register_builtin_transports(transports, std::move(handlers));
-  return connectors_of(std::move(transports), allowed);
+  register_builtin_transports(transports, handlers);
+  Connectors connectors = connectors_of(std::move(transports), allowed);
+  connectors.event_types_of = [all = std::move(handlers)](const std::string& url) {
+    return all && url.starts_with("handler:") ? all->event_types() : std::set<std::string>{};
+  };
+  return connectors;
 }
 
 Connectors connectors_of(TransportRegistry transports, [[maybe_unused]] const AllowedDestinations& allowed) {

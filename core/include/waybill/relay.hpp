@@ -72,6 +72,8 @@ struct RelayOptions {
   bool drains{false};
   /// While it returns false, nothing is claimed and no delivery begins. Must be quick and thread-safe.
   std::function<bool()> may_deliver{};
+  /// An event is dead at once if Outcome::is_unreadable, because no other version of the program runs beside this one.
+  bool rejects_unreadable{false};
 };
 
 /// Tokens between claim and settle, for the heartbeat. Thread-safe.

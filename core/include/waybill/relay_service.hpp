@@ -127,6 +127,9 @@ struct Connectors {
   std::function<std::string(const std::string& url, const StoreRules&)> url_by_rules{};
   /// Throws InvalidEvent if the URL gives that event no address, and opens nothing. It may be empty.
   std::function<void(const std::string& url, const Event&)> check_address{};
+  /// Returns the types that a URL's handlers take, which the preset `production` makes the route's `event_types`. It
+  /// may be empty.
+  std::function<std::set<std::string>(const std::string& url)> event_types_of{};
 };
 
 /// Whether a route of a running service takes events.

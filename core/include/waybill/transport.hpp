@@ -43,6 +43,8 @@ struct Outcome {
   bool of_handler{false};
   /// With `unavailable` and `in_doubt`: the destination says that it gets too much, so the relay lowers its rate.
   bool overloaded{false};
+  /// With `retry` or `rejected`: this version of the program does not understand the event, though another may.
+  bool is_unreadable{false};
 
   [[nodiscard]] static Outcome delivered() { return {Kind::delivered, {}, {}}; }
   [[nodiscard]] static Outcome retry(std::string why, std::optional<Duration> after = {}) {

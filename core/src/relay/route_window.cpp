@@ -129,7 +129,8 @@ bool RouteWindow::add(std::vector<Event> events, Gate::Pass pass, Timestamp now,
                    .pass = std::make_shared<Gate::Pass>(std::move(pass)),
                    .is_apart = options.claim.ordering == Ordering::none && has_own_sender() && overlaps_claims_,
                    .is_probe = route_.gate->is_down(),
-                   .may_wait = may_wait};
+                   .may_wait = may_wait,
+                   .rejects_unreadable = options.rejects_unreadable};
   if (window_.add(std::move(events), std::move(terms))) return true;
   sender_.load()->wake();
   return false;

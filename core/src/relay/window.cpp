@@ -360,6 +360,7 @@ void Window::leave_slot(Entry& entry, const Outcome& outcome, State state, Durat
 }
 
 void Window::finish(Entry& entry, Outcome outcome, Duration now) {
+  if (outcome.is_unreadable && entry.claim->terms.rejects_unreadable) outcome.kind = Outcome::Kind::rejected;
   leave_slot(entry, outcome, State::finished, now);
   if (!is_untried(outcome)) pace_.note_end();
   entry.outcome = std::move(outcome);

@@ -35,6 +35,7 @@ struct ClaimTerms {
   bool is_apart{false};  ///< Its events wait for none of other claims.
   bool is_probe{false};  ///< The destination was down at the claim.
   bool may_wait{false};  ///< The destination was failing at the claim; see RelayOptions::waits_while_failing.
+  bool rejects_unreadable{false};
 };
 
 /// The events of one claim that have ended since the last look, in the claim's order.

@@ -10,15 +10,24 @@
 namespace waybill::detail {
 namespace {
 
+/// A test may change its handlers at any time, so claims can't pass over the other types as a service's do. Such an
+/// event waits for a handler all the same.
 class BorrowedTransport final : public ITransport {
  public:
-  explicit BorrowedTransport(ITransport& inner) : inner_(inner) {}
+  BorrowedTransport(ITransport& inner, bool awaits_handlers) : inner_(inner), awaits_handlers_(awaits_handlers) {}
   [[nodiscard]] std::vector<Outcome> deliver(std::span<const Event> events, Duration budget) override {
-    return inner_.deliver(events, budget);
+    std::vector<Outcome> outcomes = inner_.deliver(events, budget);
+    for (Outcome& outcome : outcomes)
+      if (awaits_handlers_ && outcome.is_unreadable && outcome.kind == Outcome::Kind::rejected) {
+        outcome = Outcome::unavailable(outcome.reason);
+        outcome.endpoint.event_type = true;
+      }
+    return outcomes;
   }
 
  private:
   ITransport& inner_;
+  bool awaits_handlers_;
 };
 
 OutageWatch::Destination watched_route(const StorePlan& plan) {
@@ -35,8 +44,8 @@ OutageWatch::Destination watched_route(const StorePlan& plan) {
 class SteppedService::Impl {
  public:
   Impl(ServiceOptions options, ITransport& destination)
-      : options_(std::move(options)), connectors_{[&destination](const std::string&, const OpenContext&) {
-          return std::make_unique<BorrowedTransport>(destination);
+      : options_(std::move(options)), connectors_{[this, &destination](const std::string&, const OpenContext&) {
+          return std::make_unique<BorrowedTransport>(destination, ruled_->plan().awaits_other_versions());
         }} {
     follow_rules();
   }

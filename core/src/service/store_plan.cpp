@@ -163,6 +163,7 @@ RunnerOptions StorePlan::runner_options() const {
   relay.smallest_batch = options.smallest_batch;
   relay.waits_while_failing = options.waits_while_failing;
   relay.probes_in_proportion = options.probes_in_proportion;
+  relay.rejects_unreadable = rules.value("preset") == "device";
   relay.claim.lease = options.lease;
   relay.claim.ordering = options.ordering;
   relay.claim.dead_head = options.dead_head;
@@ -236,6 +237,11 @@ RuledPlan::RuledPlan(const StorePlan& given, IEventQueries& store)
             given.gates,
             given.listening,
             rules_} {
+  for (std::size_t at = 0; plan_.awaits_other_versions() && at < plan_.served.routes.size(); ++at)
+    if (RouteOptions& route = plan_.served.routes[at]; route.event_types.empty() && plan_.connectors.event_types_of) {
+      route.event_types = plan_.connectors.event_types_of(route.url);
+      limit_types(*plan_.gates[at], route, plan_.log);
+    }
   const bool names_workers =
       given.options.workers != 1 || std::count(given.options.named.begin(), given.options.named.end(), "workers") != 0;
   if (names_workers || rules_.value("pipeline") != "yes") return;

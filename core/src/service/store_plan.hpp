@@ -29,6 +29,8 @@ struct StorePlan {
 
   /// Returns `store NAME: `, or nothing for a store without a name.
   [[nodiscard]] std::string prefix() const { return served.name.empty() ? "" : "store " + served.name + ": "; }
+  /// Whether an event that this program has no handler for is left to another instance, as in a rolling deployment.
+  [[nodiscard]] bool awaits_other_versions() const { return rules.value("preset") == "production"; }
   /// Whether another store has one of its destinations too.
   [[nodiscard]] bool shares_a_route() const;
   [[nodiscard]] RunnerOptions runner_options() const;

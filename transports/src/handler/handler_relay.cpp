@@ -30,6 +30,7 @@ std::unique_ptr<RelayService> handler_service(const Store& store, const HandlerR
   connectors.open_route = [handlers](const std::string&, const OpenContext&) {
     return make_handler_transport(handlers);
   };
+  connectors.event_types_of = [handlers](const std::string&) { return handlers->event_types(); };
   return std::make_unique<RelayService>(std::move(options), std::move(connectors));
 }
 

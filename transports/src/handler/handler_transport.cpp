@@ -9,6 +9,11 @@ namespace {
 
 constexpr const char* kEveryOtherType = "*";
 
+Outcome unreadable(Outcome outcome) {
+  outcome.is_unreadable = true;
+  return outcome;
+}
+
 class HandlerTransport final : public transports::SerialTransport {
  public:
   explicit HandlerTransport(std::shared_ptr<const HandlerMap> handlers) : handlers_(std::move(handlers)) {}
@@ -17,7 +22,8 @@ class HandlerTransport final : public transports::SerialTransport {
   /// A handler can't be interrupted, so it has no use for the budget.
   [[nodiscard]] Outcome deliver_one(const Event& event, Duration /*budget*/) override {
     const HandlerMap::Handler* handler = handlers_->find(event.event_type);
-    if (handler == nullptr) return Outcome::rejected("no handler for event type '" + event.event_type + "'");
+    if (handler == nullptr)
+      return unreadable(Outcome::rejected("no handler for event type '" + event.event_type + "'"));
     try {
       (*handler)(event);
       return transports::handled_outcome();
@@ -29,6 +35,8 @@ class HandlerTransport final : public transports::SerialTransport {
       return transports::dependency_down_outcome(error.what());
     } catch (const RejectEvent& error) {
       return Outcome::rejected(error.what());
+    } catch (const PayloadError& error) {
+      return unreadable(transports::failed_outcome(error.what()));
     } catch (const std::exception& error) {
       return transports::failed_outcome(error.what());
     } catch (...) {
@@ -51,6 +59,12 @@ const HandlerMap::Handler* HandlerMap::find(const std::string& event_type) const
   auto found = handlers_.find(event_type);
   if (found == handlers_.end()) found = handlers_.find(kEveryOtherType);
   return found == handlers_.end() ? nullptr : &found->second;
+}
+
+std::set<std::string> HandlerMap::event_types() const {
+  std::set<std::string> types;
+  for (const auto& [type, handler] : handlers_) types.insert(type);
+  return types;
 }
 
 std::unique_ptr<ITransport> make_handler_transport(std::shared_ptr<const HandlerMap> handlers) {

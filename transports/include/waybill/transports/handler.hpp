@@ -5,6 +5,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -74,6 +75,7 @@ class HandlerMap {
 
   [[nodiscard]] const std::map<std::string, Handler, std::less<>>& all() const { return handlers_; }
   [[nodiscard]] const Handler* find(const std::string& event_type) const;
+  [[nodiscard]] std::set<std::string> event_types() const;
   [[nodiscard]] bool empty() const { return handlers_.empty(); }
 
  private:
