@@ -146,6 +146,18 @@ void LockedGate::end_run(const FailureUnit& unit, std::optional<Timestamp> empti
   shared_.is_told_failing = shared_.is_told_failing && whole().is_failing();
 }
 
+void LockedGate::show_hanging(const std::shared_ptr<const PausedEndpoint>& delivery) const {
+  std::erase_if(gate_.own_->hanging, [](const auto& one) { return one.expired(); });
+  gate_.own_->hanging.emplace_back(delivery);
+}
+
+std::vector<PausedEndpoint> LockedGate::hanging() const {
+  std::vector<PausedEndpoint> all;
+  for (const auto& one : gate_.own_->hanging)
+    if (const auto delivery = one.lock()) all.push_back(*delivery);
+  return all;
+}
+
 // The public class
 
 Gate::Gate(BreakerOptions breaker, RateLimit rate)
@@ -241,6 +253,10 @@ DestinationState Gate::state() const {
   DestinationState state = shared_->state;
   gate.flow().describe(state, gate.settings());
   if (shared_->types) shared_->types->describe(state);
+  for (PausedEndpoint& one : gate.hanging()) {
+    state.endpoints.push_back(std::move(one));
+    ++state.endpoints_paused;
+  }
   if (const std::optional<Timestamp> held = gate.held_until(shared_->latest.time))
     state.next_try = std::max(state.next_try, std::optional(gate.to_store(*held)));
   return state;

@@ -42,8 +42,9 @@ struct Gate::Shared {
 /// What holds for one store's gate alone. The shared mutex guards it.
 struct Gate::Own {
   Probing probing;
-  Duration clock_offset{0};  ///< See FlowSettings.
-  bool was_refused{false};   ///< Its last batch found the destination unavailable.
+  Duration clock_offset{0};                                  ///< See FlowSettings.
+  bool was_refused{false};                                   ///< Its last batch found the destination unavailable.
+  std::vector<std::weak_ptr<const PausedEndpoint>> hanging;  ///< See LockedGate::show_hanging().
 };
 
 /// Holds a gate's lock. The gate's own methods must not be called meanwhile.
@@ -77,6 +78,9 @@ class LockedGate {
   /// Counts outcomes that the flow control has recorded, and returns what has changed since the last call.
   Gate::Report account(Gate::Pass& pass, std::span<const Outcome> outcomes, Timestamp now);
   void end_run(const FailureUnit& unit, std::optional<Timestamp> emptied_at);
+  /// For as long as it lives, the gate's state has this delivery as an endpoint that is down. It holds nothing back.
+  void show_hanging(const std::shared_ptr<const PausedEndpoint>& delivery) const;
+  [[nodiscard]] std::vector<PausedEndpoint> hanging() const;
   /// Returns when the probe interval ends; nullopt when there is none, or it is over.
   [[nodiscard]] std::optional<Timestamp> held_until(Timestamp now) const noexcept;
 

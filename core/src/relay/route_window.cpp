@@ -5,6 +5,7 @@
 
 #include "relay/gate_state.hpp"
 #include "relay/running.hpp"
+#include "utf8.hpp"
 
 namespace waybill {
 namespace {
@@ -121,6 +122,7 @@ bool RouteWindow::add(std::vector<Event> events, Gate::Pass pass, Timestamp now,
   const bool may_wait = options.waits_while_failing && route_.gate->state().failing_since;
   active_at_ = window_.time();
   throttle_.set_zero(LockedGate(*route_.gate).follow_store(now) - active_at_);
+  store_zero_ = now - active_at_;
   // An event that waits is not dead, whatever its attempts, so no later one may pass it.
   ClaimTerms terms{.ordering = options.claim.ordering,
                    .dead_head = may_wait ? DeadHead::block : options.claim.dead_head,
@@ -157,12 +159,35 @@ bool RouteWindow::tend() {
     window_.give_back();
     followers_freed_for_ = load.last_begin;
   }
+  report_hanging(load, now);
   if (load.held() > 0) active_at_ = now;
   const bool was_slow = is_slow_;
   is_slow_ = now >= time_of_standstill(load).value_or(Duration::max()) ||
              (now - active_at_ < kSlowIsRemembered && window_.is_slower_than(kSlowDelivery / (was_slow ? 2 : 1)));
   if (was_slow || is_slow_) gate.set_slow(is_slow_);  // Other workers may share the gate.
   return has_slow_events || (is_slow_ && !was_slow);
+}
+
+// A transport ends a delivery at its budget, but a call that blocks, such as a C++ handler, can't be ended. The
+// heartbeat keeps its lease, so nothing else would tell of it.
+void RouteWindow::report_hanging(const WindowLoad& load, Duration now) {
+  const RelayOptions& options = setting_.options;
+  const Duration limit = options.claim.lease + route_.timeout;
+  std::optional<PausedEndpoint> found;
+  if (load.bytes_of_late > 0)
+    window_.for_each_open([&](const Event& event, Duration age) {
+      if (age < limit || found) return;
+      found = {Endpoint::of({.event_type = true}, event).name({.event_type = true}), store_zero_ + now - age,
+               store_zero_ + now,
+               "the delivery of " + utf8::for_message(event.event_no) + " has not returned within " +
+                   format_duration(limit) + ", and holds up its worker"};
+    });
+  if (!found) return hanging_.reset();
+  if (hanging_ && hanging_->error == found->error) return;
+  hanging_ = std::make_shared<const PausedEndpoint>(std::move(*found));
+  LockedGate(*route_.gate).show_hanging(hanging_);
+  if (setting_.log)
+    setting_.log(LogLevel::warning, route_.name + " hangs for " + hanging_->name + ": " + hanging_->error);
 }
 
 // The pace takes seconds to forget quick work, and other relays would wait for the partitions meanwhile.

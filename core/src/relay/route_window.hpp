@@ -53,6 +53,7 @@ class RouteWindow {
   /// Works them out anew, and gives them to the window too.
   [[nodiscard]] WindowLimits limits(const WindowLoad& load);
   [[nodiscard]] std::optional<Duration> time_to_free_followers(const WindowLoad& load);
+  void report_hanging(const WindowLoad& load, Duration now);
   [[nodiscard]] bool has_own_sender() const noexcept { return sender_ != &batches_; }
   /// Returns from when the work is slow because no slot has become free.
   [[nodiscard]] std::optional<Duration> time_of_standstill(const WindowLoad& load) const;
@@ -70,6 +71,8 @@ class RouteWindow {
   bool expects_more_{true};
   bool is_slow_{false};
   Duration active_at_{0};
+  Timestamp store_zero_{};  ///< The store's time when the stopwatch showed 0.
+  std::shared_ptr<const PausedEndpoint> hanging_;
   std::optional<Duration> gave_back_at_;
   std::optional<Duration> followers_freed_for_;  ///< WindowLoad::last_begin when they were last given back.
   std::optional<Duration> quiet_until_;          ///< A suspect waits for the deliveries under way until then.

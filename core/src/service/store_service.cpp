@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "relay/gate_state.hpp"
 #include "relay/outage_note.hpp"
 #include "relay/running.hpp"
 #include "runner/predecessors.hpp"
@@ -135,11 +136,13 @@ std::optional<WriteOnce> StoreService::open_write_once() {
   return WriteOnce(std::move(options));
 }
 
-// A claim that only passes over events counts as no activity, so nothing else would wake the status writer.
+// A claim that only passes over events counts as no activity, nor does a delivery that hangs. So nothing else would
+// wake the status writer.
 bool StoreService::has_news_of_types() {
   std::size_t waiting = 0;
   for (std::size_t at = 0; at < plan_.gates.size(); ++at)
-    if (!plan_.served.routes[at].event_types.empty()) waiting += plan_.gates[at]->state().endpoints_paused;
+    waiting += plan_.served.routes[at].event_types.empty() ? LockedGate(*plan_.gates[at]).hanging().size()
+                                                           : plan_.gates[at]->state().endpoints_paused;
   return waiting_types_.exchange(waiting) != waiting;
 }
 
