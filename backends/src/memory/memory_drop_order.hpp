@@ -23,8 +23,9 @@ class MemoryDropOrder {
   }
 
   void note(const Event& event, bool is_unfinished) {
+    const std::string& name = event.topic && !event.topic->empty() ? *event.topic : event.event_type;
     for (const std::size_t rank : tried_)
-      if (classes_[rank].matches(event.publish_channel, event.topic ? *event.topic : std::string_view{}))
+      if (classes_[rank].matches(event.publish_channel, name))
         return is_unfinished ? void(ids_[rank].insert(event.id)) : ids_[rank].erase(event.id);
   }
 

@@ -89,8 +89,8 @@ DROP INDEX idx_outbox_drop
 SELECT id, {rank} FROM biz_outbox_event INDEXED BY idx_outbox_drop WHERE {stage} = ?1{unowed} ORDER BY 2, id LIMIT ?2
 
 -- name: drop_rank
--- ?1 channel, ?2 topic of an event that is not stored yet.
-SELECT {rank} FROM (SELECT ?1 AS publish_channel, ?2 AS topic)
+-- ?1 channel, ?2 topic, ?3 type of an event that is not stored yet.
+SELECT {rank} FROM (SELECT ?1 AS publish_channel, ?2 AS topic, ?3 AS event_type)
 
 -- name: counters_with_prefix
 -- ?1 prefix, without wildcards. The rest of each name, and the value.

@@ -13,10 +13,10 @@ namespace texts = sql::sqlite;
 constexpr std::string_view kCounterPrefix = "dropped:";
 
 /// Returns the condition of glob_match(). Whether GLOB matches a BLOB depends on how a writer's SQLite was built.
-std::string matches(const char* column, const std::string& glob) {
+std::string matches(const char* text, const std::string& glob) {
   std::string literal = backends::replaced_everywhere(backends::enclosed(glob, '\''), "[", "[[]");
   literal = backends::replaced_everywhere(std::move(literal), "{", "' || char(123) || '");  // Braces enclose names.
-  return std::string("coalesce(CAST(") + column + " AS TEXT), '') GLOB " + literal;
+  return std::string("coalesce(CAST(") + text + " AS TEXT), '') GLOB " + literal;
 }
 
 /// The first WHEN that holds counts.
@@ -25,7 +25,7 @@ std::string rank_expression(const std::vector<RoutePattern>& classes, const std:
   for (const std::size_t rank : ranks) {
     const RoutePattern& pattern = classes[rank];
     text += " WHEN " + (pattern.channel == "*" ? "" : matches("publish_channel", pattern.channel) + " AND ");
-    text += matches("topic", pattern.topic) + " THEN " + std::to_string(rank);
+    text += matches("coalesce(nullif(topic, ''), event_type)", pattern.topic) + " THEN " + std::to_string(rank);
   }
   return text + " END";
 }
@@ -64,7 +64,8 @@ Candidates DropOrder::first(Statements& statements, Stage stage, std::int64_t mo
 
 std::size_t DropOrder::rank_of(Statements& statements, const NewEvent& event) const {
   Statement& rank = statements.get(texts::drop_rank, nullptr, {{"rank", rank_}});
-  return static_cast<std::size_t>(first_integer(rank.add(event.publish_channel, event.topic)).value_or(0));
+  return static_cast<std::size_t>(
+      first_integer(rank.add(event.publish_channel, event.topic, event.event_type)).value_or(0));
 }
 
 void DropOrder::count_dropped(Statements& statements, const Candidates& dropped) const {
