@@ -2,6 +2,7 @@
 
 #include <list>
 #include <mutex>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -41,6 +42,14 @@ class StoreLog : public std::enable_shared_from_this<StoreLog> {
   std::vector<std::pair<LogLevel, std::string>> unheard_;
 };
 
+/// A program that calls init_store() for a store again has met damage, and must get the search for it.
+bool is_first_init(const Url& url) {
+  static std::mutex mutex;
+  static std::set<std::string> paths;
+  const std::lock_guard lock(mutex);
+  return paths.insert(url.path).second;
+}
+
 Store store_at(std::string_view text, OpenContext context, OpenMode first_mode) {
   const auto log = std::make_shared<StoreLog>();
   if (!context.log) context.log = [log](LogLevel level, std::string_view line) { log->write(level, line); };
@@ -55,6 +64,7 @@ Store store_at(std::string_view text, OpenContext context, OpenMode first_mode) 
 
   OpenContext first = context;
   first.mode = first_mode;
+  first.trusts_clean_stop = first_mode == OpenMode::create && is_first_init(url);
   open(url, first);
   return Store([open, url, context] { return open(url, context); },
                [log](LogSink listener) { return log->listen(std::move(listener)); });

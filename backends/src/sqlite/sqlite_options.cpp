@@ -86,6 +86,7 @@ SqliteOptions sqlite_options(const Url& url, const OpenContext& context) {
   (void)sqlite::DropOrder::of(options);
   options.reserve = given.bytes("reserve");
   options.salvage = given.text("recover") == "salvage";
+  options.trusts_clean_stop = context.trusts_clean_stop && !options.salvage;  // Who names it wants the check.
   options.verify = given.text("recover") == "verify";
   options.quarantine = options.verify || given.text("recover") == "quarantine";
   if (given.text("profile") == "device") options.profile = SqliteProfile::device;

@@ -121,10 +121,12 @@ Store::Store(const SqliteOptions& options) : asked_(with_clock_and_boot(options)
   const backends::OptionRules asked = option_rules(options);
   const StoreRules copy = read_copy_of_rules(options);
   values_ = asked.values_by(asked.after_opening(copy, traits(), now()));
+  // The last connection to close a file removes its WAL.
+  const bool is_trusted = options.trusts_clean_stop && !is_on_disk(real_path_of(options.path) + "-wal");
   const auto open_with_values = [&] {
     const backends::WorkLevel level(depth_);
     apply_values();
-    open(options_.verify || (options_.salvage && options_.mode == OpenMode::create));
+    open(options_.verify || (options_.salvage && options_.mode == OpenMode::create && !is_trusted));
   };
   open_with_values();
   const bool writes = options_.mode != OpenMode::read_only;

@@ -44,6 +44,8 @@ struct OpenContext {
   /// Of an HTTP transport: asked before each connection, with the IP address in digits; returns why it must not be
   /// made, or "". Where it is set, no proxy is used. May be empty.
   std::function<std::string(std::string_view address)> refuse_address{};
+  /// Of a store with OpenMode::create: see SqliteOptions::trusts_clean_stop. init_store() sets it.
+  bool trusts_clean_stop{false};
 };
 
 /// Copyable, thread-compatible. Add a scheme of your own with one `add()`.

@@ -74,6 +74,8 @@ struct SqliteOptions {
   std::string preset{};
   /// An option that has its default gives way to the store's rule, unless it is among these names of URL options.
   std::vector<std::string> named{};
+  /// With `salvage`, OpenMode::create reads the whole file for damage. This spares a file that all have closed cleanly.
+  bool trusts_clean_stop{false};
 };
 
 /// Throws StorageError: `schema` (no tables, old, future), `corrupt`, `denied`, `unavailable`, `busy`.
