@@ -9,6 +9,7 @@
 #include "backends/mounts.hpp"
 #include "backends/salvage_fixture.hpp"
 #include "support/skip.hpp"
+#include "waybill/backends/open.hpp"
 
 namespace waybill::test {
 namespace {
@@ -57,6 +58,20 @@ TEST_CASE("salvage: the log, stats, doctor and a table name the events of a bad 
   SQLite::Database database = file.other_program();
   CHECK(number_of(database, "SELECT count(*) FROM waybill_salvage_loss WHERE key = 'E' || first_id") == lost);
   CHECK(fs::status(file.kept()).permissions() == fs::status(file.path()).permissions());
+}
+
+TEST_CASE("salvage: a program's start trusts a file that was closed, and a second init_store() does not") {
+  SharedFile file(Layout::standard, kAppended);
+  const std::string url = file.url("preset=device&synchronous=normal&reserve=0");
+  file.options.preset = "device";
+  (void)file.create();
+  file.fill_page(file.page_of("reading", "leaf").number);
+  std::optional<SQLite::Database> application;
+  if (GENERATE(false, true)) application.emplace(file.other_program()).exec("PRAGMA user_version = 7");
+  (void)init_store(url);
+  CHECK(fs::exists(file.kept()) == application.has_value());
+  (void)init_store(url);
+  CHECK(fs::exists(file.kept()));
 }
 
 TEST_CASE("salvage: each damaged file is kept, and the losses add up") {

@@ -24,6 +24,12 @@ waybill_target(waybill_client_receiver)
 waybill_test_code(waybill_client_receiver)
 target_include_directories(waybill_client_receiver PRIVATE ..)
 target_link_libraries(waybill_client_receiver PRIVATE waybill::backends waybill::transports SQLiteCpp)
+add_executable(waybill_client_service cpp/service.cpp)
+waybill_target(waybill_client_service)
+waybill_test_code(waybill_client_service)
+target_link_libraries(waybill_client_service PRIVATE waybill::waybill SQLiteCpp nlohmann_json::nlohmann_json)
+client_test(cpp.handlers
+  Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/handlers_test.py cpp $<TARGET_FILE:waybill_client_service>)
 client_test(cpp.vectors ${vectors} cpp $<TARGET_FILE:waybill_client_agent>)
 client_test(cpp.receiving
   ${receiving} cpp $<TARGET_FILE:waybill_client_agent> --receiver $<TARGET_FILE:waybill_client_receiver>)

@@ -121,7 +121,7 @@ def outcomes_and_inbox(world):
     assert world.handled() == ["late", "behind"], "the work of a failed attempt must be rolled back"
     assert "no such customer" in world.column("refused", "fail_reason")
     assert "not yet" in world.column("hopeless", "fail_reason")
-    assert any(line.startswith("warning") and "handlers" in line for line in service.heard["log"]), "the relay's log"
+    assert any(line.startswith("warning") and "handler" in line for line in service.heard["log"]), "the relay's log"
     service.expect(lambda: {"state": "warning", "dead": 2}.items() <= service.status().items(), "a warning")
     if password := urlsplit(world.url).password:
         assert f":{password}@".encode() not in Path(f"/proc/{service.children()[0]}/cmdline").read_bytes()
@@ -291,6 +291,18 @@ def time_limit(world):
     service.expect(lambda: world.undelivered() == 1, "the other events")
 
 
+def hanging_handler_is_reported(world):
+    world.init()
+    put(world.url, [event("hangs", payload={"sleep_ms": 12_000})])
+    service = world.start()
+    service.expect(lambda: any("hangs has not returned" in line for line in service.heard["log"]), "the warning")
+    service.expect(lambda: "hangs has not returned" in service.status()["summary"], "the verdict")
+    put(world.url, [event("other")])
+    service.expect(lambda: world.is_delivered("other"), "the event of another aggregate")
+    assert not world.is_delivered("hangs")
+    service.expect(lambda: world.is_delivered("hangs") and service.status()["state"] == "ok", "the end of the warning")
+
+
 def long_job_holds_no_other(world):
     world.init()
     # The quick events make the calls long, so the job has others before and behind it in its call.
@@ -406,6 +418,12 @@ def kills(world):
 
 def plan(language, variant, kinds):
     """Yields each case with its database."""
+    if language == "cpp":  # It has no child process, no time limit and one handler for each type.
+        for case in (other_events_wait, stop_finishes_what_has_begun, retry_later_costs_no_attempt, outcomes_and_inbox,
+                     dependency_pauses_its_type, long_job_holds_no_other, hanging_handler_is_reported):
+            yield case, "sqlite"
+        yield from ((new_type_goes_to_the_new_instance, kind) for kind in kinds)
+        return
     blocks = (language, variant) == ("node", "plain")  # Such a handler can't be interrupted, nor ask a server.
     for case in (events_arrive_whole, other_events_wait, failed_starts, stop_finishes_what_has_begun,
                  relay_is_restarted, fatal_event_ends_dead, retry_later_costs_no_attempt, dependency_pauses_its_type,
@@ -429,7 +447,7 @@ def plan(language, variant, kinds):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("language", choices=VARIANTS)
+    parser.add_argument("language", choices=[*VARIANTS, "cpp"])
     parser.add_argument("work")
     parser.add_argument("--only", default="", help="a part of the printed names, such as 'kills async'")
     whole = int(os.environ.get("WAYBILL_TEST_PERCENT") or 100) >= 100
@@ -437,7 +455,7 @@ def main():
     parser.add_argument("--kills", type=int, default=10 if whole else 2, help="of the service, and of its relay")
     parser.add_argument("--seed", type=int, default=int(os.environ.get("WAYBILL_TEST_SEED") or random.randrange(10**6)))
     options, urls = parser.parse_args(), servers()
-    chosen = [(name, case, variant, kind) for variant in VARIANTS[options.language]
+    chosen = [(name, case, variant, kind) for variant in VARIANTS.get(options.language, ["plain"])
               for case, kind in plan(options.language, variant, urls)
               if options.only in (name := f"{case.__name__} {variant} {kind}")]
     assert chosen, "no case has that name"

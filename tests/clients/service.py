@@ -28,11 +28,12 @@ class Service(contextlib.AbstractContextManager):
     """Starts at once. `heard` has the values of its lines by their first member."""
 
     def __init__(self, language, work, **settings):
-        settings = {"variant": VARIANTS[language][0], "types": ["PAID"], "mode": "report",
+        settings = {"variant": VARIANTS.get(language, ["plain"])[0], "types": ["PAID"], "mode": "report",
                     "program": os.environ["WAYBILL_COMMAND"]} | settings
         # Children inherit the mark, so that they can be found after their parent's death.
         self.mark = os.urandom(8).hex()
-        command = [Path(__file__).parent / language / "run", "service", work, json.dumps(settings)]
+        runner = [] if language == "cpp" else [Path(__file__).parent / language / "run", "service"]
+        command = [*runner, work, json.dumps(settings)]
         self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                                         env=os.environ | {"SERVICE_MARK": self.mark})
         self.heard = {"ready": [], "error": [], "log": [], "event": [], "status": [], "second": [], "drained": []}

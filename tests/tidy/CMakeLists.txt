@@ -11,6 +11,8 @@ add_test(NAME tidy.ci COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR
 
 add_test(NAME tidy.old_standard
   COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/old_standard_test.py ${CMAKE_CXX_COMPILER})
+add_test(NAME tidy.mistakes
+  COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/mistakes_test.py ${CMAKE_CXX_COMPILER})
 waybill_quick(tidy.tree tidy.rules tidy.suite tidy.ci)
 if(WAYBILL_SANITIZE MATCHES "^(address|thread)")
   add_executable(waybill_faulty faulty.cpp)

@@ -2,6 +2,7 @@
 
 #include "waybill/transports/handler_relay.hpp"
 
+#include <csignal>
 #include <future>
 #include <set>
 #include <stdexcept>
@@ -14,6 +15,7 @@
 #include "waybill/backends/builtin.hpp"
 #include "waybill/backends/open.hpp"
 #include "waybill/new_event.hpp"
+#include "waybill/verdict.hpp"
 
 namespace waybill::test {
 namespace {
@@ -93,6 +95,67 @@ TEST_CASE("the thread of a handler relay outlives it, and settles before it ends
     REQUIRE(called.get_future().wait_for(patience()) == std::future_status::ready);
   }
   CHECK(store.connect()->stats({}).of(Status::succeeded) == 1);
+}
+
+TEST_CASE("a relay's threads take none of the program's signals, and leave its own mask alone") {
+  const InVirtualTime time;
+  const auto is_blocked = [](int signal) {
+    sigset_t mask;
+    pthread_sigmask(SIG_BLOCK, nullptr, &mask);
+    return sigismember(&mask, signal) == 1;
+  };
+  const Store store = init_store("memory:");
+  append_order_event(store, "a", "1");
+  std::vector<bool> blocked;
+  HandlerRelay(store)
+      .on("PAID",
+          [&](const Event&) {
+            blocked = {is_blocked(SIGTERM), is_blocked(SIGUSR1), is_blocked(SIGSEGV)};
+          })
+      .drain();
+  CHECK(blocked == std::vector{true, true, false});
+  CHECK_FALSE(is_blocked(SIGTERM));
+}
+
+TEST_CASE("under the preset production, a type without a handler waits for an instance that has one") {
+  const InVirtualTime time;
+  const Store store = init_store("memory:?preset=production");
+  append_order_event(store, "new", "1", "WRAPPED");
+  append_order_event(store, "behind", "1");
+  append_order_event(store, "other", "2");
+  std::string seen;
+  HandlerRelay relay(store, {.log = {}});
+  relay.on("PAID", [&](const Event& event) { seen += event.event_no + " "; }).drain();
+  CHECK(store.connect()->find("new")->version == 0);
+  relay.on("WRAPPED", [&](const Event& event) { seen += event.event_no + " "; }).drain();
+  CHECK(seen == "other new behind ");
+}
+
+TEST_CASE("a handler that hangs is logged once, shows in the verdict, and holds up only its worker") {
+  const InVirtualTime time;
+  const Store store = init_store(GENERATE("memory:?preset=production", "memory:?preset=device"));
+  append_order_event(store, "stuck", "1");
+  std::promise<void> release;
+  std::atomic<int> warnings{0};
+  const auto log = [&](LogLevel, std::string_view line) {
+    warnings += line.find("stuck has not") != line.npos ? 1 : 0;
+  };
+  HandlerRelay relay(store, {.workers = 2, .log = log});
+  relay.on("PAID", [released = release.get_future().share()](const Event& event) {
+    if (event.event_no == "stuck") released.wait();
+  });
+  const std::jthread delivering = relay.start();
+  const auto summary_after = [&](Duration wait) {
+    std::this_thread::sleep_for(wait);
+    return judge_health(*store.connect(), {}).summary();
+  };
+  CHECK(summary_after(std::chrono::seconds{29}).empty());
+  append_order_event(store, "other", "2");
+  CHECK_THAT(summary_after(std::chrono::seconds{5}), Catch::Contains("stuck has not returned within 30s"));
+  CHECK(store.connect()->find("other")->publish_status == Status::succeeded);
+  release.set_value();
+  CHECK(summary_after(std::chrono::seconds{5}).empty());
+  CHECK(warnings == 1);
 }
 
 TEST_CASE("a handler relay that is used wrongly throws in the caller's thread") {

@@ -2,12 +2,16 @@
 
 #include "waybill/typed.hpp"
 
+#include <bit>
+#include <random>
 #include <set>
 
 #include "support/catch.hpp"
+#include "support/seed.hpp"
 #include "waybill/backends/open.hpp"
 #include "waybill/backends/testing.hpp"
 #include "waybill/transports/handler_relay.hpp"
+#include "waybill/transports/subscriber.hpp"
 
 namespace waybill::test::structs {
 namespace {
@@ -46,6 +50,20 @@ WAYBILL_EVENT(Order, "ORDERED", customer, cents, serial, lines, floor, flags, pl
 
 struct Ping {};
 WAYBILL_EVENT(Ping, "PING")
+
+struct Measure {
+  float value{21.3F};
+  std::map<int, float> by_hour{{7, 0.1F}};
+  std::chrono::system_clock::time_point at{std::chrono::nanoseconds{1'000'000'007}};
+  std::chrono::sys_days day{};
+  std::chrono::milliseconds took{250};
+  int unit{3};
+  int cache{0};
+  bool operator==(const Measure&) const = default;
+};
+WAYBILL_EVENT(Measure, "MEASURED", value, by_hour, at, day, took, WAYBILL_DEFAULTED(unit), WAYBILL_OMITTED(cache))
+
+std::string text_of(const Measure& measure) { return waybill::new_event({"A", "1"}, measure).event_payload; }
 
 std::string payload_of(const Order& order) { return waybill::new_event({"ORDER", "7"}, order).event_payload; }
 
@@ -105,6 +123,57 @@ TEST_CASE("a struct that JSON can't hold is refused with its field") {
   CHECK_THROWS_WITH(payload_of({.place = {0, NAN}}), "the payload's field 'place[1]' is not a finite number");
   CHECK_THROWS_WITH(payload_of({.customer = "\xff"}), "the payload's field 'customer' has a text that is not UTF-8");
   CHECK_THROWS_AS(payload_of({.flags = {{"\xff", {}}}}), InvalidEvent);
+  CHECK_THROWS_WITH(payload_of({.extra = {{"deep", {1, NAN}}}}), Catch::Matchers::Contains("'extra' has a number"));
+  CHECK_THROWS_WITH(payload_of({.speed = static_cast<Speed>(7)}), Catch::Matchers::Contains("no value of its enum"));
+  CHECK_THROWS_WITH(text_of({.by_hour = {{1, INFINITY}}}),
+                    Catch::Matchers::Contains("'by_hour[0][1]' is not a finite"));
+  CHECK_THROWS_WITH(text_of({.day = std::chrono::sys_days::max()}), Catch::Matchers::Contains("'day' is not a time"));
+}
+
+TEST_CASE("a struct is written as nlohmann_json would, but for the shortest form of a float") {
+  CHECK(payload_of({.place = {2, 1e10F}}) == nlohmann::json::parse(payload_of({.place = {2, 1e10F}})).dump());
+  CHECK(text_of({}) == R"({"at":"1970-01-01T00:00:01.000000007Z","by_hour":[[7,0.1]],)"
+                       R"("day":"1970-01-01T00:00:00.000000Z","took":250,"unit":3,"value":21.3})");
+}
+
+TEST_CASE("every finite float and every time comes back as it was") {
+  const std::uint64_t seed = test_seed();
+  CAPTURE(seed);
+  std::mt19937_64 random(seed);
+  std::vector values{std::numeric_limits<float>::max(), std::numeric_limits<float>::denorm_min(), 7.038531e-26F};
+  while (values.size() < 1000)
+    if (const auto value = std::bit_cast<float>(static_cast<std::uint32_t>(random())); std::isfinite(value))
+      values.push_back(value);
+  for (const float value : values) {
+    const std::chrono::nanoseconds since{static_cast<std::int64_t>(random()) / 2};
+    const Measure measure{.value = value, .at = std::chrono::system_clock::time_point{since}};
+    REQUIRE(parse_payload<Measure>(text_of(measure)) == measure);
+  }
+}
+
+TEST_CASE("a field with a default may be missing, and a time may have any offset") {
+  const auto with_time = [](const std::string& time) {
+    return parse_payload<Measure>(R"({"at":")" + time + R"(","by_hour":[[7,0.1]],"day":"1970-01-01T23:00:00Z",)" +
+                                  R"("took":250,"value":21.3,"cache":9})");
+  };
+  CHECK(with_time("1970-01-01T02:00:01.00000000789+02:00") == Measure{});
+  CHECK_THROWS_WITH(with_time("yesterday"), Catch::Matchers::Contains("'at' must be a time"));
+  CHECK_THROWS_WITH(with_time("2400-01-01T00:00:00Z"), Catch::Matchers::Contains("'at' is too far"));
+}
+
+TEST_CASE("a subscriber's functions each get their own type") {
+  std::vector<std::string> seen;
+  SubscriberCallbacks callbacks;
+  callbacks.event = [&](const ReceivedEvent&) { seen.emplace_back("other"); };
+  callbacks.on([&](const Order& order) { seen.push_back(order.customer); }).on([&](Ping, const ReceivedEvent& event) {
+    seen.push_back(event.event_no);
+  });
+  const auto receive = [&](const std::string& type, const std::string& payload) {
+    callbacks.event({"E1", "", nlohmann::json{{"type", type}}.dump(), payload, {}});
+  };
+  for (const char* type : {"ORDERED", "PING", "PONG"}) receive(type, payload_of({}));
+  CHECK(seen == std::vector<std::string>{"Ada", "E1", "other"});
+  CHECK_THROWS_AS(receive("ORDERED", "{}"), PayloadError);
 }
 
 TEST_CASE("a handler gets its struct, and a payload that does not fit is a failed attempt") {

@@ -21,5 +21,5 @@ int main() {
   waybill::append_event(waybill::SqliteOutbox(db.getHandle()), {"ORDER", "7"}, OrderPlaced{"Ada"});
   transaction.commit();  // the order and its event, or neither
 
-  relay.on<OrderPlaced>(announce).drain();
+  relay.on(announce).drain();
 }

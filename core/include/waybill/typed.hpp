@@ -34,14 +34,15 @@
   WAYBILL_EVENT(Type, event_type, __VA_ARGS__)
 
 /// Lists the fields of a struct that is only a part of events.
-#define WAYBILL_FIELDS(Type, ...)                                                                             \
-  [[maybe_unused]] constexpr auto waybill_fields(::waybill::detail::typed::Tag<Type>) {                       \
-    static_assert(::waybill::detail::typed::check_members(                                                    \
-        ::waybill::detail::typed::HasMoreMembers<Type, 0 __VA_OPT__(NLOHMANN_JSON_PASTE(WAYBILL_DETAIL_COUNT, \
-                                                                                        __VA_ARGS__))>{}));   \
-    return []([[maybe_unused]] auto& waybill_struct, [[maybe_unused]] const auto& waybill_visit) {            \
-      __VA_OPT__(NLOHMANN_JSON_PASTE(WAYBILL_DETAIL_FIELD, __VA_ARGS__))                                      \
-    };                                                                                                        \
+#define WAYBILL_FIELDS(Type, ...)                                                                                \
+  [[maybe_unused]] constexpr auto waybill_fields(::waybill::detail::typed::Tag<Type>) {                          \
+    namespace waybill_typed = ::waybill::detail::typed;                                                          \
+    constexpr std::size_t waybill_listed = 0 __VA_OPT__(NLOHMANN_JSON_PASTE(WAYBILL_DETAIL_COUNT, __VA_ARGS__)); \
+    [[maybe_unused]] const waybill_typed::MemberCheck<Type, waybill_listed> waybill_check =                      \
+        &waybill_typed::AnyMember<void>::operator Type;                                                          \
+    return []([[maybe_unused]] auto& waybill_struct, [[maybe_unused]] const auto& waybill_visit) {               \
+      __VA_OPT__(NLOHMANN_JSON_PASTE(WAYBILL_DETAIL_FIELD, __VA_ARGS__))                                         \
+    };                                                                                                           \
   }
 
 /// In a list of fields: older events may lack this one, and the member then keeps its default value.

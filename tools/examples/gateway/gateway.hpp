@@ -1,13 +1,19 @@
 #pragma once
 
 #include <memory>
-#include <stdexcept>
 #include <string>
+#include <waybill/typed.hpp>
 #include <waybill/waybill.hpp>
+
+struct Reading {
+  std::string sensor;
+  double value{0};
+};
+WAYBILL_EVENT_WITH_TOPIC(Reading, "MEASURED", "readings", sensor, value)
 
 struct GatewayOptions {
   std::string file;    ///< The SQLite file keeps readings while the uplink is down.
-  std::string local;   ///< The URL on which programs of this machine subscribe.
+  std::string local;   ///< The zmq+ack URL for programs of this machine. Readings wait for the `required` ones.
   std::string uplink;  ///< The URL of the centre.
 };
 
@@ -21,12 +27,7 @@ class Gateway {
     relay_.start();
   }
 
-  void record(const std::string& sensor, double value) {
-    auto reading = waybill::new_event({"SENSOR", sensor}, "MEASURED", R"({"value":)" + std::to_string(value) + "}");
-    reading.topic = "readings/" + sensor;
-    if (connection_->append({&reading, 1}).front().status != waybill::AppendStatus::inserted)
-      throw std::runtime_error("the store has refused a reading of " + sensor);
-  }
+  void record(const Reading& reading) { waybill::append_event(connection_, {"SENSOR", reading.sensor}, reading); }
 
  private:
   static waybill::ServiceOptions relay_options(const waybill::Store& store, const GatewayOptions& options) {

@@ -1,6 +1,7 @@
 // A gateway on a device. It reads lines such as `boiler 61.5`; what is not sent at their end waits for the next run.
 //
-//   read-sensors | gateway readings.db zmq+pub+ipc:///run/gateway/pub 'mqtt://centre.example.com/{topic}'
+//   read-sensors | gateway readings.db 'zmq+ack+ipc:///run/gateway/local?required=display'
+//     'mqtt://centre.example.com/{topic}'
 
 #include <iostream>
 
@@ -12,7 +13,7 @@ int main(int argc, char** argv) try {
   for (std::string sensor; std::cin >> sensor;) {
     double value = 0;
     if (!(std::cin >> value)) throw std::invalid_argument("the reading of " + sensor + " is not a number");
-    gateway.record(sensor, value);
+    gateway.record({sensor, value});
   }
 } catch (const std::exception& error) {
   std::cerr << error.what() << '\n';

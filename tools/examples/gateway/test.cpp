@@ -1,4 +1,5 @@
-// A local display gets the readings while the uplink is down, and the centre gets them when it is back.
+// A local display gets the readings while the uplink is down, also those from before a restart of the gateway. The
+// centre gets them when it is back.
 
 #include <cstdlib>
 #include <filesystem>
@@ -12,23 +13,35 @@ namespace {
 
 constexpr std::chrono::milliseconds kPoll{100};
 
+class Receiver {
+ public:
+  Receiver(const std::string& url, const std::string& name) {
+    waybill::SubscriberCallbacks callbacks;
+    callbacks.on([this](const Reading& reading) { values_.push_back(reading.value); });
+    subscriber_ = waybill::make_subscriber(url, {.name = name}, callbacks);
+  }
+  std::vector<double> await(std::size_t count) {
+    while (values_.size() < count) subscriber_->poll(kPoll);
+    return values_;
+  }
+
+ private:
+  std::vector<double> values_;
+  std::unique_ptr<waybill::Subscriber> subscriber_;
+};
+
 bool both_get_each_reading(const std::string& folder) {
-  const std::string local = "zmq+pub+ipc://" + folder + "/local";
+  const std::string local = "zmq+ack+ipc://" + folder + "/local";
   const std::string uplink = "zmq+ack+ipc://" + folder + "/uplink";
-  Gateway gateway({.file = folder + "/readings.db", .local = local, .uplink = uplink + "?required=centre"});
+  const GatewayOptions options{folder + "/readings.db", local + "?required=display", uplink + "?required=centre"};
+  const std::vector values{61.5, 62.0, 62.5};
+  for (const double value : values) Gateway(options).record({"boiler", value});  // Nobody listens to these three runs.
 
-  std::vector<std::string> shown;
-  const auto display =
-      waybill::make_subscriber(local, {}, {.event = [&](const auto& event) { shown.push_back(event.payload); }});
-  while (!display->is_live()) display->poll(kPoll);
-  for (const double value : {61.5, 62.0, 62.5}) gateway.record("boiler", value);
-  while (shown.size() < 3) display->poll(kPoll);
-
-  std::vector<std::string> sent;
-  const auto centre = waybill::make_subscriber(uplink, {.name = "centre"},
-                                               {.event = [&](const auto& event) { sent.push_back(event.payload); }});
-  while (sent.size() < 3) centre->poll(kPoll);
-  return sent == shown && sent.front().starts_with(R"({"value":61.5)");
+  const Gateway gateway(options);
+  Receiver display(local, "display");
+  if (display.await(values.size()) != values) return false;
+  Receiver centre(uplink, "centre");
+  return centre.await(values.size()) == values;
 }
 
 }  // namespace

@@ -8,10 +8,10 @@
 #include <array>
 #include <cstdint>
 #include <future>
-#include <nlohmann/json.hpp>
 #include <optional>
 #include <waybill/backends/open.hpp>
 #include <waybill/transports/handler_relay.hpp>
+#include <waybill/typed.hpp>
 
 #include "pool.hpp"
 
@@ -22,7 +22,7 @@ struct Order {
   std::int64_t id{0};
   std::int64_t cents{0};
 };
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Order, id, cents)
+WAYBILL_EVENT(Order, "ORDER_PLACED", id, cents)
 
 std::string values_of(const Order& order) {
   return "VALUES (" + std::to_string(order.id) + ", " + std::to_string(order.cents) + ")";
@@ -32,15 +32,13 @@ std::string values_of(const Order& order) {
 void place(Connection& db, const Order& order) {
   const std::string id = std::to_string(order.id);
   db.run("INSERT INTO orders " + values_of(order) + " ON DUPLICATE KEY UPDATE id = id");
-  const auto placed =
-      waybill::new_event("ORDER_PLACED:" + id, {"ORDER", id}, "ORDER_PLACED", nlohmann::json(order).dump());
+  const auto placed = waybill::new_event("ORDER_PLACED:" + id, {"ORDER", id}, order);
   if (db.outbox.append(placed).status == waybill::AppendStatus::conflict)
     std::cerr << "order " + id + " exists with another amount, and stays as it is\n";
 }
 
 /// An event may arrive twice. The inbox remembers it in the same transaction as the invoice.
-void bill(Connection& db, const waybill::Event& event) {
-  const auto order = nlohmann::json::parse(event.event_payload).get<Order>();
+void bill(Connection& db, const Order& order, const waybill::Event& event) {
   if (db.inbox.consume_once("billing", event.event_no))
     db.run("INSERT INTO invoices (order_id, cents) " + values_of(order));
 }
@@ -86,8 +84,9 @@ void run(const std::string& url) {
   Pool pool(login);
 
   waybill::HandlerRelay relay(waybill::init_store(url));  // It has connections of its own, and reconnects by itself.
-  relay.on("ORDER_PLACED",
-           [&](const waybill::Event& event) { pool.transaction([&](Connection& db) { bill(db, event); }); });
+  relay.on([&](const Order& order, const waybill::Event& event) {
+    pool.transaction([&](Connection& db) { bill(db, order, event); });
+  });
   const std::jthread delivering = relay.start();
 
   std::array<std::future<void>, 4> workers;

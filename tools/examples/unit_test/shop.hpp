@@ -25,7 +25,7 @@ using SendReceipt = std::function<bool(const std::string& customer)>;
 
 inline waybill::HandlerMap handlers(const SendReceipt& send_receipt) {
   waybill::HandlerMap map;
-  map.add<OrderPaid>([send_receipt](const OrderPaid& paid) {
+  map.add([send_receipt](const OrderPaid& paid) {
     if (paid.customer.empty()) throw waybill::RejectEvent("no customer");
     if (!send_receipt(paid.customer)) throw waybill::DependencyDown("the mail server is down");
   });

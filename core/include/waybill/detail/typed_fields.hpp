@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <concepts>
+#include <cstdlib>
 #include <nlohmann/json.hpp>
 #include <optional>
 #include <string>
@@ -79,26 +80,33 @@ concept Time = std::same_as<T, std::chrono::sys_time<typename T::duration>> && s
 template <class T>
 struct AnyMember {
   template <class Member>
-  requires(!std::is_base_of_v<Member, T>) operator Member() const;
+  requires(!std::is_base_of_v<Member, T>) operator Member() const { std::abort(); }
 };
+
+// clang-format off
+template <class T, class... Members>
+concept AggregateOf = std::is_aggregate_v<T> && requires { T{Members{}...}; };
+// clang-format on
 
 template <class T, std::size_t... kAt>
 constexpr bool takes_members(std::index_sequence<kAt...> /*places*/) {
-  if constexpr (std::is_aggregate_v<T>) return requires {
-      T{(static_cast<void>(kAt), AnyMember<T>{})...};
-    };
-  return false;
+  return AggregateOf<T, decltype(static_cast<void>(kAt), AnyMember<T>{})...>;
 }
 
-/// Is std::true_type if T is known to have more members than that. Only those of an aggregate can be counted.
+/// Warns if T is known to have more members than are listed. Only those of an aggregate can be counted.
+///
+/// GCC gives the warning at the last token that it has read, and drops it if that is from a macro of a system header.
+/// So the macro initialises this from an expression that ends with the program's own name of the struct, and needs no
+/// object: `&AnyMember<void>::operator T`.
+template <class T, std::size_t kListed, bool = takes_members<T>(std::make_index_sequence<kListed + 1>{})>
+struct MemberCheck {
+  constexpr MemberCheck(T (AnyMember<void>::*)() const) {}
+};
 template <class T, std::size_t kListed>
-using HasMoreMembers = std::bool_constant<takes_members<T>(std::make_index_sequence<kListed + 1>{})>;
-
-constexpr bool check_members(std::false_type /*has_more*/) { return true; }
-[[deprecated("a member of the struct is not listed, so events lack it: list it, or write WAYBILL_OMITTED(member)")]]  //
-constexpr bool
-check_members(std::true_type /*has_more*/) {
-  return true;
-}
+struct MemberCheck<T, kListed, true> {
+  [[deprecated(
+      "a member of the struct is not listed, so events lack it: list it, or write "
+      "WAYBILL_OMITTED(member)")]] constexpr MemberCheck(T (AnyMember<void>::*)() const) {}
+};
 
 }  // namespace waybill::detail::typed
