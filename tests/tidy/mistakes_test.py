@@ -14,6 +14,7 @@ FOLDERS = sorted(Path(__file__).resolve().parents[2].glob("*/include"))
 COMPILERS = {sys.argv[1], shutil.which("clang++-14") or sys.argv[1]}
 HEAD = """#include <waybill/transports/handler_relay.hpp>
 #include <waybill/typed.hpp>
+namespace shop {
 struct Paid { int cents; };
 WAYBILL_EVENT(Paid, "PAID", cents)
 """
@@ -21,7 +22,9 @@ SOUND = """struct Empty {};
 struct Child : Paid { std::optional<int> a; std::vector<int> b; nlohmann::json c; std::array<int, 3> d; int e; };
 WAYBILL_FIELDS(Child, cents, a, b, c, WAYBILL_DEFAULTED(d), WAYBILL_OMITTED(e))
 struct Tagged : Empty { int a; };
-WAYBILL_FIELDS(Tagged, a)
+WAYBILL_FIELDS(shop::Tagged, a)
+struct Made { explicit Made(int); int a; int b; };
+WAYBILL_FIELDS(Made, a)
 void use(waybill::HandlerRelay& relay, waybill::HandlerMap& map) {
   relay.on([](const Paid&) {}).on<Paid>([](auto) {}).on("A", [](const auto&) {}).on(map);
   map.add([](Paid, const waybill::Event&) {});
@@ -50,7 +53,7 @@ class Mistakes(unittest.TestCase):
         """Returns each compiler's warnings and errors."""
         options = ["-std=c++20", "-Wall", "-Wextra", "-Wpedantic", "-fsyntax-only", *flags,
                    *(f"-isystem{folder}" for folder in FOLDERS), "-x", "c++", "-"]
-        outputs = [subprocess.run([compiler, *options], input=HEAD + code, capture_output=True, text=True,
+        outputs = [subprocess.run([compiler, *options], input=HEAD + code + "}", capture_output=True, text=True,
                                   check=False).stderr for compiler in COMPILERS]
         return [[line for line in output.splitlines() if "error: " in line or "warning: " in line]
                 for output in outputs]

@@ -7,6 +7,7 @@
 //   waybill::append_event(outbox, {"ORDER", "7"}, OrderPlaced{"Ada"});
 //   relay.on([](const OrderPlaced& order) { ... });
 
+#include <cstdlib>
 #include <functional>
 #include <string>
 #include <string_view>
@@ -36,10 +37,12 @@
 /// Lists the fields of a struct that is only a part of events.
 #define WAYBILL_FIELDS(Type, ...)                                                                                \
   [[maybe_unused]] constexpr auto waybill_fields(::waybill::detail::typed::Tag<Type>) {                          \
-    namespace waybill_typed = ::waybill::detail::typed;                                                          \
+    struct WaybillLocal {                                                                                        \
+      operator Type() const { std::abort(); }                                                                    \
+    };                                                                                                           \
     constexpr std::size_t waybill_listed = 0 __VA_OPT__(NLOHMANN_JSON_PASTE(WAYBILL_DETAIL_COUNT, __VA_ARGS__)); \
-    [[maybe_unused]] const waybill_typed::MemberCheck<Type, waybill_listed> waybill_check =                      \
-        &waybill_typed::AnyMember<void>::operator Type;                                                          \
+    [[maybe_unused]] const ::waybill::detail::typed::MemberCheck<Type, waybill_listed> waybill_check =           \
+        &WaybillLocal::operator Type;                                                                            \
     return []([[maybe_unused]] auto& waybill_struct, [[maybe_unused]] const auto& waybill_visit) {               \
       __VA_OPT__(NLOHMANN_JSON_PASTE(WAYBILL_DETAIL_FIELD, __VA_ARGS__))                                         \
     };                                                                                                           \

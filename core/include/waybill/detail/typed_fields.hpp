@@ -4,7 +4,6 @@
 
 #include <chrono>
 #include <concepts>
-#include <cstdlib>
 #include <nlohmann/json.hpp>
 #include <optional>
 #include <string>
@@ -80,7 +79,7 @@ concept Time = std::same_as<T, std::chrono::sys_time<typename T::duration>> && s
 template <class T>
 struct AnyMember {
   template <class Member>
-  requires(!std::is_base_of_v<Member, T>) operator Member() const { std::abort(); }
+  requires(!std::is_base_of_v<Member, T>) operator Member() const;
 };
 
 // clang-format off
@@ -97,16 +96,17 @@ constexpr bool takes_members(std::index_sequence<kAt...> /*places*/) {
 ///
 /// GCC gives the warning at the last token that it has read, and drops it if that is from a macro of a system header.
 /// So the macro initialises this from an expression that ends with the program's own name of the struct, and needs no
-/// object: `&AnyMember<void>::operator T`.
+/// object: the address of a local class's `operator T`.
 template <class T, std::size_t kListed, bool = takes_members<T>(std::make_index_sequence<kListed + 1>{})>
 struct MemberCheck {
-  constexpr MemberCheck(T (AnyMember<void>::*)() const) {}
+  template <class Any>
+  constexpr MemberCheck(Any /*unused*/) {}
 };
 template <class T, std::size_t kListed>
 struct MemberCheck<T, kListed, true> {
-  [[deprecated(
-      "a member of the struct is not listed, so events lack it: list it, or write "
-      "WAYBILL_OMITTED(member)")]] constexpr MemberCheck(T (AnyMember<void>::*)() const) {}
+  template <class Any>
+  [[deprecated("events lack a member that is not listed: list it, or write WAYBILL_OMITTED(member)")]]  //
+  constexpr MemberCheck(Any /*unused*/) {}
 };
 
 }  // namespace waybill::detail::typed
