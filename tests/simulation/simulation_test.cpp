@@ -107,6 +107,11 @@ TEST_CASE("a subscription whose address is paused does not claim again and again
   }
 }
 
+// As above, with the rule in Queue::first_due().
+TEST_CASE("a subscription whose retries are held does not wake for each one that falls due", "[slow]") {
+  (void)require_right(Scenario::draw(100141), memory_store());
+}
+
 TEST_CASE("long outages and large backlogs are served within the bounds", "[slow]") {
   (void)require_right(test_rounds(50), memory_store(),
                       [](const Scenario& one) { return !is_short(one) && one.length() < 6h && !one.awaits_deaths; });

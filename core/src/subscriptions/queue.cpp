@@ -135,7 +135,12 @@ std::vector<Held> Queue::first_due(const ClaimRequest& request, const UnderWay& 
   if (!quota.limits()) return under_way.first_due(tables_, id_, txn_.now, most);
   std::vector<Held> rows = under_way.first_due(tables_, id_, Held::kNever, most + 2 * kMostPassed);
   const auto later = std::find_if(rows.begin(), rows.end(), [&](const Held& row) { return row.due > txn_.now; });
-  if (later != rows.end()) claim.next_due = later->due;
+  // While the gate holds all retries, its next round wakes the relay, and one more that falls due need not.
+  const auto& retries = request.routes.front().retries;
+  const bool holds_retries = retries && retries->all == 0;
+  if (later != rows.end())
+    claim.next_due =
+        std::find_if(later, rows.end() - 1, [&](const Held& row) { return !holds_retries || !is_retry(row); })->due;
   rows.erase(later, rows.end());
 
   EventCache without_payloads(tables_, false);
