@@ -122,11 +122,11 @@ Store::Store(const SqliteOptions& options) : asked_(with_clock_and_boot(options)
   const StoreRules copy = read_copy_of_rules(options);
   values_ = asked.values_by(asked.after_opening(copy, traits(), now()));
   // The last connection to close a file removes its WAL.
-  const bool is_trusted = options.trusts_clean_stop && !is_on_disk(real_path_of(options.path) + "-wal");
+  is_trusted_ = options.trusts_clean_stop && !is_on_disk(real_path_of(options.path) + "-wal");
   const auto open_with_values = [&] {
     const backends::WorkLevel level(depth_);
     apply_values();
-    open(options_.verify || (options_.salvage && options_.mode == OpenMode::create && !is_trusted));
+    open(options_.verify || (options_.salvage && options_.mode == OpenMode::create && !is_trusted_));
   };
   open_with_values();
   const bool writes = options_.mode != OpenMode::read_only;
@@ -268,7 +268,7 @@ void Store::run_read(const char* doing, const Task& task) {
 // SQLite reads some damage as part of an event, so a process reads all events before it can hand one on. A
 // program that only appends, perhaps once for each reading, is spared that.
 void Store::verify_once() {
-  if (!options_.salvage || !recovers() || depth_ > 1 || writers_->is_verified) return;
+  if (!options_.salvage || !recovers() || depth_ > 1 || is_trusted_ || writers_->is_verified) return;
   if (const std::optional<Damage> damage = find_damage(connection().handle(), Check::routine))
     throw StorageError(ErrorCode::corrupt, "the file is damaged: " + damage->words);
   writers_->is_verified = true;

@@ -119,6 +119,7 @@ class Store final : public backends::OpenStore {
   RuleValues values_;                      ///< What the rules make of those options.
   std::optional<std::string> rules_note_;  ///< As follow_rules() last read it.
   SqliteOptions options_;
+  bool is_trusted_{false};  ///< See SqliteOptions::trusts_clean_stop.
   std::unique_ptr<Session> session_;
   std::string table_name_;  ///< The name that the table's notes are kept under. It outlasts a failed reopening.
   WakeUp wakeup_;

@@ -22,6 +22,7 @@ constexpr auto kCures = std::to_array<Cure>({
     {{"subscribers are"}, "start the subscribers that its URL requires"},
     {{"oom command"}, "trim the streams that have been read, or raise Redis's maxmemory"},
     {{"wrongtype "}, "that key of Redis is not a stream: rename it, or put another name into the URL"},
+    {{"has not returned within"}, "find what blocks its handler and restart the program, or raise its lease"},
     {{"noperm "}, "allow its user that command and that key in Redis's ACL"},
     {{"not the primary", "read only replica", "cluster's redirections"}, "put the stream's primary into its URL"},
     {{"replicas have confirmed"}, "start the missing replicas, or lower replicas= in its URL"},

@@ -74,7 +74,7 @@ struct SqliteOptions {
   std::string preset{};
   /// An option that has its default gives way to the store's rule, unless it is among these names of URL options.
   std::vector<std::string> named{};
-  /// With `salvage`, OpenMode::create reads the whole file for damage. This spares a file that all have closed cleanly.
+  /// With `salvage`, this connection does not search a file for damage that all programs had closed cleanly.
   bool trusts_clean_stop{false};
 };
 
