@@ -146,6 +146,21 @@ TEST_CASE_METHOD(Flowing, "refusals in a row bring a pause, and after it a round
   CHECK(flow.most_events(now) == 0);
 }
 
+TEST_CASE_METHOD(Flowing,
+                 "the Retry-After of an endpoint that is down holds until a try, and then for its event alone") {
+  const Event event = fresh();
+  send(event, refusal(1h));
+  const Timestamp end = now + 1h;
+  CHECK(flow.wait_of(event, refusal(1h), settings) < 1s);
+  CHECK(flow.next_round(now, settings) == end);
+  CHECK(flow.most_events(now) == kUnlimited);
+  const bool is_tried = GENERATE(false, true);
+  is_tried ? flow.try_now(now) : send_new(1);
+  CHECK(flow.most_retries(now, settings) > 0);
+  CHECK(flow.take_retry_after(event) == (is_tried ? Timestamp{} : end));
+  CHECK(flow.take_retry_after(event) == Timestamp{});
+}
+
 TEST_CASE_METHOD(Flowing, "without a preset, one refusal pauses an endpoint, unless it is known to be the event's") {
   settings.probing = {};
   const Event bad = fresh();

@@ -137,7 +137,8 @@ std::shared_ptr<const EndpointLimits> DestinationFlow::limit_endpoints(std::size
   std::erase_if(troubled_, [&](Entries::value_type* one) {
     Entry& entry = one->second;
     const FlowControl& flow = entry.flow;
-    if (!flow.is_calm() && !flow.run() && now - std::max(entry.heard, flow.pause_end()) > kForgetAfter) entry.flow = {};
+    if (!flow.is_calm() && !flow.run() && now - std::max(entry.heard, flow.next_try({})) > kForgetAfter)
+      entry.flow = {};
     // At its concurrency, as many again may wait for a slot.
     std::size_t most = std::min({flow.most_events(now), flow.begins_within(use.ahead),
                                  flow.concurrency() == kUnlimited ? kUnlimited : 2 * flow.concurrency(),

@@ -49,11 +49,16 @@ bool FlowControl::holds_retries(const FlowSettings& settings) const noexcept {
 
 std::size_t FlowControl::most_retries(Timestamp now, const FlowSettings& settings) const noexcept {
   if (!holds_retries(settings)) return kUnlimited;
-  return now < next_round_ ? 0 : kRetriesOfRound;
+  return now < round_time() ? 0 : kRetriesOfRound;
 }
 
 std::optional<Timestamp> FlowControl::next_round(Timestamp now, const FlowSettings& settings) const noexcept {
-  return most_retries(now, settings) == 0 ? std::optional(next_round_) : std::nullopt;
+  return most_retries(now, settings) == 0 ? std::optional(round_time()) : std::nullopt;
+}
+
+Timestamp FlowControl::take_retry_after(const Event& event) {
+  const auto found = refused_.find(event.id);
+  return found == refused_.end() ? Timestamp{} : std::exchange(found->second.not_before, {});
 }
 
 std::size_t FlowControl::take_share_of_retries(std::size_t slots, std::size_t held) noexcept {
@@ -176,7 +181,7 @@ void FlowControl::note_failure(const Event& event, const Outcome& outcome, const
   failed_at_ = now.time;
   if (outcome.kind == Kind::unavailable && !pauses_at_once(outcome, settings) && !is_own &&
       weight == FailureWeight::full)
-    count_doubt(outcome, tried, now, settings);
+    count_doubt(event, outcome, tried, now, settings);
   if (is_failed_attempt(outcome) || (is_doubtful(outcome) && !down_since_))
     extend_run(event, outcome, *weight, now.time);
   next_round_ = now.time + pause(now.time, settings);
@@ -189,6 +194,7 @@ bool FlowControl::remember(const Event& event, const Outcome& outcome, Moment no
   const auto [found, is_first] = refused_.try_emplace(event.id, Refused{now.number});
   Refused& refused = found->second;
   const std::uint64_t before = std::exchange(refused.at, now.number);
+  refused.not_before = {};
   refused.steps_back = ++refused.failures == refused.patience || is_slow;
   if (refused.failures == refused.patience) refused.patience *= kProbesOfEvent;
   const bool is_alone = std::exchange(refused.outages, outages_) == outages_;
@@ -200,12 +206,14 @@ bool FlowControl::remember(const Event& event, const Outcome& outcome, Moment no
   return is_own;
 }
 
-void FlowControl::count_doubt(const Outcome& outcome, const Try& tried, Moment now, const FlowSettings& settings) {
+void FlowControl::count_doubt(const Event& event, const Outcome& outcome, const Try& tried, Moment now,
+                              const FlowSettings& settings) {
   if (++doubts_ < kStreak && delivered_.number != 0 && now.time - delivered_.time < kLately) return;
   if (!settings.probing.in_proportion) return begin_pause(Probes::of_doubtful, outcome, tried, now, settings);
   // The probes of a destination that is down count as outages, and its other failures don't.
   if (!down_since_ || tried.begun.time >= next_round_ || tried.load == 1) go_down(now.time);
-  retry_after_end_ = std::max(retry_after_end_, now.time + retry_after_of(outcome));
+  if (outcome.retry_after)
+    retry_after_end_ = std::max(retry_after_end_, refused_[event.id].not_before = now.time + retry_after_of(outcome));
   if (!outcome.never_counts || doubts_ < std::max(kStreak, doubts_for_pause_)) return;
   doubts_for_pause_ = std::min(kRoundGrowth * doubts_, doubts_ + kLargestRound);
   pause_end_ = std::max(now.time + pause(now.time, settings), retry_after_end_);
@@ -253,6 +261,7 @@ std::optional<Timestamp> FlowControl::lapses_at() const noexcept {
 void FlowControl::try_now(Timestamp now) noexcept {
   pause_end_ = std::min(pause_end_, now);
   next_round_ = probe_until_ = retry_after_end_ = {};
+  for (auto& [id, refused] : refused_) refused.not_before = {};
 }
 
 // The limits
@@ -373,11 +382,13 @@ std::optional<Duration> FlowControl::wait_of(const Event& event, const Outcome& 
     const Seconds wait = std::min<Seconds>(Seconds{std::pow(kRefusedGrowth, repeats)}, kLongestRefusedWait);
     return std::max(retry_after_of(outcome), std::chrono::round<Duration>(wait));
   }
-  // The Retry-After that has paused the endpoint is kept there, where `waybill try` can overrule it.
-  const Duration retry_after = pauses_at_once(outcome, settings) ? 0s : retry_after_of(outcome);
+  // The Retry-After of an endpoint that is down is kept here and not in the store, so `waybill try` can overrule it.
+  const auto found = refused_.find(event.id);
+  const bool is_kept_here =
+      pauses_at_once(outcome, settings) || (found != refused_.end() && found->second.not_before != Timestamp{});
+  const Duration retry_after = is_kept_here ? 0s : retry_after_of(outcome);
   // Without a preset, it keeps its place, and so is the next probe. Now and then it misses one, which is a write.
   if (outcome.kind == Kind::unavailable && !settings.probing.in_proportion) {
-    const auto found = refused_.find(event.id);
     if (found == refused_.end() || !found->second.steps_back) return std::nullopt;
     const Duration pause = std::min(std::max(pause_, settings.pauses.first_pause), settings.pauses.max_pause);
     return std::max(retry_after, pause + std::min(pause, kDownLapses / 2));

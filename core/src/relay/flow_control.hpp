@@ -18,6 +18,7 @@
 //
 // The released conditions (up, suspect, failing, down) are views of this state.
 
+#include <algorithm>
 #include <array>
 #include <limits>
 #include <unordered_map>
@@ -78,6 +79,8 @@ class FlowControl {
   [[nodiscard]] Timestamp pause_end() const noexcept { return pause_end_; }
   /// Returns when the next round of retries may go, or nullopt if they wait for none.
   [[nodiscard]] std::optional<Timestamp> next_round(Timestamp now, const FlowSettings& settings) const noexcept;
+  /// Returns the end of a Retry-After that the event got while the endpoint was down, and leaves it to the store.
+  [[nodiscard]] Timestamp take_retry_after(const Event& event);
   /// Returns whether a relay that has no such trouble should get the events, since no probe is due here.
   [[nodiscard]] bool gives_way(Timestamp now, const FlowSettings& settings) const noexcept;
 
@@ -155,6 +158,7 @@ class FlowControl {
     unsigned failures{0};
     unsigned patience{flow_constants::kProbesOfEvent};  ///< At so many failures it steps back.
     bool steps_back{false};
+    Timestamp not_before{};
   };
   /// A time in which events found the endpoint unavailable, and none that was sent since has had an answer.
   struct Gap {
@@ -170,11 +174,13 @@ class FlowControl {
   [[nodiscard]] bool remember(const Event& event, const Outcome& outcome, Moment now, bool is_slow);
   [[nodiscard]] FailureWeight weigh(const Event& event, const Outcome& outcome, const FlowSettings& settings) const;
   [[nodiscard]] bool has_witness(const Event& event, const Outcome& outcome, const FlowSettings& settings) const;
-  void count_doubt(const Outcome& outcome, const Try& tried, Moment now, const FlowSettings& settings);
+  void count_doubt(const Event& event, const Outcome& outcome, const Try& tried, Moment now,
+                   const FlowSettings& settings);
   void extend_run(const Event& event, const Outcome& outcome, FailureWeight weight, Timestamp now) noexcept;
   void go_down(Timestamp now) noexcept;
   void begin_pause(Probes probes, const Outcome& outcome, const Try& tried, Moment now, const FlowSettings& settings);
   void end_pause() noexcept;
+  [[nodiscard]] Timestamp round_time() const noexcept { return std::max(next_round_, retry_after_end_); }
   [[nodiscard]] bool holds_retries(const FlowSettings& settings) const noexcept;
 
   [[nodiscard]] bool has_queued(const Try& tried, const FlowSettings& settings) const noexcept;

@@ -13,6 +13,10 @@ Throttle::Answer Throttle::begin(const Event& event, std::size_t slots, std::siz
   FlowControl* const own = gate.flow().find(event);
   if (whole.most_events(moment.time) == 0 || (own != nullptr && own->most_events(moment.time) == 0))
     return Answer::give_back;
+  if (const Timestamp due = (own != nullptr ? *own : whole).take_retry_after(event); due > moment.time) {
+    ticket.retry_after = due - moment.time;
+    return Answer::give_back;
+  }
 
   const auto is_at_limit = [&](const FlowControl& flow, std::size_t under_way) {
     if (batch != 0) return under_way >= flow.concurrency();

@@ -23,6 +23,7 @@ class Throttle {
     Try tried{};
     std::size_t load_at_endpoint{1};
     std::size_t* count_of_endpoint{nullptr};
+    std::optional<Duration> retry_after{};  ///< An event that is given back is due after so long.
   };
 
   /// The route must outlive it.

@@ -329,6 +329,7 @@ Throttle::Answer Window::try_to_begin(Entry& entry, std::size_t together, Durati
     answer = throttle_ != nullptr ? throttle_->begin(*entry.event, slots, together, now, entry.ticket)
                                   : Throttle::Answer::begun;
     if (answer == Throttle::Answer::give_back) entry.outcome.reason = "the destination takes nothing now";
+    if (entry.ticket.retry_after) entry.outcome.retry_after = entry.ticket.retry_after;
   }
   if (answer == Throttle::Answer::begun) begin(entry, now);
   if (answer == Throttle::Answer::give_back) give_back(entry, now);
