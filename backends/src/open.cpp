@@ -45,7 +45,7 @@ class StoreLog : public std::enable_shared_from_this<StoreLog> {
 /// A program that calls init_store() for a store again has met damage, and must get the search for it.
 bool is_first_init(const Url& url) {
   static std::mutex mutex;
-  static std::set<std::string> paths;
+  static auto& paths = *new std::set<std::string>;  // A thread may come here while the process exits.
   const std::lock_guard lock(mutex);
   return paths.insert(url.path).second;
 }
