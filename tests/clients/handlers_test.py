@@ -119,7 +119,8 @@ def outcomes_and_inbox(world):
     assert [service.attempts(no) for no in ("late", "behind", "known", "refused", "hopeless")] == [
         [1, 2, 3], [1], [], [1], [1, 2]], service.heard["event"]
     assert world.handled() == ["late", "behind"], "the work of a failed attempt must be rolled back"
-    assert "no such customer" in world.column("refused", "fail_reason")
+    line_break = "\n" if world.options.language == "cpp" else " "  # C++ stores an exception's message as it is.
+    assert f"no such{line_break}customer" in world.column("refused", "fail_reason")
     assert "not yet" in world.column("hopeless", "fail_reason")
     assert any(line.startswith("warning") and "handler" in line for line in service.heard["log"]), "the relay's log"
     service.expect(lambda: {"state": "warning", "dead": 2}.items() <= service.status().items(), "a warning")
