@@ -27,6 +27,10 @@ using namespace waybill::test::scheduler;
 
 constexpr Time kMicrosecond = 1'000;
 
+/// The leak sanitizer yields at a program's exit while it holds the allocator's locks, and a search for the original
+/// allocates. So this one is found at the start. Until then it is null.
+const auto kOriginalYield = WAYBILL_ORIGINAL(sched_yield);
+
 /// A time that would overflow is for ever.
 Time length_of(const timespec& time) {
   return Time{time.tv_sec} >= kNever / kSecond / 2 ? kNever : time.tv_sec * kSecond + time.tv_nsec;
@@ -133,7 +137,7 @@ int usleep(useconds_t length) {
 }
 
 int sched_yield() noexcept {
-  if (!is_active()) return WAYBILL_ORIGINAL(sched_yield)();
+  if (!is_active()) return kOriginalYield != nullptr ? kOriginalYield() : 0;
   count_operation();
   wait(nullptr, now());
   return 0;
