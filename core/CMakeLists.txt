@@ -9,14 +9,14 @@ waybill_sources_in(waybill_core src appender change_log delivery_policy endpoint
 waybill_sources_in(waybill_core src/driver_urls database_url driver_options)
 waybill_sources_in(waybill_core src/codec binary_body cloudevents codec envelope json json_grammar json_object json_path
   quick_json)
-waybill_sources_in(waybill_core src/relay batch_sender death_runs deliver_batch destination_flow dispatcher flow_control
+waybill_sources_in(waybill_core src/relay age_limit batch_sender death_runs deliver_batch destination_flow dispatcher flow_control
   gate judge lease outage_note outage_watch partition_lease rate_limit relay route_window throttle type_filter window
   window_invariants)
 waybill_sources_in(waybill_core src/compat breaker endpoint_breakers gate_views)
 waybill_sources_in(waybill_core src/runner drain_rounds heartbeat idle_workers predecessors relay_runner runner_entry
   stop_on_signals subscription_runner connection_pool)
 waybill_sources_in(waybill_core src/admin activity cause counts cures explain_event failure_groups health holdups losses
-  manual_change search verdict late_retention)
+  manual_change search verdict late_retention delivery_access handover)
 waybill_sources_in(waybill_core src/control json_note known_sources relay_list route_commands route_history route_state
   source_notes cancel_watch)
 waybill_sources_in(waybill_core src/rules rule_specs ruled_options store_rules)
@@ -42,7 +42,7 @@ waybill_cold_sources(waybill_core control/ rules/ service/ activity counts cures
   verdict losses manual_change delivery_policy janitor memory_budget options outage_ owner partition_lease product_layouts redaction retry_policy stop_on_signals table_model text_file
   runner_entry shared_library wording writer_findings /subscriptions.cpp subscription_runner driver_urls/
   /cause failure_groups /search drain_rounds heartbeat predecessors /expiry /url /notes /error /lease change_log
-  compat/ connection_pool late_retention)
+  compat/ connection_pool late_retention delivery_access handover age_limit)
 waybill_feature_sources(waybill_core testing src/service/stepped_service.cpp)
 waybill_lightly_optimised(waybill_core_testing)
 waybill_feature_sources(waybill_core process src/process/child_process.cpp src/process/secret_command.cpp

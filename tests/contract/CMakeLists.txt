@@ -16,6 +16,7 @@ waybill_test_program(contract LIBS waybill::backends nlohmann_json::nlohmann_jso
   large_test.cpp
   late_commit_test.cpp
   lease_test.cpp
+  max_age_test.cpp
   ordering_test.cpp
   origin_model_test.cpp
   outage_test.cpp

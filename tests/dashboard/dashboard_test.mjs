@@ -6,7 +6,7 @@ import { everyWayOfBeingStuck, writeOnce } from "./stuck.mjs";
 import { badMorning } from "./causes.mjs";
 import { cancelTooLate, flowOfEvents, oneAddressDown, oneAddressFailing } from "./flow.mjs";
 import { night, slowStore } from "./night.mjs";
-import { deadDelivery, receiverThatStaysDown, subscriptionLife } from "./subscriptions.mjs";
+import { deadDelivery, manyCustomers, receiverThatStaysDown, subscriptionLife } from "./subscriptions.mjs";
 import {
   begin,
   close,
@@ -272,6 +272,7 @@ test("causes are found and cured", badMorning);
 test("a subscription is added, tested, paused, replayed and removed", subscriptionLife);
 test("a receiver that stays down is shown as paused, and its event has the attempts", receiverThatStaysDown);
 test("a dead delivery shows on its event's page and among the groups, and is retried there", deadDelivery);
+test("subscriptions are searched and paged, and an event that nobody got is not called delivered", manyCustomers);
 
 test("a server that goes away is told calmly and found again; another version brings its own page", async () => {
   const page = await open("");

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createServer } from "node:http";
-import { close, event, folder, inspect, kTokens, open, picture, put, see, waybill } from "./world.mjs";
+import { close, event, folder, inspect, kTokens, open, picture, put, run, see, Server, waybill } from "./world.mjs";
 
 const click = (page, name) => page.getByRole("button", { name, exact: true }).click();
 
@@ -151,4 +151,47 @@ export async function deadDelivery() {
   await picture(page, "delivery-no-relay");
   await close(page);
   waybill("subscriptions", ["remove", "books"]);
+}
+
+/** @param {import("node:test").TestContext} context */
+export async function manyCustomers(context) {
+  const server = new Server("sqlite:customers.db");
+  const say = (words, input) => run(process.env.WAYBILL_COMMAND, words, { WAYBILL_STORE: server.store }, input);
+  say(["init"]);
+  for (let n = 10; n < 62; ++n) say(["subscriptions", "add", `c${n}`, "--to", "stdout:", "--topic", `c${n}`]);
+  say(["pause", "c60"]);
+  const events = [event(1, { topic: "c60" }), event(2, { topic: "unwanted" })];
+  events.push(event(3, { topic: "reading", create_time: "2020-01-01T00:00:00Z" }));
+  say(["put"], events.map((one) => JSON.stringify(one) + "\n").join(""));
+  say(["relay", "--drain", "--to", "reading=stdout:", "--to", "subscriptions:", "--max-age", "1h"]);
+  await server.start();
+  context.after(() => server.stop());
+
+  const page = await open("#/", { server });
+  await see(page, ".routes tr", "1 expired");
+  await see(page, ".subscriptions tbody tr:first-child", "c60");
+  await picture(page, "customers-now");
+  await page.getByRole("link", { name: "All 52 subscriptions" }).click();
+  await see(page, ".pages", "1 to 50 of 52");
+  await see(page, ".subscriptions tbody tr:first-child", "c60");
+  await page.getByRole("link", { name: "Next page" }).click();
+  await see(page, ".subscriptions tbody tr:first-child", "c59");
+  await inspect(page, "customers-second-page");
+  await page.getByLabel("Search").fill("C42");
+  await page.keyboard.press("Enter");
+  await see(page, ".subscriptions tbody tr:only-child", "c42");
+
+  await page.evaluate(() => (location.hash = "#/events"));
+  await see(page, ".events tr", /E2.*no delivery/);
+  await see(page, ".events tr", /E1.*deliveries: 1 waiting/);
+  await picture(page, "customers-events");
+  await page.evaluate(() => (location.hash = "#/event/E2"));
+  await see(page, ".outlook", /no delivery.*none wanted it/);
+  await picture(page, "customers-unwanted");
+  await page.evaluate(() => (location.hash = "#/event/E1"));
+  await see(page, ".outlook", "c60 (waiting)");
+  await click(page, "Cancel…");
+  await click(page, "Cancel 1 delivery");
+  await see(page, ".outlook", "c60 (cancelled)");
+  await close(page);
 }

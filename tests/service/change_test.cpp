@@ -5,6 +5,7 @@
 #include "support/text.hpp"
 #include "waybill/admin.hpp"
 #include "waybill/forwarding_repository.hpp"
+#include "waybill/health.hpp"
 
 namespace waybill::test {
 namespace {
@@ -82,6 +83,26 @@ TEST_CASE_METHOD(Changing, "a retry or cancellation for a subscription changes i
   CHECK(cancel_events(*store, {.search = {.subscription = "audit"}}).changed == 1);
   CHECK(Subscriptions{*plain}.stats().at(0).cancelled == 1);
   CHECK(status_of("e1") == Status::pending);
+}
+
+TEST_CASE_METHOD(Changing, "a subscription that has gone down since the last count is down at once") {
+  subscribe("audit");
+  StoreCounts counts = count_store(*plain);
+  clock->advance(1s);
+  append_numbered({"e1"});
+  Subscribers subscribers;
+  subscribers["audit"].answer = [](const Event& /*event*/) { return Outcome::unavailable("refused"); };
+  const auto relay = subscribers.relay(*plain);
+  subscribers.drain(*relay);
+  renew_subscriptions(*store, counts);
+  CHECK(counts.subscriptions.at(0).down_since);
+
+  // As for `check`, it is no longer down once a count has found that nothing waits for it.
+  REQUIRE(Subscriptions{*plain}.cancel("audit", {}) == 1);
+  clock->advance(1s);
+  counts = count_store(*plain);
+  renew_subscriptions(*store, counts);
+  CHECK_FALSE(counts.subscriptions.at(0).down_since);
 }
 
 TEST_CASE_METHOD(Changing, "a change by pattern takes the events that match, in batches of at least one") {

@@ -96,6 +96,7 @@ endif()
 if(WAYBILL_WITH_SUBSCRIPTIONS)
   target_sources(waybill_command PRIVATE
     subscriptions/fields.cpp
+    subscriptions/listing.cpp
     subscriptions/manager.cpp
     subscriptions/report.cpp
     subscriptions/sample.cpp

@@ -181,7 +181,11 @@ class SqlRepository final : public IEventRepository,
     if (name == notes::kRules) (void)TimeZone::named(StoreRules::from_note(value).value("time_zone"));
     return exchange_note(store_, name, expected, value);
   }
-  [[nodiscard]] StoreTraits store_traits() const override { return store_.traits(); }
+  [[nodiscard]] StoreTraits store_traits() const override {
+    StoreTraits traits = store_.traits();
+    traits.may_have_local_times = may_have_local_times_;
+    return traits;
+  }
   void add_note(std::string_view name, std::string_view value) override {
     write_note(store_, name, value, NoteChange::add);
   }
@@ -408,6 +412,8 @@ class SqlRepository final : public IEventRepository,
 
   Store store_;
   std::unique_ptr<StoreTimes> times_;
+  bool may_have_local_times_{!times_->counts_only() &&
+                             !store_.guarded("time zone", [this] { return times_->is_zone_told(); })};
 #ifndef WAYBILL_WITHOUT_SUBSCRIPTIONS
   Subscribed subscription_tables_{store_, *times_};
 #endif

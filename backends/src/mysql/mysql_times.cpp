@@ -145,6 +145,10 @@ class ServerTimes final : public backends::StoreTimes {
            (options.table ? options.table->table : "");
   }
 
+  bool is_zone_told() const override {
+    return is_ours_ ? driver().own_zone != nullptr : backends::is_zone_told(driver(), *store_.options().table);
+  }
+
   Offsets offsets() override {
     if (!is_ours_) return offsets_on_server(base(), *store_.options().table, store_.now_in_transaction());
     const Zone& zone = driver().own_zone;

@@ -86,6 +86,9 @@ class Times final : public backends::StoreTimes {
   }
   // Waybill's tables have timestamptz, which leaves no doubt about a zone.
   [[nodiscard]] bool counts_only() const override { return is_ours_; }
+  [[nodiscard]] bool is_zone_told() const override {
+    return is_ours_ || backends::is_zone_told(store_.connection().statements().driver(), *store_.options().table);
+  }
   Offsets offsets() override {
     if (counts_only()) return {Duration{0}, std::nullopt, true};
     return offsets_on_server(store_.connection().statements(), *store_.options().table, store_.now_in_transaction());

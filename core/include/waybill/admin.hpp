@@ -26,7 +26,7 @@ struct Search {
   std::string subscription{};
   bool routes_only{false};  ///< If true, the deliveries of subscriptions are left out, even by group_failures().
   /// If true, a search for dead events finds the dead deliveries of all subscriptions too, and a change by number
-  /// includes the event's dead deliveries. A retry then covers all failed deliveries, dead or not.
+  /// includes the event's deliveries. A retry then covers all failed deliveries, dead or not.
   bool with_deliveries{false};
 
   /// Returns whether all `tests` accept the event.
@@ -60,12 +60,32 @@ using Parameters = std::vector<std::pair<std::string, std::string>>;
 /// Refuses an unknown name, an empty value, and any name but `status` that is given twice.
 [[nodiscard]] Search make_search(IEventRepository& store, const Parameters& conditions, SearchSyntax syntax = {});
 
+/// Counts the deliveries of an event that the route `subscriptions:` has finished. That route sends nothing, so the
+/// status `succeeded` does not say that anybody has got the event. Removed subscriptions are not counted, and nothing
+/// is known of an archived event.
+struct Handover {
+  std::size_t dead{0};
+  std::size_t waiting{0};  ///< The number includes the deliveries that are retried.
+  std::size_t expired{0};
+  std::size_t cancelled{0};
+  std::size_t delivered{0};
+
+  /// Returns the name of the first member that is not 0, or `none`. So `delivered` means that all have got the event.
+  [[nodiscard]] std::string_view state() const noexcept;
+  /// Returns words such as `1 dead, 2 delivered`, or `no delivery`.
+  [[nodiscard]] std::string text() const;
+};
+/// Returns nullopt unless the event has succeeded, and relays have the route `subscriptions:` for such events.
+[[nodiscard]] std::optional<Handover> handover_of(IEventRepository& store, const Event& event);
+
 struct FoundEvents {
   std::vector<Event> events{};
   std::optional<std::int64_t> next{};  ///< The `after_id` of the next page; unset after the last page.
   /// With Search::with_deliveries, it names by event id the subscriptions whose delivery is dead. An event that is not
   /// dead itself has the state of the first of them.
   std::map<std::int64_t, std::vector<std::string>> dead_for{};
+  /// With Search::with_deliveries, it has handover_of() each event that has one, by event id.
+  std::map<std::int64_t, Handover> handovers{};
 };
 /// Returns a page of at most a few hundred events. It ends early, perhaps empty, once a million events have been read.
 [[nodiscard]] FoundEvents find_events(IEventRepository& store, const Search& search, const Page& page = {});
@@ -129,19 +149,21 @@ struct ChangeRequest {
 
 struct ChangeResult {
   std::size_t changed{0};
-  /// The list has each number that was not changed, and why. A search adds only those that it came too late to cancel.
+  /// The list has each number that was not changed, and why. A search adds only events that it has tried in vain.
   std::vector<std::pair<std::string, std::string>> refused{};
-  std::size_t deliveries{0};  ///< So many of the changed are deliveries that Search::with_deliveries has added.
+  std::size_t deliveries{0};  ///< So many of the changed are deliveries of subscriptions that were not named.
   std::size_t left_out{0};    ///< So many deliveries match too, but Search::with_deliveries is off.
 };
 /// Makes failed events or deliveries, dead or not, due now with all their attempts.
 ChangeResult retry_events(IEventRepository& store, const ChangeRequest& request);
 /// Cancels pending and failed events or deliveries for good. If a write-once relay may have read one of the events, it
 /// waits about 3 s to learn whether its delivery had begun. Such an event stays cancelled, but counts as refused.
+/// A number also cancels the event's unfinished deliveries, whatever its status. They are spared by
+/// Search::routes_only, and without Search::with_deliveries also if the event's route has failed and is given up.
 ChangeResult cancel_events(IEventRepository& store, const ChangeRequest& request);
 /// Makes scheduled and failed events due now with all their attempts. With ChangeRequest::again, delivered and
 /// cancelled ones go to their route once more, under their own number. A search without statuses takes only the
-/// scheduled events, or with `again` only the delivered ones.
+/// scheduled events, or with `again` only the delivered ones. An event with a Handover goes to its subscriptions again.
 ChangeResult send_events(IEventRepository& store, const ChangeRequest& request);
 /// Queues the events that the subscription wants, whether it had them or not, and returns how many. Statuses in the
 /// search refer to its deliveries.

@@ -36,6 +36,9 @@ struct StoreCounts {
 [[nodiscard]] StoreCounts count_unfinished(IEventRepository& store);
 /// Renews `backlog`, `by_channel` and `unwritten`, which are the quick part of count_store(). Throws StorageError.
 void count_backlog(IEventRepository& store, StoreCounts& counts);
+/// Reads anew which subscriptions there are and how their destinations are doing, and keeps their counted backlogs. The
+/// cost does not grow with those. Throws StorageError.
+void renew_subscriptions(IEventRepository& store, StoreCounts& counts);
 /// Returns the backlog of each route, and last that of no route. Delivery records do not tell the routes of unwritten
 /// events, so a route's backlog may include some, but never exceeds that of all routes.
 [[nodiscard]] std::vector<std::uint64_t> backlog_by_route(const StoreCounts& counts, const RouteFilter& routes);
@@ -66,6 +69,7 @@ struct DestinationHealth {
   std::string rate{};                 ///< The rate limit, as in `100/s`, is empty if there is none.
   std::optional<Timestamp> oldest{};  ///< Its backlog has waited since then. read_health() sets it.
   std::string oldest_event{};         ///< The number of the event that has waited so long, if it is a route's.
+  std::uint64_t expired{0};           ///< So many events or deliveries have expired by its max_age.
 };
 /// Returns the enumerator's name.
 [[nodiscard]] std::string_view to_string(DestinationHealth::Status status) noexcept;

@@ -32,6 +32,9 @@ struct Route {
   /// How long the transport lets one try take. Without a `budget`, a batch gets the time for every try that it begins,
   /// even beyond the lease: the caller must then extend the leases of in_flight(), as RelayRunner does. 0: not known.
   Duration timeout{0};
+  /// An event that is older when it is claimed is cancelled instead of delivered, unless its type is `critical`. See
+  /// docs/concepts/retries.md for how its age is counted. By default no event expires.
+  std::optional<Duration> max_age{};
 };
 
 struct RelayOptions {
@@ -109,6 +112,7 @@ struct StepResult {
   std::optional<Duration> rescan_in{};  ///< as in ClaimResult: step again after so long, news or not
   std::size_t locked{0};     ///< outcomes that wait for rows that others have locked; a step at next_due tries again
   std::size_t under_way{0};  ///< events in a window that delivers beside the steps; see Relay::step_due_in()
+  std::size_t expired{0};    ///< events that were cancelled because of Route::max_age
 };
 
 /// Thread-confined, but for deliver(). The repository must outlive it.

@@ -34,6 +34,7 @@ struct RouteOptions {
   std::string label{};
   /// Unless it is empty, the route takes only events of these types, and leaves the others to other relays.
   std::set<std::string> event_types{};
+  std::optional<Duration> max_age{};  ///< See Route::max_age. By default ServiceOptions::max_age.
 
   /// Returns the pattern with the label, or else with the URL without its secrets: the route's name in logs, metrics
   /// and all views.
@@ -107,6 +108,8 @@ struct ServiceOptions {
   /// See RunnerOptions::idle_poll. The store's rule sets it, unless `poll` or `recovery` is given.
   Duration idle_poll{0};
   bool probes_in_proportion{false};  ///< See RelayOptions::probes_in_proportion.
+  /// It is for the routes that have none of their own, and does not apply to subscriptions or their route.
+  std::optional<Duration> max_age{};
 };
 
 /// How a service opens destinations. builtin_connectors() (waybill/transports/connectors.hpp) gives the usual ones.

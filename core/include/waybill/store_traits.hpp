@@ -40,6 +40,8 @@ struct StoreTraits {
   /// An event has one of these as its `max_retry_count` if its producer sets none. RetryPolicy::attempts() replaces
   /// only those. The list is empty if the limit is the application's in any case.
   std::vector<std::int32_t> default_attempts{};
+  /// The table may keep times without a zone, and nobody has named one, so an event's times may be off by hours.
+  bool may_have_local_times{false};
 };
 
 }  // namespace waybill

@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <map>
 #include <numeric>
+#include <tuple>
 
 #include "admin/holdups.hpp"
 #include "queries.hpp"
+#include "subscriptions/inspection.hpp"
 #include "waybill/backlog_age.hpp"
 #include "waybill/detail/with_subscriptions.hpp"
 #include "waybill/store_care.hpp"
@@ -155,6 +157,31 @@ StoreCounts count_unfinished(IEventRepository& store) {
   counts.is_sampled = sample.size() < counts.backlog.depth() + counts.unwritten;
   count_subscriptions(store, counts);
   return counts;
+}
+
+void renew_subscriptions([[maybe_unused]] IEventRepository& store, [[maybe_unused]] StoreCounts& counts) {
+  if constexpr (kWithSubscriptions) {
+    std::vector<SubscriptionStats> renewed;
+    if (!has_readable_subscriptions(store)) return counts.subscriptions.clear();
+    std::map<std::string_view, const SubscriptionStats*> by_name;
+    for (const SubscriptionStats& one : counts.subscriptions) by_name.emplace(one.subscription.name, &one);
+    for (subscribed::Condition& condition : subscribed::read_conditions(store)) {
+      SubscriptionStats& one = renewed.emplace_back(std::move(condition.stats));
+      if (const auto old = by_name.find(one.subscription.name); old != by_name.end()) {
+        const SubscriptionStats& counted = *old->second;
+        if (counted.created == one.created)
+          std::tie(one.waiting, one.retrying, one.dead, one.oldest) =
+              std::tie(counted.waiting, counted.retrying, counted.dead, counted.oldest);
+      }
+      // As in Subscriptions::stats(), a destination for which nothing waits is not down. But a failure since the count
+      // shows that something does.
+      if (one.waiting + one.retrying > 0 || one.last_error_time >= counts.time) continue;
+      one.down_since.reset();
+      one.endpoints_paused = 0;
+      one.endpoints.clear();
+    }
+    counts.subscriptions = std::move(renewed);
+  }
 }
 
 std::vector<std::uint64_t> backlog_by_route(const StoreCounts& counts, const RouteFilter& routes) {

@@ -1,6 +1,7 @@
 // Explains why one event has not arrived.
 
 #include <algorithm>
+#include <map>
 
 #include "admin/holdups.hpp"
 #include "subscriptions/deliveries.hpp"
@@ -120,7 +121,7 @@ void explain_for_route(Situation& situation, const Event& event, std::vector<Exp
 }
 
 void explain_for_subscription(Situation& situation, Event event, const Delivery& delivery,
-                              subscribed::Condition condition, std::vector<Explanation>& explanations) {
+                              subscribed::Condition condition, bool is_served, std::vector<Explanation>& explanations) {
   subscribed::show_delivery(event, delivery, condition.stats.subscription);
   if (is_final(event.publish_status)) return;
   event.update_time = event.last_publish_time.value_or(Timestamp{});  // The event's own says nothing of this wait.
@@ -133,9 +134,7 @@ void explain_for_subscription(Situation& situation, Event event, const Delivery&
   explainer.add_outage();
   explainer.add(situation.stale_lease_of(condition));
   condition.stats.oldest = event.create_time;
-  if (!situation.is_served(nullptr) && !situation.does_unlisted_relay_serve(condition.stats) &&
-      !situation.do_unlisted_relays_deliver())
-    explainer.add_no_relay();
+  if (!is_served && !situation.does_unlisted_relay_serve(condition.stats)) explainer.add_no_relay();
   explainer.finish(explanations);
 }
 
@@ -157,11 +156,16 @@ std::vector<Explanation> explain_event(IEventRepository& store, const Event& eve
   }
   if constexpr (kWithSubscriptions) {
     if (!has_readable_subscriptions(store)) return explanations;
-    const std::vector<Delivery> deliveries = Subscriptions{store}.deliveries_of(event);
+    std::map<std::string, Delivery> deliveries;
+    for (const Delivery& delivery : Subscriptions{store}.deliveries_of(event))
+      deliveries.emplace(delivery.subscription, delivery);
+    if (deliveries.empty()) return explanations;
+    Event bare = event;  // It is copied for each delivery.
+    bare.event_payload = {};
+    const bool is_served = situation.is_served(nullptr) || situation.do_unlisted_relays_deliver();
     for (const subscribed::Condition& condition : subscribed::read_conditions(store, &event))
-      for (const Delivery& delivery : deliveries)
-        if (delivery.subscription == condition.stats.subscription.name)
-          admin::explain_for_subscription(situation, event, delivery, condition, explanations);
+      if (const auto its = deliveries.find(condition.stats.subscription.name); its != deliveries.end())
+        admin::explain_for_subscription(situation, bare, its->second, condition, is_served, explanations);
   }
   return explanations;
 }

@@ -131,6 +131,7 @@ FailureGroups group_failures(IEventRepository& store, Search search, GroupBy by,
   search.keep_only({Status::failed});
   std::vector<std::string> sources = admin::failing_subscriptions(store, search);
   sources.push_back(search.subscription);  // An empty name stands for the routes.
+  admin::DeliveryAccess access(store);
   admin::GroupsByKey groups;
   FailureGroups result;
   // `group_of` returns where to count an event, or nullptr.
@@ -139,7 +140,7 @@ FailureGroups group_failures(IEventRepository& store, Search search, GroupBy by,
     for (const std::string& subscription : sources) {
       search.subscription = subscription;
       admin::Grouping grouping(store, by, subscription);
-      scan_search(store, search, {std::numeric_limits<std::int32_t>::max(), false, {}, false},
+      scan_search(access, search, {std::numeric_limits<std::int32_t>::max(), false, {}, false},
                   [&](const Glance& event) {
                     if (!search.passes(event)) return true;
                     ++result.others;

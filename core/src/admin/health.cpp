@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <array>
 #include <functional>
+#include <map>
+#include <set>
 
 #include "admin/holdups.hpp"
 #include "admin/late_retention.hpp"
@@ -101,10 +103,13 @@ bool is_about(const Problem& problem, const DestinationHealth& destination) {
 void add_holdups_of_subscriptions([[maybe_unused]] IEventRepository& store,
                                   [[maybe_unused]] const admin::Situation& situation, StoreHealth& health) {
   if (health.subscriptions.empty()) return;
-  if constexpr (kWithSubscriptions)
+  if constexpr (kWithSubscriptions) {
+    std::map<std::string_view, const DestinationHealth*> by_name;
+    for (const DestinationHealth& one : health.subscriptions) by_name.emplace(one.name, &one);
     for (const subscribed::Condition& condition : subscribed::read_conditions(store))
-      for (const DestinationHealth& one : health.subscriptions)
-        if (one.name == condition.stats.subscription.name) situation.add_holdups(condition, one, health.problems);
+      if (const auto its = by_name.find(condition.stats.subscription.name); its != by_name.end())
+        situation.add_holdups(condition, *its->second, health.problems);
+  }
 }
 
 /// With little traffic, no third event may come that would make a destination `failing`.
@@ -206,6 +211,7 @@ DestinationHealth destination_of(const SubscriptionStats& one) {
     destination.paused = pause_of(*one.outage);
   destination.rate = subscription.rate;
   destination.oldest = one.oldest;
+  destination.expired = one.expired;
   return admin::with_status(std::move(destination));
 }
 
@@ -234,13 +240,14 @@ Problem problem_of(const SourceState& source, Timestamp now) {
 
 std::vector<Problem> overdue_problems(const StoreHealth& health, Duration age, Timestamp now) {
   std::vector<Problem> problems;
+  std::set<std::pair<bool, std::string_view>> explained;
+  for (const Problem& one : health.problems)
+    if (one.destination && one.kind != Problem::Kind::dead && one.kind != Problem::Kind::overdue)
+      explained.emplace(one.destination->is_subscription, one.destination->key);
   for (const auto* list : {&health.routes, &health.subscriptions})
     for (const DestinationHealth& one : *list) {
-      const auto says_why = [&](const Problem& other) {
-        return is_about(other, one) && other.kind != Problem::Kind::dead && other.kind != Problem::Kind::overdue;
-      };
       if (!one.oldest || age_of(*one.oldest, now) < age || one.status == DestinationStatus::no_relay ||
-          std::any_of(health.problems.begin(), health.problems.end(), says_why))
+          explained.contains({one.is_subscription, one.key}))
         continue;
       Problem& problem = problems.emplace_back(Problem{Problem::Kind::overdue, one.name, one, one.oldest});
       (one.is_subscription ? problem.deliveries : problem.events) = one.backlog;

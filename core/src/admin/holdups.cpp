@@ -354,6 +354,7 @@ DestinationHealth destination_of(RouteState route, std::uint64_t backlog, Timest
       route.paused};
   if (route.target().find(':') == std::string::npos) one.label = route.target();
   one.rate = route.rate;
+  one.expired = route.expired;
   return with_status(std::move(one));
 }
 

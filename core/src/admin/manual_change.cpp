@@ -1,11 +1,15 @@
 // Retries, cancels, sends and replays events that an operator has chosen by number or by a search.
 
 #include <algorithm>
+#include <set>
 
 #include "admin/search.hpp"
 #include "control/cancel_watch.hpp"
+#include "subscriptions/inspection.hpp"
 #include "waybill/detail/unreadable_type.hpp"
+#include "waybill/health.hpp"
 #include "waybill/wait.hpp"
+#include "waybill/write_once.hpp"
 
 namespace waybill::admin {
 namespace {
@@ -13,19 +17,31 @@ namespace {
 constexpr std::size_t kIdsSearchedAtOnce = 100'000;
 constexpr const char* kOnlyWrapper =
     "it only keeps a message that gave no event; run `waybill consume URL --reread`, or cancel it";
+constexpr const char* kNobodyToSendTo =
+    "its route sends nothing, and no subscription that had it still wants it; `waybill replay` queues it for another";
+constexpr const char* kTooLateRemark = " (too late: it may have arrived)";
 
 enum class Change { retry, cancel, send };
 
 class ManualChange {
  public:
-  ManualChange(IEventRepository& store, Change change, const ChangeRequest& request)
-      : store_(store), change_(change), request_(request), subscription_(request.search.subscription) {
-    if (change == Change::cancel && !request.dry_run) watch_.emplace(store, subscription_);
+  /// With `is_part`, the request is about the failed deliveries of one of many subscriptions. A retry or a dead
+  /// delivery needs no care for new events or for what relays have taken, which would cost much for each of them.
+  ManualChange(DeliveryAccess& access, Change change, const ChangeRequest& request, bool is_part = false)
+      : access_(access),
+        store_(access.store()),
+        change_(change),
+        request_(request),
+        subscription_(request.search.subscription),
+        is_part_(is_part) {
+    if (change == Change::cancel && !request.dry_run && !is_part) watch_.emplace(store_, subscription_);
+    if (request.again) routes_ = saved_routes(store_).value_or(routes_);
   }
 
   ChangeResult run() {
     if (request_.batch == 0) throw ConfigError("a batch must have at least one event");
-    if (!request_.dry_run && (!subscription_.empty() || !request_.search.tests.empty() || change_ == Change::send)) {
+    if (!request_.dry_run && !is_part_ &&
+        (!subscription_.empty() || !request_.search.tests.empty() || change_ == Change::send)) {
       EventFilter none;
       none.ids.emplace();
       if (!store_.query(none, {1, false, {}, false}).empty())
@@ -40,7 +56,7 @@ class ManualChange {
     if constexpr (kWithSubscriptions) {
       try {  // Deliveries are cancelled with their events, so that counts are right while no relay runs.
         if (change_ == Change::cancel && subscription_.empty() && !request_.dry_run && result_.changed > 0)
-          Subscriptions{store_}.update();
+          access_.update();
       } catch (const StorageError&) {
         // The events are cancelled, and the next relay does the rest.
       }
@@ -61,6 +77,9 @@ class ManualChange {
     if (change_ == Change::send) return store_.make_due(filter, limit);
     const bool retries = change_ == Change::retry;
     if constexpr (kWithSubscriptions) {
+      if (is_part_ && filter.ids)
+        return retries ? access_.requeue(subscription_, *filter.ids)
+                       : access_.cancel(subscription_, *filter.ids, request_.reason);
       if (Subscriptions all{store_}; !subscription_.empty())
         return retries ? all.requeue(subscription_, filter) : all.cancel(subscription_, filter, request_.reason);
     }
@@ -90,7 +109,7 @@ class ManualChange {
     if (ids.empty()) return;
     if constexpr (kWithSubscriptions) {
       filter.ids = ids;
-      Subscriptions{store_}.cancel(subscription_, filter, request_.reason + " (too late: it may have arrived)");
+      Subscriptions{store_}.cancel(subscription_, filter, request_.reason + kTooLateRemark);
     }
   }
 
@@ -109,7 +128,7 @@ class ManualChange {
 
   /// Avoids reading the payload, except in the archive, where only find() looks.
   std::optional<Event> state_of(const Search& search) {
-    std::vector<Event> found = query_search(store_, search, {.limit = 1, .after_id = {}, .payloads = false});
+    std::vector<Event> found = query_search(access_, search, {.limit = 1, .after_id = {}, .payloads = false});
     if (!found.empty()) return std::move(found.front());
     return subscription_.empty() ? store_.find(*search.filter.event_no) : std::nullopt;
   }
@@ -130,6 +149,32 @@ class ManualChange {
     return {};
   }
 
+  [[nodiscard]] std::string status_in_words(const Event& event) {
+    if (subscription_.empty())
+      if (const std::map<std::int64_t, Handover> found = handovers_of(access_, {&event, 1}); !found.empty())
+        return "handed over to the subscriptions (" + found.begin()->second.text() + ")";
+    return std::string{to_string(event.publish_status)};
+  }
+
+  /// Their route would only finish such events once more, so they are queued for the subscriptions that had them.
+  /// Counts and returns those that any subscription will get.
+  std::set<std::int64_t> hand_over_again([[maybe_unused]] std::span<const Event> events) {
+    std::set<std::int64_t> queued;
+    if constexpr (kWithSubscriptions) {
+      if (events.empty() || !has_readable_subscriptions(store_)) return queued;
+      if (!request_.dry_run) access_.update();
+      std::map<std::string, std::vector<std::int64_t>> had;
+      for (const auto& [id, deliveries] : access_.deliveries_of(events))
+        for (const DeliveryAccess::Brief& one : deliveries) had[one.subscription].push_back(id);
+      for (const auto& [name, ids] : had)
+        for (const std::int64_t id : name.empty() ? ids : access_.replay(name, ids, request_.dry_run))
+          queued.insert(id);
+    }
+    result_.changed += queued.size();
+    if (!queued.empty() && request_.progress && !request_.dry_run) request_.progress(result_.changed);
+    return queued;
+  }
+
   /// Returns why the event is not changed, or "" if it is.
   std::string by_number(const std::string& number) {
     Search search{.subscription = subscription_};
@@ -142,10 +187,10 @@ class ManualChange {
     if (event->publish_status == Status::in_progress && is_ahead(event->last_publish_time, store_.now())) {
       if (std::string why = take_back(search, *event); !why.empty()) return why;
     } else if (!from().contains(event->publish_status)) {
-      return (subscription_.empty() ? "it" : "its delivery for " + subscription_) + " is " +
-             std::string{to_string(event->publish_status)} +
+      return (subscription_.empty() ? "it" : "its delivery for " + subscription_) + " is " + status_in_words(*event) +
              (change_ == Change::send && is_final(event->publish_status) ? "; --again sends it once more" : "");
     }
+    if (is_handed_over(routes_, *event)) return hand_over_again({&*event, 1}).empty() ? kNobodyToSendTo : "";
     // An event that is delivered meanwhile must not go out again.
     if (change_ == Change::send) search.filter.statuses = {event->publish_status};
     if (apply_to(search.filter, {event->id})) return {};
@@ -164,13 +209,21 @@ class ManualChange {
     return bound;
   }
 
-  /// A pending event that is due needs no change, which would only restart its age.
-  void leave_out_due(EventFilter& filter) {
+  /// Leaves the events that must go to their route. A pending event that is due needs no change, which would only
+  /// restart its age.
+  void sort_out_for_sending(EventFilter& filter) {
     const Timestamp now = store_.now();
     const std::vector<Event> events = store_.query(filter, {filter.ids->size(), false, {}, false});
     filter.ids->clear();
+    std::vector<Event> handed_over;
     for (const Event& event : events)
-      if (event.publish_status != Status::pending || !is_due(event, now)) filter.ids->push_back(event.id);
+      if (is_handed_over(routes_, event))
+        handed_over.push_back(event);
+      else if (event.publish_status != Status::pending || !is_due(event, now))
+        filter.ids->push_back(event.id);
+    const std::set<std::int64_t> queued = hand_over_again(handed_over);
+    for (const Event& event : handed_over)
+      if (!queued.contains(event.id)) result_.refused.emplace_back(event.event_no, kNobodyToSendTo);
   }
 
   /// Returns the first events that the filter would send although they only keep an unreadable message.
@@ -202,14 +255,14 @@ class ManualChange {
     for (Page page; result_.changed < limit;) {
       page.limit = std::min(kIdsSearchedAtOnce, limit - result_.changed);
       std::vector<std::int64_t> ids;
-      page.after_id = find_ids(store_, search, page, ids);
+      page.after_id = find_ids(access_, search, page, ids);
       EventFilter filter = search.filter;  // The store checks it again, in case an event has moved on meanwhile.
       for (std::span rest(ids); !rest.empty();) {
         const auto part = rest.first(std::min(rest.size(), request_.batch));
         rest = rest.subspan(part.size());
         filter.ids.emplace(part.begin(), part.end());
         if (has_wrappers) leave_out_wrappers(filter);
-        if (change_ == Change::send && !filter.ids->empty()) leave_out_due(filter);
+        if (change_ == Change::send && !filter.ids->empty()) sort_out_for_sending(filter);
         apply_to(filter, *filter.ids);
       }
       if (!page.after_id && ids.empty()) break;
@@ -217,41 +270,152 @@ class ManualChange {
     }
   }
 
+  DeliveryAccess& access_;
   IEventRepository& store_;
   Change change_;
   const ChangeRequest& request_;
   const std::string& subscription_;
+  bool is_part_;
+  std::vector<RouteState> routes_;  ///< They are read only for ChangeRequest::again.
   ChangeResult result_;
   std::optional<CancelWatch> watch_;
 };
 
-/// Changes the events, and then the deliveries that the request covers: any failed one for a retry, and otherwise the
-/// dead ones. Those that it leaves out are counted.
+/// Retries or cancels the deliveries of the events that a request names, after ManualChange has had the events.
+class DeliveryChange {
+ public:
+  /// Make it before the events are changed.
+  DeliveryChange(DeliveryAccess& access, Change change, const ChangeRequest& request)
+      : access_(access), cancels_(change == Change::cancel), request_(request) {
+    for (const std::string& number : request.numbers) {
+      EventFilter filter;
+      filter.event_no = number;
+      for (Event& event : access.store().query(filter, {1, false, {}, false})) {
+        if (recorded_delivery(access.store(), event)) event.publish_status = Status::succeeded;
+        events_[event.id] = std::move(event);
+      }
+    }
+  }
+
+  void run(ChangeResult& result) {
+    const bool writes = !request_.dry_run;
+    if (cancels_ && writes) access_.update();
+    const std::map<std::string, std::vector<std::int64_t>> chosen = choose(result);
+    if (chosen.empty()) return;
+    // A relay may take a delivery just before the change, or let go of it just after, so both looks count.
+    std::map<std::int64_t, std::string> taken = taken_deliveries();
+    std::set<std::int64_t> changed;
+    for (const auto& [name, ids] : chosen) {
+      const std::size_t count = writes ? change(name, ids, taken) : ids.size();
+      result.changed += count;
+      result.deliveries += count;
+      if (count > 0) changed.insert(ids.begin(), ids.end());
+      if (writes && request_.progress) request_.progress(result.changed);
+    }
+    taken.merge(taken_deliveries());
+    for (const std::int64_t id : changed) {
+      const Event& event = events_.at(id);
+      const auto is_its = [&](const auto& one) { return one.first == event.event_no; };
+      // What a relay has made too late for an unfinished event is still worth telling.
+      if (!cancels_ || is_final(event.publish_status)) std::erase_if(result.refused, is_its);
+      if (!taken.contains(id) || std::any_of(result.refused.begin(), result.refused.end(), is_its)) continue;
+      result.refused.emplace_back(event.event_no,
+                                  "too late: a relay has taken it for " + taken.at(id) + ", so it may arrive there");
+      --result.changed;
+      --result.deliveries;
+    }
+  }
+
+ private:
+  [[nodiscard]] bool is_meant(const Event& event, const DeliveryAccess::Brief& delivery) const {
+    using State = Delivery::State;
+    if (delivery.state == State::retrying || delivery.state == State::dead) return true;
+    if (!cancels_ || (delivery.state != State::waiting && delivery.state != State::behind)) return false;
+    // The others are cancelled together with their event, and come back with it.
+    return delivery.has_begun || event.publish_status != Status::pending || event.retry_count > 0;
+  }
+
+  /// Returns the ids of the events by subscription, and counts the deliveries that it leaves out.
+  [[nodiscard]] std::map<std::string, std::vector<std::int64_t>> choose(ChangeResult& result) {
+    constexpr std::size_t kEventsAtOnce = 500;
+    std::map<std::string, std::vector<std::int64_t>> chosen;
+    for (auto next = events_.begin(); next != events_.end();) {
+      std::vector<Event> some;
+      for (; next != events_.end() && some.size() < kEventsAtOnce; ++next) some.push_back(next->second);
+      for (const auto& [id, deliveries] : access_.deliveries_of(some)) {
+        const Event& event = events_.at(id);
+        // Whoever cancels an event that has failed gives up on its route, and one in progress is not cancelled at all.
+        const bool is_about_route =
+            event.publish_status == Status::in_progress || (event.retry_count > 0 && !is_final(event.publish_status));
+        for (const DeliveryAccess::Brief& one : deliveries) {
+          if (!is_meant(event, one)) continue;
+          if (is_about_route && !request_.search.with_deliveries)
+            ++result.left_out;
+          else
+            chosen[one.subscription].push_back(id);
+        }
+      }
+    }
+    return chosen;
+  }
+
+  [[nodiscard]] std::map<std::int64_t, std::string> taken_deliveries() const {
+    if (!cancels_ || request_.dry_run) return {};
+    return subscribed::taken_deliveries(access_.store(), {});
+  }
+
+  std::size_t change(const std::string& name, std::span<const std::int64_t> ids,
+                     const std::map<std::int64_t, std::string>& taken) {
+    std::size_t count = 0;
+    // Without a name, the event has lost its deliveries meanwhile.
+    for (std::size_t first = 0; first < ids.size() && !name.empty(); first += request_.batch) {
+      const auto part = ids.subspan(first, std::min(request_.batch, ids.size() - first));
+      std::vector<std::int64_t> early;
+      std::vector<std::int64_t> late;
+      for (const std::int64_t id : part) (taken.contains(id) ? late : early).push_back(id);
+      if (!early.empty())
+        count += cancels_ ? access_.cancel(name, early, request_.reason) : access_.requeue(name, early);
+      if (!late.empty()) count += access_.cancel(name, late, request_.reason + kTooLateRemark);
+    }
+    return count;
+  }
+
+  DeliveryAccess& access_;
+  bool cancels_;
+  const ChangeRequest& request_;
+  std::map<std::int64_t, Event> events_;  ///< They are as they were before the change.
+};
+
+ChangeResult change_by_numbers(DeliveryAccess& access, Change change, const ChangeRequest& request) {
+  if constexpr (kWithSubscriptions) {
+    const Search& search = request.search;
+    if (search.subscription.empty() && !search.routes_only && (change == Change::cancel || search.with_deliveries) &&
+        has_readable_subscriptions(access.store())) {
+      DeliveryChange deliveries(access, change, request);
+      ChangeResult result = ManualChange{access, change, request}.run();
+      deliveries.run(result);
+      return result;
+    }
+  }
+  return ManualChange{access, change, request}.run();
+}
+
+/// Changes the events, and then the deliveries that the request covers. For a search those are any failed ones for a
+/// retry, and otherwise the dead ones. Those that it leaves out are counted.
 ChangeResult change_with_deliveries(IEventRepository& store, Change change, const ChangeRequest& request) {
-  ChangeResult result = ManualChange{store, change, request}.run();
-  const bool by_number = !request.numbers.empty();
-  const bool retries = change == Change::retry;
-  if (by_number ? !request.search.with_deliveries : !retries && request.search.filter.dead != true) return result;
+  DeliveryAccess access(store);
+  if (!request.numbers.empty()) return change_by_numbers(access, change, request);
+  ChangeResult result = ManualChange{access, change, request}.run();
+  if (change != Change::retry && request.search.filter.dead != true) return result;
   ChangeRequest part = request;
-  part.numbers.clear();
   part.dry_run = request.dry_run || !request.search.with_deliveries;
   if (request.progress) part.progress = [&](std::size_t count) { request.progress(result.changed + count); };
-  const auto change_part = [&] {
-    if (request.limit && !by_number) part.limit = *request.limit - result.changed;
-    const std::size_t count = ManualChange{store, change, part}.run().changed;
+  for (const std::string& name : failing_subscriptions(store, request.search)) {
+    part.search.subscription = name;
+    if (request.limit) part.limit = *request.limit - result.changed;
+    const std::size_t count = ManualChange{access, change, part, true}.run().changed;
     (request.search.with_deliveries ? result.deliveries : result.left_out) += count;
     if (request.search.with_deliveries) result.changed += count;
-    return count > 0;
-  };
-  for (const std::string& name : failing_subscriptions(store, request.search)) {
-    if (by_number) part.search = {};
-    part.search.subscription = name;
-    if (!retries) part.search.filter.dead = true;
-    if (!by_number) change_part();
-    for (const std::string& number : request.numbers) {
-      part.search.filter.event_no = number;
-      if (change_part()) std::erase_if(result.refused, [&](const auto& one) { return one.first == number; });
-    }
   }
   return result;
 }
@@ -300,7 +464,8 @@ ChangeResult send_events(IEventRepository& store, const ChangeRequest& request) 
   if (has_final && !request.again) throw ConfigError("delivered and cancelled events are sent only with --again");
   if (filter.statuses.empty() && !filter.dead && !filter.due)
     filter.statuses = {request.again ? Status::succeeded : Status::pending};
-  return admin::ManualChange{store, admin::Change::send, narrowed}.run();
+  admin::DeliveryAccess access(store);
+  return admin::ManualChange{access, admin::Change::send, narrowed}.run();
 }
 
 std::size_t replay_events(IEventRepository& store, const Subscription& subscription, const ChangeRequest& request) {

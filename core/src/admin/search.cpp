@@ -144,11 +144,11 @@ void search_deliveries(const Input& in) {
   (word == "include" ? in.search.with_deliveries : in.search.routes_only) = true;
 }
 
-void add_ids_with_payload(IEventRepository& store, const Search& search, Patterns& like, std::set<std::int64_t>& ids) {
+void add_ids_with_payload(DeliveryAccess& access, const Search& search, Patterns& like, std::set<std::int64_t>& ids) {
   Page page{.limit = 500, .newest_first = true, .after_id = {}, .max_bytes = kMostPayloadBytes / 16};
   for (std::size_t count = 0, bytes = 0; count < kMostPayloads && bytes < kMostPayloadBytes;) {
     page.limit = std::min(page.limit, kMostPayloads - count);
-    const std::vector<Event> events = query_search(store, search, page);
+    const std::vector<Event> events = query_search(access, search, page);
     for (const Event& event : events) {
       bytes += event.event_payload.size();
       if (like(event.event_payload)) ids.insert(event.id);
@@ -163,10 +163,11 @@ void add_ids_with_payload(IEventRepository& store, const Search& search, Pattern
 void search_payloads(const Input& in) {
   Patterns like(in.text, true);
   std::set<std::int64_t> ids;
-  add_ids_with_payload(in.store, in.search, like, ids);
+  DeliveryAccess access(in.store);
+  add_ids_with_payload(access, in.search, like, ids);
   if (in.search.filter.dead == true || !in.search.filter.statuses.empty())
     for (const std::string& name : failing_subscriptions(in.store, in.search))
-      add_ids_with_payload(in.store, {in.search.filter, {}, name}, like, ids);
+      add_ids_with_payload(access, {in.search.filter, {}, name}, like, ids);
   in.search.tests.emplace_back([ids = std::move(ids)](const Glance& event) { return ids.contains(event.id); });
 }
 
@@ -188,8 +189,8 @@ constexpr auto kSearchTerms = std::to_array<SearchTerm>({
      "this subscription's deliveries instead of the events; a delivery has its own status, failures and reason",
      [](const Input& in) { in.search.set_subscription(in.store, in.text); }},
     {"deliveries", "--deliveries", "include|exclude",
-     "whether `retry`, and any command with --status dead, select subscriptions' deliveries as well as events; by "
-     "default they do, except `cancel`",
+     "whether `retry`, `cancel` with numbers, and any command with --status dead select subscriptions' deliveries as "
+     "well as events; by default they do, except `cancel` of what is dead or has failed on its route",
      search_deliveries},
     {"search", "--search", "TEXT",
      "text anywhere in the event number, type, aggregate, channel, topic, trace id or failure reason", search_anywhere},
@@ -224,19 +225,19 @@ constexpr auto kSearchTerms = std::to_array<SearchTerm>({
      "text anywhere in the payload; searches only the newest 10,000 events, and at most 64 MiB", search_payloads},
 });
 
-FoundEvents find_in_one(IEventRepository& store, const Search& search, const Page& page) {
+FoundEvents find_in_one(DeliveryAccess& access, const Search& search, const Page& page) {
   Search chosen{search.filter, {}, search.subscription};
   FoundEvents found;
-  if (!search.tests.empty()) found.next = find_ids(store, search, page, chosen.filter.ids.emplace());
-  found.events = query_search(store, chosen, page);
+  if (!search.tests.empty()) found.next = find_ids(access, search, page, chosen.filter.ids.emplace());
+  found.events = query_search(access, chosen, page);
   if (is_full(page, found.events)) found.next = found.events.back().id;
   return found;
 }
 
 /// Adds a subscription's dead deliveries to a page, which ends where the first of the two ends.
-void merge_deliveries(IEventRepository& store, const Search& search, const Page& page, FoundEvents& found) {
-  FoundEvents more = find_in_one(store, search, page);
-  const auto precedes = [&, tables = store.subscription_tables()](std::int64_t a, std::int64_t b) {
+void merge_deliveries(DeliveryAccess& access, const Search& search, const Page& page, FoundEvents& found) {
+  FoundEvents more = find_in_one(access, search, page);
+  const auto precedes = [&, tables = access.store().subscription_tables()](std::int64_t a, std::int64_t b) {
     return page.newest_first ? tables->is_before(b, a) : tables->is_before(a, b);
   };
   std::vector<Event>& events = found.events;
@@ -265,19 +266,24 @@ std::vector<std::string> failing_subscriptions([[maybe_unused]] IEventRepository
   return {};
 }
 
-std::vector<Event> query_search(IEventRepository& store, const Search& search, const Page& page) {
+std::vector<Event> query_search(DeliveryAccess& access, const Search& search, const Page& page) {
   if constexpr (kWithSubscriptions) {
-    if (!search.subscription.empty()) return Subscriptions{store}.query(search.subscription, search.filter, page);
+    if (!search.subscription.empty()) return access.query(search.subscription, search.filter, page);
   }
-  return store.query(search.filter, page);
+  return access.store().query(search.filter, page);
 }
 
-std::optional<std::int64_t> find_ids(IEventRepository& store, const Search& search, const Page& page,
+void scan_search(DeliveryAccess& access, const Search& search, Page page, const GlanceVisitor& visit) {
+  if (search.subscription.empty()) return access.store().scan(search.filter, page, visit);
+  scan_by_pages(page, visit, [&](const Page& part) { return query_search(access, search, part); });
+}
+
+std::optional<std::int64_t> find_ids(DeliveryAccess& access, const Search& search, const Page& page,
                                      std::vector<std::int64_t>& ids) {
   std::optional<std::int64_t> next;
   std::size_t looked = 0;
   const std::size_t most = search.tests.empty() ? std::min(page.limit, kMostSearched) : kMostSearched;
-  scan_search(store, search, {most, page.newest_first, page.after_id, false}, [&](const Glance& event) {
+  scan_search(access, search, {most, page.newest_first, page.after_id, false}, [&](const Glance& event) {
     if (search.passes(event)) ids.push_back(event.id);
     if (++looked == most || ids.size() == page.limit) next = event.id;
     return !next;
@@ -359,16 +365,19 @@ void Search::set_subscription(IEventRepository& store, const std::string& name) 
 }
 
 void scan_search(IEventRepository& store, const Search& search, Page page, const GlanceVisitor& visit) {
-  if (search.subscription.empty()) return store.scan(search.filter, page, visit);
-  scan_by_pages(page, visit, [&](const Page& part) { return admin::query_search(store, search, part); });
+  admin::DeliveryAccess access(store);
+  admin::scan_search(access, search, page, visit);
 }
 
 FoundEvents find_events(IEventRepository& store, const Search& search, const Page& page) {
-  FoundEvents found = admin::find_in_one(store, search, page);
+  admin::DeliveryAccess access(store);
+  FoundEvents found = admin::find_in_one(access, search, page);
+  if (search.with_deliveries && search.subscription.empty())
+    found.handovers = admin::handovers_of(access, found.events);
   if (!search.with_deliveries || search.filter.dead != true || page.limit == 0) return found;
   for (Search of_one = search; const std::string& name : admin::failing_subscriptions(store, search)) {
     of_one.subscription = name;
-    admin::merge_deliveries(store, of_one, page, found);
+    admin::merge_deliveries(access, of_one, page, found);
   }
   return found;
 }

@@ -1,6 +1,7 @@
 #pragma once
 // The parts of waybill/admin.hpp share these.
 
+#include "admin/delivery_access.hpp"
 #include "waybill/admin.hpp"
 #include "waybill/detail/text.hpp"
 #include "waybill/detail/with_subscriptions.hpp"
@@ -23,9 +24,11 @@ namespace admin {
 /// Returns the subscriptions that may have failed deliveries, unless the search is about one or about routes only.
 [[nodiscard]] std::vector<std::string> failing_subscriptions(IEventRepository& store, const Search& search);
 /// Works like IEventQueries::query(), also for a subscription. It ignores the search's tests.
-[[nodiscard]] std::vector<Event> query_search(IEventRepository& store, const Search& search, const Page& page);
+[[nodiscard]] std::vector<Event> query_search(DeliveryAccess& access, const Search& search, const Page& page);
+/// Works like waybill::scan_search().
+void scan_search(DeliveryAccess& access, const Search& search, Page page, const GlanceVisitor& visit);
 /// Adds the ids of a page to `ids`, and returns what find_events() returns as `next`.
-std::optional<std::int64_t> find_ids(IEventRepository& store, const Search& search, const Page& page,
+std::optional<std::int64_t> find_ids(DeliveryAccess& access, const Search& search, const Page& page,
                                      std::vector<std::int64_t>& ids);
 /// Narrows the search to the failure group with that id.
 void search_group(const SearchTerm::Input& input);

@@ -144,11 +144,12 @@ RouteSampler::RouteSampler(const std::vector<RouteState>& routes, ITelemetry& ne
 
 void RouteSampler::count(std::string_view name, const Labels& labels, std::uint64_t by) noexcept {
   next_.count(name, labels, by);
-  if (name != "events_failed_total" && name != "events_rejected_total") return;
+  const bool is_expiry = name == "events_expired_total";
+  if (name != "events_failed_total" && name != "events_rejected_total" && !is_expiry) return;
   const auto route = patterns_.find(labels.route);
   if (route == patterns_.end()) return;
   const std::lock_guard lock(mutex_);
-  samples_[route->second].failed += by;
+  (is_expiry ? expired_[route->second] : samples_[route->second].failed) += by;
 }
 
 void RouteSampler::observe(std::string_view name, const Labels& labels, std::span<const Duration> values) noexcept {
@@ -163,6 +164,11 @@ void RouteSampler::observe(std::string_view name, const Labels& labels, std::spa
     ++sample.latencies[latency_class(micros)];
     sample.slowest_us = std::max(sample.slowest_us, micros);
   }
+}
+
+std::map<std::string, std::uint64_t> RouteSampler::expired() {
+  const std::lock_guard lock(mutex_);
+  return expired_;
 }
 
 RouteSamples RouteSampler::take() {

@@ -38,7 +38,16 @@ RouteState route_in(const nlohmann::json& entry) {
   if (entry.contains("ordered")) route.ordering = Ordering::aggregate;
   if (entry.contains("skips_dead")) route.dead_head = DeadHead::skip;
   route.rate = text_at(entry, "rate");
+  route.hands_over = entry.contains("hands_over") || route.target() == kHandoverUrl;
   return route;
+}
+
+/// Each relay adds to the highest number that any has written for the pattern, so that one is the total.
+std::uint64_t expired_among(const nlohmann::json& entries, const RoutePattern& pattern) {
+  std::uint64_t total = 0;
+  for (const nlohmann::json& entry : entries)
+    if (text_at(entry, "pattern") == pattern.to_string()) total = std::max(total, count_at(entry, "expired"));
+  return total;
 }
 
 nlohmann::json route_entry(const RouteState& route, std::uint64_t relay, const nlohmann::json& before) {
@@ -55,6 +64,7 @@ nlohmann::json route_entry(const RouteState& route, std::uint64_t relay, const n
     state.failing_since = failing_since(state, time_at(*latest, "failing_since"));
     if (!state.success_percent) state.success_percent = percent_in(*latest);
   }
+  const std::uint64_t expired = expired_among(before, route.pattern) + route.expired;
   nlohmann::json entry = json_object(
       {{"pattern", route.pattern.to_string()},
        {"name", route.name},
@@ -63,6 +73,8 @@ nlohmann::json route_entry(const RouteState& route, std::uint64_t relay, const n
        {"ordered", true, route.ordering == Ordering::aggregate},
        {"skips_dead", true, route.dead_head == DeadHead::skip},
        {"rate", route.rate, !route.rate.empty()},
+       {"expired", expired, expired > 0},
+       {"hands_over", true, route.hands_over},
        {"error_time", state.last_error_time, state.last_error_time.has_value()},
        {"down_since", state.down_since, state.down_since.has_value()},
        {"failing_since", state.failing_since, state.failing_since.has_value()},
@@ -125,7 +137,9 @@ std::vector<RouteState> states_of(const std::vector<RouteOptions>& routes, Order
                       {},
                       ordering,
                       dead_head,
-                      route.policy.rate});
+                      route.policy.rate,
+                      0,
+                      route.url == kHandoverUrl});
   return states;
 }
 
@@ -172,6 +186,7 @@ std::optional<std::vector<RouteState>> saved_routes(IEventQueries& store) {
   std::vector<RouteState> routes;
   for (const nlohmann::json& entry : entries)
     if (!text_at(entry, "pattern").empty()) add_route(route_in(entry), routes);
+  for (RouteState& route : routes) route.expired = expired_among(entries, route.pattern);
   add_pauses(store, routes);
   return routes;
 }

@@ -97,7 +97,8 @@ class ExpectedReader {
     for (auto id = ids.next(); id;) {
       std::vector<std::int64_t>& part = search.filter.ids.emplace();
       for (; id && part.size() < kEventsAtOnce; id = ids.next()) part.push_back(std::stoll(id->first));
-      for (Event& event : admin::query_search(store_, search, {part.size(), false, {}, false})) {
+      admin::DeliveryAccess access(store_);
+      for (Event& event : admin::query_search(access, search, {part.size(), false, {}, false})) {
         if (const auto time = times.find(event.id); time != times.end()) event.published_time = time->second;
         take(event);
       }

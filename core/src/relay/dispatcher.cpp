@@ -39,9 +39,12 @@ Dispatcher::Dispatcher(std::vector<Route> routes, RelayOptions options, std::fun
   require(options_.claim.lease > Duration{0}, "the lease must be longer than 0");
   require(options_.delivery_budget > Duration{0} && options_.delivery_budget < options_.claim.lease,
           "the delivery deadline must be shorter than the lease");
-  for (const Route& route : routes_)
+  for (const Route& route : routes_) {
     require(!route.budget || (*route.budget > Duration{0} && *route.budget <= options_.delivery_budget),
             "a route's deadline may not be longer than two thirds of the lease");
+    require(!route.max_age || *route.max_age > Duration{0}, "a route's max_age must be longer than 0");
+    if (route.max_age) ages_.emplace(store);
+  }
   if (options_.claim.max_bytes == 0) options_.claim.max_bytes = kRelayClaimBytes;
   require(!options_.on_work || (options_.stopwatch && options_.on_outcomes),
           "a relay that delivers beside its steps needs a stopwatch and on_outcomes");
@@ -87,6 +90,7 @@ Dispatcher::Passes Dispatcher::admit(ClaimRequest& request, Timestamp now) {
   request.routes.clear();
   request.probe = true;
   was_held_ = stop_.is_held();
+  watch_clock(now);
   for (std::size_t at = 0; at < routes_.size(); ++at) {
     const Route& route = routes_[at];
     const RouteWindow::Room room =
@@ -135,7 +139,10 @@ bool Dispatcher::take(std::vector<Event> claimed, Passes passes, Timestamp now, 
   const Timestamp started = std::min(claimed.front().last_publish_time.value_or(now), now);
   const std::size_t count = claimed.size();
   std::vector<std::vector<Event>> by_route = split(std::move(claimed), done);
-  for (std::size_t at = 0; at < routes_.size(); ++at) passes[at].reduce(by_route[at].size());
+  for (std::size_t at = 0; at < routes_.size(); ++at) {
+    cancel_too_old(at, by_route[at], now, done);
+    passes[at].reduce(by_route[at].size());
+  }
   if (has_suspect_in_company(by_route, count, passes, now)) {
     for (const std::vector<Event>& events : by_route)
       for (const Event& event : events) done.release(event);
@@ -159,6 +166,26 @@ bool Dispatcher::take(std::vector<Event> claimed, Passes passes, Timestamp now, 
     collect_from(at, Timestamp{}, done);
   }
   return beside_ && needs_delivery;
+}
+
+void Dispatcher::watch_clock(Timestamp now) {
+  if (ages_ && options_.stopwatch) ages_->see(now, options_.stopwatch());
+}
+
+// The event is rejected and cancelled in one step, as with `cancel_dead`. That counts an attempt, which is how
+// subscriptions tell that only the route has given up.
+void Dispatcher::cancel_too_old(std::size_t route, std::vector<Event>& events, Timestamp now, Outcomes& done) {
+  const std::optional<Duration> max_age = routes_[route].max_age;
+  if (!max_age || !ages_) return;
+  watch_clock(now);
+  std::erase_if(events, [&, &ages = *ages_, most = *max_age](const Event& event) {
+    if (ages.age_of(event, now) <= most || is_critical(options_, event.event_type)) return false;
+    done.add({token_of(event), Command::reject, {}, std::string(kOlderThanMaxAge), true, routes_[route].name}, route,
+             event.event_type);
+    done.origins.back().is_too_old = true;
+    ages.note(event, done.settlements.back(), now);
+    return true;
+  });
 }
 
 // The row gets the new limit with its first failure, so an event that arrives at once costs no write for it.
@@ -191,9 +218,16 @@ void Dispatcher::collect(Timestamp now, Outcomes& done) {
 }
 
 void Dispatcher::collect_from(std::size_t route, Timestamp zero, Outcomes& done) {
+  const std::size_t count = windows_[route].window().load().ended;
+  done.settlements.reserve(done.settlements.size() + count);
+  done.origins.reserve(done.origins.size() + count);
   for (EndedEvents& ended : windows_[route].window().take_ended()) {
     for (const Outcome& outcome : ended.outcomes) credit_ += is_untried(outcome) ? -1 : 0.5;
+    const std::size_t first = done.settlements.size();
     judges_[route].judge(ended, zero, done);
+    if (!ages_ || !routes_[route].max_age) continue;
+    for (std::size_t at = 0; at < ended.events.size(); ++at)
+      ages_->note(ended.events[at], done.settlements[first + at], zero + ended.times[at].ended);
   }
 }
 

@@ -4,6 +4,7 @@
 
 #include <deque>
 
+#include "relay/age_limit.hpp"
 #include "relay/judge.hpp"
 #include "relay/route_window.hpp"
 
@@ -26,7 +27,7 @@ class Dispatcher {
   /// Narrows a claim to the routes that accept events now, and its limit to the most that one of them accepts.
   [[nodiscard]] Passes admit(ClaimRequest& request, Timestamp now);
   /// Takes at least one event. Without a window beside(), it delivers them, and adds a settlement for each to `done`,
-  /// which must be empty. Otherwise it adds only releases, and returns whether somebody must now call deliver().
+  /// which must be empty. Otherwise it adds only releases and expiries, and returns whether to call deliver().
   [[nodiscard]] bool take(std::vector<Event> claimed, Passes passes, Timestamp now, Outcomes& done);
 
   /// Returns the window that delivers beside the steps, or nullptr.
@@ -58,6 +59,9 @@ class Dispatcher {
   [[nodiscard]] bool is_delivering() { return beside_ && beside()->window().is_delivering(); }
   [[nodiscard]] std::vector<std::vector<Event>> split(std::vector<Event> claimed, Outcomes& done);
   void release(const Event& event, Outcomes& done);
+  void watch_clock(Timestamp now);
+  /// Takes out the events that are older than the route's max_age, and cancels them.
+  void cancel_too_old(std::size_t route, std::vector<Event>& events, Timestamp now, Outcomes& done);
   /// Returns whether the claim must be released untried, because it has a suspect that would not go alone.
   [[nodiscard]] bool has_suspect_in_company(const std::vector<std::vector<Event>>& by_route, std::size_t claimed,
                                             Passes& passes, Timestamp now);
@@ -73,6 +77,7 @@ class Dispatcher {
   LogSink log_;
   Clock store_clock_;
   std::vector<std::int32_t> default_attempts_;  ///< See StoreTraits.
+  std::optional<AgeLimit> ages_;                ///< It is set if a route has a max_age.
   StopRequest stop_;
   bool was_held_{false};             ///< RelayOptions::may_deliver has forbidden the last claim.
   std::deque<Judge> judges_;         ///< There is one for each route.

@@ -81,9 +81,13 @@ Probing probing_of(const RelayOptions& options, const RetryPolicy& policy, bool 
           .in_proportion = options.probes_in_proportion && holds_retries};
 }
 
+bool is_critical(const RelayOptions& options, std::string_view event_type) {
+  return any_glob_matches(options.critical, event_type);
+}
+
 bool cancels_dead(const RelayOptions& options, const Route* route, std::string_view event_type) {
   return ((route != nullptr && route->cancel_dead) || any_glob_matches(options.cancel_dead, event_type)) &&
-         !any_glob_matches(options.critical, event_type);
+         !is_critical(options, event_type);
 }
 
 void Judge::judge(EndedEvents& ended, Timestamp zero, Outcomes& done) {

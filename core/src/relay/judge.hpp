@@ -12,6 +12,7 @@ struct Outcomes {
     std::size_t route;
     std::string event_type;
     bool is_superseded{false};  ///< Its id and token have gone to another event, so it must not be recorded.
+    bool is_too_old{false};     ///< The event is cancelled because of Route::max_age, and does not count as dead.
   };
   std::vector<Settlement> settlements{};
   std::vector<Origin> origins{};  ///< There is one for each settlement.
@@ -27,6 +28,8 @@ struct Outcomes {
 /// Returns the constants of the flow control that these options choose. `holds_retries` is the store's trait.
 [[nodiscard]] Probing probing_of(const RelayOptions& options, const RetryPolicy& policy, bool holds_retries);
 
+/// Returns whether events of this type are never cancelled automatically.
+[[nodiscard]] bool is_critical(const RelayOptions& options, std::string_view event_type);
 /// Returns whether a dead event of this type is cancelled. The route may be nullptr.
 [[nodiscard]] bool cancels_dead(const RelayOptions& options, const Route* route, std::string_view event_type);
 

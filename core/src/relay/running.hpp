@@ -45,6 +45,7 @@ inline void add(StepResult& sum, const StepResult& step) {
   sum.dead += step.dead;
   sum.fenced += step.fenced;
   sum.recovered += step.recovered;
+  sum.expired += step.expired;
   sum.next_due = step.next_due;
 }
 

@@ -64,6 +64,7 @@ std::optional<Duration> StatusWriter::look(IEventRepository& store, bool woken) 
     for (ThrottledTask* task : {&states_, &counting_, &unroutable_, &others_, &holdup_search_}) task->want();
   watch_sources(store);
   sign(store);
+  watch_expiries();
   note_states(store);
   warn_unroutable(store);
   warn_of_holdups(store);
@@ -74,6 +75,7 @@ std::optional<Duration> StatusWriter::look(IEventRepository& store, bool woken) 
   });
   warn_of_conflicts();
   std::optional<Duration> wait = sooner(sooner(states_.wait(), unroutable_.wait()), holdup_search_.wait());
+  wait = sooner(wait, expiries_.wait());
   if (failing_since_) wait = sooner(wait, kLastingError / 2);  // Nothing announces the end of an error.
   if (parts_.spares_flash) return wait;
   const std::optional<Duration> listing = sooner(sooner(signing_.wait(), others_.wait()), sources_.wait());
@@ -133,18 +135,32 @@ void StatusWriter::watch_sources(IEventRepository& store) noexcept {
   if (!parts_.plan.served.sources.empty()) sources_.want();
 }
 
+// A stale backlog expires in many batches, and each must not cost a write of its own.
+void StatusWriter::watch_expiries() noexcept {
+  if (parts_.sampler.expired() != noted_expiries_) expiries_.want();
+  attempt(expiries_, [&] {
+    if (parts_.sampler.expired() == noted_expiries_) return;
+    noted_.clear();
+    states_.want();
+  });
+}
+
 void StatusWriter::note_states(IEventRepository& store) noexcept {
   attempt(states_, [&] {
     std::vector<RouteState> routes = parts_.routes;
     bool changed = noted_.empty() || closing_;
+    std::map<std::string, std::uint64_t> expiries = parts_.sampler.expired();
     for (std::size_t at = 0; at < routes.size(); ++at) {
       routes[at].destination = parts_.plan.gates[at]->state();
+      if (const auto its = expiries.find(routes[at].pattern.to_string()); its != expiries.end())
+        routes[at].expired = its->second - noted_expiries_[its->first];
       if (closing_) routes[at].longest_pause = Duration{0};
       changed = changed || is_news(routes[at], noted_[at].destination);
     }
     if (!changed || routes.empty()) return;
     save_routes(store, routes, {parts_.registration.id(), [&] { return parts_.registration.others(store); }, closing_});
     noted_ = std::move(routes);
+    noted_expiries_ = std::move(expiries);
   });
 }
 

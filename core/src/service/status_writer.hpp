@@ -44,6 +44,7 @@ class StatusWriter {
   void attempt(ThrottledTask& task, const std::function<void()>& work) noexcept;
   void sign(IEventRepository& store) noexcept;
   void watch_sources(IEventRepository& store) noexcept;
+  void watch_expiries() noexcept;
   void note_states(IEventRepository& store) noexcept;
   [[nodiscard]] bool is_news(const RouteState& route, const DestinationState& noted) const;
   void note_history(IEventRepository& store) noexcept;
@@ -57,6 +58,7 @@ class StatusWriter {
   std::vector<std::uint64_t> backlog_;  ///< The last count of each route.
   std::vector<SourceStatus> signed_;    ///< The sources as last written.
   RouteSamples unwritten_;
+  std::map<std::string, std::uint64_t> noted_expiries_;  ///< RouteSampler::expired() as last written.
   std::string last_warning_;
   std::optional<Duration> failing_since_;  ///< Each look since this steady time has found an error of the store.
   std::string lasting_error_;
@@ -65,6 +67,7 @@ class StatusWriter {
   ThrottledTask signing_{RelayRegistration::kRenewEvery};
   ThrottledTask sources_{std::chrono::seconds{2}};
   ThrottledTask states_{Duration{0}};
+  ThrottledTask expiries_{std::chrono::seconds{5}};
   ThrottledTask others_{std::chrono::seconds{2}};
   ThrottledTask counting_{Pacing{100, std::chrono::seconds{5}, std::chrono::minutes{10}}};
   ThrottledTask history_{std::chrono::seconds{15}};

@@ -85,7 +85,11 @@ std::string advice_for(const std::string& url, const std::string& general) {
 
 void choose_routes(StorePlan& plan) {
   std::vector<RouteOptions>& routes = plan.served.routes;
-  for (const RouteOptions& route : routes) require_valid(route.policy);
+  for (RouteOptions& route : routes) {
+    require_valid(route.policy);
+    if (!route.max_age && route.url != kHandoverUrl) route.max_age = plan.options.max_age;
+    if (route.max_age && *route.max_age <= Duration{0}) throw ConfigError("max_age: must be longer than 0");
+  }
   arrange_routes(routes, plan.connectors.check_url);
   if constexpr (kWithSubscriptions)
     if (routes.empty() && plan.connectors.open_subscription) routes = route_for_subscriptions(plan);
@@ -219,6 +223,7 @@ std::vector<Route> StorePlan::open_routes(std::size_t only, const std::optional<
     route.budget = given.policy.deadline;
     if (connectors.timeout_of) route.timeout = connectors.timeout_of(given.url);
     route.cancel_dead = given.policy.cancel_dead;
+    route.max_age = given.max_age;
     route.advice = advice_for(url, served.advice);
     routes.push_back(std::move(route));
   }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "relay/age_limit.hpp"
 #include "relay/gate_state.hpp"
 #include "relay/outage_note.hpp"
 #include "relay/running.hpp"
@@ -148,6 +149,12 @@ bool StoreService::has_news_of_types() {
 
 std::unique_ptr<RelayRunner> StoreService::open_runner() {
   if (routes_.empty()) return nullptr;
+  const auto has_max_age = [](const RouteOptions& route) { return route.max_age.has_value(); };
+  if (traits_.may_have_local_times && std::any_of(plan_.served.routes.begin(), plan_.served.routes.end(), has_max_age))
+    plan_.log(LogLevel::warning, "the table's times may be local, so events expire up to " +
+                                     format_duration(kLocalTimeDoubt) +
+                                     " later than max_age says -> add time_zone=UTC, or your writers' zone, to the "
+                                     "store's URL");
   RunnerOptions options = options_;
   options.drain = drain_;
   options.lists_itself = false;

@@ -49,6 +49,7 @@ HttpResponse show_event(const Context& context, const std::string& event_no) {
   std::vector<Attempt> attempts;
   EventDeliveries deliveries;
   std::optional<Timestamp> recorded;
+  std::optional<waybill::Handover> handover;
   bool is_late = false;
   std::vector<Explanation> reasons;
   const auto figures = context.figures.latest();
@@ -57,6 +58,7 @@ HttpResponse show_event(const Context& context, const std::string& event_no) {
     if (!found) return found;
     attempts = store.attempts(found->id);
     recorded = recorded_delivery(store, *found);
+    handover = handover_of(store, *found);
     is_late = is_cancelled_too_late(store, *found);
     reasons = explain_event(store, *found, figures != nullptr ? &figures->findings : nullptr);
     if constexpr (kWithSubscriptions) deliveries = deliveries_of_event(store, *found);
@@ -65,6 +67,7 @@ HttpResponse show_event(const Context& context, const std::string& event_no) {
   if (!event) return error_response(404, "no_such_event", "there is no event with this number");
   std::string body = event_json(context, *event, true);
   if constexpr (kWithSubscriptions) add_deliveries(deliveries, reasons, body);
+  if (handover) add_handover(*event, *handover, body);
   add_reasons(reasons, body);
   body.back() = ',';  // was the closing brace; the payload stays as it was written
   if (recorded) body += R"("recorded_delivery":")" + format_time(*recorded) + "\",";
@@ -114,7 +117,7 @@ std::string page_json(const Context& context, IEventRepository& store, const Sea
       if (wanted.payloads && !fetch_payload(store, event)) continue;
       if (count++ > 0) body += ',';
       body += event_json(context, event, wanted.payloads);
-      add_dead_for(found, event, body);
+      add_found_deliveries(found, event, body);
     }
     part.after_id = found.next;
     if (found.events.size() < part.limit) return ended();
@@ -167,6 +170,7 @@ HttpResponse stats(const Context& context, const Call& call) {
   // The counts may be minutes old, but the state of destinations is cheap to read anew.
   facts.health = context.stores.use([&](IEventRepository& store) {
     facts.read_at = store.now();
+    renew_subscriptions(store, facts);
     return read_health(store, facts, {}, context.figures.expected_sources());
   });
   Json object = stats_json(facts, facts.health, figures->losses);
@@ -201,7 +205,9 @@ HttpResponse destination(const Context& context, const Call& call) {
   const std::string& key = query.front().second;
   const auto figures = latest_figures(context);
   return context.stores.use([&](IEventRepository& store) {
-    const StoreHealth health = read_health(store, *figures);
+    StoreCounts counts = static_cast<const StoreCounts&>(*figures);
+    if (is_subscription) renew_subscriptions(store, counts);
+    const StoreHealth health = read_health(store, counts);
     for (const DestinationHealth& one : is_subscription ? health.subscriptions : health.routes) {
       if (one.key != key && one.label != key) continue;
       Json object = route_health_json(one);

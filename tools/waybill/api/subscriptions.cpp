@@ -8,6 +8,7 @@
 #include "output/route_json.hpp"
 #include "parameters.hpp"
 #include "subscriptions/fields.hpp"
+#include "subscriptions/listing.hpp"
 #include "subscriptions/manager.hpp"
 #include "subscriptions/report.hpp"
 #include "subscriptions/sample.hpp"
@@ -66,23 +67,42 @@ HttpResponse refusing(const Context& context, const Call& call) {
   }
 }
 
-/// Fields are as they are now, so that a change shows at once; figures are as they were last counted.
-nlohmann::ordered_json listed_subscription(const Subscription& subscription, const server::Figures* figures,
-                                           const Caller& caller) {
-  const bool with_template = caller.may(Role::manage);
-  if (figures != nullptr)
-    for (const SubscriptionStats& one : figures->subscriptions)
-      if (one.subscription.name == subscription.name)
-        return subscription_json(subscription, &one, figures->time, with_template);
-  return subscription_json(subscription, nullptr, SystemClock{}.now(), with_template);
+/// Fields and the state of destinations are as they are now, so that a change shows at once; backlogs are as they were
+/// last counted. Before the first count, the time is 0.
+StoreCounts present_subscriptions(const Context& context) {
+  StoreCounts counts;
+  if (const auto figures = context.figures.latest()) {
+    counts.time = figures->time;
+    counts.subscriptions = figures->subscriptions;
+  }
+  return context.stores.use([&](IEventRepository& store) {
+    StoreCounts renewed = counts;
+    // Unlike a view of the whole store, this one must not pass over subscriptions that it may not read.
+    if (!Subscriptions{store}.any()) return StoreCounts{};
+    renew_subscriptions(store, renewed);
+    return renewed;
+  });
+}
+
+nlohmann::ordered_json listed_subscription(const SubscriptionStats& one, Timestamp counted, const Caller& caller) {
+  const bool is_counted = counted != Timestamp{} && counted >= one.created;
+  return subscription_json(one.subscription, is_counted ? &one : nullptr, is_counted ? counted : SystemClock{}.now(),
+                           caller.may(Role::manage));
 }
 
 HttpResponse list_subscriptions(const Context& context, const Call& call) {
-  const auto figures = context.figures.latest();
+  const Fields& query = call.request.query;
+  check_names(query, {"search", "limit", "offset"});
+  const SubscriptionListing listing{read_text(query, "search").value_or(""),
+                                    read_number(query, "offset", {0, SIZE_MAX}),
+                                    read_number(query, "limit", {0, SIZE_MAX})};
+  StoreCounts counts = present_subscriptions(context);
+  const std::size_t total = query.empty() ? counts.subscriptions.size() : keep_page(counts.subscriptions, listing);
   auto list = nlohmann::ordered_json::array();
-  for (const Subscription& one : context.stores.use([](IEventRepository& store) { return Subscriptions{store}.all(); }))
-    list.push_back(listed_subscription(one, figures.get(), call.caller));
+  for (const SubscriptionStats& one : counts.subscriptions)
+    list.push_back(listed_subscription(one, counts.time, call.caller));
   nlohmann::ordered_json answer{{"subscriptions", std::move(list)}};
+  if (!query.empty()) answer["total"] = total;
   if (call.caller.may(Role::manage)) answer["allow_destination"] = context.destinations.globs();
   return object_response(answer);
 }
@@ -92,8 +112,12 @@ Subscription subscription_of_call(const Context& context, const Call& call) {
 }
 
 HttpResponse show_subscription(const Context& context, const Call& call) {
-  return object_response(
-      listed_subscription(subscription_of_call(context, call), context.figures.latest().get(), call.caller));
+  const StoreCounts counts = present_subscriptions(context);
+  for (const SubscriptionStats& one : counts.subscriptions)
+    if (one.subscription.name == call.arguments.front())
+      return object_response(listed_subscription(one, counts.time, call.caller));
+  // This refuses the name, unless the subscription has been added just now.
+  return object_response(listed_subscription({.subscription = subscription_of_call(context, call)}, {}, call.caller));
 }
 
 /// The audit log gets `told` and the name.
@@ -204,7 +228,7 @@ server::Load load_of_sample(const HttpRequest& /*request*/) { return {"samples",
 server::Load load_of_replay(const HttpRequest& /*request*/) { return {"replays", std::size_t{4} << 20U}; }
 
 constexpr auto kSubscriptionEndpoints = std::to_array<Endpoint>({
-    {"GET", "/api/v1/subscriptions", Role::read, refusing<list_subscriptions>},
+    {"GET", "/api/v1/subscriptions", Role::read, list_subscriptions},
     {"POST", "/api/v1/subscriptions", Role::manage, refusing<add_subscription>},
     {"POST", "/api/v1/subscriptions/{name}/pause", Role::manage, refusing<pause_subscription>},
     {"POST", "/api/v1/subscriptions/{name}/resume", Role::manage, refusing<resume_subscription>},

@@ -281,6 +281,8 @@ void set_route_key(RouteOptions& route, std::string_view key, const std::vector<
     route.label = text;
     std::vector<RouteOptions> alone{route};
     arrange_routes(alone, {});  // The error then names the line.
+  } else if (key == "max_age") {
+    route.max_age = parse_policy_duration(text);
   } else if (key == "workers") {
     route.workers = worker_count(text);
   } else if (key == kHeaderKey || key == kBearerTokenKey || key == kQueryKey) {
@@ -293,7 +295,7 @@ void set_route_key(RouteOptions& route, std::string_view key, const std::vector<
 
 RouteOptions ConfigFile::read_route(const toml::table& table) const {
   // `to` precedes its options.
-  std::vector<std::string> names{"to", "match", "name", "workers", kHeaderKey, kBearerTokenKey, kQueryKey};
+  std::vector<std::string> names{"to", "match", "name", "workers", "max_age", kHeaderKey, kBearerTokenKey, kQueryKey};
   names.insert(names.end(), DeliveryPolicy::kKeys.begin(), DeliveryPolicy::kKeys.end());
   check_table(table, "[[route]]", names);
   if (!table.contains("to") || value(*table.get("to")).empty())

@@ -47,7 +47,7 @@ function viewOfAddress() {
   if (["route", "subscription"].includes(page)) return destinationView(page, decode(name), tell);
   const values = Object.fromEntries(new URLSearchParams(query));
   if (["events", "failed", "dead"].includes(page)) return eventsView(page, values, tell);
-  if (page === "subscriptions") return subscriptionsView(tell);
+  if (page === "subscriptions") return subscriptionsView(values, tell);
   return page === "relays" ? relaysView() : nowView(values, tell);
 }
 

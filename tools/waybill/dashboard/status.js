@@ -27,6 +27,8 @@ const kMarks = {
   retrying: "↻",
   arrived: "✓",
   expired: "–",
+  undelivered: "–",
+  archived: "–",
   not_taken: "↻",
   rejected: "✕",
   lease_expired: "?",
@@ -39,9 +41,19 @@ export function stateOf(event) {
   return status === "failed" && dead ? "dead" : status;
 }
 
+/** @type {Record<string, string>} */
+const kOfHandover = { delivered: "succeeded", none: "undelivered" };
+
+/** The route `subscriptions:` sends nothing, so an event that it has finished has the state of its deliveries. */
+export const shownState = (event) =>
+  event.handover ? (kOfHandover[event.handover.state] ?? event.handover.state) : stateOf(event);
+
 export const badge = (state) =>
   h("span", { class: `status ${state}` }, h("span", { class: "mark", "aria-hidden": "true" }, kMarks[state]), t(state));
 
 export const isFinished = (event) => [2, 4].includes(event.publish_status);
 export const canRetry = (event) => event.publish_status === 3;
-export const canCancel = (event) => !event.recorded_delivery && [0, 3].includes(event.publish_status);
+export const isOpen = ({ state }) => ["waiting", "behind", "retrying", "dead"].includes(state);
+export const canCancel = (event) =>
+  (!event.recorded_delivery && [0, 3].includes(event.publish_status)) ||
+  (isFinished(event) && Boolean(event.deliveries?.some(isOpen)));

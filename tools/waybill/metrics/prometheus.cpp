@@ -37,6 +37,8 @@ constexpr auto kCounters = std::to_array<Description>({
      "rejected"},
     {"events_dead_total", "This many events became dead, because they were rejected or had no attempts left.",
      Zero::with_each_type, "dead"},
+    {"events_expired_total", "This many events were cancelled because they were older than their route's max_age.",
+     Zero::with_route},
     {"events_fenced_total",
      "This many delivery results were not recorded because the relay had lost its lease, so the events may be "
      "delivered again.",

@@ -24,6 +24,7 @@ using Json = nlohmann::json;
 constexpr std::chrono::minutes kRememberEvery{1};
 constexpr std::chrono::minutes kFindEvery{1};
 constexpr std::chrono::seconds kLongestDoubt{10};
+constexpr Pacing kRenewalPacing{20, std::chrono::seconds{2}, std::chrono::seconds{30}};
 constexpr Duration kAskPaceEvery = std::chrono::milliseconds{250};
 constexpr Duration kWaitForFresh = std::chrono::seconds{1};
 
@@ -112,15 +113,27 @@ StoreFigures::StoreFigures(OpenRepository open, StoreFile file, LogSink log, Mem
       memory_(memory),
       keep_(std::move(keep)) {
   (void)cost_.add(Duration{0});  // The first count may wait for a lock too.
-  counting_.start([this](bool /*woken*/) {
-    if (puts_off_count()) return kAskPaceEvery;
-    const Duration begun = steady_time();
-    look();
-    const Duration took = steady_time() - begun;
-    // One slow count does not show that counting is costly, but is not repeated at once either.
-    return std::max(pause_after_count(cost_.add(took), rows_counted(last_count().get())),
-                    std::min<Duration>(took, kLongestDoubt));
-  });
+  counting_.start([this](bool /*woken*/) { return puts_off_count() ? kAskPaceEvery : take_turn(); });
+}
+
+// A large store is counted minutes apart, but whether a subscription is down costs little to read at any size.
+Duration StoreFigures::take_turn() {
+  const auto has_subscriptions = [this] {
+    const auto figures = last_count();
+    return figures != nullptr && !figures->subscriptions.empty() && problem().empty();
+  };
+  const Duration begun = steady_time();
+  const bool counts = begun >= count_again_ || !has_subscriptions();
+  look(counts);
+  const Duration ended = steady_time();
+  const Duration took = ended - begun;
+  // One slow count does not show that counting is costly, but is not repeated at once either.
+  if (counts)
+    count_again_ = ended + std::max(pause_after_count(cost_.add(took), rows_counted(last_count().get())),
+                                    std::min<Duration>(took, kLongestDoubt));
+  const Duration pause = std::max(count_again_ - ended, Duration{0});
+  if (!has_subscriptions()) return pause;
+  return std::min(pause, kRenewalPacing.pause_after(counts ? Duration{0} : took));
 }
 
 Duration pause_after_count(Duration took, std::uint64_t rows) {
@@ -144,12 +157,13 @@ bool StoreFigures::puts_off_count() {
   return false;
 }
 
-void StoreFigures::look() noexcept {
+void StoreFigures::look(bool counts_anew) noexcept {
   std::string problem;
   try {
     if (store_ == nullptr) store_ = open_();
     if (memory_ == Memory::store && last_count() == nullptr) recall();
-    StoreCounts counts = count_store(*store_);
+    StoreCounts counts = counts_anew ? count_store(*store_) : static_cast<const StoreCounts&>(*last_count());
+    if (!counts_anew) renew_subscriptions(*store_, counts);
     if (const auto now = std::chrono::steady_clock::now(); now >= find_again_) {
       findings_ = writer_findings(*store_);
       find_again_ = now + kFindEvery;

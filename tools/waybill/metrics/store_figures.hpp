@@ -36,8 +36,8 @@ struct StoreFile {
   std::uint64_t (*syncs)(){nullptr};  ///< Returns how many syncs this process has asked for.
 };
 
-/// Counts periodically on a thread and a connection of its own, and spends about 1% of the time on that. Reading the
-/// result does not touch the store. Thread-safe.
+/// Counts periodically on a thread and a connection of its own, and spends about 1% of the time on that. Between
+/// rare counts it renews the state of subscriptions. Reading the result does not touch the store. Thread-safe.
 class StoreFigures {
  public:
   using OpenRepository = std::function<std::unique_ptr<IEventRepository>()>;
@@ -70,7 +70,8 @@ class StoreFigures {
  private:
   [[nodiscard]] bool puts_off_count();
   [[nodiscard]] std::shared_ptr<const Figures> last_count() const;
-  void look() noexcept;
+  [[nodiscard]] Duration take_turn();
+  void look(bool counts_anew) noexcept;
   void publish(std::shared_ptr<const Figures> figures);
   void recall();
   void remember();
@@ -87,7 +88,8 @@ class StoreFigures {
   std::unique_ptr<IEventRepository> store_;
   Timestamp remembered_{};
   TypicalCost cost_;
-  Duration counted_at_{0};  ///< The last count began at this steady time.
+  Duration counted_at_{0};   ///< The last look began at this steady time.
+  Duration count_again_{0};  ///< The next count is due at this steady time.
   std::vector<Finding> findings_;
   std::chrono::steady_clock::time_point find_again_{};
 

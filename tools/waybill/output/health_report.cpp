@@ -41,7 +41,8 @@ ordered_json route_health_json(const DestinationHealth& route) {
        {"success_percent", std::uint64_t{state.success_percent.value_or(0)}, state.success_percent.has_value()},
        {"limits", limits_json(state.limits), !state.limits.empty()},
        {"label", route.label, !route.label.empty()},
-       {"rate", route.rate, !route.rate.empty()}});
+       {"rate", route.rate, !route.rate.empty()},
+       {"expired", route.expired, route.expired > 0}});
   if (state.endpoints_paused == 0) return object;
   set_members(object, {{"endpoints_paused", state.endpoints_paused}});
   for (const PausedEndpoint& one : state.endpoints)

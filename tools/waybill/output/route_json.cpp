@@ -85,9 +85,21 @@ ordered_json group_json(const FailureGroup& group) {
        {"subscription", group.subscription.empty() ? ordered_json() : ordered_json(group.subscription)}});
 }
 
-void add_dead_for(const FoundEvents& found, const Event& event, std::string& event_json) {
+void add_found_deliveries(const FoundEvents& found, const Event& event, std::string& event_json) {
+  if (const auto its = found.handovers.find(event.id); its != found.handovers.end())
+    add_handover(event, its->second, event_json);
   if (const auto names = found.dead_for.find(event.id); names != found.dead_for.end())
     event_json.insert(event_json.size() - 1, R"(,"dead_for":)" + json_text(names->second));
+}
+
+void add_handover(const Event& event, const waybill::Handover& handover, std::string& event_json) {
+  const ordered_json object = json_object({{"state", event.archived ? "archived" : handover.state()},
+                                           {"delivered", handover.delivered},
+                                           {"waiting", handover.waiting},
+                                           {"dead", handover.dead},
+                                           {"expired", handover.expired},
+                                           {"cancelled", handover.cancelled}});
+  event_json.insert(event_json.size() - 1, R"(,"handover":)" + json_text(object));
 }
 
 ordered_json pause_json(const std::optional<Pause>& pause) {

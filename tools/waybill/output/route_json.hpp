@@ -15,8 +15,10 @@ namespace waybill::cli {
 [[nodiscard]] nlohmann::ordered_json relays_json(const RelayList& list);
 [[nodiscard]] nlohmann::ordered_json commanded_json(const CommandResult& result);
 [[nodiscard]] nlohmann::ordered_json group_json(const FailureGroup& group);
-/// Gives an event's JSON object the member `dead_for`, if the search has found dead deliveries of it.
-void add_dead_for(const FoundEvents& found, const Event& event, std::string& event_json);
+/// Gives an event's JSON object the members `dead_for` and `handover`, as far as the search has found them.
+void add_found_deliveries(const FoundEvents& found, const Event& event, std::string& event_json);
+/// Gives an event's JSON object the member `handover`.
+void add_handover(const Event& event, const waybill::Handover& handover, std::string& event_json);
 [[nodiscard]] nlohmann::ordered_json pause_json(const std::optional<Pause>& pause);
 
 }  // namespace waybill::cli

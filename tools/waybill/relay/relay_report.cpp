@@ -20,6 +20,7 @@ nlohmann::ordered_json summary_json(const StoreReport& report) {
                       {"failed", total.retried + total.rejected},
                       {"released", total.released},
                       {"dead", total.dead},
+                      {"expired", total.expired, total.expired > 0},
                       {"fenced", total.fenced},
                       {"recovered", total.recovered},
                       {"left", report.left},
@@ -31,7 +32,8 @@ nlohmann::ordered_json summary_json(const StoreReport& report) {
 std::string summary_line(const StoreReport& report, const char* who_is_away) {
   const StepResult& total = report.summary.total;
   return "delivered " + std::to_string(total.delivered) + ", failed " + std::to_string(total.retried + total.rejected) +
-         ", dead " + std::to_string(total.dead) + ", left " +
+         ", dead " + std::to_string(total.dead) +
+         (total.expired > 0 ? ", expired " + std::to_string(total.expired) : "") + ", left " +
          (report.left ? std::to_string(*report.left) : "unknown: " + std::string{who_is_away} + " is away");
 }
 

@@ -1,6 +1,7 @@
 #include "subscriptions/report.hpp"
 
 #include <algorithm>
+#include <map>
 #include <nlohmann/json.hpp>
 
 #include "output/health_report.hpp"
@@ -61,11 +62,11 @@ std::string wants_text(const Subscription& subscription) {
   return text.empty() ? "all events" : text;
 }
 
-std::vector<Explanation> reasons_for(const Delivery& delivery, std::vector<Explanation> reasons) {
-  std::erase_if(reasons, [&](const Explanation& one) {
-    return !one.destination || !one.destination->is_subscription || one.destination->key != delivery.subscription;
-  });
-  return reasons;
+std::map<std::string, std::vector<Explanation>> reasons_by_subscription(const std::vector<Explanation>& reasons) {
+  std::map<std::string, std::vector<Explanation>> by_name;
+  for (const Explanation& one : reasons)
+    if (one.destination && one.destination->is_subscription) by_name[one.destination->key].push_back(one);
+  return by_name;
 }
 
 /// Returns why the destination is down, or an empty text if it is up or the delivery does not wait for it.
@@ -89,10 +90,9 @@ std::string delivery_outlook(const Delivery& delivery, const std::vector<Explana
   return details_of(reasons) + (delivery.last_try ? "; last tried at " + format_short(*delivery.last_try) : "") + why;
 }
 
-Reported reported_history(const std::vector<DeliveryAttempt>& history, const std::string& subscription) {
+Reported reported_history(const std::vector<DeliveryAttempt>& history) {
   Reported list = Reported::array();
   for (const DeliveryAttempt& attempt : history) {
-    if (attempt.subscription != subscription) continue;
     const std::optional<int> status = attempt.http_status();
     list.push_back({{"time", format_time(attempt.time)},
                     {"outcome", to_string(attempt.result)},
@@ -150,6 +150,9 @@ nlohmann::ordered_json subscription_counts_json(const StoreCounts& counts, const
 
 void add_deliveries(const EventDeliveries& known, const std::vector<Explanation>& reasons, std::string& event_json) {
   if (known.deliveries.empty()) return;
+  auto reasons_of = reasons_by_subscription(reasons);
+  std::map<std::string, std::vector<DeliveryAttempt>> history_of;
+  for (const DeliveryAttempt& attempt : known.history) history_of[attempt.subscription].push_back(attempt);
   Reported list = Reported::array();
   for (const Delivery& one : known.deliveries)
     list.push_back({{"subscription", one.subscription},
@@ -159,8 +162,8 @@ void add_deliveries(const EventDeliveries& known, const std::vector<Explanation>
                     {"next_try", time_or_null(one.next_try)},
                     {"reason", reported_text(one.reason)},
                     {"paused", one.paused},
-                    {"down", reported_text(why_down(reasons_for(one, reasons)))},
-                    {"history", reported_history(known.history, one.subscription)}});
+                    {"down", reported_text(why_down(reasons_of[one.subscription]))},
+                    {"history", reported_history(history_of[one.subscription])}});
   event_json.back() = ',';
   event_json += R"("deliveries":)" + list.dump(-1, ' ', false, Reported::error_handler_t::replace) + '}';
 }
@@ -221,8 +224,9 @@ void print_deliveries(const EventDeliveries& known, const std::vector<Explanatio
   if (known.deliveries.empty()) return;
   print_line("");
   Table table{{{"SUBSCRIPTION", 0}, {"DELIVERY", 0}, {"", 0}}};
+  auto reasons_of = reasons_by_subscription(reasons);
   for (const Delivery& one : known.deliveries) {
-    const std::vector<Explanation> own = reasons_for(one, reasons);
+    const std::vector<Explanation>& own = reasons_of[one.subscription];
     table.add({one.subscription, std::string{to_string(one.state)}, delivery_outlook(one, own)});
     if (const std::string cures = cures_of(own, session); !cures.empty()) table.add({"", "", "-> " + cures});
   }

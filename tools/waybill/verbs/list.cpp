@@ -41,6 +41,9 @@ struct ListOptions {
 };
 
 std::string status_cell(const FoundEvents& found, const Event& event) {
+  if (const auto its = found.handovers.find(event.id);
+      its != found.handovers.end() && its->second.state() != "delivered")
+    return "handed over (" + its->second.text() + ")";
   std::string names;
   if (const auto dead_for = found.dead_for.find(event.id); dead_for != found.dead_for.end())
     for (const std::string& name : dead_for->second) names.append(names.empty() ? " for " : ", ").append(name);
@@ -70,7 +73,7 @@ int list_events(const ListOptions& options, const Session& session) {
     for (const Event& event : found.events) {
       if (session.common.json) {
         std::string line = to_json(event, !options.no_payload);
-        add_dead_for(found, event, line);
+        add_found_deliveries(found, event, line);
         print_json_line(line);
         continue;
       }

@@ -210,8 +210,19 @@ void add_delivery_options(CLI::App& app, RelayArguments& arguments) {
   add_list(app, "--cancel-dead", arguments.service.cancel_dead, "dead events of these types are cancelled")
       ->type_name("GLOB");
   add_list(app, "--critical", arguments.service.critical,
-           "never cancel dead events of these types, whatever --cancel-dead says")
+           "never cancel events of these types, whatever --cancel-dead and --max-age say")
       ->type_name("GLOB");
+  const auto set_max_age = [&arguments](const std::string& text) {
+    try {
+      arguments.service.max_age = parse_policy_duration(text);
+    } catch (const ConfigError& error) {
+      throw CLI::ValidationError("--max-age", error.what());
+    }
+  };
+  app.add_option_function<std::string>("--max-age", set_max_age,
+                                       "cancel an event that is older than this instead of delivering it, on routes "
+                                       "without a max_age of their own; not for subscriptions; default: never")
+      ->type_name("DURATION");
 }
 
 void add_timing_options(CLI::App& app, RelayArguments& arguments) {

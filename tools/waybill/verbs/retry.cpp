@@ -32,7 +32,9 @@ Examples:
 
 constexpr const char* kCancelExamples =
     R"(Pending and failed events are given up: only `waybill send --again` brings them back. Events in progress are
-not touched. Dead deliveries of subscriptions are cancelled with --subscription, or with --deliveries include.
+not touched. An event's number also cancels its unfinished deliveries to subscriptions, even if its route is done with
+it. If its route has failed, they need --deliveries include. A filter takes deliveries only with --subscription, or
+dead ones with --status dead --deliveries include.
 Beside a write-once relay, the command may wait 3 seconds, and then tells of events whose delivery had begun.
 
 Exit status: 1 when a given event does not exist or can't be cancelled.
@@ -44,8 +46,9 @@ Examples:
 
 constexpr const char* kSendExamples =
     R"(Scheduled and failed events become due now, with their count of failed attempts reset. With --again, delivered
-and cancelled events go to their route once more, with the same event number. To resend to a subscription, use
-`waybill replay`. A filter without --status takes only the scheduled events, or with --again only the delivered ones.
+and cancelled events go to their route once more, with the same event number. Events of the route `subscriptions:` go to
+the subscriptions that had them; to resend to one subscription, use `waybill replay`. A filter without --status takes
+only the scheduled events, or with --again only the delivered ones.
 
 Exit status: 1 when a given event does not exist or can't be sent.
 
@@ -109,8 +112,8 @@ int run_change(const ManualOptions& options, const ManualVerb& manual, const Ses
     session.complain(verb, shown_number(number) + ": " + why + (meant.empty() ? "" : "; " + meant));
   }
   if (left_out > 0)
-    session.tell(verb + (": left out " + deliveries_text(left_out)) +
-                 " of subscriptions, also dead; --deliveries include takes them too");
+    session.tell(verb + (": left out " + deliveries_text(left_out)) + " of subscriptions" +
+                 (is_search ? ", also dead" : "") + "; --deliveries include takes them too");
   else if (changed == 0 && (!is_search || refused.empty()))
     options.filter.advise(session, verb);
   const std::string answer = object_text({{done, changed},

@@ -6,6 +6,7 @@
 
 #include "config/guesses.hpp"
 #include "output/health_report.hpp"
+#include "output/route_json.hpp"
 #include "output/text.hpp"
 #include "session.hpp"
 #include "subscriptions/report.hpp"
@@ -62,6 +63,14 @@ std::string outcome_of(const Event& event, IEventRepository& store, const Sessio
          archived + route_remark(event, store, session.transports);
 }
 
+/// Says why no subscription has a delivery of an event whose route sends nothing.
+std::string why_nobody_has(const Event& event) {
+  if (event.archived)
+    return "handed over to the subscriptions, and moved to the archive, which does not tell who got it";
+  return "no delivery: its route only hands events over to the subscriptions, and either none wanted it, or those that "
+         "did have been removed";
+}
+
 /// Says where the event is for its route, and what happens next.
 void print_outlook(const Event& event, std::vector<Explanation> reasons, const std::vector<Delivery>& deliveries,
                    IEventRepository& store, const Session& session) {
@@ -79,6 +88,11 @@ void print_outlook(const Event& event, std::vector<Explanation> reasons, const s
     for (const Delivery& one : deliveries)
       if (one.state != Delivery::State::delivered)
         missing += (missing.empty() ? "" : ", ") + one.subscription + " (" + std::string{to_string(one.state)} + ")";
+  if (handover_of(store, event)) {
+    if (deliveries.empty()) return print_line(why_nobody_has(event));
+    return print_line(missing.empty() ? "succeeded: delivered to " + counted(deliveries.size(), "subscription")
+                                      : "not delivered to " + missing);
+  }
   const std::string outcome = printable_line(outcome_of(event, store, session));
   if (missing.empty() || event.publish_status == Status::cancelled) return print_line(outcome);
   print_line("not delivered to " + missing);
@@ -140,6 +154,7 @@ int run(const ShowOptions& options, const Session& session) {
       line.insert(line.size() - 1, R"(,"recorded_delivery":")" + format_time(*recorded) + '"');
     if (is_cancelled_too_late(*repository, *event)) line.insert(line.size() - 1, R"(,"cancelled_too_late":true)");
     if constexpr (kWithSubscriptions) add_deliveries(known, reasons, line);
+    if (const auto handover = handover_of(*repository, *event)) add_handover(*event, *handover, line);
     add_reasons(reasons, line);
     print_json_line(line);
     return kDone;

@@ -102,7 +102,8 @@ void print_sources(const std::vector<SourceState>& sources, Timestamp now) {
   table.print();
 }
 
-void print_events(const StoreCounts& counts, std::optional<std::uint64_t> unroutable, bool is_filtered) {
+void print_events(const StoreCounts& counts, const StoreHealth& health, bool is_filtered) {
+  const std::optional<std::uint64_t> unroutable = health.unroutable;
   const Stats& stats = counts.stats;
   Table table{{{"", 0}, {"EVENTS", 0, true}, {"", 0}}};
   const auto row = [&table](std::string_view name, std::uint64_t count, std::string remark = {}) {
@@ -124,6 +125,8 @@ void print_events(const StoreCounts& counts, std::optional<std::uint64_t> unrout
     row("unroutable", *unroutable, *unroutable > 0 ? "no route takes them" : "");
   else
     table.add({"unroutable", "?", "no relay has run yet; name the routes with --to"});
+  for (const DestinationHealth& route : health.routes)
+    if (route.expired > 0) row("expired", route.expired, "cancelled undelivered by the max_age of " + route.name);
   row("archived", stats.archived);
   row("purged", stats.purged);
   row("dropped", stats.dropped, stats.dropped > 0 ? "undelivered, the buffer was full" : "");
@@ -161,8 +164,7 @@ void print_stats(const StatsOptions& options, const Session& session) {
     print_json_line(stats_json(counts, health, losses).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
     return;
   }
-  print_events(counts, health.unroutable,
-               request.event_type || request.topic || request.created_from || request.created_until);
+  print_events(counts, health, request.event_type || request.topic || request.created_from || request.created_until);
   print_binding_rules(health.rules);
   print_sources(health.sources, now);
   print_routes(health.routes);

@@ -13,6 +13,7 @@
 #include "output/text.hpp"
 #include "session.hpp"
 #include "subscriptions/fields.hpp"
+#include "subscriptions/listing.hpp"
 #include "subscriptions/manager.hpp"
 #include "subscriptions/report.hpp"
 #include "subscriptions/sample.hpp"
@@ -30,7 +31,7 @@ where running relays find them; a relay delivers only to URLs that its --allow-d
 
   add NAME      needs --to. A webhook gets a secret that signs its requests, and that is shown this once
   change NAME   sets the fields that are given; what is queued stays
-  list [NAME]   all with their statistics, or every field of one; never a secret
+  list [NAME]   all with their statistics, the troubled ones first, or every field of one; never a secret
   pause NAME    its events wait, and no attempt is counted; resume NAME lets them go
   test NAME     sends a sample event from here and shows the answer; needs --allow-destination
   rotate NAME   makes a new secret; for --overlap, requests are signed with the old one too
@@ -45,6 +46,7 @@ Examples:
   waybill subscriptions add billing --store sqlite:events.db --to https://billing.example/hook --topic 'order.*'
   waybill subscriptions change billing --store sqlite:events.db --where 'payload.region=eu-*' --unset max-age
   waybill subscriptions test billing --store sqlite:events.db --allow-destination https://billing.example
+  waybill subscriptions list --store sqlite:events.db --search billing --limit 20
   waybill subscriptions list --store sqlite:events.db --json)";
 
 struct SubscriptionFlag {
@@ -102,6 +104,10 @@ constexpr auto kSubscriptionFlags = std::to_array<SubscriptionFlag>({
     {"secret-file", "FILE", "add change rotate",
      "sign webhook requests with the secret (whsec_...) in this file, instead of a generated one"},
     {"no-secret", nullptr, kSaving, "do not sign webhook requests"},
+    {"search", "TEXT", "list", "only those that have this text in their name, URL or filter"},
+    {"limit", "N", "list",
+     "at most N subscriptions; default: all. --json sorts by name unless --search, --limit or --offset is given"},
+    {"offset", "N", "list", "skip the first N"},
     {"overlap", "DURATION", "rotate", "how long requests are also signed with the old secret; default: 24h"},
     {"reason", "TEXT", "pause", "a note on why you pause, shown wherever the pause is reported"},
     {"payload", "JSON", "test", "the payload of the sample event"},
@@ -140,6 +146,7 @@ class SubscriptionsJob {
   }
   [[nodiscard]] nlohmann::json fields() const;
   [[nodiscard]] SubscriptionManager::Secret secret() const;
+  [[nodiscard]] std::size_t number(const std::string& name) const;
   int list();
   int test();
   int change();
@@ -193,20 +200,36 @@ SubscriptionManager::Secret SubscriptionsJob::secret() const {
   return text;
 }
 
+std::size_t SubscriptionsJob::number(const std::string& name) const {
+  std::size_t value = 0;
+  if (const std::string* text = flag(name))
+    if (const std::string problem = read_count(*text, {0, SIZE_MAX}, value); !problem.empty())
+      throw ConfigError("--" + name + ": " + problem);
+  return value;
+}
+
 int SubscriptionsJob::list() {
+  const SubscriptionListing listing{flag("search") != nullptr ? *flag("search") : "", number("offset"),
+                                    number("limit")};
   if (!options_.name.empty()) (void)subscription_named(*store_, options_.name);
   std::vector<SubscriptionStats> all = Subscriptions{*store_}.stats();
   std::erase_if(all, [&](const auto& one) { return !options_.name.empty() && one.subscription.name != options_.name; });
+  const bool has_any = !all.empty();
+  const std::size_t total = session_.common.json && options_.given.empty() ? all.size() : keep_page(all, listing);
   const Timestamp now = store_->now();
   if (session_.common.json)
     for (const SubscriptionStats& one : all)
       print_json_line(json_text(subscription_json(one.subscription, &one, now, true)));
   else if (all.empty())
-    session_.tell("subscriptions: there are none; `waybill subscriptions add NAME --to URL` makes one");
+    session_.tell(has_any ? "subscriptions: none is on this page; " + counted(total, "subscription") + " found"
+                          : "subscriptions: there are none; `waybill subscriptions add NAME --to URL` makes one");
   else if (options_.name.empty())
     print_subscriptions(all, *store_);
   else
     print_subscription(all.front(), now, *store_);
+  if (const std::size_t shown = listing.offset + all.size(); !all.empty() && shown < total)
+    session_.tell("subscriptions: " + std::to_string(total - shown) + " more; --offset " + std::to_string(shown) +
+                  " shows the next ones");
   return kDone;
 }
 

@@ -26,6 +26,10 @@ std::shared_ptr<const TimeZone> configured_zone(const Driver& driver, const Tabl
   return said.empty() ? driver.writers_zone : TimeZone::find(said);
 }
 
+bool is_zone_told(const Driver& driver, const TableModel& model) {
+  return !model.time_zone.empty() || configured_zone(driver, model) != nullptr;
+}
+
 std::optional<Duration> server_offset(Statements& statements, const std::string& zone) {
   const std::optional<std::int64_t> seconds = first_integer(statements.named("zone_offset").add(zone));
   return seconds ? std::optional<Duration>(std::chrono::seconds{*seconds}) : std::nullopt;

@@ -15,6 +15,8 @@ namespace waybill::backends {
 /// Returns the zone that the configuration gives to a table's zoneless times. Returns nullptr if none is configured, or
 /// if only the server knows its name.
 [[nodiscard]] std::shared_ptr<const TimeZone> configured_zone(const Driver& driver, const TableModel& model);
+/// Returns whether the configuration names a zone for the table, even one that only the server knows.
+[[nodiscard]] bool is_zone_told(const Driver& driver, const TableModel& model);
 /// Asks a server for the current offset of `zone` (empty: its own). Returns nullopt if it does not know that zone.
 [[nodiscard]] std::optional<Duration> server_offset(Statements& statements, const std::string& zone = {});
 /// Returns the offsets for a table of the user's on a server.

@@ -27,6 +27,8 @@ class StoreTimes {
   [[nodiscard]] virtual std::string place() const = 0;
   /// Returns true if the table's times are numbers since 1970, which have no zone.
   [[nodiscard]] virtual bool counts_only() const { return false; }
+  /// Returns Offsets::told without a statement.
+  [[nodiscard]] virtual bool is_zone_told() const = 0;
   [[nodiscard]] virtual Offsets offsets() = 0;
   /// Returns warnings only.
   [[nodiscard]] virtual std::vector<Finding> findings() { return {}; }

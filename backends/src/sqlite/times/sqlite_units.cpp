@@ -48,6 +48,10 @@ class FileTimes final : public backends::StoreTimes {
   std::string place() const override { return store_.options().path + " " + (model() ? model()->table : ""); }
   bool counts_only() const override { return counts_only_; }
 
+  bool is_zone_told() const override {
+    return !counts_only() && backends::is_zone_told(store_.rows().driver(), *model());
+  }
+
   Offsets offsets() override {
     const auto zone = counts_only() ? nullptr : configured_zone(store_.rows().driver(), *model());
     return {zone ? zone->offset_at(store_.now()) : Duration{0}, std::nullopt, zone != nullptr};

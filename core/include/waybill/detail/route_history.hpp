@@ -60,12 +60,15 @@ class RouteSampler final : public ITelemetry {
   void observe(std::string_view name, const Labels& labels, std::span<const Duration> values) noexcept override;
   /// Returns what has come since the last call.
   [[nodiscard]] RouteSamples take();
+  /// Returns how many events of each route have expired since the relay's start. The key is the route's pattern.
+  [[nodiscard]] std::map<std::string, std::uint64_t> expired();
 
  private:
   ITelemetry& next_;
   std::map<std::string, std::string, std::less<>> patterns_;  ///< The key is the route's name.
   std::mutex mutex_;
   RouteSamples samples_;
+  std::map<std::string, std::uint64_t> expired_;
 };
 
 }  // namespace waybill

@@ -18,6 +18,9 @@ struct Pause : Subscription::Pause {
   bool operator==(const Pause&) const = default;
 };
 
+/// The route with this URL sends nothing. It only finishes events, and leaves their delivery to the subscriptions.
+inline constexpr std::string_view kHandoverUrl = "subscriptions:";
+
 /// A route as a relay has written it down.
 struct RouteState {
   RoutePattern pattern;
@@ -29,6 +32,9 @@ struct RouteState {
   Ordering ordering{Ordering::none};
   DeadHead dead_head{DeadHead::block};
   std::string rate{};
+  /// So many events have expired by its max_age. save_routes() takes the number to add to the saved one.
+  std::uint64_t expired{0};
+  bool hands_over{false};  ///< Its URL is kHandoverUrl, which a label would hide.
 
   /// Returns the route's label, or else its URL without secrets.
   [[nodiscard]] std::string target() const;

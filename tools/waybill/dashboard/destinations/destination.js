@@ -113,7 +113,8 @@ export function destinationView(sort, name, done) {
       const destination = await ask("destination", { query, signal }).catch((error) => {
         if (!(error instanceof ApiError) || error.status !== 404) throw error;
       });
-      const all = destination && sort === "subscription" ? await ask("subscriptions", { signal }) : undefined;
+      const isListed = destination && sort === "subscription";
+      const all = isListed ? await ask("subscriptions", { query: { search: name }, signal }) : undefined;
       known.hidden = !destination;
       unknown.hidden = !known.hidden;
       if (!destination) return;

@@ -5,7 +5,7 @@ import { confirmChange } from "./change.js";
 import { h } from "./dom.js";
 import { destinationAddress } from "./filter.js";
 import { relative, span } from "./format.js";
-import { badge } from "./status.js";
+import { badge, isOpen } from "./status.js";
 import { liveTable, section } from "./table.js";
 import { count, t } from "./texts.js";
 
@@ -15,8 +15,6 @@ import { count, t } from "./texts.js";
  *   reason: ?string, paused: boolean, down: ?string, history: Attempt[]}} Delivery
  * @typedef {import("./subscriptions.js").Done} Done
  */
-
-const kWaiting = ["waiting", "behind", "retrying"];
 
 /** The text `delivered` is a heading; that of the state is `arrived`. */
 const stateOf = (/** @type {Delivery} */ { state }) => (state === "delivered" ? "arrived" : state);
@@ -56,7 +54,7 @@ export function deliveriesSection({ event_no, deliveries }, done) {
   };
   const controls = (/** @type {Delivery} */ one) => [
     ["retrying", "dead"].includes(one.state) && button("retry", one),
-    [...kWaiting, "dead"].includes(one.state) && button("cancel", one),
+    isOpen(one) && button("cancel", one),
   ];
   /** @type {[string, string, (delivery: Delivery) => unknown][]} */
   const columns = [

@@ -11,7 +11,7 @@ import { alike } from "./filter.js";
 import { relative, serverTime, span, tick, zoned } from "./format.js";
 import { jsonTree } from "./json_tree.js";
 import { changesFor, reasonList } from "./reasons.js";
-import { badge, canCancel, canRetry, isFinished, stateOf } from "./status.js";
+import { badge, canCancel, canRetry, isFinished, shownState, stateOf } from "./status.js";
 import { section } from "./table.js";
 import { t } from "./texts.js";
 
@@ -20,7 +20,7 @@ const kWorstFirst = ["dead", "retrying", "waiting", "behind", "expired", "cancel
 /** Once its route is done with an event, its state is that of its worst delivery. */
 function wholeState(event) {
   const has = (state) => event.deliveries?.some((one) => one.state === state);
-  return (stateOf(event) === "succeeded" && kWorstFirst.find(has)) || stateOf(event);
+  return (stateOf(event) === "succeeded" && kWorstFirst.find(has)) || shownState(event);
 }
 
 /** Says what has become of an event that its route is done with. Why another one waits, its reasons say. */
@@ -29,6 +29,7 @@ function outcome(event) {
   const missing = (event.deliveries ?? []).filter((one) => one.state !== "delivered");
   if (state === "succeeded" && missing.length > 0)
     return t("next_undelivered", { names: missing.map((one) => `${one.subscription} (${t(one.state)})`).join(", ") });
+  if (event.handover && !event.deliveries) return t(event.handover.state === "none" ? "next_nobody" : "next_archived");
   if (event.recorded_delivery) return t("next_unwritten", { time: zoned(event.recorded_delivery) });
   if (event.cancelled_too_late) return t("next_too_late");
   if (!isFinished(event)) return "";
@@ -44,7 +45,8 @@ function steps(event) {
   const add = (name, time, applies = true) => time && applies && known.push({ name: t(name), time });
   // The last attempt may be among those above: they have the time of their end.
   add("was_tried", event.last_publish_time, !event.attempts.some((one) => one.time >= event.last_publish_time));
-  add(event.deliveries ? "route_done" : "was_delivered", event.published_time ?? event.recorded_delivery);
+  const isShared = event.deliveries || event.handover;
+  add(isShared ? "route_done" : "was_delivered", event.published_time ?? event.recorded_delivery);
   add("was_cancelled", event.update_time, state === "cancelled");
   add("lease_ends", event.lock_until, state === "in_progress");
   add("next_try", event.next_retry_time, state === "failed" || state === "pending");
@@ -126,7 +128,7 @@ function tools(event, cures, done) {
     may("operate") && [
       change("retry", canRetry(event)),
       change("cancel", canCancel(event)),
-      change("again", isFinished(event)),
+      change("again", isFinished(event) && event.handover?.state !== "none"),
       !lacks.payload && h("button", { type: "button", onclick: () => resend(event) }, t("resend")),
     ],
     copies.map(([name, text]) =>
@@ -189,7 +191,7 @@ export function eventView(number, tell) {
       const { reasons, ...event } = answer;
       why.set(reasons);
       // A replay opens finished deliveries again.
-      isFinal = !event.deliveries && isFinished(event);
+      isFinal = !event.deliveries && !event.handover && isFinished(event);
       const cures = curesOf(event.event_no, reasons);
       const text = JSON.stringify([event, cures]);
       if (text === shown) return tick(rest);

@@ -8,9 +8,9 @@ import { eventAddress, filterForm, filterOf, toAddress, without } from "./filter
 import { relative, tick } from "./format.js";
 import { groupsOf } from "./groups.js";
 import { repeatedSearch } from "./repeat.js";
-import { badge, stateOf } from "./status.js";
+import { badge, shownState } from "./status.js";
 import { replaceRows } from "./table.js";
-import { t } from "./texts.js";
+import { count, t } from "./texts.js";
 
 const kRows = 50;
 const kRest = 4; // A search is repeated after so many times as long as it took.
@@ -26,6 +26,13 @@ const eventLink = (number) =>
 /** A cell that leaves room for the others. */
 const cut = (text) => h("td", { class: "wide cut", title: text }, text);
 
+function handoverText(handover) {
+  if (!handover || handover.state === "delivered") return "";
+  const states = ["dead", "waiting", "expired", "cancelled", "delivered"].filter((state) => handover[state] > 0);
+  const counts = states.map((state) => `${count(handover[state])} ${t(state === "delivered" ? "arrived" : state)}`);
+  return counts.length > 0 ? t("its_deliveries", { counts: counts.join(", ") }) : t("nobody_has_it");
+}
+
 function row(event) {
   const box = h("input", {
     type: "checkbox",
@@ -34,7 +41,7 @@ function row(event) {
   });
   const tries = `${event.retry_count}/${event.max_retry_count}`;
   const whose = event.dead_for && t("dead_for", { names: event.dead_for.join(", ") });
-  const reason = [whose, event.fail_reason].filter(Boolean).join(": ");
+  const reason = [whose, handoverText(event.handover), event.fail_reason].filter(Boolean).join(": ");
   return h(
     "tr",
     {},
@@ -48,7 +55,7 @@ function row(event) {
     cut(event.event_type),
     cut(`${event.aggregate_type}/${event.aggregate_id}`),
     cut(event.topic ?? ""),
-    h("td", { class: "of-status" }, badge(stateOf(event))),
+    h("td", { class: "of-status" }, badge(shownState(event))),
     h("td", { class: "number wide" }, tries),
     h("td", { class: "number" }, relative(event.create_time)),
     cut(reason),

@@ -85,9 +85,8 @@ function routeStage(route, problems, { delivered }) {
   };
 }
 
-/** @type {(subscription: Subscription, problems: Reason[]) => Stage} */
-function subscriptionStage({ name, status, paused, figures }, problems) {
-  const own = problems.filter((one) => one.subscription === name);
+/** @type {(subscription: Subscription, own: Reason[]) => Stage} */
+function subscriptionStage({ name, status, paused, figures }, own) {
   const { tone, facts } = outcomes(status, figures.success_percent, own);
   const backlog = t("backlog_of", { n: figures.waiting + figures.retrying });
   return {
@@ -145,12 +144,15 @@ export function flow() {
     const feeding = (stats.sources ?? []).map((one) => sourceStage(one, problems));
     sources.set(feeding.length > 0 ? feeding : [{ name: t("application"), tone: "", facts: [t("writes_directly")] }]);
     store.set([storeStage(stats, rates)]);
+    /** @type {Map<string | undefined, Reason[]>} */
+    const problemsOf = new Map();
+    for (const one of problems) problemsOf.set(one.subscription, [...(problemsOf.get(one.subscription) ?? []), one]);
     // The route `subscriptions:` only hands events to the subscriptions, which have stages of their own.
     const fed = [
       ...routes
         .filter(({ route }) => !route.endsWith("=subscriptions:"))
         .map((one) => routeStage(one, problems, rates)),
-      ...subscriptions.map((one) => subscriptionStage(one, problems)),
+      ...subscriptions.map((one) => subscriptionStage(one, problemsOf.get(one.name) ?? [])),
     ];
     destinations.set(fed.length > 0 ? fed : [{ name: t("no_relay_yet"), tone: "warning", facts: [] }]);
   };

@@ -10,7 +10,7 @@ import { askHistory, historyCharts } from "./history.js";
 import { reasonList, withCountError } from "./reasons.js";
 import { routesTable, waitingFor } from "./routes.js";
 import { badge, kStatuses } from "./status.js";
-import { subscriptionsTable } from "./subscriptions.js";
+import { subscriptionsTable, troubledFirst } from "./subscriptions.js";
 import { liveList, section } from "./table.js";
 import { amount, count, t } from "./texts.js";
 import { verdictLine } from "./verdict.js";
@@ -18,6 +18,7 @@ import { verdictLine } from "./verdict.js";
 const kTrend = 60_000; // ms that the backlog's trend is taken over
 const kMinutes = 10_000; // ms between two looks at the timeline
 const kDays = 60_000;
+const kMostSubscriptions = 20;
 const kStuck = ["no_relay", "relay_failing", "down", "failing", "paused", "blocked", "stale_lease", "no_route"];
 
 /** Adds up a number over all subscriptions. */
@@ -176,10 +177,13 @@ function timeCharts(range, useMinutes) {
 /** Makes the subscriptions' table and a remark on the charts. Both are hidden in a store without subscriptions. */
 function subscriptionParts() {
   const table = subscriptionsTable();
-  const element = section("subscriptions", table.element);
+  const more = h("a", { href: "#/subscriptions" });
+  const element = section("subscriptions", table.element, h("p", {}, more));
   const remark = h("p", { class: "faint" }, t("handed_over"));
   const set = (all = []) => {
-    table.set(all);
+    table.set(troubledFirst(all).slice(0, kMostSubscriptions));
+    more.hidden = all.length <= kMostSubscriptions;
+    setText(more, t("all_subscriptions", { n: all.length }));
     element.hidden = remark.hidden = all.length === 0;
   };
   set();

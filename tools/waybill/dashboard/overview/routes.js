@@ -15,8 +15,8 @@ import { count, t } from "./texts.js";
  * @typedef {{endpoint?: string, per_second?: number, concurrency?: number, reason: string}} Limit
  * @typedef {{route: string, pattern: string, backlog: number, status: string, destination: string, since: ?string,
  *   next_try: ?string, last_error: ?string, last_error_time: ?string, advice: ?string, endpoints_paused?: number,
- *   failing_since?: string, success_percent?: number, paused: ?Pause, subscription?: string}} Route A subscription has
- *   its name in place of a route and a pattern.
+ *   failing_since?: string, success_percent?: number, paused: ?Pause, subscription?: string,
+ *   expired?: number}} Route A subscription has its name in place of a route and a pattern.
  * @typedef {{pattern?: string, subscription?: string}} Named
  * @typedef {(text: string) => void} Done
  */
@@ -102,12 +102,17 @@ export function destinationControls(route, done, withPause = true) {
   ];
 }
 
+const backlogOf = (/** @type {Route} */ { backlog, pattern, expired }) => [
+  link(waitingFor(pattern), count(backlog)),
+  !!expired && note(t("n_expired", { n: expired })),
+];
+
 /** @param {Done} done */
 export function routesTable(done) {
   /** @type {[string, string, (route: Route) => unknown][]} */
   const columns = [
     ["route", "code wrap", (one) => link(destinationAddress(one), one.route)],
-    ["backlog", "number", ({ backlog, pattern }) => link(waitingFor(pattern), count(backlog))],
+    ["backlog", "number", backlogOf],
     ["failures", "", ({ pattern }) => link(toAddress("failed", { route: pattern }), t("show"))],
     ["destination", "state", destinationState],
     ["last_error", "wrap", lastError],

@@ -9,6 +9,10 @@ export const kSubscriptionTexts = {
     "There are none. Each subscription gets the events it wants, with a delivery of its own.",
     "尚无订阅。每个订阅接收它需要的事件，并独立投递。",
   ],
+  none_fits: ["No subscription fits.", "没有符合条件的订阅。"],
+  subscription_hint: ["name, URL or filter", "名称、URL 或筛选条件"],
+  some_of: ["{first} to {last} of {total}, the troubled ones first", "第 {first} 至 {last} 个，共 {total} 个，异常的排在最前"],
+  all_subscriptions: ["All {n} subscriptions", "全部 {n} 个订阅"],
   wants: ["Wants", "订阅范围"],
   all_wanted: ["all events", "全部事件"],
   configured: ["in the relay's configuration", "位于 relay 的配置中"],
@@ -132,6 +136,17 @@ export const kSubscriptionTexts = {
     "路由已处理完毕。每个订阅各自独立投递。",
   ],
   next_undelivered: ["Its route is done with it, but it has not reached {names}.", "路由已处理完毕，但尚未送达 {names}。"],
+  undelivered: ["no delivery", "无投递"],
+  next_nobody: [
+    "Its route only hands events over to the subscriptions. Either none wanted it, or those that did are removed.",
+    "其路由只把事件交给订阅。没有订阅需要它，或需要它的订阅已被移除。",
+  ],
+  next_archived: [
+    "It was handed over to the subscriptions. The archive does not tell who got it.",
+    "已交给订阅。归档中没有记录谁收到了它。",
+  ],
+  its_deliveries: ["deliveries: {counts}", "投递：{counts}"],
+  nobody_has_it: ["no subscription has it", "没有订阅持有它"],
   route_done: ["Its route was done", "路由处理完毕"],
   no_relay_listed: [
     "No running relay is listed: start one, unless an unlisted one runs (device, drain, embedded).",

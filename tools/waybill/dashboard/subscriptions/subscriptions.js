@@ -1,7 +1,7 @@
 // The view "Subscriptions": who gets which events, and how each is doing.
 
 import { ask, session } from "./api.js";
-import { h } from "./dom.js";
+import { h, setText } from "./dom.js";
 import { countAge } from "./figures.js";
 import { destinationAddress, toAddress } from "./filter.js";
 import { duration, relative } from "./format.js";
@@ -14,11 +14,13 @@ import { count, t } from "./texts.js";
 /**
  * @typedef {{waiting: number, retrying: number, dead: number, oldest_age_s: ?number, delivered: number,
  *   expired: number, lost: number, down_since: ?string, last_error: ?string, last_error_time: ?string,
- *   failing_since: ?string, success_percent: ?number}} Figures
+ *   failing_since: ?string, success_percent: ?number, endpoints_paused: number}} Figures
  * @typedef {{name: string, to: string, configured: boolean, signed: boolean, figures: ?Figures, status?: string,
  *   paused: ?import("./routes.js").Pause} & Record<string, unknown>} Subscription
  * @typedef {(text: string) => void} Done
  */
+
+const kRows = 50;
 
 const note = (/** @type {unknown[]} */ ...children) => h("div", { class: "faint" }, children);
 
@@ -99,23 +101,71 @@ export const subscriptionsTable = () =>
     kColumns.filter(([name]) => name !== "wants"),
   );
 
-/** @param {Done} done */
-export function subscriptionsView(done) {
+/** Sorts as the API does for a page: down, failing, with dead deliveries, paused, retrying, and then the rest. */
+export function troubledFirst(/** @type {Subscription[]} */ all) {
+  const rank = (/** @type {Subscription} */ { paused, figures }) => {
+    const isHeld = paused && !paused.down_since;
+    const isDown = paused?.down_since || figures?.down_since || figures?.endpoints_paused;
+    const troubles = [!isHeld && isDown, !isHeld && figures?.failing_since, figures?.dead, isHeld, figures?.retrying];
+    return [...troubles, true].findIndex(Boolean);
+  };
+  return [...all].sort((a, b) => rank(a) - rank(b));
+}
+
+function searchForm(/** @type {string} */ search) {
+  const plain = { type: "search", spellcheck: "false", autocapitalize: "off", autocomplete: "off" };
+  const input = h("input", { ...plain, id: "filter-search", placeholder: t("subscription_hint"), value: search });
+  const go = (/** @type {Event} */ event) => {
+    event.preventDefault();
+    location.hash = toAddress("subscriptions", { search: input.value.trim() });
+  };
+  const field = h("div", { class: "field search" }, h("label", { for: input.id }, t("search")), input);
+  return h("form", { class: "filter", role: "search", onchange: go, onsubmit: go }, field);
+}
+
+/** @type {(search: string, offset: number) => {element: HTMLElement, set: (shown: number, total: number) => void}} */
+function pageLinks(search, offset) {
+  /** @type {(name: string, at: number) => HTMLElement} */
+  const link = (name, at) =>
+    h("a", { hidden: true, href: toAddress("subscriptions", { search, offset: at > 0 ? String(at) : "" }) }, t(name));
+  const [first, previous] = [link("first_page", 0), link("previous_page", offset - kRows)];
+  const next = link("next_page", offset + kRows);
+  const place = h("span", { class: "faint" });
+  return {
+    element: h("nav", { class: "pages", "aria-label": t("pages") }, first, previous, next, place),
+    set(shown, total) {
+      first.hidden = previous.hidden = offset === 0;
+      next.hidden = offset + shown >= total;
+      const numbers = { first: count(offset + 1), last: count(offset + shown), total: count(total) };
+      setText(place, shown > 0 && shown < total ? t("some_of", numbers) : "");
+    },
+  };
+}
+
+/**
+ * @param {Record<string, string>} values
+ * @param {Done} done
+ */
+export function subscriptionsView(values, done) {
+  const { search = "" } = values;
+  const offset = /^\d{1,9}$/.test(values.offset ?? "") ? Number(values.offset) : 0;
+  const pages = pageLinks(search, offset);
   /** @type {string[]} */
   let allowed = [];
   const columns = [...kColumns];
   if (session.manages) columns.push(["actions", "actions", (one) => subscriptionActions(one, allowed, done)]);
-  const table = liveTable("subscriptions", columns, t("no_subscriptions"));
+  const table = liveTable("subscriptions", columns, t(search || offset > 0 ? "none_fits" : "no_subscriptions"));
   const onclick = () => editSubscription(undefined, allowed, done);
   const add = h("button", { type: "button", class: "primary", disabled: true, onclick }, t("add_subscription"));
+  const bar = h("div", { class: "buttons bar" }, session.manages && add);
   const age = countAge();
   return {
     title: t("subscriptions"),
     titleKind: "heard",
-    element: h("div", {}, h("div", { class: "buttons bar" }, session.manages && add), age.element, table.element),
+    element: h("div", {}, searchForm(search), bar, age.element, table.element, pages.element),
     /** @type {(stats: {subscriptions?: Subscription[], counted_at: string}, signal: AbortSignal) => Promise<void>} */
     async refresh(stats, signal) {
-      const answer = await ask("subscriptions", { signal });
+      const answer = await ask("subscriptions", { query: { search, offset, limit: kRows }, signal });
       allowed = answer.allow_destination ?? [];
       add.disabled = false;
       age.set(stats);
@@ -123,6 +173,7 @@ export function subscriptionsView(done) {
       /** @type {Subscription[]} */
       const all = answer.subscriptions;
       table.set(all.map((one) => ({ ...one, status: statuses.get(one.name) })));
+      pages.set(all.length, answer.total);
     },
   };
 }

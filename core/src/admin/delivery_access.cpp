@@ -1,0 +1,147 @@
+#include "admin/delivery_access.hpp"
+
+#include <algorithm>
+
+#include "subscriptions/deliveries.hpp"
+#include "subscriptions/fan_out.hpp"
+#include "subscriptions/queue.hpp"
+#include "subscriptions/scans.hpp"
+#include "waybill/byte_budget.hpp"
+
+namespace waybill::admin {
+namespace {
+
+using subscribed::Held;
+using subscribed::Id;
+using subscribed::Ids;
+using subscribed::Takers;
+using subscribed::Transaction;
+using Briefs = std::map<Id, std::vector<DeliveryAccess::Brief>>;
+
+/// Adds the deliveries of the events that the subscription was given. Those that it no longer holds have arrived.
+void add_given(Transaction& txn, const subscribed::Definition& definition, const Ids& events, Briefs& briefs) {
+  std::map<Id, DeliveryAccess::Brief> open;
+  const std::string& name = definition.subscription.name;
+  // The queue is read first, because on a server a delivery may move from there to the held rows between two queries.
+  for (const Id event : txn.tables.queued_among(definition.id, events)) open[event] = {name};
+  for (const Held& row : txn.tables.held_among(definition.id, events))
+    open[row.event] = {name, subscribed::delivery_of(row, nullptr).state, subscribed::has_begun(row)};
+  for (const Id event : events)
+    briefs[event].push_back(
+        open.try_emplace(event, DeliveryAccess::Brief{name, Delivery::State::delivered}).first->second);
+}
+
+void add_briefs(Transaction& txn, std::span<const Event> events, Briefs& briefs) {
+  Ids ids;
+  for (const Event& event : events) ids.push_back(event.id);
+  subscribed::Marks marks = subscribed::marks_among(txn.tables, ids);
+  std::map<Id, Ids> given;  // by subscription
+  for (const Event& event : events) {
+    const auto mark = marks.find(event.id);
+    if (mark == marks.end() || !is_offered(mark->second, event, txn.tables.has_fixed_create_time())) {
+      briefs[event.id].emplace_back();
+      continue;
+    }
+    const Takers takers(mark->second);
+    for (const Id subscription : takers.given()) given[subscription].push_back(event.id);
+    for (const subscribed::Definition& one : txn.catalog.all()) {
+      if (const auto its = given.find(one.id); its != given.end() && its->second.back() == event.id) continue;
+      if (const std::optional<Takers::Fate> fate = takers.find(one.id))
+        briefs[event.id].push_back({one.subscription.name, fate == Takers::Fate::expired ? Delivery::State::expired
+                                                                                         : Delivery::State::cancelled});
+    }
+  }
+  for (const subscribed::Definition& one : txn.catalog.all())
+    if (const auto its = given.find(one.id); its != given.end()) add_given(txn, one, its->second, briefs);
+}
+
+}  // namespace
+
+subscribed::Catalog& DeliveryAccess::catalog() {
+  if (catalog_ == nullptr) catalog_ = std::make_shared<subscribed::Catalog>();
+  return *catalog_;
+}
+
+std::vector<Event> DeliveryAccess::query(std::string_view name, const EventFilter& filter, const Page& page) {
+  std::vector<Event> events;
+  ByteBudget budget(page.max_bytes);
+  const auto has_room = [&] { return events.size() < page.limit && !budget.spent(); };
+  Page rest = page;
+  std::optional<Ids> coming;
+  do {
+    subscribed::Found found;
+    const auto find = [&](Transaction& txn) { found = find_some(txn, txn.catalog.get(name), filter, rest, coming); };
+    if (!read_txn(store_, catalog(), find)) (void)subscribed::Catalog{}.get(name);  // No name is known, so it throws.
+    for (auto event = found.events.begin(); event != found.events.end() && has_room(); ++event) {
+      if (page.payloads) {
+        EventFilter one;
+        one.ids = Ids{event->id};
+        for (Event& whole : store_.query(one, {1, false, std::nullopt}))
+          event->event_payload = std::move(whole.event_payload);
+      }
+      budget.take(events.emplace_back(std::move(*event)));
+    }
+    rest.after_id = found.next;
+  } while (rest.after_id && has_room());
+  return events;
+}
+
+Briefs DeliveryAccess::deliveries_of(std::span<const Event> events) {
+  Briefs briefs;
+  read_txn(store_, catalog(), [&](Transaction& txn) {
+    briefs.clear();
+    add_briefs(txn, events, briefs);
+  });
+  return briefs;
+}
+
+void DeliveryAccess::update() { fan_out_all(store_, catalog()); }
+
+std::size_t DeliveryAccess::requeue(std::string_view name, std::span<const Id> events) {
+  std::size_t count = 0;
+  write_txn(store_, catalog(), [&](Transaction& txn) {
+    const Id subscription = txn.catalog.get(name).id;
+    std::vector<Held> failed = txn.tables.held_among(subscription, events);
+    std::erase_if(failed, [](const Held& row) { return !row.dead && row.attempts == 0; });
+    count = failed.size();
+    subscribed::Queue(txn, subscription).revive(std::move(failed));
+  });
+  return count;
+}
+
+std::size_t DeliveryAccess::cancel(std::string_view name, std::span<const Id> events, std::string_view reason) {
+  std::size_t count = 0;
+  write_txn(store_, catalog(), [&](Transaction& txn) {
+    const Id subscription = txn.catalog.get(name).id;
+    const Ids queued = txn.tables.queued_among(subscription, events);
+    const std::vector<Held> held = txn.tables.held_among(subscription, events);
+    count = queued.size() + held.size();
+    subscribed::Queue(txn, subscription).give_up(queued, held, Takers::Fate::cancelled, reason);
+  });
+  return count;
+}
+
+Ids DeliveryAccess::replay(std::string_view name, std::span<const Id> events, bool dry_run) {
+  constexpr std::size_t kPayloadsAtOnce = 32;
+  Ids queued;
+  while (!events.empty()) {
+    std::size_t count = events.size();
+    Ids wanted;
+    const auto replay_some = [&](Transaction& txn) {
+      const subscribed::Definition& definition = txn.catalog.get(name);
+      const SubscriptionFilter& wants = definition.subscription.wants;
+      const bool payloads = !wants.members.empty();
+      if (payloads) count = std::min(count, kPayloadsAtOnce);
+      std::vector<Event> some = subscribed::events_among(txn.tables, {}, events.first(count), payloads);
+      std::erase_if(some, [&](const Event& event) { return !wants.wants(event); });
+      wanted = subscribed::ids_in(some);
+      if (!dry_run) (void)queue_again(txn, definition, std::move(some));
+    };
+    (dry_run ? subscribed::read_txn : subscribed::write_txn)(store_, catalog(), replay_some, false);
+    queued.insert(queued.end(), wanted.begin(), wanted.end());
+    events = events.subspan(count);
+  }
+  return queued;
+}
+
+}  // namespace waybill::admin

@@ -1,0 +1,50 @@
+#pragma once
+// Decides which claimed events are older than their route's max_age (docs/concepts/retries.md).
+//
+// Expiry can't be undone, so every doubt about an age goes in favour of the event. A row says when the event was
+// created and when it is due, and its age counts from the later of the two. A failed attempt overwrites the due time,
+// and the row no longer tells whether the event was scheduled. So the start of the age is remembered for events that go
+// back to the store. That is a hint: without it, an event expires later than it might, and never sooner.
+
+#include <unordered_map>
+
+#include "waybill/event_repository.hpp"
+
+namespace waybill {
+
+/// This reason is recorded for an event that has expired.
+inline constexpr std::string_view kOlderThanMaxAge = "expired: it waited longer than max_age";
+/// A time of an unknown zone may seem so much earlier than it is.
+inline constexpr Duration kLocalTimeDoubt = std::chrono::hours{14};
+
+/// Thread-compatible.
+class AgeLimit {
+ public:
+  explicit AgeLimit(const StoreTraits& store) : doubt_(store.may_have_local_times ? kLocalTimeDoubt : Duration{0}) {}
+
+  /// Notes a reading of the store's clock beside one of a stopwatch, so that a step forward ages no event.
+  void see(Timestamp now, Duration stopwatch);
+  /// Returns how old the claimed event is at least.
+  [[nodiscard]] Duration age_of(const Event& event, Timestamp now) const;
+  /// Call it with each settlement of an event that has a limit.
+  void note(const Event& event, const Settlement& settlement, Timestamp now);
+
+ private:
+  struct Known {
+    Timestamp start;
+    // These tell another event with the same id, and one that an operator has retried or sent again.
+    Timestamp created;
+    std::optional<Timestamp> published;
+    std::int32_t failures;
+  };
+
+  [[nodiscard]] Timestamp start_of(const Event& event, Timestamp now) const;
+
+  Duration doubt_;
+  std::optional<Timestamp> zero_;  ///< The clock showed this when the stopwatch showed 0.
+  Duration skipped_{0};            ///< The clock has skipped so much in all its steps forward.
+  Timestamp stepped_to_{};         ///< It showed this after the last of them.
+  std::unordered_map<std::int64_t, Known> known_;
+};
+
+}  // namespace waybill
