@@ -177,7 +177,7 @@ export async function manyCustomers(context) {
   await page.getByRole("link", { name: "Next page" }).click();
   await see(page, ".subscriptions tbody tr:first-child", "c59");
   await inspect(page, "customers-second-page");
-  await page.getByLabel("Search").fill("C42");
+  await page.getByRole("searchbox").fill("C42");
   await page.keyboard.press("Enter");
   await see(page, ".subscriptions tbody tr:only-child", "c42");
 
@@ -190,7 +190,7 @@ export async function manyCustomers(context) {
   await picture(page, "customers-unwanted");
   await page.evaluate(() => (location.hash = "#/event/E1"));
   await see(page, ".outlook", "c60 (waiting)");
-  await click(page, "Cancel…");
+  await click(page, "Cancel event…");
   await click(page, "Cancel 1 delivery");
   await see(page, ".outlook", "c60 (cancelled)");
   await close(page);

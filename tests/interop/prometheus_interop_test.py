@@ -250,6 +250,7 @@ class Monitoring(Watched):
         found = {f"waybill_source_{name}": {"source": None} for name in ("lag_messages", "lag_bytes", "held_bytes")}
         for kind, label in (("destination", "route"), ("subscription", "subscription")):  # No limit is lowered.
             found[f"waybill_{kind}_limit"] = dict.fromkeys((label, "endpoint", "reason"))
+        found["waybill_events_expired_total"] = dict.fromkeys(("route", "event_type"))  # No route has a max_age.
         for name, labels, _ in samples("".join(pages.values())):
             found.setdefault(name, {}).update(labels)
         return found

@@ -72,6 +72,7 @@ class Handover(WithSubscriptions):
     def test_cancel_takes_the_unfinished_deliveries_of_a_finished_event(self):
         self.assertEqual(self.say("cancel", "E1", "E2", "E3", "--dry-run"), "3 deliveries would be cancelled\n")
         self.say("cancel", "E3", "--deliveries", "exclude", status=1)
+        self.assertRegex(self.say("cancel", "--topic", "paused"), "(?s)^0 events cancelled.*with --subscription")
         self.assertEqual(self.say("cancel", "E1", "E2", "--reason", "order deleted"), "2 deliveries cancelled\n")
         self.assertIn("given up (order deleted)", self.say("show", "E2"))
         self.world.serve()

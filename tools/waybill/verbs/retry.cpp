@@ -13,6 +13,7 @@
 #include "output/text.hpp"
 #include "session.hpp"
 #include "verb.hpp"
+#include "waybill/health.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -116,6 +117,11 @@ int run_change(const ManualOptions& options, const ManualVerb& manual, const Ses
                  (is_search ? ", also dead" : "") + "; --deliveries include takes them too");
   else if (changed == 0 && (!is_search || refused.empty()))
     options.filter.advise(session, verb);
+  if (&manual == &kCancel && is_search && request.search.subscription.empty() && !request.search.routes_only &&
+      request.search.filter.dead != true && !session.common.json && has_readable_subscriptions(*store))
+    session.tell(
+        "cancel: a filter selects events by their own status; deliveries of an event that its route is done "
+        "with are cancelled by its number, or with --subscription");
   const std::string answer = object_text({{done, changed},
                                           {"failed", refused.size()},
                                           {"dry_run", request.dry_run},
