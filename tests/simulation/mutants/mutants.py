@@ -170,8 +170,8 @@ MUTANTS = [
   Duration left = budget;
   std::vector<Outcome> outcomes =""")]),
     Mutant("critical events are cancelled when dead", "outcome",
-           code=[(JUDGE, "!any_glob_matches(options.critical, event_type)",
-                  "(MUTANT || !any_glob_matches(options.critical, event_type))")]),
+           code=[(JUDGE, "!is_critical(options, event_type)",
+                  "(MUTANT || !is_critical(options, event_type))")]),
     Mutant("outcomes are forgotten when the store fails", "drain shutdown busy loop invariant",
            code=[(RELAY, "exchanged = repository_.exchange(outcomes, request);", """{
     const std::vector<Settlement> sent = outcomes;

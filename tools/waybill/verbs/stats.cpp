@@ -126,7 +126,8 @@ void print_events(const StoreCounts& counts, const StoreHealth& health, bool is_
   else
     table.add({"unroutable", "?", "no relay has run yet; name the routes with --to"});
   for (const DestinationHealth& route : health.routes)
-    if (route.expired > 0) row("expired", route.expired, "cancelled undelivered by the max_age of " + route.name);
+    if (route.expired > 0)
+      row("expired", route.expired, "cancelled undelivered by the max_age of the route " + route.key);
   row("archived", stats.archived);
   row("purged", stats.purged);
   row("dropped", stats.dropped, stats.dropped > 0 ? "undelivered, the buffer was full" : "");
