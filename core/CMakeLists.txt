@@ -23,7 +23,8 @@ waybill_sources_in(waybill_core src/rules rule_specs ruled_options store_rules)
 waybill_sources_in(waybill_core src/service address_check background_maintenance periodic_task
   relay_service route_share shared_destination source_threads status_writer store_plan store_service store_supervisor)
 waybill_sources_in(waybill_core src/subscriptions deliveries expiry fan_out fan_out_record history inspection queue records
-  scans subscription subscription_relay subscriptions transaction worker leases under_way)
+  scans subscription subscription_relay subscriptions transaction worker leases under_way filter_index sender_loop
+  subscription_tables)
 waybill_sources_in(waybill_core src/write_once claims delivery_record new_event_queue settlements shared unwritten_rows
   write_once late_cancels long_flights)
 if(WAYBILL_WITH_SUBSCRIPTIONS)

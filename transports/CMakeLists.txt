@@ -102,6 +102,7 @@ if(WAYBILL_WITH_HTTP)
     src/http/http_message.cpp
     src/http/http_options.cpp
     src/http/http_outcome.cpp
+    src/http/http_poller.cpp
     src/http/http_sender.cpp
     src/http/http_transport.cpp
     src/http/own_headers.cpp

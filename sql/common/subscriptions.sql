@@ -17,14 +17,19 @@ UPDATE waybill_subscription SET state = ?, catching_up = ? WHERE id = ?
 DELETE FROM waybill_subscription WHERE id = ?
 
 -- name: queue_before
-SELECT event_id FROM waybill_subscription_queue WHERE subscription = ? AND queued < ? ORDER BY event_id LIMIT ?
+-- In any order, so that an index by age serves it where there is one.
+SELECT event_id FROM waybill_subscription_queue WHERE subscription = ? AND queued < ? LIMIT ?
 
--- name: queue_count
-SELECT COUNT(*), MIN(queued) FROM waybill_subscription_queue WHERE subscription = ?
+-- name: held_before
+SELECT event_id, aggregate, due, dead, attempts, reason, queued, changed FROM waybill_subscription_held
+WHERE subscription = ? AND queued < ? LIMIT ?
 
--- name: held_count
--- By whether they are dead, and whether they have failed.
-SELECT dead, attempts > 0, COUNT(*), MIN(queued) FROM waybill_subscription_held WHERE subscription = ? GROUP BY 1, 2
+-- name: delivery_counts
+-- By subscription, by whether they are dead, and by whether they have failed.
+SELECT subscription, 0, 0, COUNT(*), MIN(queued) FROM waybill_subscription_queue GROUP BY 1
+UNION ALL
+SELECT subscription, dead, CASE WHEN attempts > 0 THEN 1 ELSE 0 END, COUNT(*), MIN(queued)
+FROM waybill_subscription_held GROUP BY 1, 2, 3
 
 -- name: held_restart
 -- ? ? now, ? subscription, ? never, ? ahead.

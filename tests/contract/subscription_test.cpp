@@ -222,7 +222,77 @@ TEST_CASE_METHOD(Subscribed, "a replay sends what matches again, to one subscrip
   CHECK(subscribers["other"].offered == Numbers{"paid", "created"});
 }
 
-TEST_CASE_METHOD(Subscribed, "one relay at a time serves a subscription, and one that lost its lease changes nothing") {
+TEST_CASE_METHOD(Subscribed, "after a crash, only the aggregates that the relay had taken wait for its lease") {
+  subscribe(subscription_named("one"));
+  append_to("taken", {"t1"});
+  REQUIRE(crash_with_a_batch() == 1);
+  append_to("taken", {"t2"});
+  append_to("free", {"f1", "f2"});
+  drain();
+  CHECK(subscribers["one"].offered == Numbers{"f1", "f2"});
+  wait(30s);
+  drain();
+  CHECK(subscribers["one"].offered == Numbers{"f1", "f2", "t1", "t2"});
+}
+
+TEST_CASE_METHOD(Subscribed, "a store's calls for many subscriptions do what those for each of them would") {
+  using Tables = ISubscriptionTables;
+  constexpr Tables::Id kMany = 70;  // One statement takes 64.
+  subscribe(subscription_named("first"));
+  Tables& tables = *store->subscription_tables();
+  tables.write([&] {
+    Tables::Ids ids;
+    Tables::BySubscription<Tables::Queued> queued;
+    Tables::BySubscription<Tables::Id> arrived;
+    Tables::BySubscription<std::string> states;
+    Tables::BySubscription<std::size_t> limits;
+    for (Tables::Id at = 0; at < kMany; ++at) {
+      const Tables::Id id = ids.emplace_back(tables.insert({0, "s" + std::to_string(at), ""}));
+      for (Tables::Id event = 1; event <= at % 13; ++event) {
+        queued.push_back({id, {event, Timestamp{Duration{100 + event}}}});
+        if (event <= at % 7) arrived.emplace_back(id, event);
+      }
+      const Timestamp due = at % 2 == 0 ? Timestamp{Duration{at}} : Tables::Held::kNever;
+      if (at % 3 == 0)
+        tables.put_held(id, std::vector<Tables::Held>{{.event = 50, .due = due, .queued = Timestamp{7us}}});
+      if (at % 5 == 0) tables.put_history_pages(id, std::vector<Tables::HistoryPage>{{1, "in"}, {3, "out"}});
+      states.emplace_back(id, "état '" + std::to_string(at) + "', \\" + std::string(at == 9 ? 30'000 : 0, 'x'));
+      limits.emplace_back(id, static_cast<std::size_t>(at % 4));
+    }
+    tables.enqueue_all(queued);
+    tables.dequeue_all(arrived);
+    tables.set_states(states);
+
+    const std::vector<Tables::Front> fronts = tables.fronts(limits);
+    const auto stored = tables.states(ids);
+    const auto pages = tables.history_pages_between(ids, 0, 2);
+    std::map<Tables::Id, Tables::Counts> counts;
+    for (const auto& one : tables.counts()) counts.insert(one);
+    std::map<Tables::Id, Timestamp> oldest;
+    for (const auto& [id, time] : tables.oldest_times())
+      oldest[id] = std::min(time, oldest.try_emplace(id, time).first->second);
+    CHECK(std::set(stored.begin(), stored.end()) == std::set(states.begin(), states.end()));
+    CHECK(pages.size() == kMany / 5);
+    for (const auto& [id, page] : pages) CHECK(((id - ids.front()) % 5 == 0 && page.text == "in"));
+    for (Tables::Id at = 0; at < kMany; ++at) {
+      INFO(at);
+      const Tables::Id id = ids[static_cast<std::size_t>(at)];
+      const Tables::Front& front = fronts.at(static_cast<std::size_t>(at));
+      const Tables::Id left = std::max<Tables::Id>(at % 13 - at % 7, 0);
+      REQUIRE(std::ssize(front.queued) == std::min(left, at % 4));
+      for (Tables::Id row = 0; row < std::ssize(front.queued); ++row)
+        CHECK(front.queued[static_cast<std::size_t>(row)].event == at % 7 + 1 + row);
+      CHECK(front.first_due == (at % 3 != 0   ? std::nullopt
+                                : at % 2 == 0 ? std::optional(Timestamp{Duration{at}})
+                                              : Tables::Held::kNever));
+      CHECK(std::cmp_equal(counts[id].waiting, left + (at % 3 == 0 ? 1 : 0)));
+      CHECK(oldest.contains(id) == (left > 0 || at % 3 == 0));
+      if (oldest.contains(id)) CHECK(oldest[id] == Timestamp{Duration{at % 3 == 0 ? 7 : 101 + at % 7}});
+    }
+  });
+}
+
+TEST_CASE_METHOD(Subscribed, "no relay takes another's deliveries, and one that lost its lease changes nothing") {
   subscribe(subscription_named("one"));
   append({"e1"});
   const auto elsewhere = database->open();

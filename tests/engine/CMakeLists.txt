@@ -27,6 +27,7 @@ waybill_test(engine QUICK LIBS waybill::backends waybill_virtual_time SOURCES
   subscription_answers_test.cpp
   subscription_cost_test.cpp
   subscription_lease_test.cpp
+  subscription_many_test.cpp
   subscription_meddling_test.cpp
   subscription_runner_test.cpp
   subscription_takeover_test.cpp

@@ -61,6 +61,21 @@ class ObservedTables final : public ForwardingTables {
   void set_state(Id id, const std::string& state, bool catching_up) override {
     at("set_state").set_state(id, state, catching_up);
   }
+  BySubscription<std::string> states(IdList ids) override {
+    BySubscription<std::string> found = at("states").states(ids);
+    std::erase_if(found, [&](const auto& one) { return one.first == seen_.gone; });
+    for (std::size_t row = 0; row < found.size(); ++row) seen_.reach("state row");
+    return found;
+  }
+  std::vector<Front> fronts(const BySubscription<std::size_t>& limits) override {
+    return (limits.empty() ? inner_ : at("fronts")).fronts(limits);
+  }
+  void dequeue(Id id, IdList events) override { (id == kChanged ? inner_ : at("dequeue", events)).dequeue(id, events); }
+  void enqueue(Id id, IdList events, Timestamp now) override { at("enqueue", events).enqueue(id, events, now); }
+  Counts count(Id id) override { return at("count").count(id); }
+  Ids queued_before(Id id, Timestamp time, std::size_t limit) override {
+    return at("queued_before").queued_before(id, time, limit);
+  }
   std::vector<std::pair<Id, Timestamp>> next_times() override { return at("next_times").next_times(); }
 
   Ids marked(const Walk& walk) override { return at("marked").marked(walk); }
@@ -72,7 +87,7 @@ class ObservedTables final : public ForwardingTables {
 
   std::vector<Held> held(Id id, const Walk& walk) override { return at("held").held(id, walk); }
   std::vector<Held> held_by_time(Id id, Timestamp until, std::size_t limit) override {
-    return inner_.held_by_time(id, until, limit);
+    return at("held_by_time").held_by_time(id, until, limit);
   }
   std::vector<Held> held_of(Id id, Id aggregate, DeadHead dead, std::size_t limit) override {
     return at("held_of").held_of(id, aggregate, dead, limit);
@@ -82,6 +97,13 @@ class ObservedTables final : public ForwardingTables {
   }
   void free_held(Id id, Timestamp now) override { at("free_held").free_held(id, now); }
 
+  std::size_t restart_held(Id id, Timestamp ahead, Timestamp now) override {
+    return at("restart_held").restart_held(id, ahead, now);
+  }
+
+  std::vector<HistoryPage> history_pages(Id id, IdList numbers) override {
+    return at("history_pages").history_pages(id, numbers);
+  }
   void put_history_pages(Id id, std::span<const HistoryPage> pages) override {
     at("put_history_pages").put_history_pages(id, pages);
   }

@@ -39,7 +39,7 @@ TEST_CASE_METHOD(Subscribing, "an idle subscription costs nothing when another g
     append({number});
     seen.calls.clear();
     drain();
-    return seen.calls["state"];
+    return seen.calls["state"] + seen.calls["state row"];
   };
   const int alone = cost("e1");
   subscribe({.name = "idle", .wants = {.topics = {"invoices"}}});
@@ -104,7 +104,7 @@ TEST_CASE_METHOD(Subscribing, "a subscription that is down claims nothing when t
   clock->advance(-500ms);
   seen.calls.clear();
   CHECK(relay->step(1).deliveries.empty());
-  CHECK(seen.calls["queued"] == 0);
+  CHECK(seen.calls["fronts"] == 0);
 }
 
 TEST_CASE_METHOD(Subscribing, "unfinished deliveries are listed without reading the finished ones") {

@@ -35,7 +35,7 @@ class Subscribing : public Engine {
   StepResult drain() {
     if (relay == nullptr) relay = start("relay");
     StepResult sum;
-    for (int steps = 0; steps < 200; ++steps) {
+    for (int steps = 0; steps < 500; ++steps) {
       const SubscriptionRelay::Step step = relay->step(10);
       for (const auto& delivery : step.deliveries) delivery();
       sum.recovered += step.result.recovered;

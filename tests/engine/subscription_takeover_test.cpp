@@ -45,6 +45,60 @@ TEST_CASE_METHOD(Subscribing, "a relay whose lease was taken over begins no furt
   relay.reset();  // Its transport refers to the slots.
 }
 
+TEST_CASE_METHOD(Subscribing,
+                 "the follower of a cancelled delivery waits for it while another relay may be sending it") {
+  subscribe({.name = "a", .order = Ordering::aggregate});
+  append(make_event("first", "orders", "x"));
+  const auto sending = start("sending");
+  const SubscriptionRelay::Step taken = sending->step(1);
+  REQUIRE(subscriptions.cancel("a", numbered("first")) == 1);
+  append(make_event("second", "orders", "x"));
+  (void)drain();
+  CHECK(destination->delivered.empty());
+  taken.deliveries.at(0)();
+  (void)sending->finish();
+  wait(1s);
+  (void)drain();
+  CHECK(destination->delivered == Names{"first", "second"});
+}
+
+// Relays of earlier releases know one lease for a subscription, in these members of its state.
+TEST_CASE_METHOD(Subscribing, "a relay keeps away from a subscription that an earlier release has leased") {
+  subscribe({.name = "a"});
+  append({"taken", "free"});
+  subscriptions.update();
+  const auto micros = [](Timestamp time) { return std::to_string(time.time_since_epoch().count()); };
+  const std::string state = R"({"version":3,"owner":"old","batch":"1 ","leased":)" + micros(clock->now()) +
+                            R"(,"lease_end":)" + micros(clock->now() + 30s) + "}";
+  tables.write([&] { tables.set_state(1, state, false); });
+  (void)drain();
+  REQUIRE(subscriptions.cancel("a", numbered("taken")) == 1);  // This saves the state anew.
+  wait(29s);
+  (void)drain();
+  CHECK(destination->delivered.empty());
+  wait(1s);
+  (void)drain();
+  CHECK(destination->delivered == Names{"free"});
+}
+
+TEST_CASE_METHOD(Subscribing,
+                 "an earlier release sees a subscription as leased for as long as any relay's lease holds") {
+  subscribe({.name = "a"});
+  std::vector<std::unique_ptr<SubscriptionRelay>> relays;
+  for (const char* name : {"first", "last", "quick"}) {
+    append({name});
+    const SubscriptionRelay::Step step = relays.emplace_back(start(name))->step(1);
+    REQUIRE(step.result.claimed == 1);
+    if (relays.size() == 3) step.deliveries.front()();
+    wait(1s);
+  }
+  (void)relays.back()->finish();
+  std::string state;
+  tables.read([&] { state = tables.state(1).value(); });
+  CHECK(state.find(R"("owner":"last")") != std::string::npos);
+  CHECK(first_stats().served_by == "first");
+}
+
 TEST_CASE_METHOD(Subscribing, "a delivery that was cancelled long ago costs later batches no further read") {
   subscribe({.name = "a"});
   const auto reads_for = [&](const char* number) {

@@ -63,7 +63,9 @@ TEST_CASE_METHOD(SubscriptionWindow, "followers of a hanging delivery wait in th
   const bool fails = GENERATE(false, true);
   append(make_event("slow", "orders", "hot"));
   Names hot;
-  for (int at = 0; at < 1500; ++at) append(make_event(hot.emplace_back("f" + std::to_string(at)), "orders", "hot"));
+  const std::size_t followers = GENERATE(1500U, 13'000U);  // A claim sees past 10,000 of them.
+  for (std::size_t at = 0; at < followers; ++at)
+    append(make_event(hot.emplace_back("f" + std::to_string(at)), "orders", "hot"));
   append({"other"});
   play({[&] {
     CHECK(slots.begun == Names{"slow", "other"});
@@ -75,7 +77,7 @@ TEST_CASE_METHOD(SubscriptionWindow, "followers of a hanging delivery wait in th
     drain();
   }
   CHECK(Names(slots.begun.begin() + (fails ? 3 : 2), slots.begun.end()) == hot);
-  CHECK(first_stats().delivered == 1502);
+  CHECK(first_stats().delivered == followers + 2);
 }
 
 TEST_CASE_METHOD(SubscriptionWindow, "a retry comes when it is due, beside a delivery that hangs") {

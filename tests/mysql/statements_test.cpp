@@ -41,6 +41,14 @@ class Tour : protected OnPrivateServers {
     MysqlOptions fresh = server.new_database();
     fresh.clock = clock;
     subscribe_in_every_way(*open_mysql(fresh), *clock);
+    // Released versions made no such indexes.
+    MysqlOptions older = server.new_database();
+    older.clock = clock;
+    (void)value_of(older, "ALTER TABLE waybill_subscription_queue DROP KEY idx_queue_event, DROP KEY idx_queue_age");
+    subscribe_in_every_way(*open_mysql(older), *clock);
+    for (const Finding& finding : open_mysql(older)->diagnose())
+      if (finding.name == "indexes")
+        CHECK((finding.level == Finding::Level::ok && finding.detail.find("idx_queue_event") != std::string::npos));
   }
 
   void use_write_once() {
@@ -218,8 +226,8 @@ TEST_CASE_METHOD(Tour, "every SQL text of the build is sent to the server") {
                                                "count_backlog",      "count_in_one_pass", "sample_waiting"};
     if (elsewhere.contains(query.name)) continue;
     INFO(query.name << ": no method sends it, or this tour lacks that method");
-    const bool is_fragment =
-        query.name == "unowed" || query.name == "in_partitions" || query.name.starts_with("copy_n");
+    const bool is_fragment = query.name.starts_with("unqueued") || query.name == "queue_front" ||
+        query.name == "pending_marks_before" || query.name == "unowed" || query.name == "in_partitions" || query.name.starts_with("copy_n");
     CHECK(was_run(texts, query.name, query.text, !is_fragment));
   }
 }

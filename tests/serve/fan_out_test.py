@@ -105,6 +105,33 @@ class FanOutTest(DaemonTest):
             relay.terminate()
             self.assertEqual(relay.wait(timeout=PATIENCE), 0, self.read("log"))
 
+    def test_webhooks_that_hang_take_no_thread_and_leave_descriptors_to_the_others(self):
+        released = threading.Event()
+        self.addCleanup(released.set)
+
+        def answer(request):
+            if request.path.startswith("/hang"):
+                released.wait()
+            return 204
+
+        receiver = self.keep(Receiver(answer))
+        hooks = {f"hang{n}": "?timeout=1h" for n in range(30)} | {"well": "", "batches": "?mode=batch"}
+        self.configure("".join(
+            f'[[subscription]]\nname = "{name}"\nto = "{receiver.url}/{name}{options}"\nfrom = "start"\n'
+            f'topic = ["{name.rstrip("0123456789")}"]\n' for name, options in hooks.items()))
+        self.succeed("put", input="".join(
+            json.dumps(event(n, aggregate_id=str(n), topic="hang")) + "\n" for n in range(16)))
+        # Unbounded, those that hang would want 480 connections.
+        relay = self.world.start("prlimit", "--nofile=400", WAYBILL, "relay", "--config", "a.toml", "--quiet")
+        eventually(lambda: len({one.path for one in receiver.requests}) == 30)
+        self.put([100], topic="well")
+        self.put([101], topic="batches")
+        eventually(lambda: {"/well", "/batches"} <= {one.path for one in receiver.requests})
+        self.assertLess(len(receiver.requests), 200)
+        self.assertLess(len(os.listdir(f"/proc/{relay.pid}/task")), 15)
+        released.set()
+        eventually(lambda: len({(one.path, one.headers.get("ce-id")) for one in receiver.requests}) == 30 * 16 + 2)
+
     def test_a_running_relay_takes_up_a_subscription_beside_its_route(self):
         receiver = self.keep(Receiver())
         self.start("relay", '[relay]\nto = "stdout:"\nallow-destination = "http://127.0.0.1:*"\n')

@@ -4,6 +4,7 @@
 #include "http/http_client.hpp"
 
 #include <condition_variable>
+#include <deque>
 #include <map>
 #include <mutex>
 
@@ -15,19 +16,62 @@ using simulation::Answer;
 using simulation::elapsed;
 using simulation::Failure;
 
-class HttpClient::Transfer {};
+namespace {
 
-struct HttpClient::Multi {
-  std::multimap<Duration, Ended> answers;  ///< The key is the time at which each comes.
-  std::mutex mutex;
-  std::condition_variable changed;
+/// The answers that are on their way to the clients of one thread.
+class SimulatedPoller final : public IPoller {
+ public:
+  void expect(const void* client, Duration at, std::function<void()> arrive) {
+    coming_.emplace(at, std::pair(client, std::move(arrive)));
+  }
+  void forget(const void* client) {
+    std::erase_if(coming_, [&](const auto& one) { return one.second.first == client; });
+  }
+
+  void poll(Duration wait) override {
+    {
+      std::unique_lock lock(mutex_);
+      if (!coming_.empty()) wait = std::min(wait, coming_.begin()->first - elapsed());
+      if (wait > Duration{0} && !is_woken_) changed_.wait_for(lock, wait);
+      is_woken_ = false;
+    }
+    while (!coming_.empty() && coming_.begin()->first <= elapsed()) coming_.extract(coming_.begin()).mapped().second();
+  }
+  void wake() noexcept override {
+    is_woken_ = true;
+    changed_.notify_all();
+  }
+
+ private:
+  std::multimap<Duration, std::pair<const void*, std::function<void()>>> coming_;
+  std::mutex mutex_;
+  std::condition_variable changed_;
+  bool is_woken_{false};
+};
+
+}  // namespace
+
+class HttpClient::Impl {
+ public:
+  std::shared_ptr<SimulatedPoller> poller{std::make_shared<SimulatedPoller>()};
+  std::function<void()> on_ready;
+  std::size_t under_way{0};
+  std::deque<Ended> answers;
   bool is_woken{false};
 };
 
-HttpClient::HttpClient(const HttpOptions& /*options*/) : multi_(std::make_unique<Multi>()) {}
-HttpClient::~HttpClient() = default;
+HttpClient::HttpClient(const HttpOptions& /*options*/) : impl_(std::make_unique<Impl>()) {}
+HttpClient::~HttpClient() { abandon(); }
 
-bool HttpClient::idle() const noexcept { return multi_->answers.empty(); }
+bool HttpClient::share_poller(std::shared_ptr<IPoller>& poller, const std::function<void()>& on_ready) {
+  if (!poller) poller = impl_->poller;
+  impl_->poller = std::static_pointer_cast<SimulatedPoller>(poller);
+  impl_->on_ready = on_ready;
+  return true;
+}
+
+bool HttpClient::idle() const noexcept { return impl_->under_way == 0; }
+bool HttpClient::has_answer() const noexcept { return !impl_->answers.empty(); }
 
 void HttpClient::start(std::size_t tag, Request /*request*/, std::chrono::milliseconds timeout) {
   const simulation::NextRequest& next = simulation::next_request();
@@ -41,30 +85,41 @@ void HttpClient::start(std::size_t tag, Request /*request*/, std::chrono::millis
     if (ended.kind != Ended::Kind::answered) ended.reason = failure.to_string();
     if (failure.retry_after) ended.retry_after = std::to_string(failure.retry_after->count());
   }
-  multi_->answers.emplace(elapsed() + answer.after, std::move(ended));
+  ++impl_->under_way;
+  impl_->poller->expect(this, elapsed() + answer.after, [&client = *impl_, ended = std::move(ended)] {
+    client.answers.push_back(ended);
+    if (client.on_ready) client.on_ready();
+  });
 }
 
 std::optional<Ended> HttpClient::next(Duration most) {
   const Duration begun = elapsed();
-  std::unique_lock lock(multi_->mutex);
-  for (;;) {
-    const Duration until_answer = multi_->answers.begin()->first - elapsed();
-    if (until_answer <= Duration{0}) return std::move(multi_->answers.extract(multi_->answers.begin()).mapped());
+  for (bool has_polled = false; impl_->answers.empty(); has_polled = true) {
     if (is_delivery_interrupted()) abandon();
-    const Duration left = most - (elapsed() - begun);
-    if (idle() || left <= Duration{0} || std::exchange(multi_->is_woken, false)) return std::nullopt;
-    multi_->changed.wait_for(lock, std::min<Duration>({until_answer, left, kInterruptLook}));
+    const Duration left = std::min<Duration>(most - (elapsed() - begun), kInterruptLook);
+    if (idle() || impl_->on_ready || (has_polled && (left <= Duration{0} || std::exchange(impl_->is_woken, false))))
+      return std::nullopt;
+    impl_->poller->poll(impl_->is_woken ? Duration{0} : left);
   }
+  std::optional<Ended> ended = std::move(impl_->answers.front());
+  impl_->answers.pop_front();
+  --impl_->under_way;
+  return ended;
 }
 
 void HttpClient::wake() noexcept {
-  multi_->is_woken = true;
-  multi_->changed.notify_all();
+  if (impl_->on_ready) return impl_->on_ready();
+  impl_->is_woken = true;
+  impl_->poller->wake();
 }
 
 // NOLINTNEXTLINE(performance-unnecessary-value-param): the declaration is the product's.
 std::string HttpClient::try_connection(std::string /*url*/, Duration /*timeout*/) && { return {}; }
 
-void HttpClient::abandon() noexcept { multi_->answers.clear(); }
+void HttpClient::abandon() noexcept {
+  impl_->poller->forget(this);
+  impl_->answers.clear();
+  impl_->under_way = 0;
+}
 
 }  // namespace waybill::transports

@@ -7,8 +7,10 @@ from cases import (CANCELLED, DONE, FAILED, FAR, HELD, LIMIT, ONE, PENDING, SOME
                    scheduled, timed, unsettled)
 from world import DAY, EARLY, FIVE_MINUTES_AGO, LATER, NOW, PAST, TODAY
 
-FRAMES = {"filter": "SELECT id FROM biz_outbox_event WHERE %s", "unowed": "SELECT id FROM biz_outbox_event WHERE %s"}
+FRAMES = dict.fromkeys(["filter", "unowed", "unqueued", "unqueued_by_index"],
+                       "SELECT id FROM biz_outbox_event WHERE %s")
 TESTED_ELSEWHERE = {
+    "has_queue_index": "tests/mysql/statements_test.cpp, tests/serve/fan_out_test.py",
     "old_transactions": "tests/mysql/doctor_test.cpp",
     **dict.fromkeys(["lock_holders", "open_transactions", "stuck_commits"],
                     "tests/mysql/other_sessions_test.cpp, tests/postgres_operation/connecting_test.py"),
@@ -39,7 +41,7 @@ MAKES_NO_DIFFERENCE = {
     "held_run": "without publish_status <> 0",
     # Of the two comparisons of the id, one leads to the index, and one is for a user's column that ignores case.
     "first_unsettled": ("without aggregate_id", "without CONVERT(aggregate_id"),
-    "unowed": ("without EXISTS", "without first.subscription", "without queue.subscription = busy"),
+    "unqueued": ("without EXISTS", "without first.subscription", "without queue.subscription = busy"),
 }
 
 

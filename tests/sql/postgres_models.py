@@ -38,6 +38,7 @@ UNNOTICED = {
     "index_front": ("without publish_status + 0 = 3",), "claimable_counts": ("without publish_status + 0",),
     "pending_marks": ("without '{due}'", "without publish_status + 0 = 0", "without next_retry_time {due}"),
     "claim_new": ("without value <> ''", "without (SELECT yes FROM calm)", "without {from:claim}"),
+    "subscription_set_states": ("without id IN",),
     # With these faults the recursion never ends.
     "subscription_next_times": ("without subscription > id", "bound of subscription > id", "without id IS NOT NULL"),
 }
@@ -98,6 +99,11 @@ def next_times(w):
         yield one.id, min((row.due for row in w.held if row.subscription == one.id), default=None)
 
 
+def least_of_each(rows_of, column, ids=None):
+    return lambda w: [(one, min((getattr(row, column) for row in rows_of(w) if row.subscription == one), default=None))
+                      for one in ids or [subscription.id for subscription in w.subscription]]
+
+
 case("look_new", rows(lambda e: new(e) and 4 <= e.id <= 9), postgres=[4, 9, 99])
 case("look_new", rows(lambda e: fresh(e) and e.id <= 9), postgres=[2, 9, 99], names=FLOOR)
 case("index_front", index_front, postgres=[99, 99], columns=2, names=FLOOR)
@@ -121,6 +127,8 @@ case("counter", rows(lambda r: r.name == "b", lambda r: r.value, "counter"), pos
 case("last_published", latest(lambda e: is_in(e, DONE), lambda e: e.last_publish_time), postgres=[])
 case("pending_marks", with_marks(fresh), postgres=["a", ONE, LIMIT], **NEW)
 case("subscription_next_times", next_times, postgres=[], columns=2)
+case("subscription_oldest_times", least_of_each(lambda w: w.queue + w.held, "queued"), postgres=[], columns=2)
+case("held_first_dues", least_of_each(lambda w: w.held, "due", SOME), postgres=[], columns=2)
 case("adopted_pending_sign", counts(live, of="archive"), postgres=[])
 case("adopted_pending_key", lambda w: [t.id for t in w.archive if live(t) and t.id > ONE][1:2], postgres=[ONE, 1])
 case("adopted_stale", stale(lambda e: waiting(e) or e.publish_status == CANCELLED), postgres=[99])

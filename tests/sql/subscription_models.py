@@ -21,11 +21,20 @@ def marked(w, event):
 
 
 def unowed(w):
+    changed = {row.event_id for row in w.queue if row.subscription == 0}
+    catching_up = any(one.catching_up for one in w.subscription if one.event_table == "a")
+    return [e.id for e in w.event if (e.deleted or marked(w, e)) and e.id not in changed and not catching_up]
+
+
+def unqueued(w):
     ours = {one.id for one in w.subscription if one.event_table == "a"}
     owed = {row.event_id for row in w.queue + w.held if row.subscription in ours}
-    owed |= {row.event_id for row in w.queue if row.subscription == 0}
-    catching_up = any(one.catching_up for one in w.subscription if one.id in ours)
-    return [e.id for e in w.event if (e.deleted or marked(w, e)) and e.id not in owed and not catching_up]
+    return [e.id for e in w.event if e.id not in owed]
+
+
+def least_by_subscription(rows_of_table, column):
+    ids = {row.subscription for row in rows_of_table}
+    return [(one, min(getattr(row, column) for row in rows_of_table if row.subscription == one)) for one in ids]
 
 
 def with_marks(keep, direction=1):
@@ -58,9 +67,10 @@ def next_times(w):
     return [(one.id, of(one.id)) for one in w.subscription]
 
 
-def held_counts(w):
-    kinds = [(row.dead, int(row.attempts > 0)) for row in w.held if row.subscription == 1]
-    return [(*kind, kinds.count(kind)) for kind in set(kinds)]
+def delivery_counts(w):
+    kinds = [[(row.subscription, 0, 0) for row in w.queue],
+             [(row.subscription, row.dead, int(row.attempts > 0)) for row in w.held]]
+    return [(*kind, of_table.count(kind)) for of_table in kinds for kind in set(of_table)]
 
 
 first = rows(lambda one: one.id == 1, of="subscription")
@@ -70,11 +80,16 @@ case("subscription_set_state", first, ["new", 0, 1])
 case("subscription_erase", first, [1])
 case("subscription_state", rows(lambda one: one.id == 1, lambda one: one.state, "subscription"), [1])
 case("subscription_next_times", next_times, sqlite=[], columns=2)
+case("subscription_states", rows(lambda one: one.id in SOME, of="subscription"), mysql=[])
+case("subscription_set_states", rows(lambda one: one.id in SOME, of="subscription"), mysql=[])
 
 case("event_ids", rows(lambda e: e.id >= ONE, limit=LIMIT), [ONE, LIMIT])
 case("unmarked_ids", lambda w: [e.id for e in w.event if 3 <= e.id <= 9 and not marked(w, e)], [3, 9, "a", 99])
-case("unowed", unowed, [], names={"event_table": "'a'", "event_id": "biz_outbox_event.id", "changed_queue": "0",
-                                  "event_deleted": "biz_outbox_event.deleted"})
+OF_EVENT = {"event_table": "'a'", "event_id": "biz_outbox_event.id", "changed_queue": "0",
+            "event_deleted": "biz_outbox_event.deleted"}
+case("unowed", unowed, [], names=OF_EVENT)
+case("unqueued", unqueued, [], names=OF_EVENT)
+case("unqueued_by_index", unqueued, mysql=[], names=OF_EVENT)
 case("still_unowed", rows(lambda e: e.id in SOME), [])
 NEW = {"names": {"due": "IS NULL", "order": "id"}, "columns": 2}
 case("pending_marks", with_marks(lambda e: new(e) and e.id >= ONE), sqlite=["a", ONE, LIMIT], **NEW)
@@ -97,11 +112,17 @@ case("marks_walk", rows(lambda mark: mark.event_table == "a" and mark.event_id >
 
 for table in ("queue", "held"):
     case(f"{table}_walk", own(table, lambda row: row.event_id >= ONE, limit=LIMIT), [1, ONE, LIMIT])
-    case(f"{table}_before", own(table, lambda row: row.queued < 2, limit=LIMIT), [1, 2, LIMIT])
+    case(f"{table}_before", own(table, lambda row: row.queued < 2), [1, 2, 99])
     listed(f"{table}_among", own(table, lambda row: row.event_id in SOME), [1])
     listed(f"{table}_erase", own(table, lambda row: row.event_id in SOME), [1], shows="event_id")
-case("queue_count", lambda w: [len(own("queue")(w))], [1])
-case("held_count", held_counts, [1], columns=3)
+case("delivery_counts", delivery_counts, [], columns=4)
+case("queue_front", own("queue", limit=LIMIT), mysql=[1, LIMIT])
+case("queue_erase_pairs", rows(lambda row: (row.subscription, row.event_id) in {(1, 2), (2, 3)}, event_id, "queue"),
+     mysql=[], shows="event_id", names={"rows": "(1, 2), (2, 3)"})
+case("held_first_dues", lambda w: least_by_subscription([row for row in w.held if row.subscription in SOME], "due"),
+     mysql=[], columns=2)
+case("marks_between", rows(lambda mark: mark.event_table == "a" and 3 <= mark.event_id <= 9,
+                           lambda mark: ("a", mark.event_id), "mark"), mysql=[3, 9], columns=2, names={"list": "'a'"})
 case("held_by_time", own("held", lambda row: row.due < 3, by="due", limit=99), [1, 3, 99])
 case("held_of", own("held", lambda row: row.aggregate == 2 and not row.dead, limit=LIMIT), [1, 2, 0, LIMIT])
 listed("held_aggregates", lambda w: {row.aggregate for row in w.held if row.subscription == 1} & set(SOME), [1])

@@ -79,6 +79,17 @@ class ForwardingTables : public ISubscriptionTables {
   void put_history_pages(Id id, std::span<const HistoryPage> pages) override { inner_.put_history_pages(id, pages); }
   void erase_history_pages(Id id, IdList numbers) override { inner_.erase_history_pages(id, numbers); }
 
+  BySubscription<std::string> states(IdList ids) override { return inner_.states(ids); }
+  void set_states(const BySubscription<std::string>& states) override { inner_.set_states(states); }
+  std::vector<Front> fronts(const BySubscription<std::size_t>& limits) override { return inner_.fronts(limits); }
+  void enqueue_all(const BySubscription<Queued>& deliveries) override { inner_.enqueue_all(deliveries); }
+  void dequeue_all(const BySubscription<Id>& deliveries) override { inner_.dequeue_all(deliveries); }
+  BySubscription<Counts> counts() override { return inner_.counts(); }
+  BySubscription<Timestamp> oldest_times() override { return inner_.oldest_times(); }
+  BySubscription<HistoryPage> history_pages_between(IdList ids, Id first, Id last) override {
+    return inner_.history_pages_between(ids, first, last);
+  }
+
  protected:
   ISubscriptionTables& inner_;
 };

@@ -31,6 +31,8 @@ std::size_t end_of_parts(std::string_view text, const std::vector<std::string>& 
 std::string pattern_of(std::string_view name, std::string_view query) {
   constexpr std::string_view kOurs = "biz_outbox_event";
   std::string text(query);
+  // Statements::get_union() puts a column of its own in front.
+  if (name == "queue_front" || name == "pending_marks_before") text.replace(0, text.find(' '), "SELECT {number},");
   if (name.rfind("adopted_", 0) != 0) return text;
   for (std::size_t at = text.find(kOurs); at != std::string::npos; at = text.find(kOurs, at))
     text.replace(at, kOurs.size(), "{table}");

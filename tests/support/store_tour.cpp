@@ -84,7 +84,14 @@ void subscribe_in_every_way(IEventRepository& store, ManualClock& clock) {
   (void)subscriptions.replay("tour", {});
   REQUIRE(subscriptions.change("tour", [](Subscription& one) { one.rate = "1/s"; }));
   ISubscriptionTables& tables = *store.subscription_tables();
-  tables.read([&] { (void)tables.unmarked(1, 2, 1); });
+  tables.write([&] {
+    (void)tables.unmarked(1, 2, 1);
+    (void)tables.queued_before(1, clock.now(), 1);
+    (void)tables.held_before(1, clock.now(), 1);
+    (void)tables.restart_held(1, clock.now(), clock.now());
+    tables.free_held(0, clock.now());
+    tables.dequeue_all({{1, 1000}});
+  });
   finish_by_route(store);
   clock.advance(1s);
   CHECK(store.purge(clock.now(), 1) == 0);

@@ -69,6 +69,8 @@ template <class Check>
   if (missing.empty()) return {Finding::Level::ok, "indexes", "none is missing", {}};
   std::string names;
   for (const MissingPart& part : missing) names += (names.empty() ? "" : ", ") + part.name();
+  if (!lacks_needed_part(missing))
+    return {Finding::Level::ok, "indexes", "with many subscriptions, let `waybill init` add: " + names, {}};
   return {Finding::Level::error, "indexes", "missing: " + names,
           "run `waybill init`, which makes them, with --indexes as the store was made"};
 }

@@ -88,4 +88,16 @@ Statement& Statements::get_rows(std::string_view text, std::size_t count, std::s
   return cached({text.data(), nullptr, count}, [&] { return prepare(text, {{"rows", repeated(row, count)}}); });
 }
 
+Statement& Statements::get_union(std::string_view select, std::size_t count) {
+  return cached({select.data(), "union", count}, [&] {
+    const std::string_view rest = select.substr(std::string_view("SELECT").size());
+    std::string text;
+    for (std::size_t at = 0; at < count; ++at) {
+      const std::string one = "SELECT " + std::to_string(at) + "," + std::string(rest);
+      text += count == 1 ? one : (at == 0 ? "(" : " UNION ALL (") + one + ")";
+    }
+    return prepare(text);
+  });
+}
+
 }  // namespace waybill::backends

@@ -97,6 +97,9 @@ class Statements {
   [[nodiscard]] Statement& get_range(std::string_view text);
   /// Returns a statement with {rows} replaced by `count` copies of `row`.
   [[nodiscard]] Statement& get_rows(std::string_view text, std::size_t count, std::string_view row);
+  /// Returns a statement that runs a SELECT `count` times, each with parameters of its own, in one round trip. Its rows
+  /// begin with one more column: the number of the SELECT, from 0. It is for a server, unless `count` is 1.
+  [[nodiscard]] Statement& get_union(std::string_view select, std::size_t count);
   /// Prepares a statement without caching it, for replacements that are made at run time.
   [[nodiscard]] std::unique_ptr<Statement> prepare(std::string_view text, Replacements replacements = {}) const;
   /// Does the same for SQL that was assembled from results of texts().render().

@@ -49,6 +49,21 @@ auto read_among(Statements& statements, std::string_view name, const Key& key, S
   return found;
 }
 
+template <class Row>
+std::vector<Row> in_order(const Statements& statements, std::vector<Row> rows) {
+  const auto is_before = statements.driver().id_before;
+  std::sort(rows.begin(), rows.end(), [&](const Row& a, const Row& b) { return is_before(a.event, b.event); });
+  return rows;
+}
+
+/// Returns the subscription and the time of each row that has one.
+SubscriptionRows::BySubscription<Timestamp> times_of(Statement& look) {
+  SubscriptionRows::BySubscription<Timestamp> times;
+  for (const Query row(look); row->next();)
+    if (!row->is_null(1)) times.emplace_back(row->integer(0), time_in(*row, 1));
+  return times;
+}
+
 std::int64_t read_id(const Statement& row) { return row.integer(0); }
 
 /// History pages are stored as the marks of a table with this name. So they need no table or privilege of their own,
@@ -62,10 +77,14 @@ std::string unowed_in(Statements& statements, const std::string& table, std::str
   if (!has_subscriptions(statements, table)) return {};
   // The statements about a user's table leave out the rows that are marked as deleted.
   const char* deleted = event_id == kOwnId ? "biz_outbox_event.deleted" : "0";
-  return replaced(statements.text("unowed"), {{"event_id", std::string(event_id)},
-                                              {"event_table", "'" + table + "'"},
-                                              {"changed_queue", std::to_string(changed_queue(table))},
-                                              {"event_deleted", deleted}});
+  const bool has_index = !statements.driver().text("has_queue_index").empty() &&
+                         statements.integer(statements.text("has_queue_index")) != 0;
+  std::string condition(statements.text("unowed"));
+  condition.append(" AND ").append(statements.text(has_index ? "unqueued_by_index" : "unqueued"));
+  return replaced(condition, {{"event_id", std::string(event_id)},
+                              {"event_table", "'" + table + "'"},
+                              {"changed_queue", std::to_string(changed_queue(table))},
+                              {"event_deleted", deleted}});
 }
 
 }  // namespace
@@ -186,25 +205,15 @@ void SqlSubscriptionTables::set_state(Id subscription, const std::string& state,
 void SqlSubscriptionTables::erase(Id subscription) { named("subscription_erase").add(subscription).run(); }
 
 std::vector<std::pair<SubscriptionRows::Id, Timestamp>> SqlSubscriptionTables::next_times() {
-  std::vector<std::pair<Id, Timestamp>> times;
-  for (const Query row(named("subscription_next_times")); row->next();)
-    if (!row->is_null(1) && time_in(*row, 1) != Held::kNever) times.emplace_back(row->integer(0), time_in(*row, 1));
+  BySubscription<Timestamp> times = times_of(named("subscription_next_times"));
+  std::erase_if(times, [](const auto& one) { return one.second == Held::kNever; });
   return times;
 }
 
 SubscriptionRows::Counts SqlSubscriptionTables::count(Id subscription) {
-  Counts counts;
-  const auto note_oldest = [&](Timestamp time) { counts.oldest = std::min(time, counts.oldest.value_or(time)); };
-  for (const Query row(named("queue_count").add(subscription)); row->next();) {
-    counts.waiting = row->count(0);
-    if (counts.waiting != 0) note_oldest(time_in(*row, 1));
-  }
-  for (const Query row(named("held_count").add(subscription)); row->next();) {
-    const bool dead = row->integer(0) != 0;
-    (dead ? counts.dead : row->integer(1) != 0 ? counts.retrying : counts.waiting) += row->count(2);
-    if (!dead) note_oldest(time_in(*row, 3));
-  }
-  return counts;
+  for (const auto& [id, own] : counts())
+    if (id == subscription) return own;
+  return {};
 }
 
 std::vector<SubscriptionRows::Mark> SqlSubscriptionTables::marks(IdList events) {
@@ -236,7 +245,9 @@ SubscriptionRows::Ids SqlSubscriptionTables::queued_among(Id subscription, IdLis
 }
 
 SubscriptionRows::Ids SqlSubscriptionTables::queued_before(Id subscription, Timestamp time, std::size_t limit) {
-  return integers(named("queue_before").add(subscription, micros(time), limit));
+  Ids events = integers(named("queue_before").add(subscription, micros(time), limit));
+  std::sort(events.begin(), events.end(), open_.rows().driver().id_before);
+  return events;
 }
 
 void SqlSubscriptionTables::enqueue(Id subscription, IdList events, Timestamp now) {
@@ -257,7 +268,7 @@ std::vector<SubscriptionRows::Held> SqlSubscriptionTables::held_among(Id subscri
 
 std::vector<SubscriptionRows::Held> SqlSubscriptionTables::held_before(Id subscription, Timestamp time,
                                                                        std::size_t limit) {
-  return rows_of(named("held_before").add(subscription, micros(time), limit), read_held);
+  return in_order(open_.rows(), rows_of(named("held_before").add(subscription, micros(time), limit), read_held));
 }
 
 std::vector<SubscriptionRows::Held> SqlSubscriptionTables::held_by_time(Id subscription, Timestamp until,
@@ -273,7 +284,7 @@ std::vector<SubscriptionRows::Held> SqlSubscriptionTables::held_of(Id subscripti
   if (dead == DeadHead::skip) return rows;
   for (const Query row(named("held_of").add(subscription, aggregate, 1, limit)); row->next();)
     rows.push_back(read_held(*row));
-  std::sort(rows.begin(), rows.end(), [&](const Held& a, const Held& b) { return is_before(a.event, b.event); });
+  rows = in_order(open_.rows(), std::move(rows));
   rows.resize(std::min(rows.size(), limit));
   return rows;
 }
@@ -314,6 +325,106 @@ void SqlSubscriptionTables::put_history_pages(Id subscription, std::span<const H
 
 void SqlSubscriptionTables::erase_history_pages(Id subscription, IdList numbers) {
   open_.rows().run_for(open_.rows().text("marks_erase"), numbers, history_table(subscription));
+}
+
+auto SqlSubscriptionTables::states(IdList subscriptions) -> BySubscription<std::string> {
+  if (!is_on_server()) return SubscriptionRows::states(subscriptions);
+  BySubscription<std::string> found;
+  in_parts(subscriptions, [&](auto part) {
+    for (const Query row(open_.rows().named_list("subscription_states", part.size()).add_list(part)); row->next();)
+      found.emplace_back(row->integer(0), row->text(1));
+  });
+  return found;
+}
+
+void SqlSubscriptionTables::set_states(const BySubscription<std::string>& states) {
+  if (!is_on_server()) return SubscriptionRows::set_states(states);
+  // The server compares each row with each id, and a state may have 64 KB, so these parts are smaller than others.
+  constexpr std::size_t kAtOnce = 64;
+  const auto id = [](const auto& one) { return one.first; };
+  const auto text = [](const auto& one) { return std::string_view(one.second); };
+  for (std::size_t first = 0; first < states.size(); first += kAtOnce) {
+    const auto part = std::span(states).subspan(first, std::min(kAtOnce, states.size() - first));
+    Statement& update = open_.rows().named_list("subscription_set_states", part.size());
+    update.add_list(part, id).add_list(part, text).add_list(part, id).run();
+  }
+}
+
+auto SqlSubscriptionTables::fronts(const BySubscription<std::size_t>& limits) -> std::vector<Front> {
+  if (!is_on_server()) return SubscriptionRows::fronts(limits);
+  Statements& statements = open_.rows();
+  std::vector<Front> found(limits.size());
+  query_each(
+      statements, "queue_front", limits.size(),
+      [&](Statement& look, std::size_t at, bool pads) { look.add(limits[at].first, pads ? 0 : limits[at].second); },
+      [&](const Statement& row, std::size_t at) {
+        found[at].queued.push_back({row.integer(1), time_in(row, 2)});
+      });
+  std::map<Id, Timestamp> dues;
+  in_parts(limits, [&](auto part) {
+    Statement& look = statements.named_list("held_first_dues", part.size());
+    for (const auto& due : times_of(look.add_list(part, [](const auto& one) { return one.first; }))) dues.insert(due);
+  });
+  for (std::size_t at = 0; at < limits.size(); ++at) {
+    found[at].queued = in_order(statements, std::move(found[at].queued));  // A UNION promises no order.
+    if (const auto due = dues.find(limits[at].first); due != dues.end()) found[at].first_due = due->second;
+  }
+  return found;
+}
+
+void SqlSubscriptionTables::enqueue_all(const BySubscription<Queued>& deliveries) {
+  put_rows(open_.rows(), "queue_put", "(?, ?, ?)", std::span(deliveries), [](Statement& row, const auto& one) {
+    row.add(one.first).add_id(one.second.event).add(micros(one.second.since));
+  });
+}
+
+void SqlSubscriptionTables::dequeue_all(const BySubscription<Id>& deliveries) {
+  if (!is_on_server()) return SubscriptionRows::dequeue_all(deliveries);
+  // MariaDB turns a list of a thousand values into a subquery, and for a list of one row MySQL may use no index. Either
+  // would read and lock the whole table.
+  constexpr std::size_t kAtOnce = 256;
+  Statements& statements = open_.rows();
+  for (std::size_t first = 0; first < deliveries.size(); first += kAtOnce) {
+    const std::size_t count = std::min(kAtOnce, deliveries.size() - first);
+    const std::size_t padded = std::max<std::size_t>(std::bit_ceil(count), 2);
+    Statement& erase = statements.get_rows(statements.text("queue_erase_pairs"), padded, "(?, ?)");
+    for (std::size_t at = 0; at < padded; ++at) {
+      const auto& [subscription, event] = deliveries[first + std::min(at, count - 1)];
+      erase.add(subscription).add_id(event);
+    }
+    erase.run();
+  }
+}
+
+auto SqlSubscriptionTables::counts() -> BySubscription<Counts> {
+  std::map<Id, Counts> all;
+  for (const Query row(named("delivery_counts")); row->next();) {
+    Counts& counts = all[row->integer(0)];
+    const bool dead = row->integer(1) != 0;
+    (dead ? counts.dead : row->integer(2) != 0 ? counts.retrying : counts.waiting) += row->count(3);
+    if (!dead) counts.oldest = std::min(time_in(*row, 4), counts.oldest.value_or(Timestamp::max()));
+  }
+  return {all.begin(), all.end()};
+}
+
+auto SqlSubscriptionTables::oldest_times() -> BySubscription<Timestamp> {
+  return times_of(named("subscription_oldest_times"));
+}
+
+auto SqlSubscriptionTables::history_pages_between(IdList subscriptions, Id first, Id last)
+    -> BySubscription<HistoryPage> {
+  if (!is_on_server()) return SubscriptionRows::history_pages_between(subscriptions, first, last);
+  std::map<std::string, Id, std::less<>> by_table;
+  std::vector<std::string_view> tables;
+  for (const Id id : subscriptions) tables.emplace_back(by_table.emplace(history_table(id), id).first->first);
+  BySubscription<HistoryPage> found;
+  in_parts(tables, [&](auto part) {
+    Statement& look = open_.rows().named_list("marks_between", part.size());
+    for (const Query row(look.add_list(part).add_id(first).add_id(last)); row->next();)
+      if (const auto table = by_table.find(row->text(0)); table != by_table.end())
+        found.emplace_back(table->second, HistoryPage{row->integer(1), std::string(row->text(2))});
+  });
+  return found;
 }
 
 }  // namespace waybill::backends

@@ -1,6 +1,8 @@
 #pragma once
 // The subscription tables of an SQL store, and the conditions that keep upkeep from removing what they need.
 
+#include <bit>
+
 #include "common/open_store.hpp"
 #include "waybill/subscription_tables.hpp"
 
@@ -25,6 +27,21 @@ void purge_history(IEventRepository& store, Timestamp before);
 /// Binds the parameters of `id >= ? … LIMIT ?`, or of `id <= ?` for a walk backwards.
 Statement& add_walk(Statement& statement, const ISubscriptionTables::Walk& walk, bool with_sign);
 [[nodiscard]] bool has_signed_ids(const Statements& statements);
+
+/// Runs the query `name` once for each of `count` items, on a server many of them in one statement. `add(statement,
+/// item, is_padding)` binds the parameters of one, and must make the query find nothing if it only pads the statement.
+/// `read(row, item)` gets each row, whose own columns begin at 1.
+template <class Add, class Read>
+void query_each(Statements& statements, std::string_view name, std::size_t count, Add add, Read read) {
+  const std::size_t at_once = statements.driver().list_places ? 64 : 1;
+  for (std::size_t first = 0; first < count; first += at_once) {
+    const std::size_t items = std::min(count - first, at_once);
+    const std::size_t padded = std::bit_ceil(items);
+    Statement& look = statements.get_union(statements.text(name), padded);
+    for (std::size_t at = 0; at < padded; ++at) add(look, first + std::min(at, items - 1), at >= items);
+    for (const Query row(look); row->next();) read(*row, first + static_cast<std::size_t>(row->count(0)));
+  }
+}
 
 /// SqlRepository adds the methods that depend on the dialect: creating the tables, waiting and listing events.
 class SqlSubscriptionTables : public ISubscriptionTables {
@@ -72,8 +89,18 @@ class SqlSubscriptionTables : public ISubscriptionTables {
   std::vector<HistoryPage> history_pages(Id subscription, IdList numbers) final;
   void put_history_pages(Id subscription, std::span<const HistoryPage> pages) final;
   void erase_history_pages(Id subscription, IdList numbers) final;
+  BySubscription<std::string> states(IdList subscriptions) final;
+  void set_states(const BySubscription<std::string>& states) final;
+  std::vector<Front> fronts(const BySubscription<std::size_t>& limits) final;
+  void enqueue_all(const BySubscription<Queued>& deliveries) final;
+  void dequeue_all(const BySubscription<Id>& deliveries) final;
+  BySubscription<Counts> counts() final;
+  BySubscription<Timestamp> oldest_times() final;
+  BySubscription<HistoryPage> history_pages_between(IdList subscriptions, Id first, Id last) final;
 
  private:
+  /// On SQLite a statement takes no round trip, so one for each subscription is the quickest way.
+  [[nodiscard]] bool is_on_server() { return open_.rows().driver().list_places; }
   [[nodiscard]] const std::string& event_table() { return open_.table().traits().name; }
   [[nodiscard]] Statement& named(std::string_view name) { return open_.rows().named(name); }
   /// Returns the number under which the queue table stores that subscription's queue.

@@ -1,7 +1,7 @@
 // Finds the pending events that have not been offered to the subscriptions yet.
 
 #include <array>
-#include <deque>
+#include <list>
 
 #include "common/subscription_changes.hpp"
 #include "common/subscription_tables.hpp"
@@ -16,16 +16,14 @@ struct PendingRow {
   bool is_offered{false};
 };
 
-std::vector<PendingRow> pending_rows(Table& table, Statement& look) {
-  Event event;
-  return rows_of(look, [&](const Statement& row) {
-    event.event_no = row.text(2);
-    event.aggregate_id = row.text(3);
-    event.event_type = row.text(4);
-    event.create_time = row.time(5);
-    return PendingRow{row.integer(0), row.is_null(6) ? Timestamp{} : row.time(6),
-                      !row.is_null(1) && is_offered(row.text(1), event, has_fixed_create_time(table))};
-  });
+/// The row's own columns begin at `first`. `event` only saves allocations.
+PendingRow pending_row(const Table& table, const Statement& row, int first, Event& event) {
+  event.event_no = row.text(first + 2);
+  event.aggregate_id = row.text(first + 3);
+  event.event_type = row.text(first + 4);
+  event.create_time = row.time(first + 5);
+  return {row.integer(first), row.is_null(first + 6) ? Timestamp{} : row.time(first + 6),
+          !row.is_null(first + 1) && is_offered(row.text(first + 1), event, has_fixed_create_time(table))};
 }
 
 /// Returns the pending events after `place` that have its due time, or with `later` those of all later times.
@@ -38,31 +36,57 @@ std::vector<PendingRow> pending_from(Table& table, const ISubscriptionTables::Pe
                                    {{"due", kDue.at(form)}, {"order", later ? "next_retry_time, id" : "id"}}, form);
   look.add(table.traits().name);
   if (place.due) look.add(*place.due);
-  return pending_rows(table, add_walk(look, {limit, later ? std::nullopt : place.after}, has_signed_ids(statements)));
+  Event event;
+  return rows_of(add_walk(look, {limit, later ? std::nullopt : place.after}, has_signed_ids(statements)),
+                 [&](const Statement& row) { return pending_row(table, row, 0, event); });
 }
 
-/// Walks back from the event through its aggregate, adding events to `found`, until it meets an offered one; all
-/// earlier ones were offered with that. Returns its id, or nullopt at the start of the aggregate.
-std::optional<std::int64_t> walk_back(Table& table, const Event& event, std::size_t most,
-                                      ISubscriptionTables::Ids& found) {
-  constexpr std::size_t kLargestPage = 1024;
-  std::deque<std::int64_t> ids;
-  std::optional<std::int64_t> stop;
-  ISubscriptionTables::Walk walk{2, event.id, true};
-  for (bool more = true; more && !stop; walk.limit = std::min(8 * walk.limit, kLargestPage)) {
-    Statement& look = table.rows().named("pending_marks_before");
-    look.add(table.traits().name, event.aggregate_type, event.aggregate_id);
-    const std::vector<PendingRow> rows = pending_rows(table, add_walk(look, walk, has_signed_ids(table.rows())));
-    for (auto row = rows.begin(); row != rows.end() && !stop; ++row) {
-      walk.after = row->id;
-      row->is_offered ? void(stop = row->id) : ids.push_back(row->id);
-      if (ids.size() > most) ids.pop_front();
-    }
-    more = rows.size() == walk.limit;
+/// Walks back through one aggregate from its latest event, until it meets one that was offered: all earlier ones were
+/// offered with that. If the caller has an event from before that one, the walk begins again there.
+class WalkBack {
+ public:
+  /// The events must come latest first.
+  void add(const Event& event) { starts_.push_back(&event); }
+  [[nodiscard]] bool is_over() const noexcept { return starts_.empty(); }
+
+  void bind(Table& table, Statement& look, bool pads) const {
+    const Event& start = *starts_.front();
+    look.add(table.traits().name, start.aggregate_type, start.aggregate_id);
+    add_walk(look, {pads ? 0 : page_size_, after_.value_or(start.id), true}, has_signed_ids(table.rows()));
   }
-  found.insert(found.end(), ids.begin(), ids.end());
-  return stop;
-}
+  void read(const PendingRow& row) { page_.push_back(row); }
+
+  /// Goes through the page that was read. Of each walk, the first `most` events are added to `found`.
+  void turn_page(bool (*is_before)(std::int64_t, std::int64_t), std::size_t most, ISubscriptionTables::Ids& found) {
+    constexpr std::size_t kLargestPage = 1024;
+    std::vector<PendingRow> rows = std::exchange(page_, {});
+    std::sort(rows.begin(), rows.end(), [&](const auto& a, const auto& b) { return is_before(b.id, a.id); });
+    auto row = rows.begin();
+    for (; row != rows.end() && !row->is_offered; ++row) {
+      after_ = unoffered_.emplace_back(row->id);
+      if (unoffered_.size() > most) unoffered_.pop_front();
+    }
+    if (row == rows.end() && rows.size() == page_size_) {
+      page_size_ = std::min(8 * page_size_, kLargestPage);
+      return;
+    }
+    found.insert(found.end(), unoffered_.begin(), unoffered_.end());
+    unoffered_.clear();
+    after_.reset();
+    page_size_ = kFirstPage;
+    starts_.erase(starts_.begin());
+    std::erase_if(starts_, [&](const Event* start) { return row == rows.end() || !is_before(start->id, row->id); });
+  }
+
+ private:
+  static constexpr std::size_t kFirstPage = 2;
+
+  std::vector<const Event*> starts_;
+  std::optional<std::int64_t> after_;
+  std::size_t page_size_{kFirstPage};
+  std::vector<PendingRow> page_;
+  std::list<std::int64_t> unoffered_;
+};
 
 }  // namespace
 
@@ -91,12 +115,19 @@ SqlSubscriptionTables::Ids SqlSubscriptionTables::unoffered_before(std::span<con
   std::vector<const Event*> latest_first(events.begin(), events.end());
   std::sort(latest_first.begin(), latest_first.end(),
             [&](const Event* a, const Event* b) { return is_before(b->id, a->id); });
-  std::map<std::pair<std::string_view, std::string_view>, std::optional<Id>> stops;  // For each aggregate.
+  std::map<std::pair<std::string_view, std::string_view>, WalkBack> by_aggregate;
+  for (const Event* event : latest_first) by_aggregate[{event->aggregate_type, event->aggregate_id}].add(*event);
+  std::vector<WalkBack*> walks;
+  walks.reserve(by_aggregate.size());
+  for (auto& [aggregate, walk] : by_aggregate) walks.push_back(&walk);
   Ids found;
-  for (const Event* event : latest_first) {
-    const auto [stop, is_first] = stops.try_emplace({event->aggregate_type, event->aggregate_id});
-    if (is_first || is_before(event->id, stop->second.value_or(event->id)))
-      stop->second = walk_back(table, *event, limit, found);
+  // All walks take each step together, so that many aggregates share a round trip.
+  for (Event scratch; !walks.empty(); std::erase_if(walks, [](const WalkBack* walk) { return walk->is_over(); })) {
+    query_each(
+        table.rows(), "pending_marks_before", walks.size(),
+        [&](Statement& look, std::size_t at, bool pads) { walks[at]->bind(table, look, pads); },
+        [&](const Statement& row, std::size_t at) { walks[at]->read(pending_row(table, row, 1, scratch)); });
+    for (WalkBack* walk : walks) walk->turn_page(table.rows().driver().id_before, limit, found);
   }
   return found;
 }

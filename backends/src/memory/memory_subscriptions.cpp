@@ -85,6 +85,16 @@ class MemorySubscriptionTables final : public ISubscriptionTables {
     }
     return times;
   }
+  BySubscription<Timestamp> oldest_times() override {
+    BySubscription<Timestamp> times;
+    for (const auto& [id, own] : rows_.deliveries) {
+      Timestamp oldest = Timestamp::max();
+      for (const auto& [event, since] : own.queued) oldest = std::min(oldest, since);
+      for (const auto& [event, row] : own.held) oldest = std::min(oldest, row.queued);
+      if (!own.queued.empty() || !own.held.empty()) times.emplace_back(id, oldest);
+    }
+    return times;
+  }
   Counts count(Id subscription) override {
     Counts counts;
     const auto add = [&](std::uint64_t& count, Timestamp since) {

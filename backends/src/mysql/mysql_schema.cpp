@@ -282,7 +282,8 @@ void Store::migrate() {
 // No migration makes these tables.
 void create_subscription_tables(Store& store) {
   store.guarded("subscriptions", [&] {
-    make_parts(store.rows(), missing_of(store.rows(), render(texts::create_subscription_tables, {})), {});
+    const auto missing = missing_of(store.rows(), render(texts::create_subscription_tables, {}));
+    if (backends::lacks_needed_part(missing)) make_parts(store.rows(), missing, {});
   });
 }
 

@@ -169,7 +169,7 @@ std::vector<MissingPart> missing_parts(backends::Table& table) {
 void create_subscription_tables(Store& store) {
   const auto missing = [&] { return missing_of(store.rows(), std::string(sql::postgres::create_subscription_tables)); };
   store.write("subscriptions", [&] {
-    if (missing().empty()) return;  // An `init` that builds an index may hold the lock for long.
+    if (!backends::lacks_needed_part(missing())) return;  // An `init` that builds an index may hold the lock for long.
     lock_schema(store.rows());
     make_parts(store.rows(), missing(), {});
   });

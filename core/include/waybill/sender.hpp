@@ -3,6 +3,8 @@
 // outcome as soon as that is known. docs/contributing/architecture.md explains the window.
 
 #include <cstddef>
+#include <functional>
+#include <memory>
 #include <span>
 #include <vector>
 
@@ -33,6 +35,18 @@ class IWindow {
   virtual void put_back(BegunEvent& delivery) = 0;
 };
 
+/// Waits for the answers of many senders at once, so that one thread can serve them all. Thread-compatible, except for
+/// wake().
+class IPoller {
+ public:
+  virtual ~IPoller() = default;
+
+  /// Moves all their deliveries on, and waits up to `wait` for one to end. It may return sooner.
+  virtual void poll(Duration wait) = 0;
+  /// Ends the wait of a running or the next poll(). Thread-safe.
+  virtual void wake() noexcept = 0;
+};
+
 /// Delivers the events of one window. Thread-compatible, except for wake().
 class ISender {
  public:
@@ -57,6 +71,13 @@ class ISender {
   /// Returns after how long a delivery is given up. Unless that is 0, the relay begins fewer at once when they queue up
   /// at the destination for half as long.
   [[nodiscard]] virtual Duration timeout() const { return Duration{0}; }
+  /// Asks the sender, before its first advance(), to leave all waiting to `poller`, which it creates if that is empty.
+  /// If it returns true, advance() never blocks, and is called on the thread that polls. The sender then calls
+  /// `on_ready` when it needs an advance(): because a delivery has ended, or in wake().
+  [[nodiscard]] virtual bool share_poller(std::shared_ptr<IPoller>& /*poller*/,
+                                          const std::function<void()>& /*on_ready*/) {
+    return false;
+  }
 };
 
 /// Implements ITransport::deliver() with a sender. `timeout` is how long one of its tries may take: none begins that
@@ -77,6 +98,9 @@ class ForwardingSender : public ISender, protected IWindow {
   [[nodiscard]] EndpointFields shared_by() const override { return inner_.shared_by(); }
   [[nodiscard]] bool overlaps_claims() const override { return inner_.overlaps_claims(); }
   [[nodiscard]] Duration timeout() const override { return inner_.timeout(); }
+  [[nodiscard]] bool share_poller(std::shared_ptr<IPoller>& poller, const std::function<void()>& on_ready) override {
+    return inner_.share_poller(poller, on_ready);
+  }
 
  protected:
   /// The other sender must outlive it.

@@ -28,11 +28,12 @@ struct SubscriptionOptions {
 /// Serves all subscriptions of a store over one connection. A step queues new events, records outcomes and claims more,
 /// for all subscriptions in one transaction. Thread-confined, except for the deliveries that it hands out.
 ///
-/// A subscription is leased as a whole, so across all relays it has only one window at a time.
+/// Relays share a subscription as they share a route: each leases the deliveries that it has taken.
 class SubscriptionRelay {
  public:
   struct Step {
-    /// Run each once, on any thread. It does not throw, and a later step records its outcome.
+    /// Run each once, on any thread. It does not throw, and a later step records its outcome. With `on_outcomes`, one
+    /// of them serves all webhooks, also those of later steps, until none has anything under way.
     std::vector<std::function<void()>> deliveries{};
     StepResult result{};
     /// As `result.next_due`, but without the scans for overlooked events, which an idle relay may put off.
@@ -59,7 +60,7 @@ class SubscriptionRelay {
   /// Makes the next steps search everywhere for overlooked events, and report `more` until done. Use it to drain.
   void look_everywhere();
 
-  /// Returns how many deliveries were handed out and are not recorded yet.
+  /// Returns how many subscriptions have deliveries that were handed out and are not recorded yet.
   [[nodiscard]] std::size_t under_way() const noexcept;
   /// Returns whether a destination that has work waiting was down at its last attempt.
   [[nodiscard]] bool is_any_down() const;

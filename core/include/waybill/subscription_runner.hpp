@@ -1,5 +1,6 @@
 #pragma once
-// A SubscriptionRunner calls SubscriptionRelay::step() in a loop, and adds threads, waiting, back-off and shutdown.
+// A SubscriptionRunner calls SubscriptionRelay::step() in the loop of a RelayRunner, which adds threads, waiting,
+// back-off and shutdown.
 
 #include <memory>
 
@@ -10,8 +11,8 @@ namespace waybill {
 
 struct SubscriptionRunnerOptions {
   SubscriptionOptions subscriptions{};  ///< The runner fills in the stopwatch and makes the owner unique.
-  /// At most so many subscriptions are delivered to at once. A thread is started only when all others are busy, so slow
-  /// subscriptions hold up no other until this many are slow.
+  /// All webhooks together take one thread, and each other subscription takes one while it delivers. A thread is
+  /// started only when all others are busy, so slow subscriptions hold up no other until so many threads are taken.
   std::size_t most_threads{256};
   Duration poll{std::chrono::seconds{1}};  ///< The store is checked for work at least this often.
   Duration shutdown_deadline{std::chrono::seconds{10}};
@@ -19,7 +20,7 @@ struct SubscriptionRunnerOptions {
   std::function<void()> on_error{};  ///< Is called when a step has failed. It must be quick, and must not throw.
 };
 
-/// Only the thread in run() uses the store; all other methods are thread-safe. After a run that ended `stuck`, the
+/// Only one thread of run() uses the store; all other methods are thread-safe. After a run that ended `stuck`, the
 /// destructor waits for the delivery, as RelayRunner's does.
 class SubscriptionRunner {
  public:

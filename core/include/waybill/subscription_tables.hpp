@@ -7,6 +7,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "waybill/event_repository.hpp"
@@ -73,6 +74,16 @@ class ISubscriptionTables {
     std::size_t limit{0};
     std::optional<Id> after{};
     bool backwards{false};
+  };
+
+  /// Pairs the id of a subscription with a value of its own.
+  template <class Value>
+  using BySubscription = std::vector<std::pair<Id, Value>>;
+  /// Holds what a claim must know of a subscription before it can choose deliveries.
+  struct Front {
+    std::vector<Queued> queued{};  ///< These are the first rows of its queue.
+    /// The first held delivery is due then, which may be Held::kNever. It is empty if none is held.
+    std::optional<Timestamp> first_due{};
   };
 
   /// Says where a search among the pending events continues.
@@ -192,6 +203,27 @@ class ISubscriptionTables {
   /// A page replaces the one with its number.
   virtual void put_history_pages(Id /*subscription*/, std::span<const HistoryPage> /*pages*/) {}
   virtual void erase_history_pages(Id /*subscription*/, IdList /*numbers*/) {}
+
+  // The rest serves many subscriptions with one call. The defaults call the methods above for each subscription, so a
+  // store need override them only if each call costs it a round trip.
+
+  /// Returns the states of those subscriptions that exist, in any order.
+  [[nodiscard]] virtual BySubscription<std::string> states(IdList subscriptions);
+  /// Saves the states of subscriptions that are not catching up.
+  virtual void set_states(const BySubscription<std::string>& states);
+  /// Returns one front for each subscription, in the same order, with at most so many queued deliveries.
+  [[nodiscard]] virtual std::vector<Front> fronts(const BySubscription<std::size_t>& limits);
+  virtual void enqueue_all(const BySubscription<Queued>& deliveries);
+  /// The values are the ids of events.
+  virtual void dequeue_all(const BySubscription<Id>& deliveries);
+  // In the results of the next two, a subscription without deliveries may be left out, and those of another table may
+  // be included.
+  [[nodiscard]] virtual BySubscription<Counts> counts();
+  /// Returns for each subscription a time before which none of its deliveries was queued, not even a dead one. An id
+  /// may come twice, and the earlier time then counts. The default knows nothing, and says Timestamp::min().
+  [[nodiscard]] virtual BySubscription<Timestamp> oldest_times();
+  /// Returns the pages of these subscriptions whose numbers are from `first` to `last`, in any order.
+  [[nodiscard]] virtual BySubscription<HistoryPage> history_pages_between(IdList subscriptions, Id first, Id last);
 };
 
 }  // namespace waybill

@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <unordered_map>
 #include <utility>
 
 #include "relay/gate_state.hpp"
@@ -115,17 +116,18 @@ class OutageWatch::Impl {
 };
 
 void OutageWatch::Impl::follow(std::vector<Destination> destinations) {
+  std::unordered_map<const Gate*, const Watched*> before;
+  for (const Watched& one : watched_) before.emplace(one.gate.get(), &one);
   std::vector<Watched> watched(destinations.size());
   for (std::size_t at = 0; at < watched.size(); ++at) {
     Watched& one = watched[at];
     static_cast<Destination&>(one) = std::move(destinations[at]);
-    const auto known =
-        std::find_if(watched_.begin(), watched_.end(), [&](const Watched& old) { return old.gate == one.gate; });
+    const auto known = before.find(one.gate.get());
     // Whatever a gate saw before it was watched here has been recorded by another watch.
-    one.noted = known != watched_.end() ? known->noted : one.gate->tally();
-    if (known == watched_.end()) continue;
-    one.unnoted_since = known->unnoted_since;
-    one.runs = known->runs;
+    one.noted = known != before.end() ? known->second->noted : one.gate->tally();
+    if (known == before.end()) continue;
+    one.unnoted_since = known->second->unnoted_since;
+    one.runs = known->second->runs;
   }
   watched_ = std::move(watched);
   is_waiting_ = true;

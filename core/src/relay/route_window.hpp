@@ -29,6 +29,10 @@ class RouteWindow {
   [[nodiscard]] Window& window() noexcept { return window_; }
   /// Returns what the next claim may take.
   [[nodiscard]] Room room();
+  /// Returns how many deliveries its events may have under way at once.
+  [[nodiscard]] std::size_t slots_needed(const WindowLoad& load) const noexcept {
+    return has_own_sender() ? std::min(load.open(), slots_) : load.open();
+  }
   /// Asks the gate for up to `most` events.
   [[nodiscard]] Gate::Pass admit(std::size_t most, Timestamp now);
   /// Call it after each step: with false if its claim has shown that the store has nothing more for now.

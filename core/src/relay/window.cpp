@@ -270,6 +270,13 @@ Duration Window::await_opening(Duration longest) {
   return Duration{0};
 }
 
+std::optional<Duration> Window::time_to_opening() {
+  const Duration now = time();
+  const std::lock_guard lock(mutex_);
+  const std::optional<Duration> opening = throttle_->take_opening();
+  return opening ? std::optional(*opening - now) : std::nullopt;
+}
+
 std::vector<BegunEvent*> Window::begin_together() {
   const Duration now = time();
   const std::lock_guard lock(mutex_);

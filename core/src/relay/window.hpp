@@ -105,6 +105,8 @@ class Window final : public IWindow {
   /// Returns the time until an event may begin that a rate has made wait, or `longest` if that is shorter. If nothing
   /// is under way, it sleeps for that time or until events are added, and returns 0.
   [[nodiscard]] Duration await_opening(Duration longest);
+  /// Returns that time too, for a caller that does the waiting itself, or nullopt if no event waits for a rate.
+  [[nodiscard]] std::optional<Duration> time_to_opening();
 
   /// Begins the waiting events of the oldest claim in their order, followers too.
   [[nodiscard]] std::vector<BegunEvent*> begin_together();

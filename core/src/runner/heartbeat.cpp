@@ -79,7 +79,7 @@ bool Heartbeat::await_workers(Duration longest) {
 std::vector<Token> Heartbeat::in_flight() const {
   std::vector<Token> tokens;
   for (const auto& worker : workers_)
-    for (Token& token : worker->relay.in_flight().tokens()) tokens.push_back(std::move(token));
+    for (Token& token : worker->in_flight()) tokens.push_back(std::move(token));
   return tokens;
 }
 

@@ -20,13 +20,13 @@ Duration time_until(SteadyTime moment) {
 
 Duration clock_offset(IEventRepository& store) { return store.now().time_since_epoch() - steady_time(); }
 
-bool is_paused_by_hand(const Relay& relay) {
-  return std::all_of(relay.routes().begin(), relay.routes().end(),
+bool is_paused_by_hand(std::span<const Route> routes) {
+  return std::all_of(routes.begin(), routes.end(),
                      [](const Route& route) { return !route.transport || route.gate->is_paused(); });
 }
 
-bool has_paused_endpoints(const Relay& relay) {
-  return std::any_of(relay.routes().begin(), relay.routes().end(),
+bool has_paused_endpoints(std::span<const Route> routes) {
+  return std::any_of(routes.begin(), routes.end(),
                      [](const Route& route) { return route.transport && route.gate->state().endpoints_paused > 0; });
 }
 
@@ -60,11 +60,11 @@ bool IdleWorkers::has_missed_alarm(const RelayWorker& worker) const {
 Duration IdleWorkers::plan_wait(RelayWorker& worker, const StepResult& step) const {
   worker.hears_commits = step.looked;
   worker.at_rest = step.at_rest || (options_.trust_wakeups && !step.looked);
-  const bool can_be_woken = step.looked || step.next_due || is_paused_by_hand(worker.relay);
+  const bool can_be_woken = step.looked || step.next_due || is_paused_by_hand(worker.routes());
   Duration longest = can_be_woken && shares_polls() ? kLongestSleep : poll_interval(worker);
   const IdlePace idle = pace();
   if (can_be_woken && idle.is_slow()) longest = std::max(longest, idle.step(workers_.size()));
-  worker.is_held = !step.looked || (idle.is_slow() && has_paused_endpoints(worker.relay));
+  worker.is_held = !step.looked || (idle.is_slow() && has_paused_endpoints(worker.routes()));
   longest = std::min(longest, step.rescan_in.value_or(longest));
   return step.next_due ? std::clamp(*step.next_due - worker.repository->now(), Duration{0}, longest) : longest;
 }
@@ -104,7 +104,7 @@ bool IdleWorkers::wait(RelayWorker& worker, SteadyTime until) {
   const bool goes_on = has_outcomes && !is_interrupted(sleeper);
   if (wake_ups_.end_wait(sleeper, saw_commit)) changed_.notify_all();
   lock.unlock();
-  if (saw_commit) note_activity();
+  if (saw_commit && worker.tells_commits()) note_activity();
   if (error) std::rethrow_exception(error);
   return goes_on;
 }
@@ -135,7 +135,7 @@ bool IdleWorkers::watch(RelayWorker& worker, const Sleeper& sleeper, SteadyTime 
     std::unique_lock lock(mutex_);
     if (changed_.wait_until(lock, poll_at, [&] { return is_interrupted(sleeper) || !wake_ups_.is_watcher(sleeper); }))
       return false;
-  } else if (worker.repository->wait_for_work(time_until(poll_at))) {
+  } else if (worker.wait_for_work(time_until(poll_at))) {
     return true;
   }
   if (poll_at == until) return false;
@@ -152,9 +152,9 @@ bool IdleWorkers::watch_slowly(RelayWorker& worker, SteadyTime until) {
       std::any_of(workers_.begin(), workers_.end(), [](const auto& one) { return one->is_held.load(); });
   const Duration unsteered = is_any_held ? options_.poll : kLongestUnsteered;
   const Duration steer_in = std::max(Duration{0}, steered_at_.load() + unsteered - steady_time());
-  care.doze(std::min({pace().look(), time_until(until), steer_in}));
+  care.doze(std::min({pace().look(), time_until(until), options_.steer ? steer_in : kLongestSleep}));
   if (stop_.is_stopping()) return false;
-  if (care.has_news()) return true;
+  if (worker.has_news()) return true;
   if (steady_time() >= steered_at_.load() + unsteered) steer(worker);
   worker.status.note_step();
   return false;
@@ -163,7 +163,7 @@ bool IdleWorkers::watch_slowly(RelayWorker& worker, SteadyTime until) {
 // The watcher may have claimed later than this worker, and then does not report the commits in between. So the worker
 // asks the store once itself before it sleeps.
 bool IdleWorkers::sleep(RelayWorker& worker, const Sleeper& sleeper, SteadyTime until, std::uint64_t handovers) {
-  if (sleeper.hears_commits && worker.repository->wait_for_work(Duration{0})) return true;
+  if (sleeper.hears_commits && worker.wait_for_work(Duration{0})) return true;
   worker.status.set_asleep(true);
   std::unique_lock lock(mutex_);
   changed_.wait_until(lock, until, [&] { return is_interrupted(sleeper) || wake_ups_.handovers() != handovers; });

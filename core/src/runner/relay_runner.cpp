@@ -1,24 +1,13 @@
-// Runs Relay::step() on threads. The other jobs have classes of their own: IdleWorkers waits for work, Heartbeat
-// extends leases, DrainRounds ends a drain, Sharing holds partitions, and RunnerEntry shows the runner to other relays.
-
 #include "waybill/relay_runner.hpp"
 
 #include <algorithm>
 #include <exception>
-#include <numeric>
-#include <thread>
-#include <utility>
 
 #include "rules/ruled_options.hpp"
-#include "runner/drain_rounds.hpp"
-#include "runner/heartbeat.hpp"
-#include "runner/idle_workers.hpp"
 #include "runner/lost_answers.hpp"
 #include "runner/predecessors.hpp"
-#include "runner/runner_entry.hpp"
-#include "runner/sharing.hpp"
-#include "waybill/detail/connection_pool.hpp"
-#include "waybill/detail/periodic_task.hpp"
+#include "runner/route_worker.hpp"
+#include "runner/runner.hpp"
 #include "waybill/detail/threads.hpp"
 #include "waybill/owner.hpp"
 #include "waybill/store_care.hpp"
@@ -26,83 +15,14 @@
 
 namespace waybill {
 
-class RelayRunner::Impl {
-  using Clock = std::chrono::steady_clock;
-
- public:
-  Impl(OpenRepository open_repository, OpenRoutes open_routes, RunnerOptions options, ITelemetry& telemetry,
-       LogSink log)
-      : open_repository_([this, open = std::move(open_repository)] {
-          return detail::with_limited_transactions(open(), options_.relay.claim.lease);
-        }),
-        open_routes_(std::move(open_routes)),
-        options_(completed(std::move(options))),
-        telemetry_(telemetry),
-        log_(log ? std::move(log) : [](LogLevel, std::string_view) {}) {}
-
-  void open();
-  RunSummary run();
-  void stop() noexcept { stop_within(options_.shutdown_deadline); }
-  void stop_within(Duration deadline) noexcept;
-  void join_threads();
-  [[nodiscard]] Duration since_last_step() const;
-  [[nodiscard]] std::string problem() const;
-  [[nodiscard]] std::string store_error() const;
-  [[nodiscard]] bool lingers() const noexcept { return lingering_.joinable(); }
-  [[nodiscard]] IdlePace pace() const noexcept { return idle_.pace(); }
-  [[nodiscard]] StepResult total() const {
-    const std::lock_guard lock(mutex_);
-    return summary_.total;
-  }
-
- private:
-  static RunnerOptions completed(RunnerOptions options);
-  [[nodiscard]] std::size_t worker_count() const {
-    return std::accumulate(options_.workers.begin(), options_.workers.end(), std::size_t{0});
-  }
-  [[nodiscard]] RelayOptions options_of_next_worker(std::size_t route);
-  void list_itself();
-  [[nodiscard]] std::vector<Heartbeat::Renewal> renewals(bool with_partitions);
-  void end_stuck_deliveries();
-  [[nodiscard]] bool is_any_destination_down() const;
-
-  // These run on a worker's thread. step() and continues_drain() return false when the worker is done.
-  void work(RelayWorker& worker);
-  [[nodiscard]] bool step(RelayWorker& worker);
-  [[nodiscard]] bool continues_drain(RelayWorker& worker, std::uint64_t progress);
-  void wait_for_work(RelayWorker& worker, const StepResult& result, Duration took, Duration longest);
-  void finish(RelayWorker& worker);
-  void count(const StepResult& result);
-  /// Sleeps, but not beyond stop().
-  void pause(Duration length) const { (void)stopped_.sleep(length); }
-
-  OpenRepository open_repository_;
-  OpenRoutes open_routes_;
-  RunnerOptions options_;
-  ITelemetry& telemetry_;
-  LogSink log_;
-  StopDeadline stop_;
-  StopFlag stopped_;          ///< It is set with `stop_`, for those who only sleep.
-  mutable std::mutex mutex_;  ///< It guards `summary_`, and `workers_` while open() adds to them.
-  RunSummary summary_;
-  std::unique_ptr<Sharing> sharing_;  ///< It is empty if the runner takes events of all partitions.
-  RelayWorkers workers_;
-  IdleWorkers idle_{workers_, options_, stop_, telemetry_};
-  DrainRounds drain_{worker_count(), stop_};
-  Heartbeat heartbeat_{workers_, options_.relay.claim.lease, telemetry_, log_};
-  std::unique_ptr<IEventRepository> store_;  ///< The connection of run()'s own thread, and so of the heartbeat.
-  std::unique_ptr<RunnerEntry> entry_;
-  std::thread lingering_;  ///< It goes on with the heartbeat after a run that was stuck.
-};
-
-RunnerOptions RelayRunner::Impl::completed(RunnerOptions options) {
+RunnerOptions Runner::completed(RunnerOptions options) {
   if (options.partition_owner.empty()) options.partition_owner = unique_owner();
   if (options.workers.empty() || std::find(options.workers.begin(), options.workers.end(), 0U) != options.workers.end())
     throw ConfigError("a relay needs at least one worker for each route");
   return options;
 }
 
-void RelayRunner::Impl::open() {
+void Runner::open() {
   std::unique_lock lock(mutex_);
   std::vector<std::shared_ptr<Gate>> gates(options_.workers.size());
   // Routes are mostly idle, so many of them share a few connections. Who gives one route more workers than that wants
@@ -116,9 +36,9 @@ void RelayRunner::Impl::open() {
   for (std::size_t route = 0; route < options_.workers.size(); ++route)
     for (unsigned number = 0; number < options_.workers[route]; ++number) {
       std::unique_ptr<IEventRepository> store = first ? std::exchange(first, nullptr) : pool.open(open_repository_);
-      workers_.push_back(std::make_unique<RelayWorker>(workers_.size(), std::move(store), open_routes_(route),
+      workers_.push_back(std::make_unique<RouteWorker>(workers_.size(), std::move(store), open_routes_(route),
                                                        options_of_next_worker(route), telemetry_, log_));
-      const std::vector<Route>& routes = workers_.back()->relay.routes();
+      const std::span<const Route> routes = workers_.back()->routes();
       gates[route] = routes[std::min(route, routes.size() - 1)].gate;
     }
   if (!options_.partition_group.empty())
@@ -131,7 +51,18 @@ void RelayRunner::Impl::open() {
   list_itself();
 }
 
-RelayOptions RelayRunner::Impl::options_of_next_worker(std::size_t route) {
+void Runner::adopt(std::unique_ptr<RelayWorker> worker, std::function<void()> on_error) {
+  const std::lock_guard lock(mutex_);
+  workers_.push_back(std::move(worker));
+  on_error_ = std::move(on_error);
+}
+
+void Runner::drain() noexcept {
+  drains_ = true;
+  idle_.wake_all();
+}
+
+RelayOptions Runner::options_of_next_worker(std::size_t route) {
   RelayOptions options = options_.relay;
   if (worker_count() > 1) options.claim.owner += "/" + std::to_string(workers_.size());
   if (!options_.partition_group.empty()) options.partitions = [this, route] { return sharing_->held(route); };
@@ -150,41 +81,43 @@ RelayOptions RelayRunner::Impl::options_of_next_worker(std::size_t route) {
 }
 
 // Only on a table that can be written once do relays have to know of each other.
-void RelayRunner::Impl::list_itself() {
+void Runner::list_itself() {
   if (!entry_ && options_.lists_itself && store_->write_once_table() != nullptr)
-    entry_ = std::make_unique<RunnerEntry>(*store_, options_, workers_.front()->relay.routes(), log_);
+    entry_ = std::make_unique<RunnerEntry>(*store_, options_, workers_.front()->routes(), log_);
 }
 
-RunSummary RelayRunner::Impl::run() {
+RunSummary Runner::run() {
   if (workers_.empty()) open();
   list_itself();
-  IStoreCare* const care = store_->care();
-  std::shared_ptr<void> file_watch = care != nullptr ? care->watch_file() : nullptr;
+  IStoreCare* const care = heartbeat_store().care();
+  const bool tends_file = store_ && care != nullptr;
+  std::shared_ptr<void> file_watch = tends_file ? care->watch_file() : nullptr;
   if (entry_ && entry_->follows_write_once())
     follow_write_once_relays(Store(open_repository_), entry_->registration(), stopped_, log_);
 
   stop_.restart(options_.shutdown_deadline);
   for (const auto& worker : workers_) worker->status.note_step();
   heartbeat_.note_start_of_workers();
-  idle_.start(care != nullptr && care->can_doze() && !options_.drain ? options_.idle_poll : Duration{0});
+  idle_.start(care != nullptr && care->can_doze() && !drains_ ? options_.idle_poll : Duration{0});
   for (const auto& worker : workers_) worker->thread = detail::start_thread([this, &worker] { work(*worker); });
-  const bool have_ended = heartbeat_.run(*store_, stop_, renewals(true));
+  const bool have_ended = heartbeat_.run(heartbeat_store(), stop_, renewals(true));
 
   if (sharing_) sharing_->resign(*store_);
   if (!have_ended) end_stuck_deliveries();
   if (!lingers()) entry_.reset();
   file_watch.reset();
   // A relay that runs from a timer is the only one to look after the file. By now it has delivered what it could.
-  if (care != nullptr && options_.drain && !stop_.is_stopping()) care->tend_file();
+  if (tends_file && drains_ && !stop_.is_stopping()) care->tend_file();
   for (const auto& worker : workers_)
     if (worker->ended) worker->thread.join();
-  const bool is_down = options_.drain && is_any_destination_down();
+  const auto has_one_down = [](const auto& worker) { return worker->ended && worker->is_any_down(); };
+  const bool is_down = drains_ && std::any_of(workers_.begin(), workers_.end(), has_one_down);
   const std::lock_guard lock(mutex_);
   summary_.breaker_open |= is_down;
   return summary_;
 }
 
-std::vector<Heartbeat::Renewal> RelayRunner::Impl::renewals(bool with_partitions) {
+std::vector<Heartbeat::Renewal> Runner::renewals(bool with_partitions) {
   constexpr Duration kEntryEvery = RelayRegistration::kRenewEvery;
   std::vector<Heartbeat::Renewal> all;
   if (sharing_ && with_partitions)
@@ -196,11 +129,11 @@ std::vector<Heartbeat::Renewal> RelayRunner::Impl::renewals(bool with_partitions
 
 // An event that is released while its delivery goes on could be begun again beside it. So events are released only if
 // the process is about to end, which `on_stuck` says.
-void RelayRunner::Impl::end_stuck_deliveries() {
+void Runner::end_stuck_deliveries() {
   std::unique_lock lock(mutex_);
   summary_.stuck = true;
   lock.unlock();
-  for (const auto& worker : workers_) worker->relay.interrupt();
+  for (const auto& worker : workers_) worker->interrupt();
   if (options_.on_stuck) options_.on_stuck();
   if (heartbeat_.await_workers(kTimeToSettle)) {
     log_(LogLevel::error, "a delivery did not end within the shutdown deadline; it was ended, and will be repeated");
@@ -208,26 +141,16 @@ void RelayRunner::Impl::end_stuck_deliveries() {
     heartbeat_.release(*store_);
   } else {
     log_(LogLevel::error, "a delivery did not end within the shutdown deadline; its events stay leased until it does");
-    lingering_ = detail::start_thread([this] { heartbeat_.run_to_the_end(*store_, renewals(false)); });
+    lingering_ = detail::start_thread([this] { heartbeat_.run_to_the_end(heartbeat_store(), renewals(false)); });
   }
 }
 
-bool RelayRunner::Impl::is_any_destination_down() const {
-  for (const auto& worker : workers_)
-    for (const Route& route : worker->relay.routes()) {
-      if (!worker->ended || !route.transport) continue;
-      const DestinationState state = route.gate->state();
-      if (state.down_since || state.endpoints_paused > 0) return true;
-    }
-  return false;
-}
-
-void RelayRunner::Impl::stop_within(Duration deadline) noexcept {
+void Runner::stop_within(Duration deadline) noexcept {
   stop_.stop_within(deadline);
   stopped_.stop();
   const std::lock_guard lock(mutex_);
   for (const auto& worker : workers_) {
-    worker->relay.request_stop();
+    worker->request_stop();
     worker->repository->wake();
   }
   idle_.notify_of_stop();
@@ -235,36 +158,37 @@ void RelayRunner::Impl::stop_within(Duration deadline) noexcept {
   heartbeat_.notify_of_stop();
 }
 
-void RelayRunner::Impl::join_threads() {
+void Runner::join_threads() {
   for (const auto& worker : workers_)
     if (worker->thread.joinable()) worker->thread.join();
   if (lingering_.joinable()) lingering_.join();
 }
 
-void RelayRunner::Impl::work(RelayWorker& worker) {
+void Runner::work(RelayWorker& worker) {
   LostAnswers lost;
   for (Backoff backoff; !stop_.is_stopping();) {
     try {
       if (!step(worker)) break;
       backoff.reset();
     } catch (const std::exception& error) {
-      log_(LogLevel::error, std::string("relay: ") + error.what());
+      log_(LogLevel::error, std::string(worker.name()) + ": " + error.what());
       telemetry_.count("store_errors_total", {}, 1);
       worker.status.note_step(error.what());
       idle_.note_error();
       if (options_.on_activity) options_.on_activity();
+      if (on_error_) on_error_();
       const auto* storage = dynamic_cast<const StorageError*>(&error);
-      if (options_.drain && storage != nullptr && !waiting_helps(storage->code())) {
+      if (drains_ && storage != nullptr && !waiting_helps(storage->code())) {
         const std::lock_guard lock(mutex_);
         summary_.store_error = error.what();
         break;
       }
-      if (options_.drain && storage != nullptr) lost.note(*storage);
+      if (drains_ && storage != nullptr && !worker.routes().empty()) lost.note(*storage);
       pause(backoff.next());
     }
   }
   finish(worker);
-  worker.deliveries.end();
+  worker.end_deliveries();
   if (const std::string failure = stop_.is_stopping() ? "" : lost.failure(*worker.repository); !failure.empty()) {
     const std::lock_guard lock(mutex_);
     if (summary_.store_error.empty()) summary_.store_error = failure;
@@ -274,25 +198,23 @@ void RelayRunner::Impl::work(RelayWorker& worker) {
   heartbeat_.note_end_of_worker();
 }
 
-bool RelayRunner::Impl::step(RelayWorker& worker) {
+bool Runner::step(RelayWorker& worker) {
   const std::uint64_t progress = drain_.progress();
   // This is asked before the claim, which then sees the last event of a source that has ended.
-  const bool may_end = options_.drain && !(options_.expects_events && options_.expects_events());
+  const bool may_end = drains_ && !(options_.expects_events && options_.expects_events());
   idle_.begin_step(worker);
   const SteadyTime begun = Clock::now();
-  const StepResult result = worker.relay.step();
+  const StepResult result = worker.step();
   const auto took = std::chrono::duration_cast<Duration>(Clock::now() - begun);
   count(result);
   if (result.claimed > 0 || result.settled > 0) idle_.note_activity();
   worker.status.note_step();
-  telemetry_.count("relay_steps_total", {}, 1);
 
   if (!result.finished.empty()) {
     stop();
     return false;
   }
-  if (result.more || worker.relay.in_flight().size() > result.locked + result.under_way) return true;
-  if (result.claimed > 0 && result.under_way == 0) return true;
+  if (result.more || (result.claimed > 0 && result.under_way == 0)) return true;
   // A drain is not over while partitions change hands.
   if (may_end && result.under_way == 0 && sharing_ &&
       (!sharing_->renew(*worker.repository) || idle_.has_missed_alarm(worker))) {
@@ -300,20 +222,20 @@ bool RelayRunner::Impl::step(RelayWorker& worker) {
     return true;
   }
   if (may_end && !result.limited) return continues_drain(worker, progress);
-  wait_for_work(worker, result, took, options_.drain && !may_end ? DrainRounds::kIdleWait : Duration::max());
+  wait_for_work(worker, result, took, drains_ && !may_end ? DrainRounds::kIdleWait : Duration::max());
   return true;
 }
 
-bool RelayRunner::Impl::continues_drain(RelayWorker& worker, std::uint64_t progress) {
+bool Runner::continues_drain(RelayWorker& worker, std::uint64_t progress) {
   const DrainRounds::Next next = drain_.await_others(worker.number, progress);
-  if (next == DrainRounds::Next::scan_fully) worker.relay.look_everywhere();
+  if (next == DrainRounds::Next::scan_fully) worker.look_everywhere();
   return next != DrainRounds::Next::end;
 }
 
-void RelayRunner::Impl::wait_for_work(RelayWorker& worker, const StepResult& result, Duration took, Duration longest) {
+void Runner::wait_for_work(RelayWorker& worker, const StepResult& result, Duration took, Duration longest) {
   constexpr int kPausePerWorker = 4;
   // Events that wait in the window begin without a step, and must not do so after `waybill pause` has returned.
-  if (options_.steer && result.under_way > 1 && worker.relay.step_due_in())
+  if (options_.steer && result.under_way > 1 && worker.step_due_in())
     longest = std::min<Duration>(longest, kInterruptLook);
   const Duration wait = std::min(idle_.plan_wait(worker, result), longest);
   const SteadyTime until = Clock::now() + wait;
@@ -326,22 +248,22 @@ void RelayRunner::Impl::wait_for_work(RelayWorker& worker, const StepResult& res
     pause(result.under_way > 0 ? std::min(quiet, moment) : quiet);
   // The first outcome ends the wait. If it is due in a moment, the worker lets others join it.
   for (bool has_outcomes = false;; has_outcomes = true) {
-    const std::optional<Duration> due = worker.relay.step_due_in();
+    const std::optional<Duration> due = worker.step_due_in();
     if (due == Duration{0} || (has_outcomes && due.value_or(Duration::max()) > moment)) return;
     if (!idle_.wait(worker, due ? std::min<SteadyTime>(until, Clock::now() + *due) : until)) return;
   }
 }
 
-void RelayRunner::Impl::finish(RelayWorker& worker) {
-  if (!worker.relay.settled()) worker.relay.request_stop();
+void Runner::finish(RelayWorker& worker) {
+  if (!worker.is_settled()) worker.request_stop();
   SteadyTime give_up = Clock::now() + options_.shutdown_deadline;
   for (;;) {
-    if (worker.deliveries.is_busy()) give_up = Clock::now() + options_.shutdown_deadline;
+    if (worker.is_delivering()) give_up = Clock::now() + options_.shutdown_deadline;
     try {
-      const StepResult result = worker.relay.finish();
+      const StepResult result = worker.finish();
       count(result);
       if (result.under_way == 0) return;
-      idle_.await_outcomes(worker, worker.relay.step_due_in().value_or(kLongestLockedPause));
+      idle_.await_outcomes(worker, worker.step_due_in().value_or(kLongestLockedPause));
       continue;
     } catch (const std::exception& error) {
       const auto* storage = dynamic_cast<const StorageError*>(&error);
@@ -349,13 +271,13 @@ void RelayRunner::Impl::finish(RelayWorker& worker) {
       log_(LogLevel::error,
            std::string("recording the last outcomes: ") + error.what() +
                (again ? "" : "; the leases will run out, and what was delivered will be delivered again"));
-      if (!again) return worker.relay.interrupt();
+      if (!again) return worker.interrupt();
     }
     std::this_thread::sleep_for(Backoff::kFirst);
   }
 }
 
-void RelayRunner::Impl::count(const StepResult& result) {
+void Runner::count(const StepResult& result) {
   if (result.claimed > 0 || result.settled > 0) drain_.note_progress();
   const std::lock_guard lock(mutex_);
   add(summary_.total, result);
@@ -363,31 +285,35 @@ void RelayRunner::Impl::count(const StepResult& result) {
 }
 
 // Once a worker runs, `workers_` changes no more, so these three need no lock.
-Duration RelayRunner::Impl::since_last_step() const {
+Duration Runner::since_last_step() const {
   Duration longest{0};
   if (!heartbeat_.is_any_worker_running()) return longest;
   for (const auto& worker : workers_)
-    if (!worker->ended)
-      longest = std::max({longest, worker->status.since_last_step(), worker->deliveries.blocked_for()});
+    if (!worker->ended) longest = std::max({longest, worker->status.since_last_step(), worker->blocked_for()});
   return longest;
 }
 
-std::string RelayRunner::Impl::store_error() const {
+std::string Runner::store_error() const {
   if (!heartbeat_.is_any_worker_running()) return {};
   for (const auto& worker : workers_)
     if (std::string own = worker->status.problem(); !worker->ended && !own.empty()) return own;
   return sharing_ ? sharing_->problem() : std::string{};
 }
 
-std::string RelayRunner::Impl::problem() const {
+std::string Runner::problem() const {
   if (!heartbeat_.is_any_worker_running()) return "not running";
   if (const std::string error = store_error(); !error.empty()) return "the store: " + error;
   Duration timeout{0};
-  for (const Route& route : workers_.front()->relay.routes()) timeout = std::max(timeout, route.timeout);
+  for (const Route& route : workers_.front()->routes()) timeout = std::max(timeout, route.timeout);
   const Duration idle = since_last_step();
   if (idle <= options_.poll + options_.relay.claim.lease + timeout) return {};
   return "a worker has ended no step for " + format_duration(std::chrono::floor<std::chrono::seconds>(idle));
 }
+
+class RelayRunner::Impl : public Runner {
+ public:
+  using Runner::Runner;
+};
 
 RelayRunner::RelayRunner(OpenRepository open_repository, OpenRoutes open_routes, RunnerOptions options,
                          ITelemetry& telemetry, LogSink log)

@@ -3,12 +3,12 @@
 #include <atomic>
 #include <memory>
 #include <mutex>
+#include <span>
 #include <string>
 #include <thread>
 #include <vector>
 
 #include "relay/running.hpp"
-#include "runner/delivery_thread.hpp"
 #include "runner/stop_deadline.hpp"
 #include "waybill/relay_runner.hpp"
 
@@ -49,20 +49,52 @@ class WorkerStatus {
   bool is_asleep_{false};
 };
 
-/// One worker of a RelayRunner, with its own connection, transports and Relay. Other threads may use the atomic
-/// members, `status`, and the methods of `repository`, `relay` and `deliveries` that are thread-safe.
+/// One worker of a runner, with its own connection and transports. The runner's loop is the same for all of them:
+/// step, wait, back off after an error, drain and stop. What a step delivers is up to the subclass: the events of a
+/// route, or those of all subscriptions of the store.
+///
+/// Other threads may use the atomic members, `status`, `repository->wake()`, and the methods that say so.
 class RelayWorker {
  public:
-  RelayWorker(std::size_t place, std::unique_ptr<IEventRepository> store, std::vector<Route> routes,
-              RelayOptions options, ITelemetry& telemetry, const LogSink& log)
-      : number(place),
-        repository(std::move(store)),
-        relay(*repository, std::move(routes), with_thread(std::move(options)), random_source(), telemetry, log) {}
+  RelayWorker(std::size_t place, std::unique_ptr<IEventRepository> store)
+      : number(place), repository(std::move(store)) {}
+  virtual ~RelayWorker() = default;
+  RelayWorker(const RelayWorker&) = delete;
+  RelayWorker& operator=(const RelayWorker&) = delete;
+
+  // These are as in Relay.
+  [[nodiscard]] virtual StepResult step() = 0;
+  [[nodiscard]] virtual StepResult finish() = 0;
+  [[nodiscard]] virtual std::optional<Duration> step_due_in() = 0;
+  virtual void look_everywhere() = 0;
+  [[nodiscard]] virtual bool is_settled() = 0;
+  /// Waits for the deliveries under way, and ends their threads.
+  virtual void end_deliveries() = 0;
+  /// Returns whether a destination was down at its last attempt. Call it when the worker has ended.
+  [[nodiscard]] virtual bool is_any_down() const = 0;
+
+  /// Returns whether the store may have work, at the latest after `longest`.
+  [[nodiscard]] virtual bool wait_for_work(Duration longest) = 0;
+  /// Returns the same after IStoreCare::doze().
+  [[nodiscard]] virtual bool has_news() = 0;
+  /// If false, those two always say yes, since only a step can tell. Their answer is then no sign of activity.
+  [[nodiscard]] virtual bool tells_commits() const noexcept = 0;
+
+  // The rest is thread-safe.
+  virtual void request_stop() noexcept = 0;
+  virtual void interrupt() noexcept = 0;
+  /// Logs call it so.
+  [[nodiscard]] virtual std::string_view name() const noexcept = 0;
+  /// Returns the routes, whose gates the runner watches. A worker for subscriptions has none.
+  [[nodiscard]] virtual std::span<const Route> routes() const noexcept = 0;
+  /// Returns the events whose leases the heartbeat must extend.
+  [[nodiscard]] virtual std::vector<Token> in_flight() = 0;
+  [[nodiscard]] virtual bool is_delivering() const = 0;
+  /// Returns for how long a transport has kept the worker from all other deliveries.
+  [[nodiscard]] virtual Duration blocked_for() const noexcept = 0;
 
   const std::size_t number;  ///< Its place among the runner's workers.
-  std::unique_ptr<IEventRepository> repository;
-  Relay relay;
-  DeliveryThread deliveries{relay};
+  const std::unique_ptr<IEventRepository> repository;
   WorkerStatus status;
   std::atomic<bool> ended{false};
   /// The worker's last step has claimed, so it can wait for the next commit. A store reports every commit since the
@@ -73,13 +105,6 @@ class RelayWorker {
   std::uint64_t alarms_seen{0};      ///< WakeUps::alarms() when its last step began.
   bool has_outcomes{false};          ///< Its window needs a step sooner. IdleWorkers guards this.
   std::thread thread;
-
- private:
-  RelayOptions with_thread(RelayOptions options) {
-    options.on_work = [this] { deliveries.notify(); };
-    options.stopwatch = steady_time;
-    return options;
-  }
 };
 
 using RelayWorkers = std::vector<std::unique_ptr<RelayWorker>>;

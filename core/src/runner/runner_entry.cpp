@@ -6,8 +6,7 @@
 namespace waybill {
 namespace {
 
-ListedRelay listed_runner(const IEventRepository& store, const RunnerOptions& options,
-                          const std::vector<Route>& routes) {
+ListedRelay listed_runner(const IEventRepository& store, const RunnerOptions& options, std::span<const Route> routes) {
   ListedRelay relay{.owner = options.relay.claim.owner,
                     .lease = options.relay.claim.lease,
                     .serves_subscriptions = false,
@@ -28,7 +27,7 @@ ListedRelay listed_runner(const IEventRepository& store, const RunnerOptions& op
 
 }  // namespace
 
-RunnerEntry::RunnerEntry(IEventRepository& store, const RunnerOptions& options, const std::vector<Route>& routes,
+RunnerEntry::RunnerEntry(IEventRepository& store, const RunnerOptions& options, std::span<const Route> routes,
                          LogSink log)
     : store_(store),
       log_(std::move(log)),

@@ -10,7 +10,7 @@ namespace waybill {
 class RunnerEntry {
  public:
   /// The `store` must outlive the entry.
-  RunnerEntry(IEventRepository& store, const RunnerOptions& options, const std::vector<Route>& routes, LogSink log);
+  RunnerEntry(IEventRepository& store, const RunnerOptions& options, std::span<const Route> routes, LogSink log);
   ~RunnerEntry();
   RunnerEntry(const RunnerEntry&) = delete;
   RunnerEntry& operator=(const RunnerEntry&) = delete;

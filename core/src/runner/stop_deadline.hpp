@@ -1,5 +1,5 @@
 #pragma once
-// What the runners of routes and of subscriptions have in common when they are told to stop.
+// When a runner that was told to stop must have ended.
 
 #include <atomic>
 #include <chrono>

@@ -20,9 +20,9 @@ bool may_be(const EventFilter& filter, Status status) {
 bool is_coming(Transaction& txn, const Definition& definition, const Event& event, bool is_new) {
   const SubscriptionFilter& wants = definition.subscription.wants;
   if (!wants.wants_kind(event)) return false;
-  const Progress* progress = is_new ? nullptr : txn.progress(definition.id);
-  const bool is_caught_up_with =
-      progress != nullptr && progress->catch_up_to && definition.starts_before(event) && !is_withdrawn(event);
+  const bool may_catch_up = !is_new && definition.starts_before(event) && !is_withdrawn(event);
+  const Progress* progress = may_catch_up ? txn.progress(definition.id) : nullptr;
+  const bool is_caught_up_with = progress != nullptr && progress->catch_up_to;
   if (is_new ? !definition.reaches(event) : !is_caught_up_with) return false;
   if (wants.members.empty() || !event.event_payload.empty()) return wants.wants(event);
   const std::vector<Event> whole = events_among(txn.tables, {}, std::span(&event.id, 1), true);
@@ -74,6 +74,40 @@ std::unordered_map<Id, Delivery> deliveries_among(Transaction& txn, const Defini
     if (one->second.state == State::waiting || one->second.state == State::behind)
       one->second = {.state = State::cancelled, .reason = event.fail_reason.value_or("")};
   }
+  return found;
+}
+
+std::vector<const Definition*> concerned_with(Transaction& txn, std::span<const Event> events, Marks& marks) {
+  std::set<Id> ids;
+  Ids unoffered;
+  for (const Event& event : events) {
+    const auto mark = marks.find(event.id);
+    if (mark == marks.end() || !is_mark_of(mark->second, event, txn.tables.has_fixed_create_time()))
+      unoffered.push_back(event.id);
+    else
+      for (const Id id : Takers(mark->second).all()) ids.insert(id);
+  }
+  Ids takers;
+  const auto add_takers = [&](const Event& event) {
+    txn.catalog.takers_of(event, takers);
+    ids.insert(takers.begin(), takers.end());
+  };
+  for (const Event& event : events) {
+    if (std::find(unoffered.begin(), unoffered.end(), event.id) == unoffered.end()) continue;
+    if (!txn.catalog.looks_into_events() || !event.event_payload.empty())
+      add_takers(event);
+    else
+      for (const Event& whole : events_among(txn.tables, {}, std::span(&event.id, 1), true)) add_takers(whole);
+  }
+  Ids with_start;
+  for (const Definition& one : txn.catalog.all())
+    if (one.start.from != SubscriptionStart::From::now) with_start.push_back(one.id);
+  txn.load_progress(with_start);
+  for (const Id id : with_start)
+    if (const Progress* progress = txn.progress(id); progress != nullptr && progress->catch_up_to) ids.insert(id);
+  std::vector<const Definition*> found;
+  for (const Definition& one : txn.catalog.all())
+    if (ids.contains(one.id)) found.push_back(&one);
   return found;
 }
 

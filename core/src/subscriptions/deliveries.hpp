@@ -13,6 +13,9 @@ inline constexpr std::size_t kRowsAtOnce = 500;
 /// Returns by event id the deliveries that the subscription has or will get. `marks` are those of the events.
 [[nodiscard]] std::unordered_map<Id, Delivery> deliveries_among(Transaction& txn, const Definition& definition,
                                                                 std::span<const Event> events, Marks& marks);
+/// Returns the subscriptions that have or may get a delivery of one of these events, sorted by name.
+[[nodiscard]] std::vector<const Definition*> concerned_with(Transaction& txn, std::span<const Event> events,
+                                                            Marks& marks);
 /// Counts for each subscription the events that it will get but was not offered yet, among those of coming_events().
 [[nodiscard]] std::map<Id, Tables::Counts> count_coming(Transaction& txn);
 
@@ -36,7 +39,7 @@ struct Found {
 /// Call it when the store's clock has jumped from `before` to the transaction's time. Leases keep the time that they
 /// had left, and the jump adds to no delivery's age.
 void follow_step_forward(Transaction& txn, Timestamp before);
-/// Applies Lease::corrected() to the subscription's lease. Without a step forward, `unstepped` is the present.
-void correct_lease(Transaction& txn, Id subscription, Timestamp unstepped);
+/// Applies Lease::corrected() to the subscription's leases. Without a step forward, `unstepped` is the present.
+void correct_leases(Transaction& txn, Id subscription, Timestamp unstepped);
 
 }  // namespace waybill::subscribed

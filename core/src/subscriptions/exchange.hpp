@@ -1,5 +1,5 @@
 #pragma once
-// A relay's leases on subscriptions, and what one of its transactions has done with them.
+// A relay's leases on the deliveries of subscriptions, and what one of its transactions has done with them.
 
 #include <map>
 #include <memory>
@@ -8,7 +8,7 @@
 
 #include "history.hpp"
 #include "queue.hpp"
-#include "relay/dispatcher.hpp"
+#include "sender_loop.hpp"
 
 namespace waybill::subscribed {
 
@@ -29,6 +29,8 @@ struct OpenLease {
   void collect(Duration time) { dispatcher->collect(claim.time + (time - claimed_at), done); }
 };
 
+using OpenLeases = std::map<Id, std::shared_ptr<OpenLease>>;
+
 /// What a lease will be after the commit. It has ended if `claim` has no rows.
 struct LeaseChange {
   std::shared_ptr<OpenLease> lease{};
@@ -42,7 +44,7 @@ struct LeaseChange {
 /// Collects what a transaction has done. It takes effect in the relay only after the commit.
 struct Exchange {
   std::map<Id, LeaseChange> changes{};
-  std::size_t claims{0};  ///< So many have brought deliveries.
+  std::set<Id> settled{};  ///< The outcomes of these leases are recorded, or have come too late.
   std::vector<std::pair<Id, Timestamp>> work_at{};
   std::vector<std::pair<const OpenLease*, std::size_t>> died{};
   std::vector<const OpenLease*> fenced{};
@@ -50,7 +52,6 @@ struct Exchange {
   Ids found{};                                          ///< fan_out() has left these ids for its next call.
   std::size_t unwanted{0};
   std::int64_t turn{0};
-  Id last_served{0};
   bool more_events{false};
 };
 

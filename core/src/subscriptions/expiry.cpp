@@ -1,3 +1,5 @@
+#include "expiry.hpp"
+
 #include <algorithm>
 
 #include "deliveries.hpp"
@@ -6,6 +8,11 @@
 
 namespace waybill::subscribed {
 namespace {
+
+std::optional<Duration> max_age_of(const Catalog& catalog, Id subscription) {
+  const Definition* const definition = catalog.find(subscription);
+  return definition != nullptr ? definition->subscription.max_age : std::nullopt;
+}
 
 /// Expires deliveries that were queued more than `max_age` ago, unless their age really counts from a later time, which
 /// is then stored. Returns how many have expired.
@@ -46,15 +53,41 @@ std::size_t expire_some(Transaction& txn, Id subscription, Duration max_age, con
 
 }  // namespace
 
-void correct_lease(Transaction& txn, Id subscription, Timestamp unstepped) {
+void Expiry::search(IEventRepository& store, Catalog& catalog) {
+  read_txn(store, catalog, [&](Transaction& txn) {
+    const auto has_max_age = [](const Definition& one) { return one.subscription.max_age.has_value(); };
+    if (std::none_of(catalog.all().begin(), catalog.all().end(), has_max_age)) return;
+    for (const auto& [id, oldest] : txn.with_deliveries())
+      if (const std::optional<Duration> max_age = max_age_of(catalog, id); max_age && oldest < txn.now - *max_age)
+        left_.insert(id);
+  });
+}
+
+std::size_t Expiry::step(IEventRepository& store, Catalog& catalog) {
+  const Id id = *left_.begin();
+  std::size_t expired = 0;
+  bool has_more = false;
+  write_txn(store, catalog, [&](Transaction& txn) {
+    const std::optional<Duration> max_age = max_age_of(catalog, id);  // It may have been changed since the search.
+    const Ids queued = max_age ? txn.tables.queued_before(id, txn.now - *max_age, kRowsAtOnce) : Ids{};
+    const Ids held = max_age ? events_of(txn.tables.held_before(id, txn.now - *max_age, kRowsAtOnce)) : Ids{};
+    has_more = queued.size() == kRowsAtOnce || held.size() == kRowsAtOnce;
+    expired = max_age ? expire_some(txn, id, *max_age, queued, held) : 0;
+  });
+  if (!has_more) left_.erase(id);
+  return expired;
+}
+
+void correct_leases(Transaction& txn, Id subscription, Timestamp unstepped) {
   const Progress* known = txn.progress(subscription);
-  if (known == nullptr || known->owner.empty()) return;
-  if (const std::optional<Lease> corrected = known->lease().corrected({txn.now, unstepped}))
-    txn.change_progress(subscription).set_lease(*corrected);
+  for (std::size_t at = 0; known != nullptr && at < known->leases.size(); ++at)
+    if (const std::optional<Lease> corrected = known->leases[at].time.corrected({txn.now, unstepped}))
+      txn.change_progress(subscription).leases[at].time = *corrected;
 }
 
 void follow_step_forward(Transaction& txn, Timestamp before) {
-  for (const Definition& one : txn.catalog.all()) correct_lease(txn, one.id, before);
+  txn.load_all_progress();
+  for (const Definition& one : txn.catalog.all()) correct_leases(txn, one.id, before);
   txn.changed = txn.head.see_step(before, txn.now) || txn.changed;
 }
 
@@ -63,34 +96,11 @@ void follow_step_forward(Transaction& txn, Timestamp before) {
 namespace waybill {
 
 std::size_t Subscriptions::expire() {
-  using namespace subscribed;
-  Catalog catalog;
-  read_catalog(store_, catalog);
+  subscribed::Catalog catalog;
+  subscribed::Expiry expiry;
+  expiry.search(store_, catalog);
   std::size_t count = 0;
-  for (const Definition& one : std::vector(catalog.all())) {
-    if (!one.subscription.max_age) continue;
-    const Duration max_age = *one.subscription.max_age;
-    for (;;) {
-      Ids queued;
-      Ids held;
-      // The search takes no write lock, because usually no delivery is so old.
-      read_txn(store_, catalog, [&](Transaction& txn) {
-        queued = txn.tables.queued_before(one.id, txn.now - max_age, kRowsAtOnce);
-        held = events_of(txn.tables.held_before(one.id, txn.now - max_age, kRowsAtOnce));
-      });
-      if (queued.empty() && held.empty()) break;
-      std::size_t expired = 0;
-      bool holds = false;
-      write_txn(store_, catalog, [&](Transaction& txn) {
-        // The limit may have been changed since it was read. The next call then goes by the new one.
-        const Definition* current = catalog.find(one.subscription.name);
-        holds = current != nullptr && current->id == one.id && current->subscription.max_age == max_age;
-        expired = holds ? expire_some(txn, one.id, max_age, queued, held) : 0;
-      });
-      if (!holds) break;
-      count += expired;
-    }
-  }
+  while (expiry.has_work()) count += expiry.step(store_, catalog);
   return count;
 }
 

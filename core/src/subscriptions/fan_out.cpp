@@ -37,10 +37,12 @@ class Offer {
     if (marks_.empty()) return;
     txn_.changed = true;
     txn_.tables.put_marks(marks_);
+    Tables::BySubscription<Tables::Queued> deliveries;
     for (const auto& [key, events] : queues_) {
-      txn_.tables.enqueue(key.first, events, key.second);
+      for (const Id event : events) deliveries.push_back({key.first, {event, key.second}});
       txn_.given.insert(key.first);
     }
+    txn_.tables.enqueue_all(deliveries);
   }
 
  private:
@@ -129,9 +131,13 @@ class FanOut {
       if (item.has_old_mark) item.losers = Takers(mark->second).given();
       if (event != read_.end())
         compare(std::move(event->second), mark == marks.end() || item.has_old_mark ? nullptr : &mark->second, item);
-      else if (mark == marks.end())  // A delivery may have outlived its mark, so every subscription is asked.
-        for (const Definition& one : txn_.catalog.all()) item.losers.push_back(one.id);
+      else if (mark == marks.end())  // A delivery may have outlived its mark, so all queues are asked.
+        for (const auto& [subscription, oldest] : with_deliveries()) item.losers.push_back(subscription);
     }
+  }
+
+  const std::map<Id, Timestamp>& with_deliveries() {
+    return with_deliveries_ ? *with_deliveries_ : with_deliveries_.emplace(txn_.with_deliveries());
   }
 
   void compare(Event event, std::string* mark, Item& item) {
@@ -220,6 +226,7 @@ class FanOut {
   Ids changed_;
   std::unordered_map<Id, Event> read_;
   std::unordered_map<Id, Item> items_;
+  std::optional<std::map<Id, Timestamp>> with_deliveries_;
 };
 
 /// Returns the marks of the events that were offered, and adds the ids of the others to `unoffered`.

@@ -61,6 +61,13 @@ std::optional<Takers::Fate> Takers::find(Id subscription) const {
   return entry ? std::optional(static_cast<Fate>(text_[entry->fate])) : std::nullopt;
 }
 
+Ids Takers::all() const {
+  Ids ids;
+  for (std::optional<Entry> entry = entry_from(0); entry; entry = entry_from(entry->end))
+    ids.push_back(entry->subscription);
+  return ids;
+}
+
 Ids Takers::given() const {
   Ids ids;
   for (std::optional<Entry> entry = entry_from(0); entry; entry = entry_from(entry->end))

@@ -28,6 +28,7 @@ class Takers {
 
   explicit Takers(std::string& text) : text_(text) {}
   [[nodiscard]] std::optional<Fate> find(Id subscription) const;
+  [[nodiscard]] Ids all() const;
   /// Returns the subscriptions whose deliveries may be unfinished.
   [[nodiscard]] Ids given() const;
   /// Returns the reason that was recorded with the fate, or an empty string.

@@ -159,23 +159,37 @@ bool drop_old_lines(std::string& page, Timestamp before, std::optional<Timestamp
   return std::exchange(page, kept).size() != kept.size();
 }
 
-/// Returns whether the ring may have a line that is older than `before`.
-bool reaches_before(Transaction& txn, Id subscription, std::size_t ring, Timestamp before) {
-  const Progress* progress = txn.progress(subscription);
-  if (progress == nullptr) return false;
-  if (const std::optional<Timestamp>& oldest = progress->history[ring].oldest) return *oldest < before;
-  // An earlier release that saves the state leaves out what it does not know, but the pages stay.
-  return !txn.tables.history_pages(subscription, pages_of_ring(ring)).empty();
+using PagesBySubscription = std::map<Id, std::vector<Tables::HistoryPage>>;
+
+PagesBySubscription pages_in_ring(Tables& tables, const Ids& subscriptions, std::size_t ring) {
+  const Id first = static_cast<Id>(ring) * kPagesOfRing;
+  PagesBySubscription pages;
+  for (auto& [id, page] : tables.history_pages_between(subscriptions, first, first + kPagesOfRing - 1))
+    pages[id].push_back(std::move(page));
+  return pages;
 }
 
-void forget_in_ring(Transaction& txn, Id subscription, std::size_t ring, Timestamp before) {
-  if (txn.progress(subscription) == nullptr) return;
-  HistoryRing& state = txn.change_progress(subscription).history[ring];
+/// Returns the subscriptions whose ring may have a line that is older than `before`.
+Ids reaching_before(Transaction& txn, std::size_t ring, Timestamp before) {
+  Ids found;
+  Ids unknown;
+  for (const Definition& one : txn.catalog.all())
+    if (const Progress* progress = txn.progress(one.id)) {
+      const std::optional<Timestamp>& oldest = progress->history[ring].oldest;
+      if (!oldest || *oldest < before) (oldest ? found : unknown).push_back(one.id);
+    }
+  // An earlier release that saves the state leaves out what it does not know, but the pages stay.
+  for (const auto& [id, pages] : pages_in_ring(txn.tables, unknown, ring)) found.push_back(id);
+  return found;
+}
+
+void forget_in_ring(Transaction& txn, Id subscription, HistoryRing& state, std::vector<Tables::HistoryPage> pages,
+                    Timestamp before) {
   state.oldest.reset();
   drop_old_lines(state.lines, before, state.oldest);
   std::vector<Tables::HistoryPage> shortened;
   Ids emptied;
-  for (Tables::HistoryPage& page : txn.tables.history_pages(subscription, pages_of_ring(ring))) {
+  for (Tables::HistoryPage& page : pages) {
     const bool is_shorter = drop_old_lines(page.text, before, state.oldest);
     if (page.text.empty())
       emptied.push_back(page.number);
@@ -313,20 +327,25 @@ void Subscriptions::forget_history(Timestamp before) {
   using namespace subscribed;
   if (!any()) return;
   Catalog catalog;
-  std::vector<std::pair<Id, std::size_t>> rings;
+  std::array<Ids, kHistoryRings> with_old_lines;
   // The search takes no write lock, and only rings with such old lines are written.
   read_txn(store_, catalog, [&](Transaction& txn) {
-    rings.clear();
-    for (const Definition& one : catalog.all())
-      for (std::size_t ring = 0; ring < kHistoryRings; ++ring)
-        if (reaches_before(txn, one.id, ring, before)) rings.emplace_back(one.id, ring);
+    txn.load_all_progress();
+    for (std::size_t ring = 0; ring < kHistoryRings; ++ring) with_old_lines[ring] = reaching_before(txn, ring, before);
   });
-  constexpr std::size_t kRingsAtOnce = 8;
-  for (std::size_t first = 0; first < rings.size(); first += kRingsAtOnce)
-    write_txn(store_, catalog, [&](Transaction& txn) {
-      for (std::size_t at = first; at < std::min(first + kRingsAtOnce, rings.size()); ++at)
-        forget_in_ring(txn, rings[at].first, rings[at].second, before);
-    });
+  constexpr std::size_t kRingsAtOnce = 32;  // Full ones make 7 MB.
+  for (std::size_t ring = 0; ring < kHistoryRings; ++ring)
+    for (Tables::IdList rest(with_old_lines[ring]); !rest.empty();) {
+      const Ids part(rest.begin(), rest.begin() + static_cast<std::ptrdiff_t>(std::min(kRingsAtOnce, rest.size())));
+      rest = rest.subspan(part.size());
+      write_txn(store_, catalog, [&](Transaction& txn) {
+        txn.load_progress(part);
+        PagesBySubscription pages = pages_in_ring(txn.tables, part, ring);
+        for (const Id id : part)
+          if (txn.progress(id) != nullptr)
+            forget_in_ring(txn, id, txn.change_progress(id).history[ring], std::move(pages[id]), before);
+      });
+    }
 }
 
 }  // namespace waybill

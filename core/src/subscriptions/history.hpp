@@ -20,7 +20,7 @@ inline constexpr Id kPagesOfRing = 256;  ///< The number must be a power of two.
 class BatchHistory {
  public:
   struct Attempts {
-    std::int64_t lease{0};  ///< Progress::version. It orders attempts whatever the clock does.
+    std::int64_t lease{0};  ///< BatchLease::version. It orders attempts whatever the clock does.
     Timestamp time{};
     Duration took{0};
     bool with_time{false};  ///< ISubscriptionTables::has_fixed_create_time()

@@ -14,6 +14,7 @@ constexpr std::size_t kHeldSampled = 1000;
 constexpr std::size_t kMostHeadsAsked = 50;
 
 SubscriptionStats uncounted_stats(const Definition& definition, const Progress& progress, Timestamp now) {
+  const BatchLease* const lease = progress.first_lease(now);
   return {.subscription = definition.subscription,
           .created = definition.created,
           .delivered = progress.delivered,
@@ -24,7 +25,7 @@ SubscriptionStats uncounted_stats(const Definition& definition, const Progress& 
           .down_since = progress.down_since,
           .last_error = progress.error,
           .last_error_time = progress.error_time,
-          .served_by = progress.is_leased(now) ? progress.owner : std::string{},
+          .served_by = lease != nullptr ? lease->owner : std::string{},
           .failing_since = progress.failing_since,
           .success_percent = progress.success_percent,
           .failing_endpoint = progress.failing_endpoint,
@@ -67,20 +68,48 @@ void add_owed(Transaction& txn, std::span<const Event> events, Ids& owed) {
   Ids ids;
   for (const Event& event : events) ids.push_back(event.id);
   Marks marks = marks_among(txn.tables, ids);
-  for (const Definition& one : txn.catalog.all())
-    for (const auto& [event, delivery] : deliveries_among(txn, one, events, marks))
+  const std::map<Id, Timestamp> with_deliveries = txn.with_deliveries();
+  const bool with_time = txn.tables.has_fixed_create_time();
+  const bool are_offered = std::all_of(events.begin(), events.end(), [&](const Event& event) {
+    const auto mark = marks.find(event.id);
+    return mark != marks.end() && is_offered(mark->second, event, with_time);
+  });
+  for (const Definition* one : concerned_with(txn, events, marks)) {
+    const bool is_idle = !with_deliveries.contains(one->id) && one->start.from == SubscriptionStart::From::now;
+    if (are_offered && is_idle) continue;
+    for (const auto& [event, delivery] : deliveries_among(txn, *one, events, marks))
       if (delivery.state != State::delivered && delivery.state != State::cancelled && delivery.state != State::expired)
         owed.push_back(event);
+  }
+}
+
+/// Returns the subscriptions that have held deliveries.
+std::set<Id> with_held_deliveries(Transaction& txn) {
+  Tables::BySubscription<std::size_t> asked;
+  for (const auto& [id, oldest] : txn.with_deliveries()) asked.emplace_back(id, 0);
+  const std::vector<Tables::Front> fronts = txn.tables.fronts(asked);
+  std::set<Id> found;
+  for (std::size_t at = 0; at < asked.size(); ++at)
+    if (fronts[at].first_due) found.insert(asked[at].first);
+  return found;
 }
 
 }  // namespace
 
 std::vector<Condition> read_conditions(IEventRepository& store, const Event* event) {
   auto all = collect<Condition>(store, [&](Transaction& txn, std::vector<Condition>& found) {
+    txn.load_all_progress();
+    std::set<Id> may_wait = with_held_deliveries(txn);
+    if (event != nullptr) {
+      Marks marks = marks_among(txn.tables, std::span(&event->id, 1));
+      std::erase_if(may_wait, [&](Id id) { return !Takers(marks[event->id]).find(id); });
+    }
     for (const Definition& one : txn.catalog.all()) {
       const Progress* progress = txn.progress(one.id);
       if (progress == nullptr) continue;
-      Condition& condition = found.emplace_back(Condition{uncounted_stats(one, *progress, txn.now), progress->lease()});
+      Condition& condition = found.emplace_back(Condition{uncounted_stats(one, *progress, txn.now)});
+      if (const BatchLease* lease = progress->first_lease(txn.now)) condition.lease = lease->time;
+      if (!may_wait.contains(one.id)) continue;
       if (one.subscription.order.value_or(txn.head.ordered ? Ordering::aggregate : Ordering::none) == Ordering::none)
         continue;
       std::vector<Held> held = event != nullptr ? txn.tables.held_among(one.id, std::span(&event->id, 1))
@@ -102,10 +131,13 @@ std::vector<Condition> read_conditions(IEventRepository& store, const Event* eve
 std::map<Id, std::string> taken_deliveries(IEventRepository& store, std::string_view name) {
   using Taken = std::pair<Id, std::string>;
   const std::vector<Taken> taken = collect<Taken>(store, [&](Transaction& txn, std::vector<Taken>& found) {
+    if (name.empty()) txn.load_all_progress();
     for (const Definition& one : txn.catalog.all()) {
       const Progress* progress = name.empty() || name == one.subscription.name ? txn.progress(one.id) : nullptr;
-      if (progress == nullptr || !progress->is_leased(txn.now)) continue;
-      for (const Id event : progress->batch) found.emplace_back(event, one.subscription.name);
+      if (progress == nullptr) continue;
+      for (const BatchLease& lease : progress->leases)
+        if (lease.time.holds_at(txn.now))
+          for (const Id event : lease.batch) found.emplace_back(event, one.subscription.name);
     }
   });
   return {taken.begin(), taken.end()};
@@ -113,8 +145,9 @@ std::map<Id, std::string> taken_deliveries(IEventRepository& store, std::string_
 
 std::vector<std::string> names_with_held_deliveries(IEventRepository& store) {
   return collect<std::string>(store, [](Transaction& txn, std::vector<std::string>& names) {
+    const std::set<Id> ids = with_held_deliveries(txn);
     for (const Definition& one : txn.catalog.all())
-      if (!txn.tables.held(one.id, {1}).empty()) names.push_back(one.subscription.name);
+      if (ids.contains(one.id)) names.push_back(one.subscription.name);
   });
 }
 
@@ -142,8 +175,11 @@ std::vector<SubscriptionStats> Subscriptions::stats() {
   using namespace subscribed;
   auto all = collect<SubscriptionStats>(store_, [](Transaction& txn, std::vector<SubscriptionStats>& found) {
     const std::map<Id, Tables::Counts> coming = count_coming(txn);
+    std::map<Id, Tables::Counts> stored;
+    for (const auto& counts : txn.tables.counts()) stored.insert(counts);
+    txn.load_all_progress();
     for (const Definition& one : txn.catalog.all()) {
-      Tables::Counts counts = txn.tables.count(one.id);
+      Tables::Counts counts = stored[one.id];
       if (const auto more = coming.find(one.id); more != coming.end()) {
         counts.waiting += more->second.waiting;
         if (!counts.oldest || (more->second.oldest && more->second.oldest < counts.oldest))

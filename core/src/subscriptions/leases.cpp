@@ -3,11 +3,21 @@
 #include <algorithm>
 
 #include "deliveries.hpp"
+#include "fan_out.hpp"
 #include "noted_failing.hpp"
 #include "relay/gate_state.hpp"
+#include "waybill/byte_budget.hpp"
 
 namespace waybill::subscribed {
 namespace {
+
+// These keep a transaction short too: the leases with failures that it settles, the rows of queues that it reads, and
+// the bytes that it claims.
+constexpr std::size_t kMostTroubledLeases = 32;
+constexpr std::size_t kMostRowsRead = 32'000;
+constexpr std::size_t kMostBytesClaimed = 32U << 20;
+/// All leases on a subscription list at most so many deliveries, since they must fit into its state.
+constexpr std::size_t kMostLeased = 10'000;
 
 /// The gate has no time for the next probe while one is under way, but may admit more before that ends.
 constexpr Duration kLookDuringProbe = std::chrono::milliseconds{250};
@@ -73,7 +83,28 @@ void note_destination(Progress& progress, const DestinationState& state) {
   progress.error_time = state.last_error_time;
 }
 
+bool needs_own_statements(const OpenLease& lease) {
+  const auto is_success = [](const Settlement& one) { return one.command == Command::succeed; };
+  return !std::all_of(lease.done.settlements.begin(), lease.done.settlements.end(), is_success) ||
+         std::find(lease.claim.held.begin(), lease.claim.held.end(), true) != lease.claim.held.end();
+}
+
 }  // namespace
+
+/// One subscription's claim, from the gate's admission to the lease.
+struct Leases::Plan {
+  Ready ready;
+  std::shared_ptr<OpenLease> open;  ///< The lease that goes on, if any.
+  std::shared_ptr<Dispatcher> dispatcher;
+  ClaimRequest request;
+  Dispatcher::Passes passes;
+  std::size_t most;  ///< It looks at `request.limit` deliveries, and takes so many of them at most.
+  UnderWay under_way;
+  Queue queue;
+  /// Another relay's lease ends then, and nothing else would tell that its deliveries are free.
+  Timestamp others_until{Worker::kNoWork};
+  std::optional<Queue::Choice> choice{};  ///< Without one, the subscription is left to the next transaction.
+};
 
 LeaseChange& Leases::change_of(const std::shared_ptr<OpenLease>& lease) {
   const auto [found, is_new] = done_.changes.try_emplace(lease->subscription);
@@ -86,95 +117,224 @@ LeaseChange& Leases::change_of(const std::shared_ptr<OpenLease>& lease) {
   return found->second;
 }
 
-void Leases::settle(const std::shared_ptr<OpenLease>& lease) {
+void Leases::settle(bool all) {
+  std::size_t troubled = 0;
+  for (const auto& [id, lease] : open_)
+    if (!lease->done.settlements.empty() && (all || !needs_own_statements(*lease) || ++troubled <= kMostTroubledLeases))
+      done_.settled.insert(id);
+  txn_.load_progress({done_.settled.begin(), done_.settled.end()});
+  Tables::BySubscription<Id> arrived;
+  for (const Id id : done_.settled) settle_one(open_.at(id), arrived);
+  txn_.tables.dequeue_all(arrived);
+}
+
+void Leases::settle_one(const std::shared_ptr<OpenLease>& lease, Tables::BySubscription<Id>& arrived) {
   const Id id = lease->subscription;
-  std::unordered_set<Id> settled;
-  for (const Settlement& one : lease->done.settlements) settled.insert(one.token.id);
+  std::unordered_set<Id> ended;
+  for (const Settlement& one : lease->done.settlements) ended.insert(one.token.id);
   LeaseChange& change = change_of(lease);
-  erase_settled(change.claim, settled);
+  erase_settled(change.claim, ended);
   if (change.is_lost) {
     if (txn_.progress(id) != nullptr) done_.fenced.push_back(lease.get());
     return;
   }
-  for (const std::size_t place : Queue(txn_, id).settle(lease->claim, lease->done.settlements))
-    done_.died.emplace_back(lease.get(), place);
-  lease->history.record(txn_, id);
   Progress& progress = txn_.change_progress(id);
+  BatchLease& stored = progress.change_lease(options_.claim.owner);
+  const Queue::Settled settled = Queue(txn_, id).settle(lease->claim, stored.batch, lease->done.settlements);
+  for (const std::size_t place : settled.died) done_.died.emplace_back(lease.get(), place);
+  for (const Id event : settled.to_dequeue) arrived.emplace_back(id, event);
+  lease->history.record(txn_, id);
   note_destination(progress, lease->dispatcher->routes().front().gate->state());
-  if (change.claim.rows.empty()) return progress.end_lease();
-  std::erase_if(progress.batch, [&](Id event) { return settled.contains(event); });
-  change.version = ++progress.version;
+  if (change.claim.rows.empty()) return progress.end_lease(options_.claim.owner);
+  for (Ids* events : {&stored.batch, &stored.given_up})
+    std::erase_if(*events, [&](Id event) { return ended.contains(event); });
+  change.version = stored.version = ++progress.version;
 }
 
-bool Leases::take_over(Id id, Worker& worker, Timestamp unstepped) {
-  const Progress* known = txn_.progress(id);
+void Leases::claim(std::span<const Ready> ready, std::size_t threads, SharedSlots slots, Timestamp unstepped) {
+  bool uses_loop = false;  // All subscriptions of the SenderLoop take one thread together.
+  // A claim may bring nothing, so a thread that one round had reserved may be free for the next.
+  for (std::size_t rows = 0; !ready.empty() && threads > 0 && rows < kMostRowsRead && bytes_ < kMostBytesClaimed;) {
+    std::size_t count = 0;
+    bool reserves_loop = uses_loop;
+    for (std::size_t reserved = 0; count < ready.size(); ++count) {
+      const bool shares = ready[count].worker->shares_thread();
+      if (!(shares && std::exchange(reserves_loop, true)) && ++reserved > threads) break;
+    }
+    Ids ids;
+    for (const Ready& one : ready.first(count)) ids.push_back(one.id);
+    txn_.load_progress(std::move(ids));
+    std::vector<Plan> plans;
+    plans.reserve(count);
+    for (auto one = ready.begin(); one != ready.begin() + static_cast<std::ptrdiff_t>(count); ++one) {
+      if (rows >= kMostRowsRead) break;
+      const std::size_t planned = plans.size();
+      if (take_over(*one, unstepped)) admit(*one, plans);
+      if (plans.size() > planned) rows += plans.back().under_way.rows_for(plans.back().request.limit);
+    }
+    ready = ready.subspan(count);
+    pass_over_other_relays(plans);
+    choose(plans, slots);
+    for (Plan& plan : plans)
+      if (take(plan) && !(plan.ready.worker->shares_thread() && std::exchange(uses_loop, true)))
+        threads -= std::min<std::size_t>(threads, 1);
+  }
+}
+
+// Returns whether the subscription can be claimed for now.
+bool Leases::take_over(const Ready& one, Timestamp unstepped) {
+  const Progress* known = txn_.progress(one.id);
   if (known == nullptr) {  // Its row was deleted by hand, which changes no revision.
-    done_.work_at.emplace_back(id, Worker::kNoWork);
+    done_.work_at.emplace_back(one.id, Worker::kNoWork);
     return false;
   }
-  // If this relay holds the lease but has no deliveries for it, the answer to its COMMIT was lost.
-  if (known->owner.empty() || known->owner == options_.claim.owner) return true;
-  correct_lease(txn_, id, unstepped);
-  if (known->is_leased(txn_.now)) {
-    done_.work_at.emplace_back(id, known->lease_end);
-    return false;
+  const auto is_others = [&](const BatchLease& lease) { return lease.owner != options_.claim.owner; };
+  if (std::any_of(known->leases.begin(), known->leases.end(), is_others)) {
+    correct_leases(txn_, one.id, unstepped);
+    for (const BatchLease& lease : std::vector(known->leases)) {
+      if (!is_others(lease)) continue;
+      if (!lease.time.holds_at(txn_.now)) {
+        one.worker->is_troubled = true;
+        if (++troubled_ > kMostTroubledClaims) return false;
+        recover(one, lease);
+      } else if (lease.is_exclusive) {
+        done_.work_at.emplace_back(one.id, lease.time.until);
+        return false;
+      }
+    }
   }
-  OpenLease& lease = *done_.recovered.emplace_back(new_lease(id, worker.dispatcher(txn_.now)));
-  Queue queue(txn_, id);
-  lease.claim = queue.claim_of(known->batch, worker.subscription());
+  if (!known->catch_up_to) return true;
+  one.worker->last_served = txn_.head.turn;
+  return !catch_up(txn_, txn_.catalog.get(one.worker->subscription().name));
+}
+
+// A lease that has run out is treated as a route's is.
+void Leases::recover(const Ready& one, const BatchLease& expired) {
+  OpenLease& lease = *done_.recovered.emplace_back(new_lease(one.id, one.worker->dispatcher(txn_.now)));
+  Queue queue(txn_, one.id);
+  lease.claim = queue.claim_of(expired.batch, one.worker->subscription());
   for (const Event& event : lease.claim.events)
     lease.dispatcher->expire({token_of(event), event.event_type, event.retry_count, event.max_retry_count,
                               event.publish_channel, event.topic},
                              txn_.now, lease.done);
-  for (const std::size_t place : queue.settle(lease.claim, lease.done.settlements))
+  for (const std::size_t place : queue.settle(lease.claim, expired.batch, lease.done.settlements).died)
     done_.died.emplace_back(&lease, place);
-  lease.history.add_expired({known->version, txn_.now, {}, txn_.tables.has_fixed_create_time()}, lease.claim.events);
-  lease.history.record(txn_, id);
-  txn_.change_progress(id).end_lease();
-  return true;
+  lease.history.add_expired({expired.version, txn_.now, {}, txn_.tables.has_fixed_create_time()}, lease.claim.events);
+  lease.history.record(txn_, one.id);
+  txn_.change_progress(one.id).end_lease(expired.owner);
 }
 
-void Leases::claim(Id id, Worker& worker, const std::shared_ptr<OpenLease>& open) {
+// Adds a plan if the subscription's gate and window take events now.
+void Leases::admit(const Ready& one, std::vector<Plan>& plans) {
+  Worker& worker = *one.worker;
   const std::shared_ptr<Dispatcher> dispatcher = worker.dispatcher(txn_.now);
-  const Claim none;
-  const Claim& under_way = open ? change_of(open).claim : none;
-  const bool goes_on = !under_way.rows.empty();
-  if (goes_on && (change_of(open).is_lost || open->dispatcher != dispatcher)) return;
+  const auto found = open_.find(one.id);
+  // If this relay has a lease in the store but no deliveries for it, the answer to its COMMIT was lost.
+  const bool goes_on = found != open_.end() && !change_of(found->second).claim.rows.empty();
+  const std::shared_ptr<OpenLease> open = goes_on ? found->second : nullptr;
+  if (open && (change_of(open).is_lost || open->dispatcher != dispatcher)) return;
+  std::size_t leased = 0;
+  Timestamp others_until = Worker::kNoWork;
+  for (const BatchLease& lease : txn_.progress(one.id)->leases) {
+    if (lease.owner == options_.claim.owner) continue;
+    leased += lease.batch.size() + lease.given_up.size();
+    others_until = std::min(others_until, lease.time.until);
+  }
   ClaimRequest request = dispatcher->options().claim;
+  if (leased > 0) leased += open ? change_of(open).claim.rows.size() : 0;
+  if (leased > 0) request.limit = std::min(request.limit, kMostLeased - std::min(kMostLeased, leased));
   Dispatcher::Passes passes = dispatcher->admit(request, txn_.now);
   // The gate may admit nothing although its next_time() has come. Without a pause, each step would write in vain.
   if (request.limit == 0) {
-    done_.work_at.emplace_back(id, txn_.now + kLookDuringProbe);
+    done_.work_at.emplace_back(one.id, txn_.now + kLookDuringProbe);
     return;
   }
-  const Queue::Turn turn{worker.turn++, request.limit, postponement(worker.gate(), request.routes.front(), txn_.now)};
+  const std::size_t most = request.limit;
   // A window that takes few events would otherwise need a transaction for each few that must wait.
   if (worker.looks_far) request.limit = dispatcher->options().claim.limit;
-  if (const std::int32_t attempts = dispatcher->routes().front().retry.attempts();
-      txn_.progress(id)->attempts != attempts)
-    txn_.change_progress(id).attempts = attempts;
-  Claim claim = Queue(txn_, id).claim(request, worker.subscription(), cache_, turn,
-                                      {under_way.rows, request.ordering, worker.aggregates});
+  UnderWay under_way(request.ordering, worker.aggregates);
+  if (open)
+    for (const Held& row : change_of(open).claim.rows) under_way.add(row.event, row.aggregate);
+  plans.push_back({one, open, dispatcher, std::move(request), std::move(passes), most, std::move(under_way),
+                   Queue(txn_, one.id), others_until});
+}
+
+// A lease names only events, so their aggregates are read.
+void Leases::pass_over_other_relays(std::vector<Plan>& plans) {
+  Ids events;
+  std::vector<Plan*> plan_of;
+  for (Plan& plan : plans)
+    for (const BatchLease& lease : txn_.progress(plan.ready.id)->leases) {
+      if (lease.owner == options_.claim.owner) continue;
+      for (const Ids* listed : {&lease.batch, &lease.given_up})
+        events.insert(events.end(), listed->begin(), listed->end());
+      plan_of.resize(events.size(), &plan);
+    }
+  EventCache without_payloads(txn_.tables, EventCache::Reads::events);
+  const std::vector<const Event*> read = without_payloads.read(events, 0);
+  for (std::size_t at = 0; at < read.size(); ++at)
+    plan_of[at]->under_way.add(events[at], read[at] != nullptr ? std::optional(aggregate_of(*read[at])) : std::nullopt);
+}
+
+void Leases::choose(std::vector<Plan>& plans, SharedSlots& slots) {
+  // A claim with more candidates reads their events by itself, and no more bytes than it can take.
+  constexpr std::size_t kFewCandidates = 32;
+  constexpr std::size_t kMostBytesAhead = 8U << 20;
+  Tables::BySubscription<std::size_t> limits;
+  for (const Plan& plan : plans) limits.emplace_back(plan.ready.id, plan.under_way.rows_for(plan.request.limit));
+  std::vector<Tables::Front> fronts = txn_.tables.fronts(limits);
+  Ids ahead;
+  for (std::size_t at = 0; at < plans.size(); ++at) {
+    Plan& plan = plans[at];
+    Worker& worker = *plan.ready.worker;
+    worker.is_troubled = fronts[at].first_due.has_value();
+    if (worker.shares_thread()) plan.most = std::min(plan.most, slots.room(SharedSlots::used_by(*plan.dispatcher)));
+    if (plan.most == 0 || (worker.is_troubled && ++troubled_ > kMostTroubledClaims)) continue;
+    if (const std::int32_t attempts = plan.dispatcher->routes().front().retry.attempts();
+        txn_.progress(plan.ready.id)->attempts != attempts)
+      txn_.change_progress(plan.ready.id).attempts = attempts;
+    const Queue::Turn turn{worker.turn++, postponement(worker.gate(), plan.request.routes.front(), txn_.now)};
+    const auto& candidates =
+        plan.choice.emplace(plan.queue.choose(plan.request, turn, plan.under_way, std::move(fronts[at]))).candidates;
+    if (worker.shares_thread()) slots.take(std::min(plan.most, candidates.size()));
+    if (plans.size() > 1 && candidates.size() <= kFewCandidates)
+      for (const Queue::Candidate& one : candidates) ahead.push_back(one.row.event);
+  }
+  keep_first(ahead, ahead.size(), txn_.by_id());
+  (void)cache_.read(ahead, kMostBytesAhead);
+}
+
+// Returns whether the claim has brought deliveries.
+bool Leases::take(Plan& plan) {
+  if (!plan.choice || bytes_ >= kMostBytesClaimed) return false;
+  const Id id = plan.ready.id;
+  Worker& worker = *plan.ready.worker;
+  Claim claim =
+      plan.queue.claim(std::move(*plan.choice), plan.request, worker.subscription(), cache_, plan.most, plan.under_way);
+  worker.last_served = txn_.head.turn;
   worker.looks_far = claim.has_put_aside;
-  Timestamp work_at = claim.more ? Timestamp{} : claim.next_due.value_or(Worker::kNoWork);
+  Timestamp work_at = claim.more ? Timestamp{} : std::min(claim.next_due.value_or(Worker::kNoWork), plan.others_until);
   if (claim.passed > 0)
     work_at = std::min(work_at, worker.gate().next_probe(txn_.now).value_or(txn_.now + kLookDuringProbe));
   done_.work_at.emplace_back(id, work_at);
-  if (claim.events.empty()) return;
-  ++done_.claims;
+  if (claim.events.empty()) return false;
+  for (const Event& event : claim.events) bytes_ += content_bytes(event);
   Progress& progress = txn_.change_progress(id);
-  if (!goes_on) progress.batch.clear();
-  for (const Held& row : claim.rows) progress.batch.push_back(row.event);
-  std::sort(progress.batch.begin(), progress.batch.end(), [&](Id a, Id b) { return txn_.tables.is_before(a, b); });
-  progress.owner = options_.claim.owner;
-  progress.set_lease(Lease::starting(txn_.now, options_.claim.lease));
-  merge_into(claim, under_way, txn_.tables);
-  done_.changes[id] = {goes_on ? open : new_lease(id, dispatcher),
-                       ++progress.version,
+  if (!plan.open) progress.end_lease(options_.claim.owner);
+  BatchLease& stored = progress.change_lease(options_.claim.owner);
+  for (const Held& row : claim.rows) stored.batch.push_back(row.event);
+  std::sort(stored.batch.begin(), stored.batch.end(), txn_.by_id());
+  stored.time = Lease::starting(txn_.now, options_.claim.lease);
+  stored.version = ++progress.version;
+  stored.is_exclusive = false;
+  if (plan.open) merge_into(claim, change_of(plan.open).claim, txn_.tables);
+  done_.changes[id] = {plan.open ? plan.open : new_lease(id, plan.dispatcher),
+                       stored.version,
                        std::move(claim),
-                       std::move(passes),
+                       std::move(plan.passes),
                        false,
                        options_.stopwatch()};
+  return true;
 }
 
 std::shared_ptr<OpenLease> Leases::new_lease(Id id, std::shared_ptr<Dispatcher> dispatcher) const {

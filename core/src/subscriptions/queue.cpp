@@ -1,8 +1,10 @@
 #include "queue.hpp"
 
 #include <algorithm>
+#include <limits>
 
 #include "fan_out.hpp"
+#include "invariant.hpp"
 #include "waybill/byte_budget.hpp"
 
 namespace waybill::subscribed {
@@ -40,6 +42,25 @@ void take(Claim& claim, Id subscription, const Event& stored, Held row, bool hel
   claim.held.push_back(held);
 }
 
+/// Returns what the state machine of all events (lifecycle.hpp) makes of a claimed delivery. The caller has checked the
+/// lease. A settlement has no next time once the attempts are used up, so their limit is not needed here.
+DeliveryState state_after(const Held& row, const Settlement& settlement, Timestamp now) {
+  DeliveryState state;
+  state.publish_status = transition(Command::claim).to;
+  state.retry_count = row.attempts;
+  state.max_retry_count = std::numeric_limits<std::int32_t>::max();
+  state.lock_until = now;
+  CommandInput input;
+  input.command = settlement.command;
+  input.now = now;
+  input.next_retry_time = settlement.next_retry_time;
+  input.reason = settlement.reason;
+  input.charge = settlement.charge;
+  const bool is_allowed = apply(state, input);
+  invariant(is_allowed, "a settlement's command leads out of a claim");
+  return state;
+}
+
 }  // namespace
 
 std::vector<const Event*> EventCache::read(const Ids& ids, std::size_t most_bytes) {
@@ -57,37 +78,49 @@ std::vector<const Event*> EventCache::read(const Ids& ids, std::size_t most_byte
     Ids asked;
     for (std::size_t at = found.size(); at < ids.size() && asked.size() < kAtOnce; ++at)
       if (!events_.contains(ids[at])) asked.push_back(ids[at]);
-    EventFilter filter;
-    filter.ids = asked;
-    const Page page{asked.size(), false, std::nullopt, payloads_, most_bytes};
-    std::vector<Event> events = tables_.events(filter, page);
-    if (!is_full(page, events))  // Else those that are missing may not have fitted.
-      for (const Id id : asked) events_.try_emplace(id);
-    for (Event& event : events) events_[event.id] = std::move(event);
+    load(asked, most_bytes);
   }
   return found;
 }
 
-void forget_replaced(Tables& tables, std::vector<const Event*>& events) {
-  Ids ids;
-  for (const Event* event : events)
-    if (event != nullptr) ids.push_back(event->id);
-  const Marks marks = marks_among(tables, ids);
-  for (const Event*& event : events) {
-    const auto mark = event != nullptr ? marks.find(event->id) : marks.end();
-    if (mark == marks.end() || !is_offered(mark->second, *event, tables.has_fixed_create_time())) event = nullptr;
+void EventCache::load(const Ids& ids, std::size_t most_bytes) {
+  EventFilter filter;
+  filter.ids = ids;
+  const Page page{ids.size(), false, std::nullopt, reads_ == Reads::offered_events_with_payloads, most_bytes};
+  std::vector<Event> events = tables_.events(filter, page);
+  if (!is_full(page, events))  // Else those that are missing may not have fitted.
+    for (const Id id : ids) events_.try_emplace(id);
+  const Marks marks = reads_ == Reads::events ? Marks{} : marks_among(tables_, ids_in(events));
+  for (Event& event : events) {
+    const auto mark = marks.find(event.id);
+    std::optional<Event>& kept = events_[event.id];
+    if (reads_ == Reads::events ||
+        (mark != marks.end() && is_offered(mark->second, event, tables_.has_fixed_create_time())))
+      kept = std::move(event);
   }
 }
 
 // When the ordering settings change, blocked deliveries are freed, because the old settings decided what blocks them.
-void Queue::adopt_terms(const ClaimRequest& request) {
+void Queue::adopt_terms(const ClaimRequest& request, Tables::Front& front) {
   const std::string_view terms = request.ordering == Ordering::none    ? kUnordered
                                  : request.dead_head == DeadHead::skip ? kSkipping
                                                                        : kBlocking;
   const Progress* progress = txn_.progress(id_);
   if (progress != nullptr && progress->terms == terms) return;
   txn_.change_progress(id_).terms = terms;
+  if (!front.first_due) return;
   tables_.free_held(id_, txn_.now);
+  front.first_due = txn_.now;
+}
+
+// The first of each aggregate is due, and claims pass over it until the delivery before it has ended.
+void Queue::hold_followers(std::vector<Held> rows) {
+  std::unordered_set<Id> aggregates;
+  for (Held& row : rows) {
+    if (aggregates.insert(row.aggregate).second) row.due = txn_.now;
+    row.changed = txn_.now;
+  }
+  hold(rows, events_of(rows));
 }
 
 // Returns each due delivery together with those that wait behind it. One that is due although an earlier one still
@@ -119,7 +152,7 @@ std::vector<Held> Queue::due_runs(const ClaimRequest& request, const std::vector
 /// Returns the first held delivery of each of these aggregates that has one.
 std::unordered_map<Id, Id> Queue::blockers(const ClaimRequest& request, const std::vector<Held>& rows) {
   std::unordered_map<Id, Id> first;
-  if (rows.empty() || tables_.held(id_, {1}).empty()) return first;
+  if (rows.empty()) return first;
   std::set<Id> aggregates;
   for (const Held& row : rows) aggregates.insert(row.aggregate);
   for (const Id aggregate : tables_.held_aggregates(id_, Ids(aggregates.begin(), aggregates.end())))
@@ -143,7 +176,7 @@ std::vector<Held> Queue::first_due(const ClaimRequest& request, const UnderWay& 
         std::find_if(later, rows.end() - 1, [&](const Held& row) { return !holds_retries || !is_retry(row); })->due;
   rows.erase(later, rows.end());
 
-  EventCache without_payloads(tables_, false);
+  EventCache without_payloads(tables_, EventCache::Reads::events);
   const std::vector<const Event*> events =
       postponement ? without_payloads.read(events_of(rows), 0) : std::vector<const Event*>(rows.size());
   const Event any;
@@ -172,14 +205,21 @@ std::int32_t Queue::attempts_of_policy() {
   return progress != nullptr ? progress->attempts : 0;
 }
 
-/// Returns the candidates in id order, and notes in `claim` whether and when there is more.
-std::vector<Queue::Candidate> Queue::choose(const ClaimRequest& request, const Turn& turn, UnderWay& under_way,
-                                            Claim& claim) {
+Queue::Choice Queue::choose(const ClaimRequest& request, const Turn& turn, UnderWay& under_way, Tables::Front stored) {
+  adopt_terms(request, stored);
   const bool ordered = request.ordering == Ordering::aggregate;
   const Timestamp now = txn_.now;
-  UnderWay::Front front = under_way.first_queued(tables_, id_, request.limit);
+  UnderWay::Front front = under_way.first_queued(tables_, std::move(stored.queued), request.limit);
+  Choice choice{.claim = {.time = now}, .has_held = stored.first_due || !front.in_the_way.empty()};
+  Claim& claim = choice.claim;
+  claim.has_put_aside = !front.in_the_way.empty();
+  hold_followers(std::move(front.in_the_way));
   std::vector<Tables::Queued>& queued = front.queued;
-  std::vector<Held> due = under_way.first_due(tables_, id_, Held::kNever, 1);
+  std::vector<Held> due;
+  if (const Timestamp first = stored.first_due.value_or(Held::kNever); first <= now)
+    due = under_way.first_due(tables_, id_, Held::kNever, 1);
+  else if (first != Held::kNever)
+    claim.next_due = first;
   if (!due.empty() && due.front().due > now) claim.next_due = std::exchange(due, {}).front().due;
   claim.more = front.has_more;
   if (!due.empty()) {
@@ -197,7 +237,7 @@ std::vector<Queue::Candidate> Queue::choose(const ClaimRequest& request, const T
     if (!ordered) queued.resize(std::min(queued.size(), request.limit - due.size()));
   }
 
-  std::vector<Candidate> candidates;
+  std::vector<Candidate>& candidates = choice.candidates;
   candidates.reserve(due.size() + queued.size());
   for (Held& row : due) candidates.push_back({std::move(row), true});
   for (const Tables::Queued& one : queued)
@@ -207,7 +247,7 @@ std::vector<Queue::Candidate> Queue::choose(const ClaimRequest& request, const T
               [&](const auto& a, const auto& b) { return tables_.is_before(a.row.event, b.row.event); });
   // With ordering the earliest must be kept, since a held delivery may follow a queued one.
   candidates.resize(std::min(candidates.size(), request.limit));
-  return candidates;
+  return choice;
 }
 
 /// Reads the events of the first candidates, until the claim's bytes are reached or an event has changed.
@@ -217,7 +257,6 @@ std::vector<const Event*> Queue::read(std::vector<Candidate>& candidates, const 
   ids.reserve(candidates.size());
   for (const Candidate& one : candidates) ids.push_back(one.row.event);
   std::vector<const Event*> events = cache.read(ids, request.max_bytes);
-  forget_replaced(tables_, events);
   Ids changed;
   Ids withdrawn;
   std::size_t unchanged = events.size();
@@ -229,24 +268,24 @@ std::vector<const Event*> Queue::read(std::vector<Candidate>& candidates, const 
     (events[at] == nullptr ? changed : withdrawn).push_back(ids[at]);
     unchanged = std::min(unchanged, at);
   }
+  has_written_ = has_written_ || !changed.empty();
   note_changed(txn_, std::move(changed));
   withdraw(withdrawn);
   events.resize(unchanged);
   return events;
 }
 
-Claim Queue::claim(const ClaimRequest& request, const Subscription& subscription, EventCache& cache, const Turn& turn,
-                   UnderWay under_way) {
-  adopt_terms(request);
+Claim Queue::claim(Choice choice, const ClaimRequest& request, const Subscription& subscription, EventCache& cache,
+                   std::size_t most, UnderWay& under_way) {
   const std::int32_t attempts = attempts_of_policy();
   const bool ordered = request.ordering == Ordering::aggregate;
-  Claim claim{.time = txn_.now};
-  std::vector<Candidate> candidates = choose(request, turn, under_way, claim);
+  Claim claim = std::move(choice.claim);
+  std::vector<Candidate>& candidates = choice.candidates;
   const std::vector<const Event*> events = read(candidates, request, cache);
   if (const Progress* progress = txn_.progress(id_)) claim.given_up = progress->given_up();
 
   std::vector<Held> fresh;
-  for (std::size_t at = 0; ordered && at < events.size(); ++at)
+  for (std::size_t at = 0; ordered && choice.has_held && at < events.size(); ++at)
     if (!candidates[at].held) fresh.push_back(candidates[at].row);
   const std::unordered_map<Id, Id> first_held = blockers(request, fresh);
 
@@ -256,7 +295,7 @@ Claim Queue::claim(const ClaimRequest& request, const Subscription& subscription
   EndpointQuota quota(request.routes);
   std::size_t refused = 0;
   claim.events.reserve(events.size());
-  for (std::size_t at = 0; at < events.size() && claim.events.size() < turn.most; ++at) {
+  for (std::size_t at = 0; at < events.size() && claim.events.size() < most; ++at) {
     Candidate& one = candidates[at];
     if (under_way.holds_back(one.row)) continue;
     const auto blocker = one.held ? first_held.end() : first_held.find(one.row.aggregate);
@@ -276,9 +315,9 @@ Claim Queue::claim(const ClaimRequest& request, const Subscription& subscription
     waiting.push_back(std::move(one.row));
   }
   hold(waiting, leaving);
-  claim.has_put_aside = !waiting.empty();
+  claim.has_put_aside = claim.has_put_aside || !waiting.empty();
   // If the gate has let nothing through and no row has changed, the next claim would end the same way.
-  const bool waits_for_gate = refused > 0 && claim.events.empty() && !txn_.changed;
+  const bool waits_for_gate = refused > 0 && claim.events.empty() && !has_written_;
   claim.more = !waits_for_gate && (claim.more || claim.events.size() < candidates.size());
   claim.passed += waits_for_gate ? refused : 0;
   return claim;
@@ -291,7 +330,7 @@ Claim Queue::claim_of(const Ids& batch, const Subscription& subscription) {
   for (const Held& row : tables_.held_among(id_, batch)) unfinished[row.event] = {row, true};
   Claim claim{.time = txn_.now};
   if (const Progress* progress = txn_.progress(id_)) claim.given_up = progress->given_up();
-  EventCache cache(tables_, false);
+  EventCache cache(tables_, EventCache::Reads::events);
   for (const Event* event : cache.read(batch, 0)) {
     const auto one = event == nullptr ? unfinished.end() : unfinished.find(event->id);
     if (one == unfinished.end()) continue;
@@ -304,46 +343,46 @@ Claim Queue::claim_of(const Ids& batch, const Subscription& subscription) {
 
 /// Returns the events whose deliveries still belong to the claim. One may have been cancelled, expired or lost
 /// meanwhile: a failure must not bring it back, and a success must not finish another event with the same id.
-std::unordered_set<Id> Queue::still_claimed(const Claim& claim) {
-  const Progress& progress = txn_.change_progress(id_);
-  if (progress.given_up() == claim.given_up) return {progress.batch.begin(), progress.batch.end()};
+std::unordered_set<Id> Queue::still_claimed(const Claim& claim, const Ids& batch) {
+  if (txn_.change_progress(id_).given_up() == claim.given_up) return {batch.begin(), batch.end()};
   // A full buffer removes queued deliveries without a look at the batch.
-  const Ids queued = tables_.queued_among(id_, progress.batch);
+  const Ids queued = tables_.queued_among(id_, batch);
   std::unordered_set<Id> unfinished(queued.begin(), queued.end());
-  for (const Held& row : tables_.held_among(id_, progress.batch)) unfinished.insert(row.event);
+  for (const Held& row : tables_.held_among(id_, batch)) unfinished.insert(row.event);
   return unfinished;
 }
 
-std::vector<std::size_t> Queue::settle(const Claim& claim, std::span<const Settlement> settlements) {
-  const std::unordered_set<Id> claimed = still_claimed(claim);
-  Ids done_queued;
+Queue::Settled Queue::settle(const Claim& claim, const Ids& batch, std::span<const Settlement> settlements) {
+  const std::unordered_set<Id> claimed = still_claimed(claim, batch);
+  Settled settled;
   std::vector<Held> done_held;
   Ids leaving;
   std::vector<Held> waiting;
   std::set<Id> moved;  // aggregates
-  std::vector<std::size_t> died;
   for (std::size_t place = 0; place < settlements.size(); ++place) {
     const Settlement& one = settlements[place];
-    if (!claimed.contains(one.token.id) || (one.command == Command::release && !one.next_retry_time)) continue;
+    if (!claimed.contains(one.token.id)) continue;
     const auto found = std::partition_point(claim.rows.begin(), claim.rows.end(), [&](const Held& row) {
       return tables_.is_before(row.event, one.token.id);
     });
     const bool is_held = claim.held[static_cast<std::size_t>(found - claim.rows.begin())];
-    if (one.command == Command::succeed) {
-      is_held ? done_held.push_back(*found) : done_queued.push_back(found->event);
+    const DeliveryState state = state_after(*found, one, txn_.now);
+    if (state.publish_status == Status::succeeded) {
+      is_held ? done_held.push_back(*found) : settled.to_dequeue.push_back(found->event);
       continue;
     }
-    if (one.command == Command::release && is_held && one.next_retry_time == found->due) continue;
+    // A claim has written no row, so one that is only released is right as it is.
+    if (state.publish_status == Status::pending &&
+        (!state.next_retry_time || (is_held && state.next_retry_time == found->due)))
+      continue;
     Held row = *found;
-    row.due = one.next_retry_time.value_or(Held::kNever);
+    row.due = state.next_retry_time.value_or(Held::kNever);
+    row.attempts = state.retry_count;
+    row.reason = state.fail_reason.value_or(row.reason);
+    row.dead = is_dead(state);
     // If the clock was set back meanwhile, the due time is of the old clock, and so must be the start of the wait.
     row.changed = std::max(txn_.now, claim.time);
-    if (is_failure(one.command)) {
-      row.attempts += one.charge.value_or(AttemptCharge{}).attempts;
-      row.reason = clip_reason(one.reason);
-      row.dead = !one.next_retry_time;
-    }
-    if (row.dead) died.push_back(place);
+    if (row.dead) settled.died.push_back(place);
     if (row.dead && one.cancel_if_dead) {
       is_held ? give_up({}, {row}, Takers::Fate::cancelled, row.reason)
               : give_up({row.event}, {}, Takers::Fate::cancelled, row.reason);
@@ -354,14 +393,14 @@ std::vector<std::size_t> Queue::settle(const Claim& claim, std::span<const Settl
     waiting.push_back(std::move(row));
   }
   hold(waiting, leaving);
-  remove(done_queued, done_held);
+  remove({}, done_held);
   promote(moved);
-  if (const std::size_t delivered = done_queued.size() + done_held.size(); delivered != 0) {
+  if (const std::size_t delivered = settled.to_dequeue.size() + done_held.size(); delivered != 0) {
     Progress& progress = txn_.change_progress(id_);
     progress.delivered += delivered;
     progress.last_delivery = txn_.now;
   }
-  return died;
+  return settled;
 }
 
 void Queue::revive(std::vector<Held> rows) {
@@ -411,12 +450,16 @@ Ids Queue::take_out(const Ids& queued, const std::vector<Held>& held) {
   if (ids.empty()) return ids;
   remove(queued, held);
   const std::unordered_set<Id> removed(ids.begin(), ids.end());
-  std::erase_if(txn_.change_progress(id_).batch, [&](Id id) { return removed.contains(id); });
+  const auto is_removed = [&](Id id) { return removed.contains(id); };
+  for (BatchLease& lease : txn_.change_progress(id_).leases) {
+    std::copy_if(lease.batch.begin(), lease.batch.end(), std::back_inserter(lease.given_up), is_removed);
+    std::erase_if(lease.batch, is_removed);
+  }
   return ids;
 }
 
 void Queue::remove(const Ids& queued, const std::vector<Held>& held) {
-  txn_.changed = true;
+  txn_.changed = has_written_ = true;
   tables_.dequeue(id_, queued);
   tables_.erase_held(id_, events_of(held));
   std::set<Id> aggregates;
@@ -426,7 +469,7 @@ void Queue::remove(const Ids& queued, const std::vector<Held>& held) {
 
 void Queue::hold(const std::vector<Held>& rows, const Ids& from_queue) {
   if (rows.empty()) return;
-  txn_.changed = true;
+  txn_.changed = has_written_ = true;
   txn_.given.insert(id_);
   tables_.put_held(id_, rows);
   tables_.dequeue(id_, from_queue);

@@ -1,8 +1,8 @@
 #pragma once
 // A Queue decides which deliveries of one subscription go next, and records their outcomes.
 //
-// A delivery is queued until it is finished. That costs one small row, and a claim writes none, because a relay leases
-// the whole subscription. Only a delivery that fails, waits for a time or for its endpoint, or is behind such a one is
+// A delivery is queued until it is finished. That costs one small row, and a claim writes none, because a relay's lease
+// lists its deliveries. Only a delivery that fails, waits for a time or for its endpoint, or is behind such a one is
 // held, with a state. With ordering, only the first held delivery of an aggregate has a due time or is dead, so claims
 // never read a blocked delivery twice.
 
@@ -19,19 +19,21 @@ namespace waybill::subscribed {
 /// Caches the events that the claims of one transaction read.
 class EventCache {
  public:
-  explicit EventCache(Tables& tables, bool payloads = true) : tables_(tables), payloads_(payloads) {}
+  /// An event that is not the one that was offered under its id counts as gone, unless it is only `events`.
+  enum class Reads : std::uint8_t { events, offered_events, offered_events_with_payloads };
+
+  EventCache(Tables& tables, Reads reads) : tables_(tables), reads_(reads) {}
 
   /// Returns the events in the order of `ids`, with nullptr for one that is gone. It stops early at `most_bytes`.
   [[nodiscard]] std::vector<const Event*> read(const Ids& ids, std::size_t most_bytes);
 
  private:
+  void load(const Ids& ids, std::size_t most_bytes);
+
   Tables& tables_;
-  bool payloads_;
+  Reads reads_;
   std::unordered_map<Id, std::optional<Event>> events_;
 };
-
-/// Puts nullptr in place of the events that are not those that were offered under their ids.
-void forget_replaced(Tables& tables, std::vector<const Event*>& events);
 
 /// Returns true if the delivery must not be attempted, because its event is gone or was withdrawn before it began.
 [[nodiscard]] inline bool has_changed(const Event* event, const Held& delivery) noexcept {
@@ -59,18 +61,38 @@ class Queue {
   using Postponement = std::function<std::optional<Timestamp>(const Event&)>;
   struct Turn {
     std::uint64_t number{0};
-    std::size_t most{0};          ///< A claim looks at `limit` deliveries, and takes so many of them at most.
     Postponement postponement{};  ///< It is set while single endpoints have limits.
   };
 
-  /// Obeys `limit`, `max_bytes`, `ordering`, `dead_head`, `retry_percent` and the limits in `routes`. The caller takes
-  /// the lease.
-  [[nodiscard]] Claim claim(const ClaimRequest& request, const Subscription& subscription, EventCache& cache,
-                            const Turn& turn, UnderWay under_way);
+  struct Candidate {
+    Held row{};
+    bool held{false};
+  };
+  /// The deliveries that a claim will look at, before their events are read.
+  struct Choice {
+    std::vector<Candidate> candidates{};  ///< They are in id order.
+    Claim claim{};                        ///< It says whether and when there is more.
+    bool has_held{false};
+  };
+
+  // A claim has two halves, so that the claims of many subscriptions can read their events together. They obey `limit`,
+  // `max_bytes`, `ordering`, `dead_head`, `retry_percent` and the limits in `routes`. The caller takes the lease.
+
+  /// `front` must have UnderWay::rows_for() the request's limit.
+  [[nodiscard]] Choice choose(const ClaimRequest& request, const Turn& turn, UnderWay& under_way, Tables::Front front);
+  /// Takes `most` of the candidates at most.
+  [[nodiscard]] Claim claim(Choice choice, const ClaimRequest& request, const Subscription& subscription,
+                            EventCache& cache, std::size_t most, UnderWay& under_way);
   /// Rebuilds another relay's claim from its unfinished deliveries. Its events have no payloads.
   [[nodiscard]] Claim claim_of(const Ids& batch, const Subscription& subscription);
-  /// Records the outcomes of a claim. Returns the indexes of the settlements that made a delivery dead.
-  std::vector<std::size_t> settle(const Claim& claim, std::span<const Settlement> settlements);
+
+  struct Settled {
+    std::vector<std::size_t> died{};  ///< The settlements at these indexes have made a delivery dead.
+    /// These have arrived, and the caller must take them from the queue: one statement serves all subscriptions.
+    Ids to_dequeue{};
+  };
+  /// Records the outcomes of a claim, whose lease has this batch.
+  [[nodiscard]] Settled settle(const Claim& claim, const Ids& batch, std::span<const Settlement> settlements);
 
   /// Makes the deliveries due now, with all their attempts.
   void revive(std::vector<Held> rows);
@@ -84,21 +106,15 @@ class Queue {
   void lose(const Ids& events);
 
  private:
-  struct Candidate {
-    Held row{};
-    bool held{false};
-  };
-
-  [[nodiscard]] std::vector<Candidate> choose(const ClaimRequest& request, const Turn& turn, UnderWay& under_way,
-                                              Claim& claim);
   [[nodiscard]] std::vector<const Event*> read(std::vector<Candidate>& candidates, const ClaimRequest& request,
                                                EventCache& cache);
-  [[nodiscard]] std::unordered_set<Id> still_claimed(const Claim& claim);
+  [[nodiscard]] std::unordered_set<Id> still_claimed(const Claim& claim, const Ids& batch);
   [[nodiscard]] std::vector<Held> first_due(const ClaimRequest& request, const UnderWay& under_way, std::size_t most,
                                             const Postponement& postponement, Claim& claim);
   [[nodiscard]] std::int32_t attempts_of_policy();
   Ids take_out(const Ids& queued, const std::vector<Held>& held);
-  void adopt_terms(const ClaimRequest& request);
+  void adopt_terms(const ClaimRequest& request, Tables::Front& front);
+  void hold_followers(std::vector<Held> rows);
   [[nodiscard]] std::vector<Held> due_runs(const ClaimRequest& request, const std::vector<Held>& due, std::size_t most);
   [[nodiscard]] std::unordered_map<Id, Id> blockers(const ClaimRequest& request, const std::vector<Held>& rows);
   void remove(const Ids& queued, const std::vector<Held>& held);
@@ -108,6 +124,7 @@ class Queue {
   Transaction& txn_;
   Tables& tables_;
   Id id_;
+  bool has_written_{false};  ///< It has changed rows of its subscription.
 };
 
 }  // namespace waybill::subscribed

@@ -122,9 +122,6 @@ void definition_members(Member& member, Record& definition, Texts& where, Pause&
 template <class Member, class Record>
 void progress_members(Member& member, Record& progress) {
   member("version", progress.version);
-  member("owner", progress.owner);
-  member("leased", progress.leased);
-  member("lease_end", progress.lease_end);
   member("terms", progress.terms);
   member("catch_up_to", progress.catch_up_to);
   member("caught", progress.caught);
@@ -177,6 +174,33 @@ Ids unpacked(const std::string& text) {
     ids.push_back(static_cast<Id>(id += distance));
   }
   return ids;
+}
+
+void write_lease(Writer& writer, const BatchLease& lease) {
+  writer("owner", lease.owner);
+  writer("lease_version", lease.is_exclusive ? 0 : lease.version);
+  writer("leased", lease.time.since);
+  writer("lease_end", lease.time.until);
+  writer("batch", packed(lease.batch));
+  writer("given_up", packed(lease.given_up));
+}
+
+void read_lease(const Reader& reader, Progress& progress) {
+  BatchLease lease;
+  reader("owner", lease.owner);
+  if (lease.owner.empty()) return;
+  std::string batch;
+  std::string given_up;
+  reader("lease_version", lease.version);
+  reader("leased", lease.time.since);
+  reader("lease_end", lease.time.until);
+  reader("batch", batch);
+  reader("given_up", given_up);
+  lease.batch = unpacked(batch);
+  lease.given_up = unpacked(given_up);
+  lease.is_exclusive = lease.version == 0;
+  if (lease.is_exclusive) lease.version = progress.version;
+  progress.leases.push_back(std::move(lease));
 }
 
 }  // namespace
@@ -260,10 +284,27 @@ std::string Definition::text() const {
   return writer.text();
 }
 
-void Progress::end_lease() noexcept {
-  owner.clear();
-  batch.clear();
-  leased = lease_end = Timestamp{};
+const BatchLease* Progress::lease_of(std::string_view owner) const noexcept {
+  for (const BatchLease& lease : leases)
+    if (lease.owner == owner) return &lease;
+  return nullptr;
+}
+
+BatchLease& Progress::change_lease(const std::string& owner) {
+  for (BatchLease& lease : leases)
+    if (lease.owner == owner) return lease;
+  return leases.emplace_back(BatchLease{owner});
+}
+
+void Progress::end_lease(const std::string& owner) {
+  std::erase_if(leases, [&](const BatchLease& lease) { return lease.owner == owner; });
+}
+
+const BatchLease* Progress::first_lease(Timestamp now) const noexcept {
+  const BatchLease* first = nullptr;
+  for (const BatchLease& lease : leases)
+    if (lease.time.holds_at(now) && (first == nullptr || lease.time.until < first->time.until)) first = &lease;
+  return first;
 }
 
 Progress Progress::parse(const std::string& text) {
@@ -272,18 +313,30 @@ Progress Progress::parse(const std::string& text) {
     Progress progress;
     const Reader reader(text);
     progress_members(reader, progress);
-    std::string ids;
-    reader("batch", ids);
-    progress.batch = unpacked(ids);
+    read_lease(reader, progress);
+    std::vector<std::string> others;
+    reader("other_leases", others);
+    for (const std::string& other : others) read_lease(Reader(other), progress);
     return progress;
   });
 }
 
-void Progress::save(Tables& tables, Id subscription) const {
+// Earlier releases read one lease from the state's own members, and keep away from the subscription while it holds. So
+// the lease that ends last is written there.
+std::string Progress::text() const {
   Writer writer;
   progress_members(writer, *this);
-  writer("batch", packed(batch));
-  tables.set_state(subscription, writer.text(), catch_up_to.has_value());
+  const auto last = std::max_element(leases.begin(), leases.end(), [](const BatchLease& a, const BatchLease& b) {
+    return a.time.until < b.time.until;
+  });
+  std::vector<std::string> others;
+  for (auto lease = leases.begin(); lease != leases.end(); ++lease) {
+    Writer other;
+    write_lease(lease == last ? writer : other, *lease);
+    if (lease != last) others.push_back(other.text());
+  }
+  writer("other_leases", others);
+  return writer.text();
 }
 
 Ids ids_in(const std::vector<Event>& events) {

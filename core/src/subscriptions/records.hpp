@@ -5,7 +5,6 @@
 #include <array>
 #include <optional>
 #include <string>
-#include <tuple>
 #include <vector>
 
 #include "waybill/detail/lease.hpp"
@@ -70,14 +69,25 @@ struct HistoryRing {
 };
 inline constexpr std::size_t kHistoryRings = 2;
 
+/// Says which deliveries of a subscription one relay has taken. Other relays pass over these and, with ordering, over
+/// their aggregates, and may take the rest. So a relay that dies holds up no more than it had begun, as on a route.
+struct BatchLease {
+  std::string owner{};
+  std::int64_t version{0};  ///< The version is the fencing token.
+  Lease time{};
+  Ids batch{};  ///< Each of these events spends an attempt if the lease runs out.
+  /// These have left the batch because they were cancelled, expired or lost. No outcome of theirs counts, but they may
+  /// still be on their way, so their followers wait.
+  Ids given_up{};
+  /// The lease is that of an earlier release, which knows of no second one. It covers the whole subscription.
+  bool is_exclusive{false};
+};
+
 /// Holds the part of a subscription's state that changes with deliveries.
 struct Progress {
-  std::int64_t version{0};  ///< The version is the fencing token, and rises by one with each lease.
-  std::string owner{};      ///< The owner is empty while nobody holds the lease.
-  Timestamp leased{};
-  Timestamp lease_end{};
-  Ids batch{};          ///< These events are under the lease. Each spends an attempt if it runs out.
-  std::string terms{};  ///< Deliveries were held under these ordering settings.
+  std::int64_t version{0};           ///< It rises by one whenever a lease gets a new version.
+  std::vector<BatchLease> leases{};  ///< No two have the same owner.
+  std::string terms{};               ///< Deliveries were held under these ordering settings.
   /// Set while the events that existed at its start are being queued. `caught` is the last one that was looked at.
   std::optional<Id> catch_up_to{};
   std::optional<Id> caught{};
@@ -98,14 +108,17 @@ struct Progress {
   std::int32_t attempts{0};                          ///< RetryPolicy::attempts() of the relay that has claimed last.
   std::array<HistoryRing, kHistoryRings> history{};  ///< The first has the successes, the second all other attempts.
 
-  [[nodiscard]] bool is_leased(Timestamp now) const noexcept { return !owner.empty() && lease().holds_at(now); }
-  [[nodiscard]] Lease lease() const noexcept { return {leased, lease_end}; }
-  void set_lease(const Lease& lease) noexcept { std::tie(leased, lease_end) = std::tie(lease.since, lease.until); }
-  void end_lease() noexcept;
+  /// Returns nullptr if that relay has no lease.
+  [[nodiscard]] const BatchLease* lease_of(std::string_view owner) const noexcept;
+  /// Adds an empty lease if that relay has none.
+  [[nodiscard]] BatchLease& change_lease(const std::string& owner);
+  void end_lease(const std::string& owner);
+  /// Returns the lease that still holds and ends first, as that of a dead relay does, or nullptr.
+  [[nodiscard]] const BatchLease* first_lease(Timestamp now) const noexcept;
   /// Returns how many deliveries have ended without arriving.
   [[nodiscard]] std::uint64_t given_up() const noexcept { return cancelled + expired + lost; }
   [[nodiscard]] static Progress parse(const std::string& text);
-  void save(Tables& tables, Id subscription) const;
+  [[nodiscard]] std::string text() const;
 };
 
 /// A definition that can't be read gets this destination.

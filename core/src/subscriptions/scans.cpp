@@ -35,6 +35,12 @@ void scan_all(IEventRepository& store, Catalog& catalog, bool first = false) {
   }
 }
 
+bool stands_still(Transaction& txn, Id subscription) {
+  const Definition* const definition = txn.catalog.find(subscription);
+  const Progress* const progress = txn.progress(subscription);
+  return definition != nullptr && progress != nullptr && (definition->subscription.paused || progress->down_since);
+}
+
 bool has_newest(const Definition& definition) { return definition.newest.has_value(); }
 
 }  // namespace
@@ -57,31 +63,28 @@ bool DueScan::step(Transaction& txn, Ids& found) {
 }
 
 bool DeliveryScan::step(Transaction& txn, Ids& found) {
-  const std::vector<Definition>& all = txn.catalog.all();
+  if (subscriptions_.empty())
+    for (const auto& [id, oldest] : txn.with_deliveries()) subscriptions_.push_back(id);
   std::vector<Held> rows;
-  for (std::size_t asked = 0; subscription_ < all.size() && asked < kScannedSubscriptions && rows.empty(); ++asked) {
-    const Definition& one = all[subscription_];
+  for (std::size_t asked = 0; !subscriptions_.empty() && asked < kScannedSubscriptions && rows.empty(); ++asked) {
+    const Id id = subscriptions_.back();
     const Tables::Walk walk{kScannedRows, after_};
     if (!in_queue_) {
-      rows = txn.tables.held(one.id, walk);
-    } else if (const Progress* progress = txn.progress(one.id);
-               one.subscription.paused || (progress != nullptr && progress->down_since)) {
-      for (const Tables::Queued& queued : txn.tables.queued(one.id, walk)) rows.push_back({.event = queued.event});
+      rows = txn.tables.held(id, walk);
+    } else if (stands_still(txn, id)) {
+      for (const Tables::Queued& queued : txn.tables.queued(id, walk)) rows.push_back({.event = queued.event});
     }
     after_ = rows.size() == kScannedRows ? std::optional(rows.back().event) : std::nullopt;
     if (after_) continue;
-    if (in_queue_) ++subscription_;
+    if (in_queue_) subscriptions_.pop_back();
     in_queue_ = !in_queue_;
   }
   const Ids ids = events_of(rows);
-  EventCache cache(txn.tables, false);
-  std::vector<const Event*> events = cache.read(ids, 0);
-  forget_replaced(txn.tables, events);
+  EventCache cache(txn.tables, EventCache::Reads::offered_events);
+  const std::vector<const Event*> events = cache.read(ids, 0);
   for (std::size_t at = 0; at < events.size(); ++at)
     if (has_changed(events[at], rows[at]) || is_rescheduled(rows[at], *events[at], txn.now)) found.push_back(ids[at]);
-  if (subscription_ < all.size()) return true;
-  *this = {};
-  return false;
+  return !subscriptions_.empty();
 }
 
 bool TableScan::step(Transaction& txn, Ids& found) {

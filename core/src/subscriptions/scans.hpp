@@ -42,7 +42,7 @@ class DeliveryScan {
   [[nodiscard]] bool is_within_list() const noexcept { return after_.has_value(); }
 
  private:
-  std::size_t subscription_{0};  ///< The number is an index into the catalog.
+  Ids subscriptions_;  ///< These had deliveries when the search began, and are left. The last one is next.
   bool in_queue_{false};
   std::optional<Id> after_;
 };

@@ -5,11 +5,11 @@
 
 #include "../ascii.hpp"
 #include "../utf8.hpp"
+#include "filter_index.hpp"
 #include "secret.hpp"
 #include "waybill/delivery_policy.hpp"
 #include "waybill/detail/text.hpp"
 #include "waybill/detail/unreadable_type.hpp"
-#include "waybill/json.hpp"
 #include "waybill/limits.hpp"
 
 namespace waybill {
@@ -23,11 +23,6 @@ constexpr std::size_t kLongestDestination = 64U << 10;
 bool is_wanted(const std::vector<std::string>& globs, std::string_view text) noexcept {
   return globs.empty() ||
          std::any_of(globs.begin(), globs.end(), [&](const std::string& glob) { return glob_match(glob, text); });
-}
-
-bool is_scalar_like(std::string_view glob, std::string_view json) {
-  json = detail::trim(json);
-  return json.starts_with('"') ? glob_match(glob, json_unquote(json)) : glob_match(glob, json);
 }
 
 void require_field(bool condition, std::string_view field, const std::string& what) {
@@ -60,19 +55,7 @@ std::string MemberMatch::to_string() const {
   return text + "=" + glob;
 }
 
-bool MemberMatch::matches(const EventContent& event) const {
-  if (in_headers && !event.event_headers) return false;
-  std::string_view value = in_headers ? *event.event_headers : event.event_payload;
-  for (const std::string& key : path) {
-    const JsonFields fields = json_fields(value, SIZE_MAX);
-    const auto found = std::find_if(fields.rbegin(), fields.rend(), [&](const auto& one) { return one.first == key; });
-    if (found == fields.rend()) return false;
-    value = found->second;
-  }
-  if (!value.starts_with('[')) return is_scalar_like(glob, value);
-  const std::vector<std::string_view> elements = split_array(value, SIZE_MAX);
-  return std::any_of(elements.begin(), elements.end(), [&](std::string_view one) { return is_scalar_like(glob, one); });
-}
+bool MemberMatch::matches(const EventContent& event) const { return subscribed::EventMembers(event).meets(*this); }
 
 bool Interest::wants_kind(const EventContent& event) const noexcept {
   if (event.event_type == kUnreadableType && std::count(event_types.begin(), event_types.end(), kUnreadableType) == 0)
@@ -83,8 +66,7 @@ bool Interest::wants_kind(const EventContent& event) const noexcept {
 }
 
 bool Interest::wants(const EventContent& event) const {
-  return wants_kind(event) &&
-         std::all_of(members.begin(), members.end(), [&](const MemberMatch& one) { return one.matches(event); });
+  return wants_kind(event) && subscribed::EventMembers(event).meets_all(members);
 }
 
 bool Subscription::is_webhook() const noexcept {

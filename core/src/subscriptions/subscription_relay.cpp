@@ -4,6 +4,7 @@
 #include <mutex>
 
 #include "deliveries.hpp"
+#include "expiry.hpp"
 #include "fan_out.hpp"
 #include "invariant.hpp"
 #include "leases.hpp"
@@ -11,14 +12,13 @@
 #include "queue.hpp"
 #include "relay/running.hpp"
 #include "scans.hpp"
-#include "waybill/subscriptions.hpp"
+#include "waybill/detail/shared_connections.hpp"
 #include "waybill/wait.hpp"
 #include "worker.hpp"
 
 namespace waybill::subscribed {
 namespace {
 
-constexpr std::size_t kClaimsAtOnce = 32;  // so that a transaction stays short
 constexpr Duration kPeriodicInterval = std::chrono::minutes{1};
 constexpr Duration kLongestPause = std::chrono::seconds{5};
 constexpr Pacing kRefreshPacing{10, std::chrono::milliseconds{50}, kLongestPause};
@@ -63,8 +63,8 @@ class SubscriptionRelay::Impl {
     for (const auto& [id, lease] : under_way_) (lease->dispatcher.get()->*tell)();
   }
   [[nodiscard]] bool is_any_down() const {
-    return std::any_of(workers_.begin(), workers_.end(),
-                       [](const auto& one) { return one.second.has_work() && one.second.gate().is_down(); });
+    return std::any_of(busy_.begin(), busy_.end(),
+                       [](const auto& one) { return one.second->has_work() && one.second->gate().is_down(); });
   }
 
  private:
@@ -76,6 +76,8 @@ class SubscriptionRelay::Impl {
     visit(delivery_scan_);
     visit(table_scan_);
   }
+  void set_work_at(Id id, Timestamp when);
+  void look_at_busy_workers();
   void follow_clock(Timestamp now);
   [[nodiscard]] bool is_heartbeat_due() const;
   bool write_with_heartbeat(const subscribed::Work& work);
@@ -83,14 +85,19 @@ class SubscriptionRelay::Impl {
   void follow_gates();
   void follow(Transaction& txn);
   void refresh_due_times(Transaction& txn);
-  [[nodiscard]] bool is_ready(const Worker& worker, Timestamp now) const;
+  void count_slots();
   [[nodiscard]] bool has_room(Id id, const Worker& worker) const;
+  [[nodiscard]] bool can_claim(Id id, const Worker& worker, Timestamp now) const;
+  [[nodiscard]] std::vector<subscribed::Leases::Ready> next_to_claim(const Exchange& done, Timestamp now) const;
   [[nodiscard]] bool collect_due(bool all);
   [[nodiscard]] bool look(std::size_t room);
   void exchange(Transaction& txn, Exchange& done, std::size_t room, bool works);
   void account(Exchange& done, Step& step);
   void renew(subscribed::LeaseChange& change, Step& step);
+  void hand_out(const std::shared_ptr<Dispatcher>& dispatcher, Step& step);
+  void hand_out_blocking(std::size_t room, bool works, Step& step);
   void scan();
+  void expire_some();
   void run_periodic_tasks();
   void set_next_due(Step& step, std::size_t room, Timestamp now);
 
@@ -100,10 +107,14 @@ class SubscriptionRelay::Impl {
   std::optional<std::vector<OutageWatch::Destination>> unwatched_;  ///< They wait here for update_watch().
   subscribed::Catalog catalog_;
   std::optional<std::int64_t> followed_;  ///< The workers were made from this revision.
+  subscribed::SenderLoop loop_;           ///< Senders refer to it, so it is declared before those who own them.
+  const std::size_t most_slots_{detail::most_shared_connections()};
+  subscribed::SharedSlots slots_{most_slots_};
   std::map<Id, Worker> workers_;
-  Id last_served_{0};
-  std::map<Id, std::shared_ptr<OpenLease>>
-      under_way_;  ///< Only steps change the map, and they hold the mutex for that.
+  /// These workers may have work, now or later. A step looks at no other, so an idle subscription costs it nothing.
+  std::map<Id, Worker*> busy_;
+  subscribed::Ids reopened_;          ///< These are new, changed or resumed, and the store must say if they have work.
+  subscribed::OpenLeases under_way_;  ///< Only steps change the map, and they hold the mutex for that.
   std::mutex mutex_;
   bool is_stopping_{false};           ///< The mutex guards this flag.
   std::optional<std::int64_t> turn_;  ///< The workers know all changes up to this Head::turn.
@@ -119,6 +130,8 @@ class SubscriptionRelay::Impl {
   subscribed::Paced<subscribed::TableScan> table_scan_{subscribed::kTablePacing, stopwatch_};
   Pacer refreshes_{subscribed::kRefreshPacing, stopwatch_};
   Duration periodic_at_{Duration::min()};  ///< The periodic tasks are due at this time of the stopwatch.
+  subscribed::Expiry expiry_;
+  std::size_t expired_{0};  ///< So many have expired that were not logged yet.
   StepDetector steps_;
 };
 
@@ -131,13 +144,27 @@ void SubscriptionRelay::Impl::open() {
     if (worker.subscription().configured) worker.open(store_.now());
 }
 
+void SubscriptionRelay::Impl::set_work_at(Id id, Timestamp when) {
+  const auto worker = workers_.find(id);
+  if (worker == workers_.end()) return;
+  worker->second.work_at = when;
+  if (when == Worker::kNoWork)
+    busy_.erase(id);
+  else
+    busy_.try_emplace(id, &worker->second);
+}
+
+void SubscriptionRelay::Impl::look_at_busy_workers() {
+  for (auto& [id, worker] : busy_) worker->work_at = Timestamp{};
+}
+
 // The rules are those of docs/concepts/clocks.md. After a step back the periodic tasks restart the waits that began in
 // the future.
 void SubscriptionRelay::Impl::follow_clock(Timestamp now) {
   const ClockReading clock = steps_.read(now, time());
   if (clock.has_stepped_back()) {
     periodic_at_ = Duration::min();
-    for (auto& [id, worker] : workers_) worker.work_at = Timestamp{};
+    look_at_busy_workers();
   } else if (has_any_ && clock.has_stepped_forward()) {
     write_txn(store_, catalog_, [&](Transaction& txn) { subscribed::follow_step_forward(txn, clock.unstepped); });
   }
@@ -156,9 +183,13 @@ bool SubscriptionRelay::Impl::write_with_heartbeat(const subscribed::Work& work)
   std::optional<Duration> extended;
   const bool has_any = write_txn(store_, catalog_, [&](Transaction& txn) {
     extended = is_heartbeat_due() ? std::optional(time()) : std::nullopt;
-    for (const auto& [id, lease] : under_way_)
-      if (extended && subscribed::holds(txn.progress(id), *lease, context_.options.relay.claim.owner))
-        txn.change_progress(id).set_lease(Lease::starting(txn.now, length));
+    subscribed::Ids leased;
+    for (auto one = under_way_.begin(); extended && one != under_way_.end(); ++one) leased.push_back(one->first);
+    txn.load_progress(leased);
+    const std::string& owner = context_.options.relay.claim.owner;
+    for (const Id id : leased)
+      if (subscribed::holds(txn.progress(id), *under_way_.at(id), owner))
+        txn.change_progress(id).change_lease(owner).time = Lease::starting(txn.now, length);
     work(txn);
   });
   if (!has_any) extended = time();  // No subscription is left, and so no lease.
@@ -170,17 +201,26 @@ bool SubscriptionRelay::Impl::write_with_heartbeat(const subscribed::Work& work)
 void SubscriptionRelay::Impl::follow(Transaction& txn) {
   is_stale_ = is_stale_ || turn_ != txn.head.turn;
   turn_ = txn.head.turn;
-  if (std::exchange(followed_, txn.head.revision) == txn.head.revision) return;
-  std::set<Id> known;
-  std::vector<OutageWatch::Destination> destinations;
-  for (const subscribed::Definition& one : catalog_.all()) {
-    Worker& worker = workers_.try_emplace(one.id, context_).first->second;
-    worker.follow(one, txn.now);
-    destinations.push_back(worker.destination());
-    known.insert(one.id);
+  if (std::exchange(followed_, txn.head.revision) != txn.head.revision) {
+    std::vector<OutageWatch::Destination> destinations;
+    for (const subscribed::Definition& one : catalog_.all()) {
+      Worker& worker = workers_.try_emplace(one.id, context_).first->second;
+      if (worker.follow(one, txn.now)) reopened_.push_back(one.id);
+      destinations.push_back(worker.destination());
+    }
+    const auto is_removed = [&](const auto& one) { return catalog_.find(one.first) == nullptr; };
+    std::erase_if(busy_, is_removed);
+    std::erase_if(workers_, is_removed);
+    unwatched_ = std::move(destinations);
   }
-  std::erase_if(workers_, [&](const auto& one) { return !known.contains(one.first); });
-  unwatched_ = std::move(destinations);
+  if (reopened_.empty()) return;
+  const std::map<Id, Timestamp> with_deliveries = txn.with_deliveries();
+  txn.load_progress(reopened_);
+  for (const Id id : reopened_)
+    if (const subscribed::Progress* progress = txn.progress(id);
+        with_deliveries.contains(id) || (progress != nullptr && progress->catch_up_to))
+      set_work_at(id, Timestamp{});
+  reopened_.clear();
 }
 
 // Call it outside a transaction, because the watch calls the store while it holds its own lock.
@@ -191,13 +231,13 @@ void SubscriptionRelay::Impl::update_watch() {
 // A run of failures may have ended without a delivery of this relay, which frees its retries and changes its status.
 void SubscriptionRelay::Impl::follow_gates() {
   subscribed::Ids ceased;
-  for (auto& [id, worker] : workers_) {
-    if (worker.has_work()) worker.work_at = Timestamp{};
+  look_at_busy_workers();
+  for (auto& [id, worker] : workers_)
     if (const DestinationState state = worker.gate().state(); state.has_ceased_failing && !state.failing_since)
       ceased.push_back(id);
-  }
   if (ceased.empty()) return;
   write_with_heartbeat([&](Transaction& txn) {
+    txn.load_progress(ceased);
     for (const Id id : ceased)
       if (const subscribed::Progress* known = txn.progress(id); known != nullptr && known->failing_since)
         txn.change_progress(id).failing_since.reset();
@@ -210,22 +250,52 @@ void SubscriptionRelay::Impl::refresh_due_times(Transaction& txn) {
   refreshes_.begin();
   for (const auto& [id, when] : txn.tables.next_times())
     if (const auto worker = workers_.find(id); worker != workers_.end())
-      worker->second.work_at = std::min(worker->second.work_at, when);
+      set_work_at(id, std::min(worker->second.work_at, when));
   is_stale_ = false;
   refreshes_.end();
 }
 
-bool SubscriptionRelay::Impl::is_ready(const Worker& worker, Timestamp now) const {
-  return worker.work_at <= now && worker.is_served() && worker.gate().next_time(now) <= now;
+void SubscriptionRelay::Impl::count_slots() {
+  slots_ = subscribed::SharedSlots(most_slots_);
+  for (const auto& [id, lease] : under_way_) slots_.take(subscribed::SharedSlots::used_by(*lease->dispatcher));
 }
 
 // The deliveries of a lease that was lost, or of an earlier definition, end before others begin.
 bool SubscriptionRelay::Impl::has_room(Id id, const Worker& worker) const {
+  const auto has_slots = [&](std::size_t own) { return !worker.shares_thread() || slots_.room(own) > 0; };
   const auto open = under_way_.find(id);
-  if (open == under_way_.end()) return true;
+  if (open == under_way_.end()) return has_slots(0);
   Dispatcher& dispatcher = *open->second->dispatcher;
-  if (open->second->is_lost || !worker.uses(dispatcher)) return dispatcher.held() == 0;
-  return dispatcher.beside()->room().events > 0;
+  if (open->second->is_lost || !worker.uses(dispatcher)) return dispatcher.held() == 0 && has_slots(0);
+  return dispatcher.beside()->room().events > 0 && has_slots(subscribed::SharedSlots::used_by(dispatcher));
+}
+
+bool SubscriptionRelay::Impl::can_claim(Id id, const Worker& worker, Timestamp now) const {
+  return worker.work_at <= now && worker.is_served() && !expiry_.awaits(id) && worker.gate().next_time(now) <= now &&
+         has_room(id, worker);
+}
+
+// The subscriptions take turns, so one with a backlog gets no more claims than one with a single event.
+std::vector<subscribed::Leases::Ready> SubscriptionRelay::Impl::next_to_claim(const Exchange& done,
+                                                                              Timestamp now) const {
+  using Ready = subscribed::Leases::Ready;
+  std::vector<Ready> due;
+  for (const auto& [id, worker] : busy_)
+    if (worker->work_at <= now) due.push_back({id, worker});
+  std::stable_sort(due.begin(), due.end(),
+                   [](const Ready& a, const Ready& b) { return a.worker->last_served < b.worker->last_served; });
+  std::vector<Ready> chosen;
+  std::size_t troubled = 0;
+  for (auto one = due.begin(); one != due.end() && chosen.size() < subscribed::kMostClaims; ++one) {
+    if (one->worker->is_troubled && troubled == subscribed::kMostTroubledClaims) continue;
+    const auto open = under_way_.find(one->id);
+    const bool is_unsettled =
+        open != under_way_.end() && !open->second->done.settlements.empty() && !done.settled.contains(one->id);
+    if (is_unsettled || !can_claim(one->id, *one->worker, now)) continue;
+    troubled += one->worker->is_troubled ? 1 : 0;
+    chosen.push_back(*one);
+  }
+  return chosen;
 }
 
 // Returns whether there are outcomes to record.
@@ -246,10 +316,8 @@ bool SubscriptionRelay::Impl::look(std::size_t room) {
   has_any_ = read_txn(store_, catalog_, [&](Transaction& txn) {
     follow(txn);
     refresh_due_times(txn);
-    const auto can_go = [&](const auto& one) {
-      return is_ready(one.second, txn.now) && has_room(one.first, one.second);
-    };
-    work = (room > 0 && std::any_of(workers_.begin(), workers_.end(), can_go)) || subscribed::has_news(txn);
+    const auto can_go = [&](const auto& one) { return can_claim(one.first, *one.second, txn.now); };
+    work = (room > 0 && std::any_of(busy_.begin(), busy_.end(), can_go)) || subscribed::has_news(txn);
   });
   return work;
 }
@@ -264,20 +332,24 @@ SubscriptionRelay::Step SubscriptionRelay::Impl::step(std::size_t room, bool wor
   if (has_any_ && !works) outages_.last_look(store_);
   if (works && has_any_) {
     run_periodic_tasks();
+    expire_some();
     scan();
   }
   const std::function<bool()>& may_deliver = context_.options.relay.may_deliver;
   const bool is_held = may_deliver && !may_deliver();
   if (is_held) room = 0;
   Step step;
+  count_slots();
   if (has_outcomes || (works && (more_events_ || !found_.empty() || look(room)))) {
     (void)collect_due(true);  // Those that are not due yet share the commit.
     Exchange done;
     has_any_ = write_with_heartbeat([&](Transaction& txn) { exchange(txn, done = {}, room, works); });
     account(done, step);
   }
+  hand_out_blocking(room, works, step);
   update_watch();
   if (!has_any_) {
+    busy_.clear();
     workers_.clear();
     followed_.reset();
     found_.clear();
@@ -285,45 +357,26 @@ SubscriptionRelay::Step SubscriptionRelay::Impl::step(std::size_t room, bool wor
   if (!works || !has_any_) return step;
   // An exception here would drop the new deliveries. Their windows count them as running, so none would start again.
   const Timestamp now = store_time_or(store_, begun);
-  set_next_due(step, room - step.deliveries.size(), now);
+  set_next_due(step, room - std::min(room, step.deliveries.size()), now);
   if (is_held && step.result.next_due) step.result.next_due = std::min(*step.result.next_due, now + kAskToDeliverEvery);
   return step;
 }
 
 void SubscriptionRelay::Impl::exchange(Transaction& txn, Exchange& done, std::size_t room, bool works) {
   follow(txn);
-  subscribed::Leases leases(txn, context_.options.relay, done);
-  std::set<Id> back;
-  for (const auto& [id, lease] : under_way_) {
-    if (lease->done.settlements.empty()) continue;
-    leases.settle(lease);
-    back.insert(id);
-    if (is_ahead(lease->claim.time, txn.now)) periodic_at_ = Duration::min();
-  }
-  done.last_served = last_served_;
+  subscribed::Leases leases(txn, context_.options.relay, under_way_, done);
+  leases.settle(!works);
+  for (const Id id : done.settled)
+    if (is_ahead(under_way_.at(id)->claim.time, txn.now)) periodic_at_ = Duration::min();
   done.found = found_;
   if (works) {
     refresh_due_times(txn);
     txn.head.ordered = txn.head.ordered || context_.options.relay.claim.ordering == Ordering::aggregate;
     done.more_events = subscribed::fan_out(txn, done.found);
-    for (const std::set<Id>* ids : {&txn.given, &back})
-      for (const Id id : *ids)
-        if (const auto worker = workers_.find(id); worker != workers_.end()) worker->second.work_at = Timestamp{};
-    auto next = workers_.upper_bound(last_served_);
-    std::size_t tried = 0;
-    for (std::size_t left = workers_.size(); left > 0 && done.claims < room && tried < subscribed::kClaimsAtOnce;
-         --left, ++next) {
-      if (next == workers_.end()) next = workers_.begin();
-      auto& [id, worker] = *next;
-      if (!is_ready(worker, txn.now) || !has_room(id, worker)) continue;
-      const auto open = under_way_.find(id);
-      // The clock may have been set since follow_clock(), as while this transaction waited for its lock.
-      if (leases.take_over(id, worker, steps_.read(txn.now, time()).unstepped) &&
-          !(txn.progress(id)->catch_up_to && subscribed::catch_up(txn, catalog_.get(worker.subscription().name))))
-        leases.claim(id, worker, open != under_way_.end() ? open->second : nullptr);
-      done.last_served = id;
-      ++tried;
-    }
+    for (const std::set<Id>* ids : {&txn.given, &done.settled})
+      for (const Id id : *ids) set_work_at(id, Timestamp{});
+    // The clock may have been set since follow_clock(), as while this transaction waited for its lock.
+    if (room > 0) leases.claim(next_to_claim(done, txn.now), room, slots_, steps_.read(txn.now, time()).unstepped);
   }
   done.more_events = done.more_events || txn.has_noted_changes;
   done.unwanted = txn.unwanted;
@@ -352,19 +405,19 @@ void SubscriptionRelay::Impl::account(Exchange& done, Step& step) {
   }
   if (done.unwanted != 0) telemetry.count("events_unwanted_total", {}, done.unwanted);
   for (const auto& [id, lease] : under_way_) {
+    if (has_any_ && !done.settled.contains(id)) continue;
     add(result, lease->done.counts);
     result.settled += lease->done.settlements.size();
     lease->done = {.observer = std::move(lease->done.observer)};
     lease->history = {};
   }
-  for (const auto& [id, when] : done.work_at) workers_.at(id).work_at = when;
+  for (const auto& [id, when] : done.work_at) set_work_at(id, when);
   for (auto& [id, change] : done.changes) renew(change, step);
   {
     const std::lock_guard lock(mutex_);
     std::erase_if(under_way_, [](const auto& one) { return one.second->is_over(); });
   }
   turn_ = done.turn;
-  last_served_ = done.last_served;
   more_events_ = done.more_events;
   found_ = std::move(done.found);
 }
@@ -392,10 +445,30 @@ void SubscriptionRelay::Impl::renew(subscribed::LeaseChange& change, Step& step)
   lease.claimed_at = change.claimed_at;
   lease.heartbeat_at = change.claimed_at + Lease::heartbeat_interval(context_.options.relay.claim.lease);
   const Timestamp now = lease.claim.time + (time() - lease.claimed_at);
-  if (!lease.dispatcher->take(std::move(events), std::move(change.passes), now, lease.done)) return;
-  step.deliveries.emplace_back([dispatcher = lease.dispatcher] {
-    while (dispatcher->deliver(kInterruptLook)) continue;
-  });
+  if (lease.dispatcher->take(std::move(events), std::move(change.passes), now, lease.done))
+    hand_out(lease.dispatcher, step);
+}
+
+void SubscriptionRelay::Impl::hand_out(const std::shared_ptr<Dispatcher>& dispatcher, Step& step) {
+  if (!subscribed::transport_of(*dispatcher).shares_thread())
+    step.deliveries.emplace_back([dispatcher] {
+      while (dispatcher->deliver(kInterruptLook)) continue;
+    });
+  else if (loop_.add(dispatcher))
+    step.deliveries.emplace_back([this] { loop_.run(); });
+}
+
+// A webhook that sends batches shows only when it is opened that it needs a thread. If the relay has none for it, its
+// events go back, and its next claim waits for one.
+void SubscriptionRelay::Impl::hand_out_blocking(std::size_t room, bool works, Step& step) {
+  for (const std::shared_ptr<Dispatcher>& dispatcher : loop_.take_blocking()) {
+    if (works && step.deliveries.size() < room) {
+      hand_out(dispatcher, step);
+      continue;
+    }
+    dispatcher->beside()->window().give_back();
+    while (dispatcher->deliver(Duration{0})) continue;
+  }
 }
 
 // While fan_out() has work enough, scans take their longest pause, since they would mostly find what it is about to.
@@ -412,16 +485,29 @@ void SubscriptionRelay::Impl::run_periodic_tasks() {
   periodic_at_ = time() + subscribed::kPeriodicInterval;
   for (auto& [id, worker] : workers_) worker.close_if_unused();
   subscribed::upgrade(store_, catalog_);
-  if (const std::size_t expired = Subscriptions(store_).expire(); expired != 0 && context_.log)
-    context_.log(LogLevel::warning, std::to_string(expired) +
-                                        " deliveries to subscriptions have expired: they waited longer than max_age");
+  expiry_.search(store_, catalog_);
+  bool has_later_times = false;
+  read_txn(store_, catalog_, [&](Transaction& txn) {
+    has_later_times = is_ahead(txn.head.latest, txn.now) || is_behind(txn.now, txn.head.latest);
+  });
+  if (!has_later_times) return;
   write_with_heartbeat([&](Transaction& txn) {
     for (const auto& [id, when] : txn.tables.next_times())
       if (workers_.contains(id) && txn.tables.restart_held(id, txn.now + kClockTolerance, txn.now) != 0) {
         txn.changed = true;
-        workers_.at(id).work_at = Timestamp{};
+        set_work_at(id, Timestamp{});
       }
   });
+}
+
+void SubscriptionRelay::Impl::expire_some() {
+  if (!expiry_.has_work()) return;
+  expired_ += expiry_.step(store_, catalog_);
+  if (expiry_.has_work() || expired_ == 0) return;
+  if (context_.log)
+    context_.log(LogLevel::warning, std::to_string(expired_) +
+                                        " deliveries to subscriptions have expired: they waited longer than max_age");
+  expired_ = 0;
 }
 
 void SubscriptionRelay::Impl::set_next_due(Step& step, std::size_t room, Timestamp now) {
@@ -431,7 +517,8 @@ void SubscriptionRelay::Impl::set_next_due(Step& step, std::size_t room, Timesta
   Timestamp next = by_store_clock(periodic_at_);
   if (is_stale_) next = std::min(next, now + refreshes_.left());
   if (const auto look = outages_.next_look()) next = std::min(next, by_store_clock(*look));
-  result.more = more_events_;
+  result.more = more_events_ || expiry_.has_work();
+  count_slots();
   for (const auto& [id, lease] : under_way_) {
     const auto worker = workers_.find(id);
     lease->dispatcher->beside()->expect_more(worker != workers_.end() && worker->second.work_at <= now);
@@ -440,8 +527,10 @@ void SubscriptionRelay::Impl::set_next_due(Step& step, std::size_t room, Timesta
     result.more = result.more || !lease->done.settlements.empty();
   }
   result.limited = is_stale_;
-  for (const auto& [id, worker] : workers_) {
-    if (!worker.has_work() || !has_room(id, worker)) continue;
+  // If the next step follows at once, no time is needed, and finding it would cost more than the step.
+  for (auto one = busy_.begin(); one != busy_.end() && !result.more; ++one) {
+    const Worker& worker = *one->second;
+    if (!worker.has_work() || !has_room(one->first, worker)) continue;
     const Timestamp open = worker.gate().next_time(now);
     const Timestamp when = std::max(worker.work_at, open);
     if (when <= now)

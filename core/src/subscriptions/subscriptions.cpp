@@ -183,12 +183,12 @@ std::vector<Delivery> Subscriptions::deliveries_of(const Event& event) {
   if (event.archived) return {};
   return collect<Delivery>(store_, [&](Transaction& txn, std::vector<Delivery>& deliveries) {
     Marks marks = marks_among(txn.tables, std::span(&event.id, 1));
-    for (const Definition& one : txn.catalog.all()) {
-      auto known = deliveries_among(txn, one, std::span(&event, 1), marks);
+    for (const Definition* one : concerned_with(txn, std::span(&event, 1), marks)) {
+      auto known = deliveries_among(txn, *one, std::span(&event, 1), marks);
       if (known.empty()) continue;
       Delivery& delivery = deliveries.emplace_back(known[event.id]);
-      delivery.subscription = one.subscription.name;
-      delivery.paused = one.subscription.paused.has_value();
+      delivery.subscription = one->subscription.name;
+      delivery.paused = one->subscription.paused.has_value();
     }
   });
 }

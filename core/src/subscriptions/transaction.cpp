@@ -8,13 +8,23 @@ namespace waybill::subscribed {
 
 void Catalog::refresh(Tables& tables, const Head& head) {
   if (revision_ == head.revision) return;
+  std::vector<Tables::Row> rows = tables.rows();
+  std::sort(rows.begin(), rows.end(), [](const Tables::Row& a, const Tables::Row& b) { return a.name < b.name; });
   std::vector<Definition> definitions;
-  for (const Tables::Row& row : tables.rows()) definitions.push_back(Definition::parse_or_pause(row));
-  std::sort(definitions.begin(), definitions.end(),
-            [](const Definition& a, const Definition& b) { return a.subscription.name < b.subscription.name; });
+  std::unordered_map<Id, std::size_t> places;
+  for (const Tables::Row& row : rows) {
+    // Usually one definition among thousands has changed.
+    const auto known = places_.find(row.id);
+    const bool is_same = known != places_.end() && rows_[known->second].name == row.name &&
+                         rows_[known->second].definition == row.definition;
+    places.emplace(row.id, definitions.size());
+    definitions.push_back(is_same ? all_[known->second] : Definition::parse_or_pause(row));
+  }
   all_ = std::move(definitions);
+  rows_ = std::move(rows);
+  places_ = std::move(places);
   revision_ = head.revision;
-  by_kind_.clear();
+  filters_.rebuild(all_);
   looks_into_events_ = std::any_of(all_.begin(), all_.end(),
                                    [](const Definition& one) { return !one.subscription.wants.members.empty(); });
   has_ordered_ = std::any_of(all_.begin(), all_.end(),
@@ -27,26 +37,20 @@ const Definition* Catalog::find(std::string_view name) const {
   return found != all_.end() && found->subscription.name == name ? &*found : nullptr;
 }
 
+const Definition* Catalog::find(Id id) const {
+  const auto found = places_.find(id);
+  return found != places_.end() ? &all_[found->second] : nullptr;
+}
+
 const Definition& Catalog::get(std::string_view name) const {
   if (const Definition* found = find(name)) return *found;
   throw StorageError(ErrorCode::invalid, "there is no subscription '" + utf8::for_message(name) + "'");
 }
 
 void Catalog::takers_of(const Event& event, Ids& takers) {
-  constexpr std::size_t kMostKinds = 20'000;
-  if (by_kind_.size() > kMostKinds) by_kind_.clear();
-  kind_.assign(event.publish_channel).append(1, '\0').append(event.event_type).append(1, '\0');
-  kind_.append(event.aggregate_type).append(1, '\0');
-  if (event.topic) kind_.append(*event.topic);
-  const auto [kind, is_new] = by_kind_.try_emplace(kind_);
-  for (std::size_t at = 0; is_new && at < all_.size(); ++at)
-    if (all_[at].subscription.wants.wants_kind(event)) kind->second.push_back(at);
   takers.clear();
-  for (const std::size_t at : kind->second) {
-    const Definition& one = all_[at];
-    const SubscriptionFilter& wants = one.subscription.wants;
-    if (one.reaches(event) && (wants.members.empty() || wants.wants(event))) takers.push_back(one.id);
-  }
+  for (const std::size_t at : filters_.matching(all_, event))
+    if (all_[at].reaches(event)) takers.push_back(all_[at].id);
 }
 
 const Progress* Transaction::progress(Id subscription) {
@@ -55,6 +59,29 @@ const Progress* Transaction::progress(Id subscription) {
   if (is_new)
     if (const std::optional<std::string> text = tables.state(subscription)) known = Progress::parse(*text);
   return known ? &*known : nullptr;
+}
+
+void Transaction::load_progress(Ids subscriptions) {
+  std::erase_if(subscriptions, [&](Id id) { return !progresses.try_emplace(id).second; });
+  if (subscriptions.empty()) return;
+  for (const auto& [id, text] : tables.states(subscriptions)) progresses[id] = Progress::parse(text);
+}
+
+void Transaction::load_all_progress() {
+  Ids all;
+  all.reserve(catalog.all().size());
+  for (const Definition& one : catalog.all()) all.push_back(one.id);
+  load_progress(std::move(all));
+}
+
+std::map<Id, Timestamp> Transaction::with_deliveries() {
+  std::map<Id, Timestamp> found;
+  for (const auto& [id, oldest] : tables.oldest_times())
+    if (catalog.find(id) != nullptr) {
+      Timestamp& known = found.try_emplace(id, oldest).first->second;
+      known = std::min(known, oldest);
+    }
+  return found;
 }
 
 void Transaction::redefine(const Definition& definition) {
@@ -92,6 +119,18 @@ std::optional<Transaction> open_txn(Tables& tables, Catalog& catalog, Timestamp 
   return Transaction{.tables = tables, .catalog = catalog, .head = *head, .now = now, .emptied = is_empty};
 }
 
+void save_progress(Transaction& txn) {
+  Tables::BySubscription<std::string> states;
+  for (const Id id : txn.progressed) {
+    const Progress& progress = txn.change_progress(id);
+    if (progress.catch_up_to)
+      txn.tables.set_state(id, progress.text(), true);
+    else
+      states.emplace_back(id, progress.text());
+  }
+  txn.tables.set_states(states);
+}
+
 }  // namespace
 
 bool read_txn(IEventRepository& store, Catalog& catalog, const Work& work, bool first) {
@@ -119,7 +158,7 @@ bool write_txn(IEventRepository& store, Catalog& catalog, const Work& work, bool
     Transaction& txn = *opened;
     work(txn);
     if (!txn.changed) return;
-    for (const Id one : txn.progressed) txn.change_progress(one).save(tables, one);
+    save_progress(txn);
     ++txn.head.turn;
     tables.set_head(txn.emptied ? std::string{} : txn.head.text());
   });

@@ -6,6 +6,7 @@
 #include <set>
 #include <unordered_map>
 
+#include "filter_index.hpp"
 #include "records.hpp"
 
 namespace waybill::subscribed {
@@ -17,6 +18,7 @@ class Catalog {
   void refresh(Tables& tables, const Head& head);
   [[nodiscard]] const std::vector<Definition>& all() const noexcept { return all_; }
   [[nodiscard]] const Definition* find(std::string_view name) const;
+  [[nodiscard]] const Definition* find(Id id) const;
   /// Throws StorageError `invalid` for an unknown name.
   [[nodiscard]] const Definition& get(std::string_view name) const;
   [[nodiscard]] bool looks_into_events() const noexcept { return looks_into_events_; }
@@ -30,9 +32,9 @@ class Catalog {
   std::vector<Definition> all_;  ///< They are sorted by name.
   bool looks_into_events_{false};
   bool has_ordered_{false};
-  /// The map caches indexes into all_, so that an event costs no more with a thousand subscriptions than with ten.
-  std::unordered_map<std::string, std::vector<std::size_t>> by_kind_;
-  std::string kind_;
+  std::unordered_map<Id, std::size_t> places_;  ///< They index all_.
+  std::vector<Tables::Row> rows_;               ///< Each definition was parsed from the row at its place.
+  FilterIndex filters_;
 };
 
 struct Transaction {
@@ -53,6 +55,11 @@ struct Transaction {
   /// A state is read once, and saved at the end if it has changed. Returns nullptr if the subscription is gone.
   [[nodiscard]] const Progress* progress(Id subscription);
   [[nodiscard]] Progress& change_progress(Id subscription);
+  /// Reads these states in one go, ahead of the calls that ask for each.
+  void load_progress(Ids subscriptions);
+  void load_all_progress();
+  /// Returns the subscriptions that may have unfinished deliveries, each with the time before which none was queued.
+  [[nodiscard]] std::map<Id, Timestamp> with_deliveries();
   /// Saves a changed definition, so that relays follow it.
   void redefine(const Definition& definition);
 

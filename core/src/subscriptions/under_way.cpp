@@ -14,18 +14,21 @@ constexpr std::size_t kMostFollowers = 10 * kFollowersAtOnce;
 
 }  // namespace
 
-UnderWay::UnderWay(std::span<const Held> rows, Ordering ordering, KnownAggregates& known) : known_(known) {
-  for (const Held& row : rows) {
-    events_.insert(row.event);
-    if (ordering == Ordering::aggregate) aggregates_.insert(row.aggregate);
-  }
+void UnderWay::add(Id event, std::optional<Id> aggregate) {
+  events_.insert(event);
+  if (aggregate && ordering_ == Ordering::aggregate) aggregates_.insert(*aggregate);
 }
 
-UnderWay::Front UnderWay::first_queued(Tables& tables, Id subscription, std::size_t most) {
-  const std::size_t followers =
-      aggregates_.empty() || known_.empty() ? 0 : std::min(known_.size() + kFollowersAtOnce, kMostFollowers);
-  const std::size_t asked = most + events_.size() + followers;
-  Front front{tables.queued(subscription, {asked}), false, std::nullopt};
+std::size_t UnderWay::followers_to_pass() const {
+  return aggregates_.empty() || known_.empty() ? 0 : std::min(known_.size() + kFollowersAtOnce, kMostFollowers);
+}
+
+std::size_t UnderWay::rows_for(std::size_t most) const { return most + events_.size() + followers_to_pass(); }
+
+UnderWay::Front UnderWay::first_queued(Tables& tables, std::vector<Tables::Queued> rows, std::size_t most) {
+  const std::size_t followers = followers_to_pass();
+  const std::size_t asked = rows_for(most);
+  Front front{std::move(rows), false, std::nullopt};
   std::vector<Tables::Queued>& queued = front.queued;
   if (queued.size() == asked) front.last_seen = queued.back().event;
   std::erase_if(queued, [&](const Tables::Queued& one) { return events_.contains(one.event); });
@@ -34,8 +37,13 @@ UnderWay::Front UnderWay::first_queued(Tables& tables, Id subscription, std::siz
     const auto found = known_.find(one.event);
     return found != known_.end() && aggregates_.contains(found->second);
   };
+  if (followers == kMostFollowers && front.last_seen)
+    for (const Tables::Queued& one : queued)
+      if (is_follower(one))
+        front.in_the_way.push_back({.event = one.event, .aggregate = known_.at(one.event), .queued = one.since});
   if (followers > 0 ? std::erase_if(queued, is_follower) == 0 : !front.last_seen) known_ = {};
-  front.has_more = queued.size() >= most || (front.last_seen && followers < kMostFollowers);
+  if (queued.size() >= most) front.in_the_way.clear();
+  front.has_more = queued.size() >= most || front.last_seen;
   queued.resize(std::min(queued.size(), most));
   return front;
 }
@@ -49,7 +57,7 @@ void UnderWay::learn_aggregates(Tables& tables, std::span<const Tables::Queued> 
     else
       unknown.push_back(one.event);
   known_ = std::move(still_queued);
-  EventCache without_payloads(tables, false);
+  EventCache without_payloads(tables, EventCache::Reads::events);
   for (const Event* event : without_payloads.read(unknown, 0))
     if (event != nullptr) known_.emplace(event->id, aggregate_of(*event));
 }

@@ -14,34 +14,6 @@ namespace {
 // A batch is kept small because hundreds may be under way at once.
 constexpr std::size_t kWorkerClaimBytes = 1U << 20;
 
-/// The delivering thread opens the transport, so a destination that opens slowly or not at all holds up no other.
-class OpenedOnDemand final : public ITransport {
- public:
-  explicit OpenedOnDemand(std::function<std::unique_ptr<ITransport>()> open) : open_(std::move(open)) {}
-
-  std::vector<Outcome> deliver(std::span<const Event> events, Duration budget) override {
-    if (!failure_) open();
-    if (!transport_) throw TransportError(std::exchange(failure_, std::nullopt).value_or(""));
-    return transport_->deliver(events, budget);
-  }
-  ISender* window_sender() override {
-    open();
-    return transport_ ? transport_->window_sender() : nullptr;
-  }
-
- private:
-  void open() try {
-    failure_.reset();
-    if (!transport_) transport_ = open_();
-  } catch (const std::exception& error) {
-    failure_ = error.what();
-  }
-
-  std::function<std::unique_ptr<ITransport>()> open_;
-  std::unique_ptr<ITransport> transport_;
-  std::optional<std::string> failure_;  ///< The next deliver() reports it, and does not try again.
-};
-
 /// In doubt it says yes.
 bool has_failed_deliveries(IEventRepository& store, Id subscription, const FailureUnit& unit, bool counts_dead) {
   constexpr std::size_t kSample = 200;
@@ -93,7 +65,7 @@ Worker::~Worker() {
   if (gate_ != nullptr) gate_->set_paused(true);
 }
 
-void Worker::follow(const Definition& definition, Timestamp now) {
+bool Worker::follow(const Definition& definition, Timestamp now) {
   const Subscription& stored = definition.subscription;
   id_ = definition.id;
   const bool is_tried = std::exchange(tries_, definition.tries) != definition.tries;
@@ -105,18 +77,19 @@ void Worker::follow(const Definition& definition, Timestamp now) {
   next.configured = is_own;
   next.paused.reset();
   const bool was_served = std::exchange(served_, !stored.paused && (next.configured || !stored.configured));
-  if (gate_ == nullptr || next != subscription_) {
+  const bool is_changed = gate_ == nullptr || next != subscription_;
+  const bool is_reopened = served_ && (is_tried || !was_served);
+  if (is_changed) {
     if (gate_ != nullptr) gate_->set_paused(true);  // The rest of a batch under way goes by the new definition.
     gate_ = policy_of(next).make_gate();
     dispatcher_.reset();
     subscription_ = std::move(next);
     gate_->set_probing(probing_of(context_.options.relay, retry_policy(), true));
-    work_at = Timestamp{};
-  } else if (served_ && (is_tried || !was_served)) {
+  } else if (is_reopened) {
     gate_->try_now(now);
-    work_at = Timestamp{};
   }
   gate_->set_paused(!served_);
+  return is_changed || is_reopened;
 }
 
 OutageWatch::Destination Worker::destination() const {
@@ -129,7 +102,14 @@ OutageWatch::Destination Worker::destination() const {
   return destination;
 }
 
-void Worker::open(Timestamp now) { make_dispatcher(context_.options.open(subscription_, now), now); }
+void Worker::open(Timestamp now) { transport_of(*dispatcher(now)).open_now(); }
+
+// Only a webhook is known to open without waiting for its server.
+bool Worker::may_share_thread() const { return subscription_.is_webhook() && context_.options.relay.on_outcomes; }
+
+bool Worker::shares_thread() const {
+  return dispatcher_ != nullptr ? transport_of(*dispatcher_).shares_thread() : may_share_thread();
+}
 
 void Worker::close_if_unused() {
   if (!std::exchange(used_, false) && !subscription_.configured && dispatcher_.use_count() == 1) dispatcher_.reset();
@@ -138,10 +118,7 @@ void Worker::close_if_unused() {
 const std::shared_ptr<Dispatcher>& Worker::dispatcher(Timestamp now) {
   used_ = true;
   const bool has_lost_secret = secrets_ > 1 && now >= subscription_.old_secret_until;
-  if (dispatcher_ == nullptr || has_lost_secret)
-    make_dispatcher(std::make_unique<OpenedOnDemand>(
-                        [open = context_.options.open, one = subscription_, now] { return open(one, now); }),
-                    now);
+  if (dispatcher_ == nullptr || has_lost_secret) make_dispatcher(now);
   return dispatcher_;
 }
 
@@ -153,7 +130,7 @@ RetryPolicy Worker::retry_policy() const {
   return suits ? context_.options.retry : RetryPolicy::parse(kWebhookRetry);
 }
 
-void Worker::make_dispatcher(std::unique_ptr<ITransport> transport, Timestamp now) {
+void Worker::make_dispatcher(Timestamp now) {
   const Subscription& one = subscription_;
   RelayOptions options = context_.options.relay;
   options.claim.ordering = one.order.value_or(options.claim.ordering);
@@ -162,7 +139,8 @@ void Worker::make_dispatcher(std::unique_ptr<ITransport> transport, Timestamp no
   std::vector<Route> routes(1);
   Route& route = routes.front();
   route.name = "subscription:" + one.name;
-  route.transport = std::move(transport);
+  route.transport = std::make_unique<TransportOnDemand>(
+      [open = context_.options.open, one, now] { return open(one, now); }, may_share_thread());
   route.retry = retry_policy();
   route.gate = gate_;
   if (one.deadline) route.budget = std::min(*one.deadline, options.delivery_budget);

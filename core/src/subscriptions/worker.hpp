@@ -2,7 +2,7 @@
 // A worker connects a relay to one subscription's destination, and remembers when that subscription has work.
 
 #include "records.hpp"
-#include "relay/dispatcher.hpp"
+#include "sender_loop.hpp"
 #include "under_way.hpp"
 #include "waybill/subscription_relay.hpp"
 
@@ -25,8 +25,9 @@ class Worker {
   Worker(const Worker&) = delete;
   Worker& operator=(const Worker&) = delete;
 
-  /// Adopts the stored definition. The dispatcher is replaced if more than the pause has changed.
-  void follow(const Definition& definition, Timestamp now);
+  /// Adopts the stored definition. The dispatcher is replaced if more than the pause has changed. Returns whether
+  /// deliveries that had to wait may go now.
+  [[nodiscard]] bool follow(const Definition& definition, Timestamp now);
   /// Opens the destination now and not at the first delivery. Throws as SubscriptionOptions::open does.
   void open(Timestamp now);
   /// Closes the destination if it was not used since the last call, unless it is from the configuration.
@@ -40,18 +41,23 @@ class Worker {
   [[nodiscard]] Gate& gate() const noexcept { return *gate_; }
   [[nodiscard]] OutageWatch::Destination destination() const;
   [[nodiscard]] const std::shared_ptr<Dispatcher>& dispatcher(Timestamp now);
+  /// Returns whether its deliveries go to the SenderLoop, and not to a thread of their own.
+  [[nodiscard]] bool shares_thread() const;
   /// Returns whether the dispatcher is still that of the definition.
   [[nodiscard]] bool uses(const Dispatcher& dispatcher) const noexcept { return dispatcher_.get() == &dispatcher; }
 
   static constexpr Timestamp kNoWork = Timestamp::max();
-  Timestamp work_at{};  ///< A claim before this time would find nothing.
+  Timestamp work_at{kNoWork};  ///< A claim before this time would find nothing.
   std::uint64_t turn{0};
+  std::int64_t last_served{0};  ///< Head::turn at its last claim. The worker that has waited longest goes first.
+  bool is_troubled{false};      ///< Its last claim has met held deliveries, or a lease that had run out.
   KnownAggregates aggregates{};
   bool looks_far{false};  ///< The last claim had Claim::has_put_aside.
 
  private:
   [[nodiscard]] RetryPolicy retry_policy() const;
-  void make_dispatcher(std::unique_ptr<ITransport> transport, Timestamp now);
+  [[nodiscard]] bool may_share_thread() const;
+  void make_dispatcher(Timestamp now);
 
   const WorkerContext& context_;
   Subscription subscription_;  ///< Its `paused` is always empty.

@@ -27,7 +27,9 @@ CREATE TABLE IF NOT EXISTS waybill_subscription_queue (
     subscription BIGINT NOT NULL,
     event_id BIGINT UNSIGNED NOT NULL,
     queued BIGINT NOT NULL,
-    PRIMARY KEY (subscription, event_id)
+    PRIMARY KEY (subscription, event_id),
+    KEY idx_queue_age (subscription, queued),
+    KEY idx_queue_event (event_id)
 ) ENGINE=InnoDB DEFAULT CHARSET=utf8mb4 COLLATE={collation};
 
 CREATE TABLE IF NOT EXISTS waybill_subscription_held (
@@ -43,17 +45,31 @@ CREATE TABLE IF NOT EXISTS waybill_subscription_held (
     PRIMARY KEY (event_id, subscription),
     KEY idx_held_event (subscription, event_id),
     KEY idx_held_due (subscription, due, event_id),
-    KEY idx_held_aggregate (subscription, aggregate, dead, event_id)
+    KEY idx_held_aggregate (subscription, aggregate, dead, event_id),
+    KEY idx_held_age (subscription, queued)
 ) ENGINE=InnoDB DEFAULT CHARSET=utf8mb4 COLLATE={collation};
 
 -- name: subscription_insert
 INSERT INTO waybill_subscription (event_table, name, definition, state, catching_up) VALUES (?, ?, ?, '', 0)
+
+-- name: subscription_states
+SELECT id, state FROM waybill_subscription WHERE id IN ({list})
+
+-- name: subscription_set_states
+-- Ids, their states, the ids again.
+UPDATE waybill_subscription SET catching_up = 0, state = ELT(FIELD(id, {list}), {list}) WHERE id IN ({list})
 
 -- name: subscription_next_times
 -- Each part jumps from one subscription to the next in its index.
 SELECT subscription, 0 FROM waybill_subscription_queue GROUP BY subscription
 UNION ALL
 SELECT subscription, MIN(due) FROM waybill_subscription_held FORCE INDEX (idx_held_due) GROUP BY subscription
+
+-- name: subscription_oldest_times
+-- It jumps in the same way, through the indexes by age.
+SELECT subscription, MIN(queued) FROM waybill_subscription_queue GROUP BY subscription
+UNION ALL
+SELECT subscription, MIN(queued) FROM waybill_subscription_held GROUP BY subscription
 
 -- name: event_ids
 -- ? from this id, ? limit.
@@ -93,6 +109,11 @@ WHERE event_table = ? AND event_id IN ({list})
 SELECT event_id FROM waybill_subscription_mark FORCE INDEX (PRIMARY)
 WHERE event_table = ? AND event_id {onwards} ? ORDER BY event_id {direction} LIMIT ?
 
+-- name: marks_between
+-- Event tables, ? from this id, ? to that one.
+SELECT event_table, event_id, takers FROM waybill_subscription_mark
+WHERE event_table IN ({list}) AND event_id >= ? AND event_id <= ?
+
 -- name: marks_put
 REPLACE INTO waybill_subscription_mark (event_table, event_id, takers) VALUES {rows}
 
@@ -104,6 +125,11 @@ DELETE FROM waybill_subscription_mark WHERE event_table = ? AND event_id IN ({li
 SELECT event_id, queued FROM waybill_subscription_queue FORCE INDEX (PRIMARY)
 WHERE subscription = ? AND event_id {onwards} ? ORDER BY event_id {direction} LIMIT ?
 
+-- name: queue_front
+-- ? subscription, ? limit.
+SELECT event_id, queued FROM waybill_subscription_queue FORCE INDEX (PRIMARY)
+WHERE subscription = ? ORDER BY event_id LIMIT ?
+
 -- name: queue_among
 SELECT event_id FROM waybill_subscription_queue FORCE INDEX (PRIMARY)
 WHERE subscription = ? AND event_id IN ({list})
@@ -113,6 +139,14 @@ INSERT IGNORE INTO waybill_subscription_queue (subscription, event_id, queued) V
 
 -- name: queue_erase
 DELETE FROM waybill_subscription_queue WHERE subscription = ? AND event_id IN ({list})
+
+-- name: queue_erase_pairs
+-- Rows of a subscription and an event.
+DELETE FROM waybill_subscription_queue WHERE (subscription, event_id) IN ({rows})
+
+-- name: held_first_dues
+SELECT subscription, MIN(due) FROM waybill_subscription_held FORCE INDEX (idx_held_due)
+WHERE subscription IN ({list}) GROUP BY subscription
 
 -- name: held_walk
 -- ? subscription, ? from this id, ? limit.
@@ -124,11 +158,6 @@ WHERE subscription = ? AND event_id {onwards} ? ORDER BY event_id {direction} LI
 SELECT event_id, aggregate, due, dead, attempts, reason, queued, changed
 FROM waybill_subscription_held FORCE INDEX (idx_held_event)
 WHERE subscription = ? AND event_id IN ({list})
-
--- name: held_before
-SELECT event_id, aggregate, due, dead, attempts, reason, queued, changed
-FROM waybill_subscription_held FORCE INDEX (idx_held_event)
-WHERE subscription = ? AND queued < ? ORDER BY event_id LIMIT ?
 
 -- name: held_by_time
 -- ? subscription, ? due before, ? limit.
@@ -159,8 +188,8 @@ DELETE FROM waybill_subscription_held WHERE subscription = ? AND event_id IN ({l
 UPDATE waybill_subscription_held SET due = ? WHERE subscription = ? AND due = ? AND dead = 0
 
 -- name: unowed
--- A condition: no subscription needs the event any more. Queues have no index by event, so each that is not empty
--- is asked. Subqueries that give a value are run as they are written.
+-- With one of the two forms of `unqueued`, the condition that no subscription needs the event any more. Subqueries
+-- that give a value are run as they are written.
 ({event_deleted} <> 0
  OR (SELECT 1 FROM waybill_subscription_mark AS mark
      WHERE mark.event_table = {event_table} AND mark.event_id = {event_id}) IS NOT NULL)
@@ -168,9 +197,22 @@ AND (SELECT 1 FROM waybill_subscription_queue AS listed
      WHERE listed.subscription = {changed_queue} AND listed.event_id = {event_id}) IS NULL
 AND (SELECT 1 FROM waybill_subscription AS one
      WHERE one.event_table = {event_table} AND one.catching_up = 1 LIMIT 1) IS NULL
-AND (SELECT 1 FROM waybill_subscription_held AS held STRAIGHT_JOIN waybill_subscription AS one
-     WHERE held.event_id = {event_id} AND one.id = held.subscription AND one.event_table = {event_table}
+
+-- name: has_queue_index
+SELECT COUNT(*) FROM information_schema.statistics
+WHERE table_schema = DATABASE() AND table_name = 'waybill_subscription_queue' AND index_name = 'idx_queue_event'
+
+-- name: unqueued_by_index
+(SELECT 1 FROM waybill_subscription_held AS held STRAIGHT_JOIN waybill_subscription AS one
+ WHERE held.event_id = {event_id} AND one.id = held.subscription AND one.event_table = {event_table} LIMIT 1) IS NULL
+AND (SELECT 1 FROM waybill_subscription_queue AS queue STRAIGHT_JOIN waybill_subscription AS one
+     WHERE queue.event_id = {event_id} AND one.id = queue.subscription AND one.event_table = {event_table}
      LIMIT 1) IS NULL
+
+-- name: unqueued
+-- For a store whose queues `waybill init` has not given their index by event yet. Each that is not empty is asked.
+(SELECT 1 FROM waybill_subscription_held AS held STRAIGHT_JOIN waybill_subscription AS one
+ WHERE held.event_id = {event_id} AND one.id = held.subscription AND one.event_table = {event_table} LIMIT 1) IS NULL
 AND (SELECT 1 FROM (SELECT subscription FROM waybill_subscription_queue GROUP BY subscription) AS busy
      STRAIGHT_JOIN waybill_subscription_queue AS queue STRAIGHT_JOIN waybill_subscription AS one
      WHERE queue.subscription = busy.subscription AND queue.event_id = {event_id} AND one.id = queue.subscription

@@ -1,5 +1,6 @@
 -- Subscriptions. sql/mysql/queries describes the tables and the parameters. `subscription + 0` and `subscription * 1`
--- choose an index of waybill_subscription_held, as sql/postgres/schema/0001_outbox.sql explains.
+-- choose an index of waybill_subscription_held, as sql/postgres/schema/0001_outbox.sql explains. So does `event_id + 0`.
+-- The indexes by age have a condition that is always true, so that only a query about `queued` can choose them.
 --
 -- Each id of a list is looked up by itself. For `event_id IN (…)`, a planner that takes the table for small searches by
 -- the key's first column alone, and so reads all rows.
@@ -16,6 +17,8 @@ CREATE TABLE IF NOT EXISTS waybill_subscription_mark (
 CREATE TABLE IF NOT EXISTS waybill_subscription_queue (
     subscription bigint, event_id bigint, queued bigint NOT NULL, PRIMARY KEY (subscription, event_id)
 ) WITH ({eager_vacuum});
+CREATE INDEX IF NOT EXISTS idx_queue_age ON waybill_subscription_queue (subscription, queued) WHERE queued IS NOT NULL;
+CREATE INDEX IF NOT EXISTS idx_queue_event ON waybill_subscription_queue ((event_id + 0));
 
 CREATE TABLE IF NOT EXISTS waybill_subscription_held (
     subscription bigint, event_id bigint, aggregate bigint NOT NULL, due bigint NOT NULL, dead smallint NOT NULL,
@@ -25,10 +28,19 @@ CREATE TABLE IF NOT EXISTS waybill_subscription_held (
 CREATE INDEX IF NOT EXISTS idx_held_due ON waybill_subscription_held ((subscription + 0), due, event_id);
 CREATE INDEX IF NOT EXISTS idx_held_aggregate
 ON waybill_subscription_held ((subscription * 1), aggregate, dead, event_id);
+CREATE INDEX IF NOT EXISTS idx_held_age ON waybill_subscription_held (subscription, queued) WHERE queued IS NOT NULL;
+CREATE INDEX IF NOT EXISTS idx_held_by_event ON waybill_subscription_held ((event_id + 0));
 
 -- name: subscription_insert
 INSERT INTO waybill_subscription (event_table, name, definition, state, catching_up) VALUES (?, ?, ?, '', 0)
 RETURNING id
+
+-- name: subscription_states
+SELECT id, state FROM waybill_subscription WHERE id IN ({list})
+
+-- name: subscription_set_states
+UPDATE waybill_subscription SET catching_up = 0, state = given.saved
+FROM unnest(ARRAY[{list}], ARRAY[{list}]::text[]) AS given (one, saved) WHERE id = one AND id IN ({list})
 
 -- name: subscription_next_times
 -- Each part jumps from one subscription to the next in its index.
@@ -41,6 +53,11 @@ WITH RECURSIVE busy (id) AS (
 SELECT id, 0 FROM busy WHERE id IS NOT NULL
 UNION ALL
 SELECT id, (SELECT MIN(due) FROM waybill_subscription_held WHERE subscription + 0 = id) FROM waybill_subscription
+
+-- name: subscription_oldest_times
+SELECT id, LEAST((SELECT MIN(queued) FROM waybill_subscription_queue WHERE subscription = id),
+                 (SELECT MIN(queued) FROM waybill_subscription_held WHERE subscription = id))
+FROM waybill_subscription
 
 -- name: event_ids
 SELECT id FROM biz_outbox_event WHERE id {onwards} ? ORDER BY id {direction} LIMIT ?
@@ -75,6 +92,10 @@ ORDER BY wanted
 SELECT event_id FROM waybill_subscription_mark
 WHERE event_table = ? AND event_id {onwards} ? ORDER BY event_id {direction} LIMIT ?
 
+-- name: marks_between
+SELECT event_table, event_id, takers FROM waybill_subscription_mark
+WHERE event_table IN ({list}) AND event_id >= ? AND event_id <= ?
+
 -- name: marks_put
 INSERT INTO waybill_subscription_mark VALUES {rows}
 ON CONFLICT (event_table, event_id) DO UPDATE SET takers = excluded.takers
@@ -87,6 +108,9 @@ DELETE FROM waybill_subscription_mark WHERE ctid = ANY (ARRAY(
 -- name: queue_walk
 SELECT event_id, queued FROM waybill_subscription_queue
 WHERE subscription = ? AND event_id {onwards} ? ORDER BY event_id {direction} LIMIT ?
+
+-- name: queue_front
+SELECT event_id, queued FROM waybill_subscription_queue WHERE subscription = ? ORDER BY event_id LIMIT ?
 
 -- name: queue_among
 SELECT found.* FROM (SELECT ? AS one) AS given, (SELECT DISTINCT unnest(ARRAY[{list}])) AS ids (wanted),
@@ -102,6 +126,15 @@ DELETE FROM waybill_subscription_queue WHERE ctid = ANY (ARRAY(
     SELECT (SELECT ctid FROM waybill_subscription_queue WHERE subscription = one AND event_id = wanted)
     FROM (SELECT ? AS one) AS given, unnest(ARRAY[{list}]) AS wanted))
 
+-- name: queue_erase_pairs
+DELETE FROM waybill_subscription_queue WHERE ctid = ANY (ARRAY(
+    SELECT (SELECT ctid FROM waybill_subscription_queue WHERE subscription = one AND event_id = wanted)
+    FROM (VALUES {rows}) AS given (one, wanted)))
+
+-- name: held_first_dues
+SELECT one, (SELECT MIN(due) FROM waybill_subscription_held WHERE subscription + 0 = one)
+FROM (SELECT DISTINCT unnest(ARRAY[{list}])) AS ids (one)
+
 -- name: held_walk
 SELECT event_id, aggregate, due, dead, attempts, reason, queued, changed FROM waybill_subscription_held
 WHERE subscription = ? AND event_id {onwards} ? ORDER BY event_id {direction} LIMIT ?
@@ -112,10 +145,6 @@ SELECT found.* FROM (SELECT ? AS one) AS given, (SELECT DISTINCT unnest(ARRAY[{l
     LATERAL (SELECT event_id, aggregate, due, dead, attempts, reason, queued, changed FROM waybill_subscription_held
              WHERE subscription = one AND event_id BETWEEN wanted AND wanted ORDER BY event_id LIMIT 1) AS found
 ORDER BY wanted
-
--- name: held_before
-SELECT event_id, aggregate, due, dead, attempts, reason, queued, changed FROM waybill_subscription_held
-WHERE subscription = ? AND queued < ? ORDER BY event_id LIMIT ?
 
 -- name: held_by_time
 SELECT event_id, aggregate, due, dead, attempts, reason, queued, changed FROM waybill_subscription_held
@@ -145,13 +174,32 @@ DELETE FROM waybill_subscription_held WHERE ctid = ANY (ARRAY(
 UPDATE waybill_subscription_held SET due = ? WHERE subscription + 0 = ? AND due = ? AND dead = 0
 
 -- name: unowed
--- A condition: no subscription needs the event any more. The range chooses the index, as in held_among.
 ({event_deleted} <> 0 OR (SELECT true FROM waybill_subscription_mark AS mark
                           WHERE mark.event_table = {event_table} AND mark.event_id = {event_id}))
 AND (SELECT 1 FROM waybill_subscription_queue AS listed
      WHERE listed.subscription = {changed_queue} AND listed.event_id = {event_id}) IS NULL
-AND (SELECT 1 FROM waybill_subscription AS one WHERE one.event_table = {event_table} AND (one.catching_up = 1
-     OR (SELECT true FROM waybill_subscription_held
-         WHERE subscription = one.id AND event_id BETWEEN {event_id} AND {event_id} ORDER BY event_id LIMIT 1)
-     OR (SELECT true FROM waybill_subscription_queue WHERE subscription = one.id AND event_id = {event_id}))
+AND (SELECT 1 FROM waybill_subscription AS one
+     WHERE one.event_table = {event_table} AND one.catching_up = 1 LIMIT 1) IS NULL
+
+-- name: has_queue_index
+-- It goes by the definitions, since an index gets another name if something else in the schema has its own.
+SELECT COUNT(DISTINCT indrelid) = 2 FROM pg_index
+WHERE indrelid IN (to_regclass($schema || 'waybill_subscription_queue'),
+                   to_regclass($schema || 'waybill_subscription_held'))
+  AND indisvalid AND pg_get_indexdef(indexrelid, 1, true) = '(event_id + 0)'
+
+-- name: unqueued_by_index
+(SELECT 1 FROM waybill_subscription_held AS held WHERE held.event_id + 0 = {event_id}
+   AND (SELECT one.event_table FROM waybill_subscription AS one WHERE one.id = held.subscription) = {event_table}
+ LIMIT 1) IS NULL
+AND (SELECT 1 FROM waybill_subscription_queue AS queue WHERE queue.event_id + 0 = {event_id}
+       AND (SELECT one.event_table FROM waybill_subscription AS one WHERE one.id = queue.subscription) = {event_table}
      LIMIT 1) IS NULL
+
+-- name: unqueued
+-- The range chooses the index, as in held_among.
+(SELECT 1 FROM waybill_subscription AS one WHERE one.event_table = {event_table}
+   AND ((SELECT true FROM waybill_subscription_held
+         WHERE subscription = one.id AND event_id BETWEEN {event_id} AND {event_id} ORDER BY event_id LIMIT 1)
+        OR (SELECT true FROM waybill_subscription_queue WHERE subscription = one.id AND event_id = {event_id}))
+ LIMIT 1) IS NULL

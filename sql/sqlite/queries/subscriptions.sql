@@ -54,6 +54,11 @@ SELECT id, coalesce((SELECT 0 FROM waybill_subscription_queue WHERE subscription
                     (SELECT min(due) FROM waybill_subscription_held WHERE subscription = one.id))
 FROM waybill_subscription AS one
 
+-- name: subscription_oldest_times
+SELECT subscription, MIN(queued) FROM waybill_subscription_queue GROUP BY subscription
+UNION ALL
+SELECT subscription, MIN(queued) FROM waybill_subscription_held GROUP BY subscription
+
 -- name: event_ids
 -- ? from this id, ? limit.
 SELECT id FROM biz_outbox_event WHERE id {onwards} ? ORDER BY id {direction} LIMIT ?
@@ -142,11 +147,6 @@ SELECT event_id, aggregate, due, dead, attempts, reason, queued, changed
 FROM waybill_subscription_held INDEXED BY idx_held_event
 WHERE subscription = ? AND event_id IN (SELECT value FROM json_each(?))
 
--- name: held_before
-SELECT event_id, aggregate, due, dead, attempts, reason, queued, changed
-FROM waybill_subscription_held INDEXED BY idx_held_event
-WHERE subscription = ? AND queued < ? ORDER BY event_id LIMIT ?
-
 -- name: held_by_time
 -- ? subscription, ? due before, ? limit.
 SELECT event_id, aggregate, due, dead, attempts, reason, queued, changed
@@ -177,8 +177,7 @@ DELETE FROM waybill_subscription_held WHERE subscription = ? AND event_id IN (SE
 UPDATE waybill_subscription_held SET due = ? WHERE subscription = ? AND due = ? AND dead = 0
 
 -- name: unowed
--- A condition: no subscription needs the event any more. Queues have no index by event, so each that is not empty
--- is asked.
+-- With `unqueued`, the condition that no subscription needs the event any more.
 ({event_deleted} <> 0
  OR (SELECT 1 FROM waybill_subscription_mark AS mark
      WHERE mark.event_table = {event_table} AND mark.event_id = {event_id}) IS NOT NULL)
@@ -186,9 +185,11 @@ AND (SELECT 1 FROM waybill_subscription_queue AS listed
      WHERE listed.subscription = {changed_queue} AND listed.event_id = {event_id}) IS NULL
 AND (SELECT 1 FROM waybill_subscription AS one
      WHERE one.event_table = {event_table} AND one.catching_up = 1 LIMIT 1) IS NULL
-AND (SELECT 1 FROM waybill_subscription_held AS held CROSS JOIN waybill_subscription AS one
-     WHERE held.event_id = {event_id} AND one.id = held.subscription AND one.event_table = {event_table}
-     LIMIT 1) IS NULL
+
+-- name: unqueued
+-- Each queue that is not empty is asked. That takes no round trip here, and an index would add writes to each delivery.
+(SELECT 1 FROM waybill_subscription_held AS held CROSS JOIN waybill_subscription AS one
+ WHERE held.event_id = {event_id} AND one.id = held.subscription AND one.event_table = {event_table} LIMIT 1) IS NULL
 AND (SELECT 1 FROM waybill_subscription_queue AS queue
      WHERE queue.event_id = {event_id} AND queue.subscription IN (
          SELECT one.id FROM waybill_subscription AS one

@@ -97,6 +97,12 @@ constexpr Measure kMeasures[] = {
      measure_server_partition_deadlocks,
      kServers,
      true},
+#ifdef WAYBILL_WITH_HTTP
+    {{"customers", "3,000 customers' webhooks versus 30, and with a fifth in trouble; only when named"},
+     measure_customers,
+     kServers,
+     true},
+#endif
 #endif
 #ifdef WAYBILL_WITH_SQLITE
     // The brokers must come last: the threads of their libraries stay, and other measures fork.

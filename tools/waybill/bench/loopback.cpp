@@ -73,17 +73,20 @@ class Client {
   std::string answer_;
 };
 
-std::uint16_t free_port() {
-  const Socket socket;
+}  // namespace
+
+ClosedPort::ClosedPort() : socket_(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)) {
   sockaddr_in address = loopback(0);
   socklen_t size = sizeof(address);
   auto* const name = reinterpret_cast<sockaddr*>(&address);
-  if (::bind(socket.fd, name, size) != 0 || ::getsockname(socket.fd, name, &size) != 0)
+  if (::bind(socket_, name, size) != 0 || ::getsockname(socket_, name, &size) != 0) {
+    ::close(socket_);
     throw std::runtime_error("no port is free");
-  return ntohs(address.sin_port);
+  }
+  port_ = ntohs(address.sin_port);
 }
 
-}  // namespace
+ClosedPort::~ClosedPort() { ::close(socket_); }
 
 void exec_serve(const std::string& program, const std::string& store, const std::string& port) {
   ::execl(program.c_str(), "waybill", "serve", "--quiet", "--store", store.c_str(), "--listen", port.c_str(), nullptr);
@@ -109,7 +112,7 @@ void send_requests(std::uint16_t port, const std::vector<std::string>& requests,
 }
 
 LoopbackServer::LoopbackServer(const std::string& name, const std::function<void(const std::string&)>& run)
-    : port_(free_port()), child_([&] { run(std::to_string(port_)); }) {
+    : port_(ClosedPort().port()), child_([&] { run(std::to_string(port_)); }) {
   const sockaddr_in address = loopback(port_);
   const auto listens = [&] {
     return ::connect(Socket{}.fd, reinterpret_cast<const sockaddr*>(&address), sizeof(address)) == 0;

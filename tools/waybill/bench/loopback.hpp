@@ -24,6 +24,22 @@ class LoopbackServer {
   Child child_;
 };
 
+/// A loopback port that refuses connections. It is bound, so no other program can take it.
+class ClosedPort {
+ public:
+  ClosedPort();
+  ~ClosedPort();
+  ClosedPort(const ClosedPort&) = delete;
+  ClosedPort& operator=(const ClosedPort&) = delete;
+
+  [[nodiscard]] std::uint16_t port() const { return port_; }
+  [[nodiscard]] std::string url(const char* path) const { return "http://127.0.0.1:" + std::to_string(port_) + path; }
+
+ private:
+  int socket_;
+  std::uint16_t port_{0};
+};
+
 /// Replaces this process with `waybill serve`.
 void exec_serve(const std::string& program, const std::string& store, const std::string& port);
 

@@ -9,14 +9,18 @@
 #include <array>
 #include <atomic>
 #include <cerrno>
+#include <filesystem>
 #include <fstream>
+#include <list>
 #include <stdexcept>
 #include <system_error>
 #include <utility>
 
 #include "http/answer_text.hpp"
 #include "http/html_text.hpp"
+#include "http/http_poller.hpp"
 #include "waybill/binary_body.hpp"
+#include "waybill/detail/shared_connections.hpp"
 #include "waybill/error.hpp"
 #include "waybill/redaction.hpp"
 
@@ -114,12 +118,28 @@ std::vector<std::string> secrets_in_requests(const HttpOptions& options) {
   return secrets;
 }
 
-}  // namespace
+/// Tells clients apart that must not share connections or certificates. A file that was replaced gives another key.
+std::string key_of_tls_files(const HttpOptions& options) {
+  std::string key;
+  for (const std::string* file : {&options.ca_file, &options.client_cert_file, &options.client_key_file}) {
+    key.append(*file).append(1, '\0');
+    if (file->empty()) continue;
+    std::error_code none;
+    const auto written = std::filesystem::last_write_time(*file, none).time_since_epoch();
+    key += std::to_string(std::chrono::nanoseconds{written}.count()) + ' ';
+    key += std::to_string(std::filesystem::file_size(*file, none)) + ' ';
+  }
+  return key;
+}
 
-class HttpClient::Transfer {
+/// One request at a time, and its answer.
+class Transfer final : public HttpPoller::Listener {
  public:
-  explicit Transfer(const HttpOptions& options)
-      : options_(options), secrets_(secrets_in_requests(options)), easy_(curl_easy_init()) {
+  using OnEnd = std::function<void(Transfer&, CURLcode)>;
+
+  /// The options and the secrets must outlive it.
+  Transfer(const HttpOptions& options, const std::vector<std::string>& secrets, OnEnd on_end)
+      : options_(options), secrets_(secrets), on_end_(std::move(on_end)), easy_(curl_easy_init()) {
     if (easy_ == nullptr) throw std::runtime_error("libcurl gives no handle");
     set_up();
   }
@@ -128,6 +148,27 @@ class HttpClient::Transfer {
   Transfer& operator=(const Transfer&) = delete;
 
   [[nodiscard]] CURL* easy() const noexcept { return easy_; }
+  void on_end(CURLcode code) override { on_end_(*this, code); }
+
+  /// Makes it trust the system's file of authorities alone, until a certificate needs their directory too.
+  ///
+  /// libcurl keeps the certificates that it has read only if it has no directory to look in. Otherwise it reads the file
+  /// again for each connection, which takes 30 ms and 800 KB, although the two usually hold the same.
+  void put_off_directory_of_authorities() {
+    constexpr long kKeptSeconds = 3600;
+    const char* file = nullptr;
+    curl_easy_getinfo(easy_, CURLINFO_CAINFO, &file);
+    curl_easy_getinfo(easy_, CURLINFO_CAPATH, &directory_);
+    std::error_code none;
+    if (!options_.ca_file.empty() || file == nullptr || !std::filesystem::exists(file, none)) directory_ = nullptr;
+    if (directory_ != nullptr) set(CURLOPT_CAPATH, nullptr);
+    curl_easy_setopt(easy_, CURLOPT_CA_CACHE_TIMEOUT, kKeptSeconds);  // Not every TLS library has the option.
+  }
+  /// Returns true if the certificate was not trusted without that directory. The request is then ready to go again.
+  [[nodiscard]] bool prepare_with_directory(CURLcode code) {
+    if (code != CURLE_PEER_FAILED_VERIFICATION || directory_ == nullptr || !limit_to_time_left()) return false;
+    return curl_easy_setopt(easy_, CURLOPT_CAPATH, std::exchange(directory_, nullptr)) == CURLE_OK;
+  }
 
   void prepare(std::size_t tag, Request request, std::chrono::milliseconds timeout) {
     tag_ = tag;
@@ -162,13 +203,10 @@ class HttpClient::Transfer {
     long status = 0;
     curl_easy_getinfo(easy_, CURLINFO_NUM_CONNECTS, &connects);
     curl_easy_getinfo(easy_, CURLINFO_RESPONSE_CODE, &status);
-    const auto left =
-        std::chrono::floor<std::chrono::milliseconds>(begun_ + timeout_ - std::chrono::steady_clock::now());
-    if (connects != 0 || status != 0 || left.count() <= 0) return false;
+    if (connects != 0 || status != 0 || !limit_to_time_left()) return false;
     fresh_ = true;
     is_connected_ = false;
     set(CURLOPT_FRESH_CONNECT, 1L);
-    set(CURLOPT_TIMEOUT_MS, static_cast<long>(left.count()));
     return true;
   }
 
@@ -205,6 +243,14 @@ class HttpClient::Transfer {
   }
 
  private:
+  /// Returns false if none is left.
+  [[nodiscard]] bool limit_to_time_left() {
+    const auto left =
+        std::chrono::floor<std::chrono::milliseconds>(begun_ + timeout_ - std::chrono::steady_clock::now());
+    if (left.count() > 0) set(CURLOPT_TIMEOUT_MS, static_cast<long>(left.count()));
+    return left.count() > 0;
+  }
+
   void show_request() {
     static std::atomic<unsigned> requests{0};  // of all workers: their lines come mixed
     number_ = ++requests;
@@ -247,7 +293,7 @@ class HttpClient::Transfer {
   }
 
   void set_up() {
-    set(CURLOPT_PRIVATE, this);
+    set(CURLOPT_PRIVATE, static_cast<Listener*>(this));
     set(CURLOPT_NOSIGNAL, 1L);
     set(CURLOPT_QUICK_EXIT, 1L);  // else a name server that does not answer holds us for longer than any time-out
     set(CURLOPT_PROTOCOLS_STR, "http,https");
@@ -288,23 +334,29 @@ class HttpClient::Transfer {
     std::array<char, NI_MAXHOST> digits{};  // stays empty, which is refused, for what is no IP address
     if (to->family == AF_INET || to->family == AF_INET6)
       ::getnameinfo(&to->addr, to->addrlen, digits.data(), NI_MAXHOST, nullptr, 0, NI_NUMERICHOST);
-    try {
-      const std::string_view address{digits.data()};
-      if (std::string why = transfer.options_.refuse_address(address.substr(0, address.find('%'))); !why.empty()) {
-        if (transfer.refusal_.empty()) transfer.refusal_ = std::move(why);
-        return CURL_SOCKET_BAD;
-      }
-    } catch (...) {  // nothing may be thrown through libcurl
-      return CURL_SOCKET_BAD;
-    }
+    if (transfer.refuses(digits.data())) return CURL_SOCKET_BAD;
     transfer.has_socket_ = true;
     return ::socket(to->family, to->socktype | SOCK_CLOEXEC, to->protocol);
   }
 
-  /// libcurl calls it after all handshakes. Its timers can't tell: 8.23 also sets them when connecting fails.
-  static int note_connection(void* self, char*, char*, int, int) noexcept {
-    static_cast<Transfer*>(self)->is_connected_ = true;
+  /// libcurl calls it after all handshakes, and for each request on a kept connection. Its timers can't tell whether
+  /// there is one: 8.23 also sets them when connecting fails. A kept connection may have been made by another client,
+  /// which was allowed more addresses, so its address is checked too.
+  static int note_connection(void* self, char* address, char*, int, int) noexcept {
+    Transfer& transfer = *static_cast<Transfer*>(self);
+    if (transfer.options_.refuse_address && !transfer.has_socket_ && transfer.refuses(address))
+      return CURL_PREREQFUNC_ABORT;
+    transfer.is_connected_ = true;
     return CURL_PREREQFUNC_OK;
+  }
+
+  bool refuses(std::string_view address) noexcept try {
+    std::string why = options_.refuse_address(address.substr(0, address.find('%')));
+    if (why.empty()) return false;
+    if (refusal_.empty()) refusal_ = std::move(why);
+    return true;
+  } catch (...) {  // nothing may be thrown through libcurl
+    return true;
   }
 
   static std::size_t take_body(char* bytes, std::size_t, std::size_t count, void* self) {
@@ -377,8 +429,10 @@ class HttpClient::Transfer {
   }
 
   const HttpOptions& options_;
-  const std::vector<std::string> secrets_;
+  const std::vector<std::string>& secrets_;
+  OnEnd on_end_;
   CURL* easy_;
+  const char* directory_{nullptr};  ///< The system's directory of authorities, while it is not used.
   std::size_t tag_{0};
   unsigned number_{0};  ///< in the debug log
   Request request_;
@@ -395,15 +449,112 @@ class HttpClient::Transfer {
   std::array<char, CURL_ERROR_SIZE> error_{};
 };
 
-struct HttpClient::Multi {
-  Multi() : handle(curl_multi_init()) {
-    if (handle == nullptr) throw std::runtime_error("libcurl gives no handle");
+}  // namespace
+
+class HttpClient::Impl {
+ public:
+  explicit Impl(const HttpOptions& options) : options_(options), secrets_(secrets_in_requests(options)) {
+    (void)free_transfer();  // libcurl may refuse an option.
   }
-  ~Multi() { curl_multi_cleanup(handle); }
-  Multi(const Multi&) = delete;
-  Multi& operator=(const Multi&) = delete;
-  CURLM* handle;
-  std::atomic<bool> is_woken{false};
+  ~Impl() { abandon(); }
+  Impl(const Impl&) = delete;
+  Impl& operator=(const Impl&) = delete;
+
+  bool share_poller(std::shared_ptr<IPoller>& poller, const std::function<void()>& on_ready) {
+    if (poller_) return false;
+    try {
+      if (!poller) poller = std::make_shared<HttpPoller>();
+      const auto shared = std::dynamic_pointer_cast<HttpPoller>(poller);
+      if (!shared) return false;
+      pool_ = shared->pool(key_of_tls_files(options_), detail::most_shared_connections());
+      poller_ = shared;
+    } catch (const TransportError&) {
+      return false;  // The first request says so.
+    }
+    on_ready_ = on_ready;
+    for (const auto& transfer : transfers_) transfer->put_off_directory_of_authorities();
+    return true;
+  }
+
+  [[nodiscard]] bool idle() const noexcept { return free_.size() == transfers_.size() && answers_.empty(); }
+  [[nodiscard]] bool has_answer() const noexcept { return !answers_.empty(); }
+
+  Transfer& free_transfer() {
+    if (!free_.empty()) return *free_.back();
+    const auto on_end = [this](Transfer& transfer, CURLcode code) { take(transfer, code); };
+    auto transfer = std::make_unique<Transfer>(options_, secrets_, on_end);
+    if (on_ready_ && !needs_directory_) transfer->put_off_directory_of_authorities();
+    free_.reserve(transfers_.size() + 1);
+    return *free_.emplace_back(transfers_.emplace_back(std::move(transfer)).get());
+  }
+
+  void start(std::size_t tag, Request request, std::chrono::milliseconds timeout) {
+    if (!poller_) own_poller_ = (poller_ = std::make_shared<HttpPoller>()).get();
+    if (!pool_) pool_ = poller_->pool({}, options_.concurrency);
+    Transfer& transfer = free_transfer();
+    transfer.prepare(tag, std::move(request), timeout);
+    if (!pool_->add(transfer.easy())) throw std::runtime_error("libcurl does not take the request");
+    free_.pop_back();
+  }
+
+  std::optional<Ended> next(Duration most) {
+    const Duration begun = steady_time();
+    for (bool has_polled = false; answers_.empty(); has_polled = true) {
+      if (is_delivery_interrupted()) abandon();
+      const Duration left = std::min<Duration>(most - (steady_time() - begun), kInterruptLook);
+      if (idle() || on_ready_ || (has_polled && (left <= Duration{0} || is_woken_.exchange(false))))
+        return std::nullopt;
+      poller_->poll(is_woken_ ? Duration{0} : left);
+    }
+    std::optional<Ended> ended = std::move(answers_.front());
+    answers_.pop_front();
+    // Thousands of clients may share a poller, and most of them wait for their next event.
+    if (on_ready_ && idle()) {
+      free_.clear();
+      transfers_.clear();
+    }
+    return ended;
+  }
+
+  void wake() noexcept {
+    if (on_ready_) return on_ready_();
+    is_woken_ = true;
+    if (HttpPoller* const poller = own_poller_) poller->wake();
+  }
+
+  void abandon() noexcept {
+    answers_.clear();
+    if (idle()) return;
+    free_.clear();
+    for (const auto& transfer : transfers_) {
+      pool_->remove(transfer->easy());
+      free_.push_back(transfer.get());
+    }
+  }
+
+ private:
+  void take(Transfer& transfer, CURLcode code) {
+    Ended ended = transfer.ended(code);
+    const bool needs_directory = transfer.prepare_with_directory(code);
+    needs_directory_ = needs_directory_ || needs_directory;
+    if ((needs_directory || transfer.prepare_again(code)) && pool_->add(transfer.easy())) return;
+    free_.push_back(&transfer);
+    transfer.show_answer(ended);
+    answers_.push_back(std::move(ended));
+    if (on_ready_ && answers_.size() == 1) on_ready_();
+  }
+
+  const HttpOptions& options_;
+  const std::vector<std::string> secrets_;
+  std::shared_ptr<HttpPoller> poller_;  ///< Unless it is shared, it is made for the first request.
+  std::shared_ptr<HttpPoller::Pool> pool_;
+  std::function<void()> on_ready_;  ///< It is set if the poller is shared.
+  std::atomic<HttpPoller*> own_poller_{nullptr};
+  std::atomic<bool> is_woken_{false};
+  bool needs_directory_{false};
+  std::vector<std::unique_ptr<Transfer>> transfers_;
+  std::vector<Transfer*> free_;
+  std::list<Ended> answers_;
 };
 
 HttpClient::HttpClient(const HttpOptions& options) {
@@ -412,76 +563,32 @@ HttpClient::HttpClient(const HttpOptions& options) {
   require_readable(options.client_cert_file, "client_cert_file");
   require_readable(options.client_key_file, "client_key_file");
   require_proxy(options.proxy);
-  multi_ = std::make_unique<Multi>();
-  curl_multi_setopt(multi_->handle, CURLMOPT_MAXCONNECTS, static_cast<long>(options.concurrency));
-  for (std::size_t i = 0; i < options.concurrency; ++i) {
-    transfers_.push_back(std::make_unique<Transfer>(options));
-    free_.push_back(transfers_.back().get());
-  }
+  impl_ = std::make_unique<Impl>(options);
 }
 
-HttpClient::~HttpClient() { abandon(); }
+HttpClient::~HttpClient() = default;
 
-bool HttpClient::idle() const noexcept { return free_.size() == transfers_.size(); }
+bool HttpClient::share_poller(std::shared_ptr<IPoller>& poller, const std::function<void()>& on_ready) {
+  return impl_->share_poller(poller, on_ready);
+}
+
+bool HttpClient::idle() const noexcept { return impl_->idle(); }
+bool HttpClient::has_answer() const noexcept { return impl_->has_answer(); }
 
 void HttpClient::start(std::size_t tag, Request request, std::chrono::milliseconds timeout) {
-  Transfer& transfer = *free_.back();
-  transfer.prepare(tag, std::move(request), timeout);
-  if (curl_multi_add_handle(multi_->handle, transfer.easy()) != CURLM_OK)
-    throw std::runtime_error("libcurl does not take the request");
-  free_.pop_back();
+  impl_->start(tag, std::move(request), timeout);
 }
 
-// Moves the transfers on only when none has ended: curl looks at all of them each time.
-std::optional<Ended> HttpClient::next(Duration most) {
-  const Duration begun = steady_time();
-  for (bool waited = true;; waited = !waited) {
-    int count = 0;
-    if (const CURLMsg* message = curl_multi_info_read(multi_->handle, &count)) {
-      char* self = nullptr;
-      curl_easy_getinfo(message->easy_handle, CURLINFO_PRIVATE, &self);
-      Transfer& transfer = *reinterpret_cast<Transfer*>(self);
-      const CURLcode code = message->data.result;
-      Ended ended = transfer.ended(code);
-      curl_multi_remove_handle(multi_->handle, transfer.easy());
-      if (transfer.prepare_again(code) && curl_multi_add_handle(multi_->handle, transfer.easy()) == CURLM_OK) continue;
-      free_.push_back(&transfer);
-      transfer.show_answer(ended);
-      return ended;
-    }
-    if (waited) {
-      curl_multi_perform(multi_->handle, &count);
-    } else if (is_delivery_interrupted()) {
-      abandon();
-      return std::nullopt;
-    } else {
-      const Duration left = std::min<Duration>(most - (steady_time() - begun), kInterruptLook);
-      if (left <= Duration{0} || multi_->is_woken.exchange(false)) return std::nullopt;
-      const auto wait = std::chrono::ceil<std::chrono::milliseconds>(left);
-      curl_multi_poll(multi_->handle, nullptr, 0, static_cast<int>(wait.count()), nullptr);
-    }
-  }
-}
-
-void HttpClient::wake() noexcept {
-  multi_->is_woken = true;
-  curl_multi_wakeup(multi_->handle);
-}
+std::optional<Ended> HttpClient::next(Duration most) { return impl_->next(most); }
+void HttpClient::wake() noexcept { impl_->wake(); }
+void HttpClient::abandon() noexcept { impl_->abandon(); }
 
 std::string HttpClient::try_connection(std::string url, Duration timeout) && {
-  if (curl_easy_setopt(free_.back()->easy(), CURLOPT_CONNECT_ONLY, 1L) != CURLE_OK) return "libcurl can't just connect";
+  if (curl_easy_setopt(impl_->free_transfer().easy(), CURLOPT_CONNECT_ONLY, 1L) != CURLE_OK)
+    return "libcurl can't just connect";
   start(0, {std::move(url), {}, {}}, std::chrono::ceil<std::chrono::milliseconds>(timeout));
   const std::optional<Ended> ended = next();
   return !ended ? "interrupted" : ended->kind == Ended::Kind::answered ? "" : ended->reason;
-}
-
-void HttpClient::abandon() noexcept {
-  if (idle()) return;
-  free_.clear();
-  for (const auto& transfer : transfers_) {
-    curl_multi_remove_handle(multi_->handle, transfer->easy());  // no harm when it is not in there
-    free_.push_back(transfer.get());
-  }
 }
 
 }  // namespace waybill::transports

@@ -5,10 +5,10 @@
 #include <cstddef>
 #include <memory>
 #include <string>
-#include <vector>
 
 #include "http/http_message.hpp"
 #include "http/http_outcome.hpp"
+#include "waybill/sender.hpp"
 
 namespace waybill::transports {
 
@@ -21,7 +21,13 @@ class HttpClient {
   HttpClient(const HttpClient&) = delete;
   HttpClient& operator=(const HttpClient&) = delete;
 
+  /// Implements ISender::share_poller(). From then on next() never waits, and the client shares connections and the
+  /// authorities' certificates with all others of that poller that have the same files for TLS.
+  [[nodiscard]] bool share_poller(std::shared_ptr<IPoller>& poller, const std::function<void()>& on_ready);
+
   [[nodiscard]] bool idle() const noexcept;
+  /// Returns whether next() has an answer at once.
+  [[nodiscard]] bool has_answer() const noexcept;
   void start(std::size_t tag, Request request, std::chrono::milliseconds timeout);
   /// Waits until a request has ended; not when idle. nullopt: the delivery was interrupted, and all are abandoned.
   /// It also returns nullopt once `most` has passed or at wake(), and then the requests go on.
@@ -35,11 +41,8 @@ class HttpClient {
   void abandon() noexcept;
 
  private:
-  class Transfer;
-  struct Multi;
-  std::unique_ptr<Multi> multi_;
-  std::vector<std::unique_ptr<Transfer>> transfers_;
-  std::vector<Transfer*> free_;
+  class Impl;
+  std::unique_ptr<Impl> impl_;
 };
 
 }  // namespace waybill::transports

@@ -59,6 +59,12 @@ class FreshHttpTransport final : public ITransport, public ISender {
     sender_of(inner_).abandon();
     old_.reset();
   }
+  [[nodiscard]] bool share_poller(std::shared_ptr<IPoller>& poller, const std::function<void()>& on_ready) override {
+    if (!sender_of(inner_).share_poller(poller, on_ready)) return false;
+    poller_ = poller;
+    on_ready_ = on_ready;
+    return true;
+  }
 
  private:
   static constexpr Duration kLookEvery = std::chrono::milliseconds{100};
@@ -104,6 +110,7 @@ class FreshHttpTransport final : public ITransport, public ISender {
     stamps_ = std::move(now);
     try {
       std::unique_ptr<ITransport> other = open();
+      if (poller_ && !sender_of(other).share_poller(poller_, on_ready_)) throw ConfigError("no descriptor is left");
       {
         const std::lock_guard lock(mutex_);
         std::swap(inner_, other);
@@ -127,6 +134,8 @@ class FreshHttpTransport final : public ITransport, public ISender {
   std::function<std::string()> origin_;
   Stamps stamps_;
   Duration looked_at_{0};
+  std::shared_ptr<IPoller> poller_;  ///< These two are kept for the sender that reads the files again.
+  std::function<void()> on_ready_;
   std::mutex mutex_;  ///< It is held to replace `inner_`, and by wake().
   std::unique_ptr<ITransport> inner_;
   std::unique_ptr<ITransport> old_;

@@ -18,8 +18,10 @@ HttpSender::HttpSender(HttpOptions options)
 void HttpSender::advance(IWindow& window, Duration wait) {
   fill_slots(window);
   if (client_.idle()) return;
-  await_answer(window, wait);
-  fill_slots(window);
+  do {
+    await_answer(window, wait);
+    fill_slots(window);
+  } while (client_.has_answer());
 }
 
 void HttpSender::fill_slots(IWindow& window) {

@@ -22,6 +22,9 @@ class HttpSender final : public ITransport, public ISender {
   void advance(IWindow& window, Duration wait) override;
   void wake() noexcept override { client_.wake(); }
   void abandon() noexcept override;
+  [[nodiscard]] bool share_poller(std::shared_ptr<IPoller>& poller, const std::function<void()>& on_ready) override {
+    return client_.share_poller(poller, on_ready);
+  }
 
   /// From now on, advance() only ends what is under way.
   void retire() noexcept { is_retired_ = true; }

@@ -18,7 +18,18 @@ struct MissingPart {
     const std::string what(!kind.empty() ? kind : index.empty() ? "table" : "index");
     return what + " " + (index.empty() ? table : index + " of " + table);
   }
+  /// Returns whether the store works without it, only more slowly beside many subscriptions. Released versions did not
+  /// make these indexes, and a store of theirs is not broken.
+  [[nodiscard]] bool is_optional() const {
+    return index == "idx_queue_age" || index == "idx_queue_event" || index == "idx_held_age" ||
+           index == "idx_held_by_event";
+  }
 };
+
+/// Returns whether more is missing than optional parts, which only `init` makes: others may not alter a table.
+[[nodiscard]] inline bool lacks_needed_part(const std::vector<MissingPart>& missing) {
+  return !std::all_of(missing.begin(), missing.end(), [](const MissingPart& part) { return part.is_optional(); });
+}
 
 [[nodiscard]] bool has_table(Statements& statements, std::string_view name);
 /// Returns the number of migrations that have run, or 0 if waybill's tables are missing.

@@ -280,7 +280,9 @@ CREATE TABLE IF NOT EXISTS waybill_subscription_queue (
     subscription BIGINT NOT NULL,
     event_id BIGINT UNSIGNED NOT NULL,
     queued BIGINT NOT NULL,
-    PRIMARY KEY (subscription, event_id)
+    PRIMARY KEY (subscription, event_id),
+    KEY idx_queue_age (subscription, queued),
+    KEY idx_queue_event (event_id)
 ) ENGINE=InnoDB DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_uca1400_ai_ci;
 
 CREATE TABLE IF NOT EXISTS waybill_subscription_held (
@@ -296,7 +298,8 @@ CREATE TABLE IF NOT EXISTS waybill_subscription_held (
     PRIMARY KEY (event_id, subscription),
     KEY idx_held_event (subscription, event_id),
     KEY idx_held_due (subscription, due, event_id),
-    KEY idx_held_aggregate (subscription, aggregate, dead, event_id)
+    KEY idx_held_aggregate (subscription, aggregate, dead, event_id),
+    KEY idx_held_age (subscription, queued)
 ) ENGINE=InnoDB DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_uca1400_ai_ci;
 
 ALTER TABLE biz_outbox_event ADD KEY idx_status_lock_until (publish_status, lock_until);

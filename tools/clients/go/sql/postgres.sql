@@ -251,6 +251,10 @@ CREATE TABLE IF NOT EXISTS waybill_subscription_queue (
 ) WITH (autovacuum_vacuum_scale_factor = 0.01, autovacuum_vacuum_threshold = 1000,
     autovacuum_analyze_scale_factor = 0.05, vacuum_index_cleanup = on, vacuum_truncate = off);
 
+CREATE INDEX IF NOT EXISTS idx_queue_age ON waybill_subscription_queue (subscription, queued) WHERE queued IS NOT NULL;
+
+CREATE INDEX IF NOT EXISTS idx_queue_event ON waybill_subscription_queue ((event_id + 0));
+
 CREATE TABLE IF NOT EXISTS waybill_subscription_held (
     subscription bigint, event_id bigint, aggregate bigint NOT NULL, due bigint NOT NULL, dead smallint NOT NULL,
     attempts integer NOT NULL, queued bigint NOT NULL, changed bigint NOT NULL, reason text NOT NULL,
@@ -262,6 +266,10 @@ CREATE INDEX IF NOT EXISTS idx_held_due ON waybill_subscription_held ((subscript
 
 CREATE INDEX IF NOT EXISTS idx_held_aggregate
 ON waybill_subscription_held ((subscription * 1), aggregate, dead, event_id);
+
+CREATE INDEX IF NOT EXISTS idx_held_age ON waybill_subscription_held (subscription, queued) WHERE queued IS NOT NULL;
+
+CREATE INDEX IF NOT EXISTS idx_held_by_event ON waybill_subscription_held ((event_id + 0));
 
 INSERT INTO waybill_schema (version, name)
 VALUES (1, '0001_outbox'), (2, '0002_books'), (3, '0003_message'), (4, '0004_functions') ON CONFLICT DO NOTHING;

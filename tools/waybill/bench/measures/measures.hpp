@@ -28,6 +28,7 @@ void measure_server_ordered(Context& context);
 void measure_server_partitions(Context& context);
 void measure_server_deadlocks(Context& context);
 void measure_server_partition_deadlocks(Context& context);
+void measure_customers(Context& context);  // This one also needs HTTP.
 
 // These need a SQLite store:
 void measure_history(Context& context);

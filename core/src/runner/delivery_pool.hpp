@@ -1,0 +1,97 @@
+#pragma once
+
+#include <condition_variable>
+#include <deque>
+#include <functional>
+#include <mutex>
+#include <system_error>
+#include <thread>
+#include <vector>
+
+#include "waybill/detail/threads.hpp"
+#include "waybill/time.hpp"
+
+namespace waybill {
+
+/// Runs the deliveries that the steps of subscriptions hand out. A thread is started only when all others are busy.
+/// Thread-confined, but for running().
+class DeliveryPool {
+ public:
+  using Delivery = std::function<void()>;
+
+  /// `on_end` is called after each delivery, on its thread.
+  explicit DeliveryPool(std::function<void()> on_end) : on_end_(std::move(on_end)) {}
+  ~DeliveryPool() { end(); }
+  DeliveryPool(const DeliveryPool&) = delete;
+  DeliveryPool& operator=(const DeliveryPool&) = delete;
+
+  /// Returns how many deliveries run or wait for a thread.
+  [[nodiscard]] std::size_t running() const {
+    const std::lock_guard lock(mutex_);
+    return running_;
+  }
+
+  /// Throws std::system_error if it has no thread and can't start one. The deliveries then wait for the next call.
+  void add(std::vector<Delivery> deliveries) {
+    const std::lock_guard lock(mutex_);
+    ++calls_;
+    of_last_call_ = deliveries.size();
+    running_ += deliveries.size();
+    for (Delivery& delivery : deliveries) {
+      waiting_.emplace_back(std::move(delivery), calls_);
+      work_came_.notify_one();
+    }
+    try {
+      while (threads_.size() < running_) threads_.push_back(detail::start_thread([this] { serve(); }));
+    } catch (const std::system_error&) {
+      if (threads_.empty()) throw;  // Otherwise those that there are do it.
+    }
+  }
+
+  /// Waits up to `longest` for the deliveries of the last add().
+  void await_last(Duration longest) {
+    std::unique_lock lock(mutex_);
+    ended_.wait_for(lock, longest, [this] { return of_last_call_ == 0; });
+  }
+
+  /// Waits for the deliveries that have begun, and drops the others.
+  void end() {
+    {
+      const std::lock_guard lock(mutex_);
+      is_ending_ = true;
+    }
+    work_came_.notify_all();
+    for (std::thread& thread : std::exchange(threads_, {})) thread.join();
+  }
+
+ private:
+  void serve() {
+    for (;;) {
+      std::unique_lock lock(mutex_);
+      work_came_.wait(lock, [this] { return is_ending_ || !waiting_.empty(); });
+      if (is_ending_) return;
+      auto [delivery, call] = std::move(waiting_.front());
+      waiting_.pop_front();
+      lock.unlock();
+      std::exchange(delivery, nullptr)();
+      lock.lock();
+      --running_;
+      if (call == calls_ && --of_last_call_ == 0) ended_.notify_all();
+      lock.unlock();
+      on_end_();
+    }
+  }
+
+  std::function<void()> on_end_;
+  mutable std::mutex mutex_;
+  std::condition_variable work_came_;
+  std::condition_variable ended_;
+  std::deque<std::pair<Delivery, std::uint64_t>> waiting_;  ///< Each has the number of the add() that gave it.
+  std::uint64_t calls_{0};
+  std::size_t of_last_call_{0};
+  std::size_t running_{0};
+  bool is_ending_{false};
+  std::vector<std::thread> threads_;
+};
+
+}  // namespace waybill

@@ -1,0 +1,60 @@
+#pragma once
+
+#include "runner/delivery_thread.hpp"
+#include "runner/relay_worker.hpp"
+#include "waybill/store_care.hpp"
+
+namespace waybill {
+
+/// Delivers the events of one route.
+class RouteWorker final : public RelayWorker {
+ public:
+  RouteWorker(std::size_t place, std::unique_ptr<IEventRepository> store, std::vector<Route> routes,
+              RelayOptions options, ITelemetry& telemetry, const LogSink& log)
+      : RelayWorker(place, std::move(store)),
+        telemetry_(telemetry),
+        relay_(*repository, std::move(routes), with_thread(std::move(options)), random_source(), telemetry, log) {}
+
+  StepResult step() override {
+    StepResult result = relay_.step();
+    telemetry_.count("relay_steps_total", {}, 1);
+    result.more = result.more || relay_.in_flight().size() > result.locked + result.under_way;
+    return result;
+  }
+  StepResult finish() override { return relay_.finish(); }
+  std::optional<Duration> step_due_in() override { return relay_.step_due_in(); }
+  void look_everywhere() override { relay_.look_everywhere(); }
+  bool is_settled() override { return relay_.settled(); }
+  void end_deliveries() override { deliveries_.end(); }
+  [[nodiscard]] bool is_any_down() const override {
+    return std::any_of(routes().begin(), routes().end(), [](const Route& route) {
+      const DestinationState state = route.gate->state();
+      return route.transport && (state.down_since || state.endpoints_paused > 0);
+    });
+  }
+
+  bool wait_for_work(Duration longest) override { return repository->wait_for_work(longest); }
+  bool has_news() override { return repository->care()->has_news(); }
+  [[nodiscard]] bool tells_commits() const noexcept override { return true; }
+
+  void request_stop() noexcept override { relay_.request_stop(); }
+  void interrupt() noexcept override { relay_.interrupt(); }
+  [[nodiscard]] std::string_view name() const noexcept override { return "relay"; }
+  [[nodiscard]] std::span<const Route> routes() const noexcept override { return relay_.routes(); }
+  std::vector<Token> in_flight() override { return relay_.in_flight().tokens(); }
+  [[nodiscard]] bool is_delivering() const override { return deliveries_.is_busy(); }
+  [[nodiscard]] Duration blocked_for() const noexcept override { return deliveries_.blocked_for(); }
+
+ private:
+  RelayOptions with_thread(RelayOptions options) {
+    options.on_work = [this] { deliveries_.notify(); };
+    options.stopwatch = steady_time;
+    return options;
+  }
+
+  ITelemetry& telemetry_;
+  Relay relay_;
+  DeliveryThread deliveries_{relay_};
+};
+
+}  // namespace waybill

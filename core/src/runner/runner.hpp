@@ -1,0 +1,107 @@
+#pragma once
+// Runs the steps of workers on threads. The other jobs have classes of their own: IdleWorkers waits for work, Heartbeat
+// extends leases, DrainRounds ends a drain, Sharing holds partitions, and RunnerEntry shows the runner to other relays.
+
+#include <numeric>
+#include <thread>
+#include <utility>
+
+#include "runner/drain_rounds.hpp"
+#include "runner/heartbeat.hpp"
+#include "runner/idle_workers.hpp"
+#include "runner/runner_entry.hpp"
+#include "runner/sharing.hpp"
+#include "waybill/detail/connection_pool.hpp"
+#include "waybill/detail/periodic_task.hpp"
+
+namespace waybill {
+
+/// The one loop of delivery, behind both RelayRunner and SubscriptionRunner, whose comments hold for its methods.
+class Runner {
+  using Clock = std::chrono::steady_clock;
+
+ public:
+  using OpenRepository = RelayRunner::OpenRepository;
+  using OpenRoutes = RelayRunner::OpenRoutes;
+
+  /// A runner that is given its worker with adopt() needs neither function.
+  Runner(OpenRepository open_repository, OpenRoutes open_routes, RunnerOptions options, ITelemetry& telemetry,
+         LogSink log)
+      : open_repository_([this, open = std::move(open_repository)] {
+          return detail::with_limited_transactions(open(), options_.relay.claim.lease);
+        }),
+        open_routes_(std::move(open_routes)),
+        options_(completed(std::move(options))),
+        telemetry_(telemetry),
+        log_(log ? std::move(log) : [](LogLevel, std::string_view) {}) {}
+
+  /// A delivery that is still under way may call the runner, so call stop() and join_threads() first.
+  ~Runner() = default;
+  Runner(const Runner&) = delete;
+  Runner& operator=(const Runner&) = delete;
+
+  void open();
+  /// In place of open(): runs this one worker, which must extend its leases itself. `on_error` may be empty, and is
+  /// called after a step has failed.
+  void adopt(std::unique_ptr<RelayWorker> worker, std::function<void()> on_error);
+  [[nodiscard]] IdleWorkers& idle_workers() noexcept { return idle_; }
+  RunSummary run();
+  /// Turns the run into a drain, also while it runs. Thread-safe.
+  void drain() noexcept;
+  void stop() noexcept { stop_within(options_.shutdown_deadline); }
+  void stop_within(Duration deadline) noexcept;
+  void join_threads();
+  [[nodiscard]] Duration since_last_step() const;
+  [[nodiscard]] std::string problem() const;
+  [[nodiscard]] std::string store_error() const;
+  [[nodiscard]] bool lingers() const noexcept { return lingering_.joinable(); }
+  [[nodiscard]] IdlePace pace() const noexcept { return idle_.pace(); }
+  [[nodiscard]] StepResult total() const {
+    const std::lock_guard lock(mutex_);
+    return summary_.total;
+  }
+
+ private:
+  static RunnerOptions completed(RunnerOptions options);
+  [[nodiscard]] std::size_t worker_count() const {
+    return std::accumulate(options_.workers.begin(), options_.workers.end(), std::size_t{0});
+  }
+  [[nodiscard]] RelayOptions options_of_next_worker(std::size_t route);
+  void list_itself();
+  [[nodiscard]] std::vector<Heartbeat::Renewal> renewals(bool with_partitions);
+  void end_stuck_deliveries();
+  /// Without a connection of its own, the heartbeat has no lease to extend, and so never uses the worker's.
+  [[nodiscard]] IEventRepository& heartbeat_store() const { return store_ ? *store_ : *workers_.front()->repository; }
+
+  // These run on a worker's thread. step() and continues_drain() return false when the worker is done.
+  void work(RelayWorker& worker);
+  [[nodiscard]] bool step(RelayWorker& worker);
+  [[nodiscard]] bool continues_drain(RelayWorker& worker, std::uint64_t progress);
+  void wait_for_work(RelayWorker& worker, const StepResult& result, Duration took, Duration longest);
+  void finish(RelayWorker& worker);
+  void count(const StepResult& result);
+  /// Sleeps, but not beyond stop().
+  void pause(Duration length) const { (void)stopped_.sleep(length); }
+
+  OpenRepository open_repository_;
+  OpenRoutes open_routes_;
+  RunnerOptions options_;
+  ITelemetry& telemetry_;
+  LogSink log_;
+  std::function<void()> on_error_;
+  std::atomic<bool> drains_{options_.drain};
+  StopDeadline stop_;
+  StopFlag stopped_;          ///< It is set with `stop_`, for those who only sleep.
+  mutable std::mutex mutex_;  ///< It guards `summary_`, and `workers_` while open() adds to them.
+  RunSummary summary_;
+  std::unique_ptr<Sharing> sharing_;  ///< It is empty if the runner takes events of all partitions.
+  RelayWorkers workers_;
+  IdleWorkers idle_{workers_, options_, stop_, telemetry_};
+  DrainRounds drain_{worker_count(), stop_};
+  Heartbeat heartbeat_{workers_, options_.relay.claim.lease, telemetry_, log_};
+  std::unique_ptr<IEventRepository> store_;  ///< The connection of run()'s own thread, and so of the heartbeat.
+  std::unique_ptr<RunnerEntry> entry_;
+  std::thread lingering_;  ///< It goes on with the heartbeat after a run that was stuck.
+};
+
+}  // namespace waybill

@@ -1,0 +1,85 @@
+#include "filter_index.hpp"
+
+#include <algorithm>
+
+#include "waybill/detail/text.hpp"
+
+namespace waybill::subscribed {
+
+std::vector<std::string> EventMembers::texts_of(const MemberMatch& member) {
+  if (member.in_headers && !event_.event_headers) return {};
+  std::string_view value = member.in_headers ? *event_.event_headers : event_.event_payload;
+  for (const std::string& key : member.path) {
+    const auto [object, is_new] = objects_.try_emplace(value.data());
+    if (is_new) object->second = json_fields(value, SIZE_MAX);
+    const JsonFields& fields = object->second;
+    const auto found = std::find_if(fields.rbegin(), fields.rend(), [&](const auto& one) { return one.first == key; });
+    if (found == fields.rend()) return {};
+    value = found->second;
+  }
+  std::vector<std::string> texts;
+  for (const std::string_view element : value.starts_with('[') ? split_array(value, SIZE_MAX) : std::vector{value}) {
+    const std::string_view json = detail::trim(element);
+    texts.push_back(json.starts_with('"') ? json_unquote(json) : std::string(json));
+  }
+  return texts;
+}
+
+bool EventMembers::meets(const MemberMatch& condition) {
+  const std::vector<std::string> texts = texts_of(condition);
+  return std::any_of(texts.begin(), texts.end(), [&](const auto& text) { return glob_match(condition.glob, text); });
+}
+
+bool EventMembers::meets_all(const std::vector<MemberMatch>& conditions) {
+  return std::all_of(conditions.begin(), conditions.end(), [&](const MemberMatch& one) { return meets(one); });
+}
+
+// Of several conditions, a subscription is listed under the one that the fewest others have too.
+void FilterIndex::rebuild(const std::vector<Definition>& definitions) {
+  *this = {};
+  std::unordered_map<std::string, std::size_t> uses;
+  for (const Definition& one : definitions)
+    for (const MemberMatch& condition : one.subscription.wants.members) ++uses[condition.to_string()];
+  for (std::size_t at = 0; at < definitions.size(); ++at) {
+    const MemberMatch* rarest = nullptr;
+    for (const MemberMatch& condition : definitions[at].subscription.wants.members)
+      if (condition.glob.find_first_of("*?") == std::string::npos &&
+          (rarest == nullptr || uses[condition.to_string()] < uses[rarest->to_string()]))
+        rarest = &condition;
+    if (rarest == nullptr) {
+      unlisted_.push_back(at);
+      continue;
+    }
+    const MemberMatch member{rarest->in_headers, rarest->path};
+    by_member_.try_emplace(member.to_string(), ByValue{member}).first->second.places[rarest->glob].push_back(at);
+  }
+}
+
+const FilterIndex::Places& FilterIndex::of_kind(const std::vector<Definition>& definitions, const Event& event) {
+  constexpr std::size_t kMostKinds = 20'000;
+  if (by_kind_.size() > kMostKinds) by_kind_.clear();
+  kind_.assign(event.publish_channel).append(1, '\0').append(event.event_type).append(1, '\0');
+  kind_.append(event.aggregate_type).append(1, '\0');
+  if (event.topic) kind_.append(*event.topic);
+  const auto [kind, is_new] = by_kind_.try_emplace(kind_);
+  if (is_new)
+    for (const std::size_t at : unlisted_)
+      if (definitions[at].subscription.wants.wants_kind(event)) kind->second.push_back(at);
+  return kind->second;
+}
+
+std::vector<std::size_t> FilterIndex::matching(const std::vector<Definition>& definitions, const Event& event) {
+  EventMembers members(event);
+  Places found = of_kind(definitions, event);
+  for (const auto& [name, listed] : by_member_)
+    for (const std::string& text : members.texts_of(listed.member))
+      if (const auto places = listed.places.find(text); places != listed.places.end())
+        std::copy_if(places->second.begin(), places->second.end(), std::back_inserter(found),
+                     [&](std::size_t at) { return definitions[at].subscription.wants.wants_kind(event); });
+  std::sort(found.begin(), found.end());
+  found.erase(std::unique(found.begin(), found.end()), found.end());
+  std::erase_if(found, [&](std::size_t at) { return !members.meets_all(definitions[at].subscription.wants.members); });
+  return found;
+}
+
+}  // namespace waybill::subscribed

@@ -1,0 +1,130 @@
+#include "sender_loop.hpp"
+
+#include <algorithm>
+#include <map>
+#include <thread>
+#include <unordered_map>
+#include <unordered_set>
+#include <utility>
+
+namespace waybill::subscribed {
+
+void TransportOnDemand::try_to_open() try {
+  if (!transport_ && !failure_) open_now();
+} catch (const std::exception& error) {
+  failure_ = error.what();
+}
+
+bool TransportOnDemand::share_poller(std::shared_ptr<IPoller>& poller, const std::function<void()>& on_ready) {
+  if (has_poller_) return true;
+  ISender* const sender = window_sender();
+  if (!transport_) return true;
+  has_poller_ = sender != nullptr && sender->share_poller(poller, on_ready);
+  shares_thread_ = has_poller_;
+  return has_poller_;
+}
+
+std::vector<Outcome> TransportOnDemand::deliver(std::span<const Event> events, Duration budget) {
+  try_to_open();
+  if (!transport_) throw TransportError(std::exchange(failure_, std::nullopt).value_or(""));
+  return transport_->deliver(events, budget);
+}
+
+ISender* TransportOnDemand::window_sender() {
+  try_to_open();
+  return transport_ ? transport_->window_sender() : nullptr;
+}
+
+/// Only the thread in run() uses this.
+struct SenderLoop::Running {
+  std::unordered_map<const Dispatcher*, Member> members;
+  std::vector<const Dispatcher*> turns;                 ///< These get a turn before the next wait.
+  std::multimap<Duration, const Dispatcher*> openings;  ///< At these times a rate lets an event begin.
+  /// Nothing tells a sender of a pause or an interrupt, so all get a turn every kInterruptLook. The next is due then.
+  Duration round_at{steady_time() + kInterruptLook};
+  std::shared_ptr<IPoller> poller;
+};
+
+bool SenderLoop::add(Member dispatcher) {
+  std::unique_lock lock(mutex_);
+  added_.push_back(std::move(dispatcher));
+  if (!std::exchange(is_running_, true)) return true;
+  const std::shared_ptr<IPoller> poller = added_.size() == 1 ? poller_.lock() : nullptr;
+  lock.unlock();
+  if (poller) poller->wake();
+  return false;
+}
+
+void SenderLoop::note_ready(const Dispatcher* key) {
+  std::unique_lock lock(mutex_);
+  ready_.push_back(key);
+  const std::shared_ptr<IPoller> poller = ready_.size() == 1 ? poller_.lock() : nullptr;
+  lock.unlock();
+  if (poller) poller->wake();
+}
+
+std::vector<SenderLoop::Member> SenderLoop::take_blocking() {
+  const std::lock_guard lock(mutex_);
+  return std::exchange(blocking_, {});
+}
+
+// Returns false, and lets the next add() ask for another run, if no window is left.
+bool SenderLoop::fetch_news(Running& running) {
+  const std::lock_guard lock(mutex_);
+  if (running.poller)
+    poller_ = running.poller;
+  else
+    running.poller = poller_.lock();
+  for (Member& dispatcher : std::exchange(added_, {})) {
+    const Dispatcher* const key = running.turns.emplace_back(dispatcher.get());
+    running.members[key] = std::move(dispatcher);
+  }
+  running.turns.insert(running.turns.end(), ready_.begin(), ready_.end());
+  ready_.clear();
+  is_running_ = !running.members.empty();
+  return is_running_;
+}
+
+void SenderLoop::take_turn(Running& running, const Dispatcher* key) {
+  const auto member = running.members.find(key);
+  if (member == running.members.end()) return;
+  const Member dispatcher = member->second;
+  if (!transport_of(*dispatcher).share_poller(running.poller, [this, key] { note_ready(key); })) {
+    running.members.erase(member);
+    std::unique_lock lock(mutex_);
+    blocking_.push_back(dispatcher);
+    lock.unlock();
+    return dispatcher->options().on_outcomes();  // The next step hands it out.
+  }
+  if (!dispatcher->deliver(Duration{0}))
+    running.members.erase(member);
+  else if (const std::optional<Duration> wait = dispatcher->beside()->window().time_to_opening())
+    running.openings.emplace(steady_time() + *wait, key);
+}
+
+void SenderLoop::run() {
+  Running running;
+  auto& [members, turns, openings, round_at, poller] = running;
+  while (fetch_news(running)) {
+    const Duration now = steady_time();
+    for (; !openings.empty() && openings.begin()->first <= now; openings.erase(openings.begin()))
+      turns.push_back(openings.begin()->second);
+    if (now >= round_at) {
+      round_at = now + kInterruptLook;
+      for (const auto& [key, dispatcher] : members) turns.push_back(key);
+    }
+    std::unordered_set<const Dispatcher*> served;
+    for (const Dispatcher* key : std::exchange(turns, {}))
+      if (served.insert(key).second) take_turn(running, key);
+    if (!fetch_news(running)) return;
+    const Duration next = openings.empty() ? round_at : std::min(round_at, openings.begin()->first);
+    const Duration wait = turns.empty() ? std::max(Duration{0}, next - steady_time()) : Duration{0};
+    // Without a poller, only destinations that can't be opened are left, and their rates make them wait.
+    if (poller)
+      poller->poll(wait);
+    else
+      std::this_thread::sleep_for(wait);
+  }
+}
+
+}  // namespace waybill::subscribed

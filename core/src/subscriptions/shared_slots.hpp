@@ -1,0 +1,42 @@
+#pragma once
+// How the subscriptions of the SenderLoop share its connections.
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+
+#include "sender_loop.hpp"
+
+namespace waybill::subscribed {
+
+/// While half of the slots are free, a subscription takes what its own limits allow. After that it may have a sixteenth
+/// of those that are still free, as a port may of a network switch's buffer. So the more destinations are slow or hang,
+/// the fewer slots each of them gets, and some are always left for the others. Nobody has to tell the two kinds apart.
+class SharedSlots {
+ public:
+  explicit SharedSlots(std::size_t total) : total_(total) {}
+
+  /// Returns the slots that a window uses. Large events count for more, which bounds the memory of all windows too.
+  [[nodiscard]] static std::size_t used_by(Dispatcher& dispatcher) {
+    constexpr std::size_t kBytesOfSlot = 128U << 10;
+    if (!transport_of(dispatcher).shares_thread()) return 0;
+    const WindowLoad load = dispatcher.beside()->window().load();
+    return std::max(dispatcher.beside()->slots_needed(load), load.bytes / kBytesOfSlot);
+  }
+
+  void take(std::size_t slots) noexcept { used_ += slots; }
+  /// Returns how many more events a subscription may claim that uses `own` slots.
+  [[nodiscard]] std::size_t room(std::size_t own) const noexcept {
+    constexpr std::size_t kParts = 16;
+    const std::size_t free = total_ - std::min(total_, used_);
+    if (2 * free > total_) return SIZE_MAX;
+    const std::size_t share = (free + kParts - 1) / kParts;
+    return share - std::min(share, own);
+  }
+
+ private:
+  std::size_t total_;
+  std::size_t used_{0};
+};
+
+}  // namespace waybill::subscribed

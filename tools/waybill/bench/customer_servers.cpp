@@ -1,0 +1,199 @@
+#include "customer_servers.hpp"
+
+#include <netdb.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/epoll.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <deque>
+#include <functional>
+#include <map>
+#include <stdexcept>
+#include <string_view>
+#include <utility>
+
+#include "process.hpp"
+#include "samples.hpp"
+
+namespace waybill::bench {
+namespace {
+
+void send_without_delay(int socket) {
+  const int yes = 1;
+  ::setsockopt(socket, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof yes);
+}
+
+/// Returns a socket that listens at the address or is connected to it.
+int open_tcp(const std::string& host, const std::string& port, bool listens) {
+  addrinfo hints{};
+  hints.ai_socktype = SOCK_STREAM;
+  addrinfo* found = nullptr;
+  int socket = -1;
+  if (::getaddrinfo(host.c_str(), port.c_str(), &hints, &found) != 0) found = nullptr;
+  for (const addrinfo* one = found; one != nullptr && socket < 0; one = one->ai_next) {
+    socket = ::socket(one->ai_family, SOCK_STREAM, 0);
+    const bool is_open = listens
+                             ? ::bind(socket, one->ai_addr, one->ai_addrlen) == 0 && ::listen(socket, SOMAXCONN) == 0
+                             : ::connect(socket, one->ai_addr, one->ai_addrlen) == 0;
+    if (!is_open) ::close(std::exchange(socket, -1));
+  }
+  if (found != nullptr) ::freeaddrinfo(found);
+  if (socket < 0) throw std::runtime_error("can't open " + host + ":" + port);
+  send_without_delay(socket);
+  return socket;
+}
+
+void send_whole(int socket, std::string_view bytes) {
+  for (ssize_t sent = 0; sent >= 0 && !bytes.empty();)
+    if (sent = ::send(socket, bytes.data(), bytes.size(), MSG_NOSIGNAL); sent > 0)
+      bytes.remove_prefix(static_cast<std::size_t>(sent));
+}
+
+/// Accepts connections on a loopback port, and reads from them.
+class SocketLoop {
+ public:
+  /// The bytes are empty when the peer has hung up. The socket is then closed after the call.
+  using OnBytes = std::function<void(int socket, std::string_view bytes)>;
+
+  explicit SocketLoop(const std::string& port) : listener_(open_tcp("127.0.0.1", port, true)) {
+    rlimit limit{};
+    ::getrlimit(RLIMIT_NOFILE, &limit);
+    limit.rlim_cur = limit.rlim_max;
+    ::setrlimit(RLIMIT_NOFILE, &limit);
+    watch(listener_);
+  }
+
+  void watch(int socket) const {
+    epoll_event event{};
+    event.events = EPOLLIN;
+    event.data.fd = socket;
+    ::epoll_ctl(epoll_, EPOLL_CTL_ADD, socket, &event);
+  }
+
+  /// Waits up to 10 ms.
+  void take_turn(const OnBytes& on_bytes, const std::function<void(int socket)>& on_connection = {}) {
+    const int count = ::epoll_wait(epoll_, ready_.data(), static_cast<int>(ready_.size()), 10);
+    for (std::size_t at = 0; std::cmp_less(at, count); ++at) {
+      const int socket = ready_.at(at).data.fd;
+      if (socket == listener_) {
+        const int accepted = ::accept(listener_, nullptr, nullptr);
+        send_without_delay(accepted);
+        watch(accepted);
+        if (on_connection) on_connection(accepted);
+        continue;
+      }
+      const ssize_t size = ::recv(socket, buffer_.data(), buffer_.size(), 0);
+      on_bytes(socket, {buffer_.data(), static_cast<std::size_t>(std::max<ssize_t>(size, 0))});
+      if (size <= 0) ::close(socket);
+    }
+  }
+
+ private:
+  int listener_;
+  int epoll_{::epoll_create1(0)};
+  std::array<epoll_event, 256> ready_{};
+  std::array<char, 65536> buffer_{};
+};
+
+std::string value_of_header(std::string_view head, std::string_view name) {
+  const std::size_t at = head.find(name);
+  if (at == std::string_view::npos) throw std::runtime_error("a request has no " + std::string(name));
+  return std::string(head.substr(at + name.size(), head.find('\r', at) - at - name.size()));
+}
+
+/// What a client has sent to its database.
+struct ClientStream {
+  std::string unread{};
+  bool has_begun{false};  ///< PostgreSQL's first message has no type.
+
+  /// Takes the whole messages from `unread`, and returns how many of them run a statement.
+  std::size_t take_statements(bool is_postgres) {
+    constexpr std::size_t kHead = 5;
+    std::size_t statements = 0;
+    std::string_view rest = unread;
+    const auto byte = [&](std::size_t at) { return std::size_t{static_cast<unsigned char>(rest[at])}; };
+    for (; rest.size() >= kHead; has_begun = true) {
+      const std::size_t at = has_begun ? 1 : 0;
+      const std::size_t size = is_postgres
+                                   ? at + (byte(at) << 24U | byte(at + 1) << 16U | byte(at + 2) << 8U | byte(at + 3))
+                                   : 4 + (byte(0) | byte(1) << 8U | byte(2) << 16U);
+      if (size > rest.size()) break;
+      // These are Query and Execute, and COM_QUERY and COM_STMT_EXECUTE in a first packet.
+      if (is_postgres ? rest[0] == 'Q' || rest[0] == 'E' : byte(3) == 0 && (byte(4) == 0x03 || byte(4) == 0x17))
+        ++statements;
+      rest.remove_prefix(size);
+    }
+    unread.erase(0, unread.size() - rest.size());
+    return statements;
+  }
+};
+
+}  // namespace
+
+void serve_webhooks(const std::string& port, Arrivals& arrivals) {
+  constexpr std::string_view kAnswer = "HTTP/1.1 204 No Content\r\n\r\n";
+  constexpr std::string_view kEndOfHead = "\r\n\r\n";
+  SocketLoop loop(port);
+  std::map<int, std::string> requests;
+  std::deque<std::pair<std::int64_t, int>> slow;  // When to answer, and whom.
+  const auto on_bytes = [&](int socket, std::string_view bytes) {
+    if (bytes.empty()) {
+      requests.erase(socket);
+      std::erase_if(slow, [&](const auto& one) { return one.second == socket; });
+      return;
+    }
+    std::string& request = requests[socket].append(bytes);
+    const std::size_t end = request.find(kEndOfHead);
+    if (end == std::string::npos ||
+        request.size() < end + kEndOfHead.size() + std::stoul(value_of_header(request, "Content-Length: ")))
+      return;
+    const std::uint64_t number = number_of(value_of_header(request, "ce-id: ")) - kFirstSample;
+    if (std::int64_t none = 0; arrivals.times.at(number).compare_exchange_strong(none, monotonic_ns()))
+      ++arrivals.events;
+    if (request.starts_with("POST /slow/"))
+      slow.emplace_back(monotonic_ns() + std::chrono::nanoseconds{kSlowAnswer}.count(), socket);
+    else if (!request.starts_with("POST /hang/"))
+      send_whole(socket, kAnswer);
+    request.clear();
+  };
+  for (;;) {
+    loop.take_turn(on_bytes);
+    for (; !slow.empty() && slow.front().first <= monotonic_ns(); slow.pop_front())
+      send_whole(slow.front().second, kAnswer);
+  }
+}
+
+void count_statements(const std::string& port, const DatabaseAddress& database, DatabaseUse& use) {
+  SocketLoop loop(port);
+  std::map<int, ClientStream> clients;
+  std::map<int, int> peers;
+  // MySQL's server speaks first, so it is called as soon as a client is there.
+  const auto on_connection = [&](int client) {
+    const int server = open_tcp(database.host, database.port, false);
+    loop.watch(server);
+    peers[peers[client] = server] = client;
+    clients[client] = {};
+    use.most_connections = std::max(use.most_connections.load(), clients.size());
+  };
+  const auto on_bytes = [&](int socket, std::string_view bytes) {
+    const auto peer = peers.find(socket);
+    const auto client = clients.find(socket);
+    if (client != clients.end()) {
+      client->second.unread += bytes;
+      use.statements += client->second.take_statements(database.is_postgres);
+    }
+    if (peer == peers.end()) return;
+    if (!bytes.empty()) return send_whole(peer->second, bytes);
+    ::shutdown(peer->second, SHUT_RDWR);  // The loop then closes that one too.
+    clients.erase(socket);
+    clients.erase(peer->second);
+    peers.erase(peer->second);
+    peers.erase(peer);
+  };
+  for (;;) loop.take_turn(on_bytes, on_connection);
+}
+
+}  // namespace waybill::bench

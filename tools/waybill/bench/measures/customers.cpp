@@ -1,0 +1,272 @@
+// What a relay costs when each customer has a webhook of its own, and each event is for one of them: with 3,000
+// customers against 30, and while a fifth of them are in trouble.
+
+#include <unistd.h>
+
+#include <csignal>
+#include <fstream>
+#include <future>
+#include <set>
+#include <stdexcept>
+
+#include "customer_servers.hpp"
+#include "loopback.hpp"
+#include "measures/measures.hpp"
+#include "server.hpp"
+#include "waybill/subscription_tables.hpp"
+#include "waybill/subscriptions.hpp"
+
+namespace waybill::bench {
+namespace {
+
+constexpr std::size_t kFewCustomers = 30;
+constexpr std::size_t kPurgedAtOnce = 1000;
+
+/// Of each 20 customers that may be in trouble, two are slow, one hangs and one is gone.
+enum class Customer : std::uint8_t { well, slow, hanging, gone };
+Customer customer_in_trouble(std::size_t number) {
+  const std::size_t place = number % 20;
+  return place == 7        ? Customer::gone
+         : place == 11     ? Customer::hanging
+         : place % 10 == 3 ? Customer::slow
+                           : Customer::well;
+}
+
+std::string customer_name(std::size_t number) { return "customer-" + std::to_string(number); }
+
+std::string with_replaced(std::string text, const std::string& from, const std::string& to) {
+  return text.replace(text.find(from), from.size(), to);
+}
+
+/// A store with the preset, whose subscriptions are those of the manual's recipe, and the webhooks that they name.
+class Customers {
+ public:
+  Customers(Context& context, std::size_t count, bool has_trouble, Duration max_age)
+      : context_(context), count_(count), has_trouble_(has_trouble) {
+    context.store.create_with_preset(file_);
+    store_ = context.store.open(file_);
+    const MemberMatch tenant = MemberMatch::parse("headers.tenant=" + customer_name(0));
+    static_cast<void>(Subscriptions(*store_).add(
+        {.name = customer_name(0), .wants = {.members = {tenant}}, .to = url_of(0), .max_age = max_age}));
+    // add() reads all definitions, so the others are copies of this one's row.
+    ISubscriptionTables& tables = *store_->subscription_tables();
+    tables.write([&] {
+      const std::string first = tables.rows().front().definition;
+      for (std::size_t at = 1; at < count; ++at) {
+        const std::string other = with_replaced(first, tenant.to_string(), "headers.tenant=" + customer_name(at));
+        static_cast<void>(tables.insert({0, customer_name(at), with_replaced(other, url_of(0), url_of(at))}));
+      }
+    });
+  }
+  ~Customers() {
+    store_.reset();
+    context_.store.remove(file_);
+  }
+  Customers(const Customers&) = delete;
+  Customers& operator=(const Customers&) = delete;
+
+  [[nodiscard]] const std::filesystem::path& file() const { return file_; }
+  [[nodiscard]] std::string store_url() const { return context_.store.url_of(file_); }
+  [[nodiscard]] IEventRepository& store() const { return *store_; }
+  [[nodiscard]] const Arrivals& arrivals() const { return *arrivals_; }
+  [[nodiscard]] Customer customer_of(std::size_t event) const { return kind_of(receiver_of(event)); }
+
+  /// Appends the next events in one transaction. Each has an aggregate of its own.
+  void append(std::size_t count) {
+    std::vector<NewEvent> events;
+    for (; events.size() < count; ++appended_) {
+      events.push_back(samples_.of_aggregate(std::to_string(appended_)));
+      events.back().event_headers = R"({"tenant":")" + customer_name(receiver_of(appended_)) + R"("})";
+    }
+    static_cast<void>(store_->append(events));
+  }
+
+  /// Starts `waybill relay` as the recipe does.
+  [[nodiscard]] std::unique_ptr<Child> start_relay(const std::string& store_url) const {
+    const std::string log = context_.workspace.fresh("relay-log").string();
+    return std::make_unique<Child>([&, program = context_.program()] {
+      if (std::freopen(log.c_str(), "w", stderr) == nullptr) throw std::runtime_error("can't write " + log);
+      ::execl(program.c_str(), "waybill", "relay", "--store", store_url.c_str(), "--to",
+              "subscriptions:", "--allow-destination", "http://127.0.0.1:*", nullptr);
+      throw std::runtime_error("can't run " + program);
+    });
+  }
+
+ private:
+  /// The factor is a prime, so each customer has its turn, and neighbours do not follow each other.
+  [[nodiscard]] std::size_t receiver_of(std::size_t event) const { return event * 7919 % count_; }
+  [[nodiscard]] Customer kind_of(std::size_t customer) const {
+    return has_trouble_ ? customer_in_trouble(customer) : Customer::well;
+  }
+  [[nodiscard]] std::string url_of(std::size_t customer) const {
+    const Customer kind = kind_of(customer);
+    const char* const path = kind == Customer::slow ? "/slow/" : kind == Customer::hanging ? "/hang/" : "/well/";
+    return (kind == Customer::gone ? closed_.url(path) : webhooks_.url(path)) + customer_name(customer);
+  }
+
+  Context& context_;
+  std::size_t count_;
+  bool has_trouble_;
+  Shared<Arrivals> arrivals_;
+  LoopbackServer webhooks_{"the webhooks", [this](const std::string& port) { serve_webhooks(port, *arrivals_); }};
+  ClosedPort closed_;
+  std::filesystem::path file_{context_.workspace.fresh("customers")};
+  std::unique_ptr<IEventRepository> store_;
+  Samples samples_;
+  std::size_t appended_{0};
+};
+
+/// Reads a number such as `Threads:` from the kernel's status of the process.
+double status_of_process(pid_t process, const std::string& name) {
+  std::ifstream status("/proc/" + std::to_string(process) + "/status");
+  double value = 0;
+  for (std::string word; status >> word && word != name;) continue;
+  status >> value;
+  return value;
+}
+
+std::size_t purge_all(IEventRepository& store, Timestamp before) {
+  std::size_t purged = 0;
+  for (std::size_t count = kPurgedAtOnce; count == kPurgedAtOnce; purged += count)
+    count = store.purge(before, kPurgedAtOnce);
+  return purged;
+}
+
+/// Each has one value for each round.
+struct CustomerCosts {
+  std::vector<double> statements, cpu_us, purge_us, threads, connections, megabytes;
+};
+
+/// Delivers and purges a backlog. The relay's start is part of the cost.
+void deliver_backlog(Context& context, std::size_t count, std::size_t events, CustomerCosts& costs) {
+  Customers customers(context, count, false, std::chrono::days{7});
+  for (std::size_t done = 0; done < events; done += kPurgedAtOnce) customers.append(kPurgedAtOnce);
+  Url url = Url::parse(customers.store_url());
+  const bool is_postgres = context.store.server()->scheme() == "postgres";
+  const DatabaseAddress database{url.host, std::to_string(url.port.value_or(is_postgres ? 5432 : 3306)), is_postgres};
+  const Shared<DatabaseUse> use;
+  const LoopbackServer counter("the counter", [&](const std::string& port) { count_statements(port, database, *use); });
+  url.host = "127.0.0.1";
+  url.port = counter.port();
+  std::erase_if(url.query, [](const auto& option) { return option.first == "socket"; });
+  url = is_postgres ? with_option(url, "sslmode", "disable") : with_option(url, "tls", "off");
+
+  const auto per_event = [&](double amount) { return amount / static_cast<double>(events); };
+  std::unique_ptr<Child> relay = customers.start_relay(url.to_string());
+  relay->wait_until([&] { return customers.arrivals().events == events; }, kChildTimeout, "all events arrived");
+  const auto is_recorded = [&] {
+    pause_for(std::chrono::milliseconds{100});
+    ISubscriptionTables& tables = *customers.store().subscription_tables();
+    std::uint64_t left = 0;
+    tables.read([&] {
+      for (const auto& [id, counts] : tables.counts()) left += counts.waiting;
+    });
+    const Backlog backlog = customers.store().backlog();
+    return left + backlog.pending + backlog.in_progress == 0;
+  };
+  relay->wait_until(is_recorded, kChildTimeout, "all events were recorded");
+  costs.statements.push_back(per_event(static_cast<double>(use->statements)));
+  costs.cpu_us.push_back(per_event(1e6 * cpu_seconds(relay->pid())));
+  costs.threads.push_back(status_of_process(relay->pid(), "Threads:"));
+  costs.connections.push_back(static_cast<double>(use->most_connections));
+  costs.megabytes.push_back(status_of_process(relay->pid(), "VmHWM:") / 1024);
+  ::kill(relay->pid(), SIGTERM);
+  relay->join(kChildTimeout);
+
+  const auto begun = std::chrono::steady_clock::now();
+  if (purge_all(customers.store(), customers.store().now()) != events)
+    throw std::runtime_error("not all events were purged");
+  costs.purge_us.push_back(per_event(1e6 * seconds_since(begun)));
+}
+
+/// Writes 200 events a second while finished ones are purged. After a third of the time the relay is stopped, after two
+/// thirds it is killed, and each time another starts at once. A relay that starts also expires deliveries.
+Measurement deliver_in_trouble(Context& context, std::size_t count, std::chrono::seconds length) {
+  constexpr std::chrono::milliseconds kBetweenWrites{20};
+  constexpr std::size_t kWrittenAtOnce = 4;
+  Customers customers(context, count, true, length / 6);
+  std::vector<std::unique_ptr<Child>> relays;
+  relays.push_back(customers.start_relay(customers.store_url()));
+  std::vector<std::int64_t> written{monotonic_ns()};
+  customers.append(1);
+  relays.back()->wait_until([&] { return customers.arrivals().events > 0; }, kChildTimeout, "the first event arrived");
+  std::atomic<bool> is_over{false};
+  auto purged = std::async(std::launch::async, [&, store = context.store.open(customers.file())] {
+    std::size_t sum = 0;
+    for (; !is_over; pause_for(length / 12)) sum += purge_all(*store, store->now() - length / 12);
+    return sum;
+  });
+  const auto writes = static_cast<int>(length / kBetweenWrites);
+  const auto begun = std::chrono::steady_clock::now();
+  try {
+    for (int write = 1; write <= writes; ++write) {
+      const auto left = begun + write * kBetweenWrites - std::chrono::steady_clock::now();
+      pause_for(std::max(std::chrono::duration_cast<Duration>(left), Duration{0}));
+      if (write == writes / 3 || write == 2 * writes / 3) {
+        ::kill(relays.back()->pid(), write == writes / 3 ? SIGTERM : SIGKILL);
+        relays.push_back(customers.start_relay(customers.store_url()));
+      }
+      written.resize(written.size() + kWrittenAtOnce, monotonic_ns());
+      customers.append(kWrittenAtOnce);
+    }
+  } catch (...) {
+    is_over = true;
+    throw;
+  }
+  is_over = true;
+  // What the killed relay had taken waits for its lease, and may have expired by then.
+  pause_for(length / 12);
+  std::vector<double> delays;
+  std::size_t missing = 0;
+  std::set<std::int64_t> bad_seconds;
+  for (std::size_t event = 1; event < written.size(); ++event) {
+    if (customers.customer_of(event) != Customer::well) continue;
+    const std::int64_t arrived = customers.arrivals().times.at(event);
+    missing += arrived == 0 ? 1 : 0;
+    delays.push_back(static_cast<double>((arrived == 0 ? monotonic_ns() : arrived) - written[event]) / 1e6);
+    if (arrived != 0 && delays.back() > 1000) bad_seconds.insert((written[event] - written[1]) / 1'000'000'000);
+  }
+  std::string late;
+  for (const std::int64_t second : bad_seconds)
+    late += (late.empty() ? "; over 1 s in second " : ", ") + std::to_string(second);
+  std::uint64_t expired = 0;
+  for (const SubscriptionStats& one : Subscriptions(customers.store()).stats()) expired += one.expired;
+  return {.name = "customers",
+          .title = "delay of those that are well, beside a fifth in trouble, p99",
+          .unit = "ms",
+          .ours = percentile(delays, 0.99),
+          .goal = below(1000),
+          .note = percentiles_note(delays) +
+                  formatted("; %zu not there at the end; through 2 restarts, %llu expiries and %zu purged events",
+                            missing, static_cast<unsigned long long>(expired), purged.get()) +
+                  late,
+          .details = {{"events", static_cast<double>(delays.size())}}};
+}
+
+}  // namespace
+
+void measure_customers(Context& context) {
+  const bool quick = context.options.quick;
+  const std::size_t many = quick ? 300 : 3000;
+  CustomerCosts of_few;
+  CustomerCosts of_many;
+  for (unsigned round = 1; round <= context.rounds; ++round) {
+    context.progress("customers: round " + std::to_string(round));
+    deliver_backlog(context, kFewCustomers, 20 * many, of_few);
+    deliver_backlog(context, many, 20 * many, of_many);
+  }
+  const auto add = [&](const char* title, const char* unit, std::vector<double> CustomerCosts::*cost, Goal goal) {
+    context.add({"customers", std::to_string(many) + " customers: " + title, unit, median(of_many.*cost), goal})
+        .compare_cost(median(of_few.*cost), std::to_string(kFewCustomers) + " customers");
+  };
+  add("statements", "/event", &CustomerCosts::statements, at_least(1 / 1.5));
+  add("the relay's CPU", "us/event", &CustomerCosts::cpu_us, at_least(1 / 1.5));
+  add("purging", "us/event", &CustomerCosts::purge_us, at_least(1 / 1.5));
+  add("threads", "", &CustomerCosts::threads, at_least(1));
+  add("database connections", "", &CustomerCosts::connections, at_least(1));
+  add("peak memory", "MB", &CustomerCosts::megabytes, below(150));
+  context.progress("customers: a fifth of them in trouble");
+  context.add(deliver_in_trouble(context, many, std::chrono::seconds{quick ? 6 : 90}));
+}
+
+}  // namespace waybill::bench

@@ -1,0 +1,130 @@
+#include "http/http_poller.hpp"
+
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <system_error>
+
+namespace waybill::transports {
+
+HttpPoller::Pool::Pool(HttpPoller& poller, std::size_t most_connections) : poller_(poller), handle_(curl_multi_init()) {
+  if (handle_ == nullptr) throw TransportError("libcurl gives no handle");
+  curl_multi_setopt(handle_, CURLMOPT_MAXCONNECTS, static_cast<long>(most_connections));
+  curl_multi_setopt(handle_, CURLMOPT_SOCKETFUNCTION, &Pool::on_socket);
+  curl_multi_setopt(handle_, CURLMOPT_SOCKETDATA, this);
+  curl_multi_setopt(handle_, CURLMOPT_TIMERFUNCTION, &Pool::on_timer);
+  curl_multi_setopt(handle_, CURLMOPT_TIMERDATA, this);
+}
+
+HttpPoller::Pool::~Pool() {
+  curl_multi_cleanup(handle_);
+  for (std::size_t at = poller_.owners_.size(); at-- > 0;)
+    if (poller_.owners_[at] == this) poller_.forget(poller_.watched_[at].fd);
+}
+
+int HttpPoller::Pool::on_socket(CURL* /*request*/, curl_socket_t socket, int what, void* self,
+                                void* /*assigned*/) noexcept try {
+  Pool& pool = *static_cast<Pool*>(self);
+  const auto events = static_cast<short>((what == CURL_POLL_IN || what == CURL_POLL_INOUT ? POLLIN : 0) |
+                                         (what == CURL_POLL_OUT || what == CURL_POLL_INOUT ? POLLOUT : 0));
+  if (events == 0)
+    pool.poller_.forget(socket);
+  else
+    pool.poller_.watch(pool, socket, events);
+  return 0;
+} catch (const std::bad_alloc&) {
+  return -1;
+}
+
+// Only libcurl clears the timer. It tells of a time just once, so one that was called a moment early must stay.
+int HttpPoller::Pool::on_timer(CURLM* /*handle*/, long milliseconds, void* self) noexcept {
+  static_cast<Pool*>(self)->timer_ =
+      milliseconds < 0 ? std::nullopt : std::optional(steady_time() + std::chrono::milliseconds{milliseconds});
+  return 0;
+}
+
+bool HttpPoller::Pool::act(curl_socket_t socket, int events) {
+  int count = 0;
+  curl_multi_socket_action(handle_, socket, events, &count);
+  bool has_ended = false;
+  while (const CURLMsg* message = curl_multi_info_read(handle_, &count)) {
+    char* listener = nullptr;
+    curl_easy_getinfo(message->easy_handle, CURLINFO_PRIVATE, &listener);
+    const CURLcode code = message->data.result;
+    remove(message->easy_handle);
+    reinterpret_cast<Listener*>(listener)->on_end(code);
+    has_ended = true;
+  }
+  return has_ended;
+}
+
+HttpPoller::HttpPoller() : wake_descriptor_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
+  if (wake_descriptor_ < 0) throw TransportError("no descriptor: " + std::generic_category().message(errno));
+  watched_.push_back({wake_descriptor_, POLLIN, 0});
+  owners_.push_back(nullptr);
+}
+
+HttpPoller::~HttpPoller() {
+  pools_.clear();
+  ::close(wake_descriptor_);
+}
+
+std::shared_ptr<HttpPoller::Pool> HttpPoller::pool(const std::string& key, std::size_t most_connections) {
+  if (const auto found = pools_.find(key); found != pools_.end()) return found->second;
+  std::erase_if(pools_, [](const auto& one) { return one.second.use_count() == 1; });
+  return pools_.emplace(key, std::make_shared<Pool>(*this, most_connections)).first->second;
+}
+
+void HttpPoller::watch(Pool& pool, int socket, short events) {
+  const auto [place, is_new] = places_.try_emplace(socket, watched_.size());
+  if (is_new) {
+    watched_.emplace_back();
+    owners_.emplace_back();
+  }
+  watched_[place->second] = {socket, events, 0};
+  owners_[place->second] = &pool;
+}
+
+void HttpPoller::forget(int socket) {
+  const auto place = places_.find(socket);
+  if (place == places_.end()) return;
+  const std::size_t at = place->second;
+  watched_[at] = watched_.back();
+  owners_[at] = owners_.back();
+  places_.at(watched_[at].fd) = at;
+  watched_.pop_back();
+  owners_.pop_back();
+  places_.erase(socket);
+}
+
+void HttpPoller::poll(Duration wait) {
+  // A request that was just added begins with its timer.
+  for (const auto& [key, pool] : pools_) {
+    if (pool->timer_ && *pool->timer_ <= steady_time() && pool->act(CURL_SOCKET_TIMEOUT, 0)) wait = Duration{0};
+    if (pool->timer_) wait = std::min(wait, *pool->timer_ - steady_time());
+  }
+  const auto longest = std::chrono::ceil<std::chrono::milliseconds>(std::max(wait, Duration{0}));
+  if (::poll(watched_.data(), watched_.size(), static_cast<int>(longest.count())) <= 0) return;
+  // libcurl changes the list while it acts.
+  std::vector<std::pair<pollfd, Pool*>> ready;
+  for (std::size_t at = 0; at < watched_.size(); ++at)
+    if (watched_[at].revents != 0) ready.emplace_back(watched_[at], owners_[at]);
+  for (const auto& [socket, pool] : ready) {
+    if (pool == nullptr) {
+      eventfd_t wakes = 0;
+      ::eventfd_read(wake_descriptor_, &wakes);
+      continue;
+    }
+    // After an error or a hang-up, libcurl learns what has happened by reading or writing, as in its own loop.
+    const bool is_broken = (socket.revents & (POLLERR | POLLHUP | POLLNVAL)) != 0;
+    const int events = is_broken ? socket.events : socket.revents;
+    (void)pool->act(socket.fd,
+                    ((events & POLLIN) != 0 ? CURL_CSELECT_IN : 0) | ((events & POLLOUT) != 0 ? CURL_CSELECT_OUT : 0));
+  }
+}
+
+void HttpPoller::wake() noexcept { ::eventfd_write(wake_descriptor_, 1); }
+
+}  // namespace waybill::transports

@@ -1,0 +1,81 @@
+#pragma once
+// Waits for the sockets and timers of libcurl's requests, with its multi_socket interface. That moves only the requests
+// whose sockets are ready, so hundreds that hang cost the others next to nothing.
+
+#include <curl/curl.h>
+#include <poll.h>
+
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <unordered_map>
+#include <vector>
+
+#include "waybill/sender.hpp"
+
+namespace waybill::transports {
+
+/// Thread-compatible, except for wake(). libcurl must have been started.
+class HttpPoller final : public IPoller {
+ public:
+  /// A request's CURLOPT_PRIVATE must point to one of these.
+  class Listener {
+   public:
+    /// Is called within poll(), when the request has ended and has left its pool.
+    virtual void on_end(CURLcode code) = 0;
+
+   protected:
+    ~Listener() = default;
+  };
+
+  /// The requests of a pool share its open connections, the names that it has resolved, and the certificates of the
+  /// authorities that it has read. libcurl calls it a multi handle.
+  class Pool {
+   public:
+    Pool(HttpPoller& poller, std::size_t most_connections);
+    ~Pool();
+    Pool(const Pool&) = delete;
+    Pool& operator=(const Pool&) = delete;
+
+    [[nodiscard]] bool add(CURL* request) noexcept { return curl_multi_add_handle(handle_, request) == CURLM_OK; }
+    /// It does no harm if the request is not in the pool.
+    void remove(CURL* request) noexcept { curl_multi_remove_handle(handle_, request); }
+
+   private:
+    friend class HttpPoller;
+    static int on_socket(CURL* request, curl_socket_t socket, int what, void* self, void* assigned) noexcept;
+    static int on_timer(CURLM* handle, long milliseconds, void* self) noexcept;
+    /// Returns whether a request has ended.
+    bool act(curl_socket_t socket, int events);
+
+    HttpPoller& poller_;
+    CURLM* handle_;
+    std::optional<Duration> timer_;  ///< libcurl wants to be called at this steady time.
+  };
+
+  /// Throws TransportError if the process has no descriptor left, and so does pool().
+  HttpPoller();
+  ~HttpPoller() override;
+  HttpPoller(const HttpPoller&) = delete;
+  HttpPoller& operator=(const HttpPoller&) = delete;
+
+  /// Returns the pool for this key. The poller keeps it too, and closes it once nobody else does, so the result may be
+  /// dropped on any thread. It must not outlive the poller.
+  [[nodiscard]] std::shared_ptr<Pool> pool(const std::string& key, std::size_t most_connections);
+
+  void poll(Duration wait) override;
+  void wake() noexcept override;
+
+ private:
+  void watch(Pool& pool, int socket, short events);
+  void forget(int socket);
+
+  std::vector<pollfd> watched_;  ///< The first is the eventfd of wake(), and the others are sockets.
+  std::vector<Pool*> owners_;    ///< There is one for each of those.
+  std::unordered_map<int, std::size_t> places_;
+  int wake_descriptor_;
+  std::map<std::string, std::shared_ptr<Pool>> pools_;
+};
+
+}  // namespace waybill::transports
