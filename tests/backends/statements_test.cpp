@@ -32,8 +32,9 @@ void put_off_the_order_index() {
 
 /// Pieces of other statements.
 bool is_fragment(const Named& query) {
-  return query.name == "filter" || query.name == "unowed" || query.name == "unqueued" || query.name.starts_with("copy_n") ||
-         query.name == "create_copy_trigger" || query.name == "in_partitions" || query.name == "drop_stage";
+  return query.name == "filter" || query.name == "unowed" || query.name == "unqueued" ||
+         query.name.starts_with("copy_n") || query.name == "create_copy_trigger" || query.name == "in_partitions" ||
+         query.name == "drop_stage";
 }
 
 void fill_a_buffer() {

@@ -227,7 +227,8 @@ TEST_CASE_METHOD(Tour, "every SQL text of the build is sent to the server") {
     if (elsewhere.contains(query.name)) continue;
     INFO(query.name << ": no method sends it, or this tour lacks that method");
     const bool is_fragment = query.name.starts_with("unqueued") || query.name == "queue_front" ||
-        query.name == "pending_marks_before" || query.name == "unowed" || query.name == "in_partitions" || query.name.starts_with("copy_n");
+                             query.name == "pending_marks_before" || query.name == "unowed" ||
+                             query.name == "in_partitions" || query.name.starts_with("copy_n");
     CHECK(was_run(texts, query.name, query.text, !is_fragment));
   }
 }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <exception>
+#include <system_error>
 
 #include "rules/ruled_options.hpp"
 #include "runner/lost_answers.hpp"
@@ -99,7 +100,7 @@ RunSummary Runner::run() {
   for (const auto& worker : workers_) worker->status.note_step();
   heartbeat_.note_start_of_workers();
   idle_.start(care != nullptr && care->can_doze() && !drains_ ? options_.idle_poll : Duration{0});
-  for (const auto& worker : workers_) worker->thread = detail::start_thread([this, &worker] { work(*worker); });
+  for (const auto& worker : workers_) start(*worker);
   const bool have_ended = heartbeat_.run(heartbeat_store(), stop_, renewals(true));
 
   if (sharing_) sharing_->resign(*store_);
@@ -109,12 +110,25 @@ RunSummary Runner::run() {
   // A relay that runs from a timer is the only one to look after the file. By now it has delivered what it could.
   if (tends_file && drains_ && !stop_.is_stopping()) care->tend_file();
   for (const auto& worker : workers_)
-    if (worker->ended) worker->thread.join();
+    if (worker->ended && worker->thread.joinable()) worker->thread.join();
   const auto has_one_down = [](const auto& worker) { return worker->ended && worker->is_any_down(); };
   const bool is_down = drains_ && std::any_of(workers_.begin(), workers_.end(), has_one_down);
   const std::lock_guard lock(mutex_);
   summary_.breaker_open |= is_down;
   return summary_;
+}
+
+// A shortage of threads is waited out as an error of the store is. After a stop, the worker has nothing to do but end.
+void Runner::start(RelayWorker& worker) {
+  for (Backoff backoff; !stop_.is_stopping(); pause(backoff.next())) {
+    try {
+      worker.thread = detail::start_thread([this, &worker] { work(worker); });
+      return;
+    } catch (const std::system_error& error) {
+      log_(LogLevel::error, std::string(worker.name()) + ": no thread can be started: " + error.what());
+    }
+  }
+  work(worker);
 }
 
 std::vector<Heartbeat::Renewal> Runner::renewals(bool with_partitions) {

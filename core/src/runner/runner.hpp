@@ -68,6 +68,7 @@ class Runner {
   }
   [[nodiscard]] RelayOptions options_of_next_worker(std::size_t route);
   void list_itself();
+  void start(RelayWorker& worker);
   [[nodiscard]] std::vector<Heartbeat::Renewal> renewals(bool with_partitions);
   void end_stuck_deliveries();
   /// Without a connection of its own, the heartbeat has no lease to extend, and so never uses the worker's.

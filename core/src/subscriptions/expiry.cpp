@@ -64,7 +64,8 @@ void Expiry::search(IEventRepository& store, Catalog& catalog) {
 }
 
 std::size_t Expiry::step(IEventRepository& store, Catalog& catalog) {
-  const Id id = *left_.begin();
+  // After an error it waits for the next search, so that one subscription can't fail every step.
+  const Id id = left_.extract(left_.begin()).value();
   std::size_t expired = 0;
   bool has_more = false;
   write_txn(store, catalog, [&](Transaction& txn) {
@@ -74,7 +75,7 @@ std::size_t Expiry::step(IEventRepository& store, Catalog& catalog) {
     has_more = queued.size() == kRowsAtOnce || held.size() == kRowsAtOnce;
     expired = max_age ? expire_some(txn, id, *max_age, queued, held) : 0;
   });
-  if (!has_more) left_.erase(id);
+  if (has_more) left_.insert(id);
   return expired;
 }
 

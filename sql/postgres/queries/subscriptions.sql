@@ -1,6 +1,6 @@
 -- Subscriptions. sql/mysql/queries describes the tables and the parameters. `subscription + 0` and `subscription * 1`
--- choose an index of waybill_subscription_held, as sql/postgres/schema/0001_outbox.sql explains. So does `event_id + 0`.
--- The indexes by age have a condition that is always true, so that only a query about `queued` can choose them.
+-- choose an index of waybill_subscription_held, as sql/postgres/schema/0001_outbox.sql explains, and so does
+-- `event_id + 0`. The indexes by age have a condition that is always true, so only a query about `queued` chooses them.
 --
 -- Each id of a list is looked up by itself. For `event_id IN (…)`, a planner that takes the table for small searches by
 -- the key's first column alone, and so reads all rows.

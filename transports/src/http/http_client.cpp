@@ -152,8 +152,8 @@ class Transfer final : public HttpPoller::Listener {
 
   /// Makes it trust the system's file of authorities alone, until a certificate needs their directory too.
   ///
-  /// libcurl keeps the certificates that it has read only if it has no directory to look in. Otherwise it reads the file
-  /// again for each connection, which takes 30 ms and 800 KB, although the two usually hold the same.
+  /// libcurl keeps the certificates that it has read only if it has no directory to look in. Otherwise it reads the
+  /// file again for each connection, and keeps 800 KB for it, although the two usually hold the same.
   void put_off_directory_of_authorities() {
     constexpr long kKeptSeconds = 3600;
     const char* file = nullptr;

@@ -38,7 +38,6 @@ int HttpPoller::Pool::on_socket(CURL* /*request*/, curl_socket_t socket, int wha
   return -1;
 }
 
-// Only libcurl clears the timer. It tells of a time just once, so one that was called a moment early must stay.
 int HttpPoller::Pool::on_timer(CURLM* /*handle*/, long milliseconds, void* self) noexcept {
   static_cast<Pool*>(self)->timer_ =
       milliseconds < 0 ? std::nullopt : std::optional(steady_time() + std::chrono::milliseconds{milliseconds});
@@ -102,7 +101,10 @@ void HttpPoller::forget(int socket) {
 void HttpPoller::poll(Duration wait) {
   // A request that was just added begins with its timer.
   for (const auto& [key, pool] : pools_) {
-    if (pool->timer_ && *pool->timer_ <= steady_time() && pool->act(CURL_SOCKET_TIMEOUT, 0)) wait = Duration{0};
+    if (pool->timer_ && *pool->timer_ <= steady_time()) {
+      pool->timer_.reset();  // It fires once. libcurl sets the next one while it acts.
+      if (pool->act(CURL_SOCKET_TIMEOUT, 0)) wait = Duration{0};
+    }
     if (pool->timer_) wait = std::min(wait, *pool->timer_ - steady_time());
   }
   const auto longest = std::chrono::ceil<std::chrono::milliseconds>(std::max(wait, Duration{0}));
