@@ -14,7 +14,7 @@ waybill_sources_in(waybill_core src/relay age_limit batch_sender death_runs deli
   window_invariants)
 waybill_sources_in(waybill_core src/compat breaker endpoint_breakers gate_views)
 waybill_sources_in(waybill_core src/runner drain_rounds heartbeat idle_workers predecessors relay_runner runner_entry
-  stop_on_signals subscription_runner connection_pool)
+  stop_on_signals subscription_runner connection_pool shared_connections)
 waybill_sources_in(waybill_core src/admin activity cause counts cures explain_event failure_groups health holdups losses
   manual_change search verdict late_retention delivery_access handover)
 waybill_sources_in(waybill_core src/control json_note known_sources relay_list route_commands route_history route_state
@@ -24,7 +24,7 @@ waybill_sources_in(waybill_core src/service address_check background_maintenance
   relay_service route_share shared_destination source_threads status_writer store_plan store_service store_supervisor)
 waybill_sources_in(waybill_core src/subscriptions deliveries expiry fan_out fan_out_record history inspection queue records
   scans subscription subscription_relay subscriptions transaction worker leases under_way filter_index sender_loop
-  subscription_tables)
+  subscription_tables workers)
 waybill_sources_in(waybill_core src/write_once claims delivery_record new_event_queue settlements shared unwritten_rows
   write_once late_cancels long_flights)
 if(WAYBILL_WITH_SUBSCRIPTIONS)

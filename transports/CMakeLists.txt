@@ -95,6 +95,7 @@ if(WAYBILL_WITH_HTTP)
   find_package(OpenSSL REQUIRED)
   target_sources(waybill_transports PRIVATE
     src/http/answer_text.cpp
+    src/http/client_options.cpp
     src/http/gzip.cpp
     src/http/html_text.cpp
     src/http/http_client.cpp

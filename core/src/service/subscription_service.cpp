@@ -15,8 +15,6 @@
 namespace waybill {
 namespace {
 
-constexpr std::string_view kSubscriptionsRoute = "subscriptions:";
-
 class SubscriptionThread final : public SubscriptionService {
  public:
   SubscriptionThread(const StorePlan& plan, ITelemetry& telemetry, std::function<void()> on_error,
@@ -54,7 +52,7 @@ class SubscriptionThread final : public SubscriptionService {
     if (!thread_.joinable()) return 0;
     drain&& summary.finished.empty() && summary.store_error.empty() ? runner_->drain() : runner_->stop();
     thread_.join();
-    const auto finishes_only = [](const RouteOptions& route) { return route.url == kSubscriptionsRoute; };
+    const auto finishes_only = [](const RouteOptions& route) { return route.url == kHandoverUrl; };
     // Otherwise each event would count once more than it was delivered.
     if (std::all_of(plan_.served.routes.begin(), plan_.served.routes.end(), finishes_only)) summary.total = {};
     add(summary.total, summary_.total);
@@ -132,7 +130,7 @@ std::vector<RouteOptions> route_for_subscriptions(const StorePlan& plan) {
     known.clear();  // The error is reported when the store is opened for delivery.
   }
   if (!wanted) return {};
-  const RouteOptions own{RoutePattern{}, std::string(kSubscriptionsRoute)};
+  const RouteOptions own{RoutePattern{}, std::string(kHandoverUrl)};
   for (const RouteState& route : known)
     if (route.name != own.name())
       throw ConfigError("relays have had the route '" + route.name +

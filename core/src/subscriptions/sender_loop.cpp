@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <map>
-#include <thread>
 #include <unordered_map>
 #include <unordered_set>
 #include <utility>
@@ -49,6 +48,7 @@ bool SenderLoop::add(Member dispatcher) {
   std::unique_lock lock(mutex_);
   added_.push_back(std::move(dispatcher));
   if (!std::exchange(is_running_, true)) return true;
+  was_added_.notify_one();
   const std::shared_ptr<IPoller> poller = added_.size() == 1 ? poller_.lock() : nullptr;
   lock.unlock();
   if (poller) poller->wake();
@@ -120,10 +120,12 @@ void SenderLoop::run() {
     const Duration next = openings.empty() ? round_at : std::min(round_at, openings.begin()->first);
     const Duration wait = turns.empty() ? std::max(Duration{0}, next - steady_time()) : Duration{0};
     // Without a poller, only destinations that can't be opened are left, and their rates make them wait.
-    if (poller)
+    if (poller) {
       poller->poll(wait);
-    else
-      std::this_thread::sleep_for(wait);
+    } else {
+      std::unique_lock lock(mutex_);
+      was_added_.wait_for(lock, wait, [this] { return !added_.empty(); });
+    }
   }
 }
 

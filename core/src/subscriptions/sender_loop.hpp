@@ -2,6 +2,7 @@
 // One thread serves all webhooks, however many of them are slow or hang.
 
 #include <atomic>
+#include <condition_variable>
 #include <mutex>
 
 #include "relay/dispatcher.hpp"
@@ -62,6 +63,7 @@ class SenderLoop {
   void note_ready(const Dispatcher* key);
 
   std::mutex mutex_;
+  std::condition_variable was_added_;
   bool is_running_{false};
   std::vector<Member> added_;
   std::vector<const Dispatcher*> ready_;  ///< They may be gone, so they are only looked up.

@@ -4,17 +4,14 @@
 #include <mutex>
 
 #include "deliveries.hpp"
-#include "expiry.hpp"
 #include "fan_out.hpp"
 #include "invariant.hpp"
-#include "leases.hpp"
 #include "pacing.hpp"
 #include "queue.hpp"
 #include "relay/running.hpp"
 #include "scans.hpp"
-#include "waybill/detail/shared_connections.hpp"
 #include "waybill/wait.hpp"
-#include "worker.hpp"
+#include "workers.hpp"
 
 namespace waybill::subscribed {
 namespace {
@@ -63,7 +60,7 @@ class SubscriptionRelay::Impl {
     for (const auto& [id, lease] : under_way_) (lease->dispatcher.get()->*tell)();
   }
   [[nodiscard]] bool is_any_down() const {
-    return std::any_of(busy_.begin(), busy_.end(),
+    return std::any_of(workers_.busy().begin(), workers_.busy().end(),
                        [](const auto& one) { return one.second->has_work() && one.second->gate().is_down(); });
   }
 
@@ -76,8 +73,6 @@ class SubscriptionRelay::Impl {
     visit(delivery_scan_);
     visit(table_scan_);
   }
-  void set_work_at(Id id, Timestamp when);
-  void look_at_busy_workers();
   void follow_clock(Timestamp now);
   [[nodiscard]] bool is_heartbeat_due() const;
   bool write_with_heartbeat(const subscribed::Work& work);
@@ -85,10 +80,6 @@ class SubscriptionRelay::Impl {
   void follow_gates();
   void follow(Transaction& txn);
   void refresh_due_times(Transaction& txn);
-  void count_slots();
-  [[nodiscard]] bool has_room(Id id, const Worker& worker) const;
-  [[nodiscard]] bool can_claim(Id id, const Worker& worker, Timestamp now) const;
-  [[nodiscard]] std::vector<subscribed::Leases::Ready> next_to_claim(const Exchange& done, Timestamp now) const;
   [[nodiscard]] bool collect_due(bool all);
   [[nodiscard]] bool look(std::size_t room);
   void exchange(Transaction& txn, Exchange& done, std::size_t room, bool works);
@@ -104,17 +95,11 @@ class SubscriptionRelay::Impl {
   IEventRepository& store_;
   subscribed::WorkerContext context_;
   OutageWatch outages_;
-  std::optional<std::vector<OutageWatch::Destination>> unwatched_;  ///< They wait here for update_watch().
   subscribed::Catalog catalog_;
-  std::optional<std::int64_t> followed_;  ///< The workers were made from this revision.
-  subscribed::SenderLoop loop_;           ///< Senders refer to it, so it is declared before those who own them.
-  const std::size_t most_slots_{detail::most_shared_connections()};
-  subscribed::SharedSlots slots_{most_slots_};
-  std::map<Id, Worker> workers_;
-  /// These workers may have work, now or later. A step looks at no other, so an idle subscription costs it nothing.
-  std::map<Id, Worker*> busy_;
-  subscribed::Ids reopened_;          ///< These are new, changed or resumed, and the store must say if they have work.
+  subscribed::SenderLoop loop_;       ///< Senders refer to it, so it is declared before those who own them.
   subscribed::OpenLeases under_way_;  ///< Only steps change the map, and they hold the mutex for that.
+  subscribed::Expiry expiry_;
+  subscribed::Workers workers_{context_, under_way_, expiry_};
   std::mutex mutex_;
   bool is_stopping_{false};           ///< The mutex guards this flag.
   std::optional<std::int64_t> turn_;  ///< The workers know all changes up to this Head::turn.
@@ -130,8 +115,7 @@ class SubscriptionRelay::Impl {
   subscribed::Paced<subscribed::TableScan> table_scan_{subscribed::kTablePacing, stopwatch_};
   Pacer refreshes_{subscribed::kRefreshPacing, stopwatch_};
   Duration periodic_at_{Duration::min()};  ///< The periodic tasks are due at this time of the stopwatch.
-  subscribed::Expiry expiry_;
-  std::size_t expired_{0};  ///< So many have expired that were not logged yet.
+  std::size_t expired_{0};                 ///< So many have expired that were not logged yet.
   StepDetector steps_;
 };
 
@@ -140,22 +124,8 @@ void SubscriptionRelay::Impl::open() {
     subscribed::store_configured(store_, subscription, start, context_.log);
   has_any_ = read_txn(store_, catalog_, [&](Transaction& txn) { follow(txn); });
   update_watch();
-  for (auto& [id, worker] : workers_)
+  for (auto& [id, worker] : workers_.all())
     if (worker.subscription().configured) worker.open(store_.now());
-}
-
-void SubscriptionRelay::Impl::set_work_at(Id id, Timestamp when) {
-  const auto worker = workers_.find(id);
-  if (worker == workers_.end()) return;
-  worker->second.work_at = when;
-  if (when == Worker::kNoWork)
-    busy_.erase(id);
-  else
-    busy_.try_emplace(id, &worker->second);
-}
-
-void SubscriptionRelay::Impl::look_at_busy_workers() {
-  for (auto& [id, worker] : busy_) worker->work_at = Timestamp{};
 }
 
 // The rules are those of docs/concepts/clocks.md. After a step back the periodic tasks restart the waits that began in
@@ -164,7 +134,7 @@ void SubscriptionRelay::Impl::follow_clock(Timestamp now) {
   const ClockReading clock = steps_.read(now, time());
   if (clock.has_stepped_back()) {
     periodic_at_ = Duration::min();
-    look_at_busy_workers();
+    workers_.look_at_busy_ones_now();
   } else if (has_any_ && clock.has_stepped_forward()) {
     write_txn(store_, catalog_, [&](Transaction& txn) { subscribed::follow_step_forward(txn, clock.unstepped); });
   }
@@ -201,38 +171,19 @@ bool SubscriptionRelay::Impl::write_with_heartbeat(const subscribed::Work& work)
 void SubscriptionRelay::Impl::follow(Transaction& txn) {
   is_stale_ = is_stale_ || turn_ != txn.head.turn;
   turn_ = txn.head.turn;
-  if (std::exchange(followed_, txn.head.revision) != txn.head.revision) {
-    std::vector<OutageWatch::Destination> destinations;
-    for (const subscribed::Definition& one : catalog_.all()) {
-      Worker& worker = workers_.try_emplace(one.id, context_).first->second;
-      if (worker.follow(one, txn.now)) reopened_.push_back(one.id);
-      destinations.push_back(worker.destination());
-    }
-    const auto is_removed = [&](const auto& one) { return catalog_.find(one.first) == nullptr; };
-    std::erase_if(busy_, is_removed);
-    std::erase_if(workers_, is_removed);
-    unwatched_ = std::move(destinations);
-  }
-  if (reopened_.empty()) return;
-  const std::map<Id, Timestamp> with_deliveries = txn.with_deliveries();
-  txn.load_progress(reopened_);
-  for (const Id id : reopened_)
-    if (const subscribed::Progress* progress = txn.progress(id);
-        with_deliveries.contains(id) || (progress != nullptr && progress->catch_up_to))
-      set_work_at(id, Timestamp{});
-  reopened_.clear();
+  workers_.follow(txn);
 }
 
 // Call it outside a transaction, because the watch calls the store while it holds its own lock.
 void SubscriptionRelay::Impl::update_watch() {
-  if (auto destinations = std::exchange(unwatched_, std::nullopt)) outages_.follow(std::move(*destinations));
+  if (auto destinations = workers_.take_destinations()) outages_.follow(std::move(*destinations));
 }
 
 // A run of failures may have ended without a delivery of this relay, which frees its retries and changes its status.
 void SubscriptionRelay::Impl::follow_gates() {
   subscribed::Ids ceased;
-  look_at_busy_workers();
-  for (auto& [id, worker] : workers_)
+  workers_.look_at_busy_ones_now();
+  for (auto& [id, worker] : workers_.all())
     if (const DestinationState state = worker.gate().state(); state.has_ceased_failing && !state.failing_since)
       ceased.push_back(id);
   if (ceased.empty()) return;
@@ -248,54 +199,9 @@ void SubscriptionRelay::Impl::follow_gates() {
 void SubscriptionRelay::Impl::refresh_due_times(Transaction& txn) {
   if (!is_stale_ || !refreshes_.is_due()) return;
   refreshes_.begin();
-  for (const auto& [id, when] : txn.tables.next_times())
-    if (const auto worker = workers_.find(id); worker != workers_.end())
-      set_work_at(id, std::min(worker->second.work_at, when));
+  for (const auto& [id, when] : txn.tables.next_times()) workers_.set_work_at(id, std::min(workers_.work_at(id), when));
   is_stale_ = false;
   refreshes_.end();
-}
-
-void SubscriptionRelay::Impl::count_slots() {
-  slots_ = subscribed::SharedSlots(most_slots_);
-  for (const auto& [id, lease] : under_way_) slots_.take(subscribed::SharedSlots::used_by(*lease->dispatcher));
-}
-
-// The deliveries of a lease that was lost, or of an earlier definition, end before others begin.
-bool SubscriptionRelay::Impl::has_room(Id id, const Worker& worker) const {
-  const auto has_slots = [&](std::size_t own) { return !worker.shares_thread() || slots_.room(own) > 0; };
-  const auto open = under_way_.find(id);
-  if (open == under_way_.end()) return has_slots(0);
-  Dispatcher& dispatcher = *open->second->dispatcher;
-  if (open->second->is_lost || !worker.uses(dispatcher)) return dispatcher.held() == 0 && has_slots(0);
-  return dispatcher.beside()->room().events > 0 && has_slots(subscribed::SharedSlots::used_by(dispatcher));
-}
-
-bool SubscriptionRelay::Impl::can_claim(Id id, const Worker& worker, Timestamp now) const {
-  return worker.work_at <= now && worker.is_served() && !expiry_.awaits(id) && worker.gate().next_time(now) <= now &&
-         has_room(id, worker);
-}
-
-// The subscriptions take turns, so one with a backlog gets no more claims than one with a single event.
-std::vector<subscribed::Leases::Ready> SubscriptionRelay::Impl::next_to_claim(const Exchange& done,
-                                                                              Timestamp now) const {
-  using Ready = subscribed::Leases::Ready;
-  std::vector<Ready> due;
-  for (const auto& [id, worker] : busy_)
-    if (worker->work_at <= now) due.push_back({id, worker});
-  std::stable_sort(due.begin(), due.end(),
-                   [](const Ready& a, const Ready& b) { return a.worker->last_served < b.worker->last_served; });
-  std::vector<Ready> chosen;
-  std::size_t troubled = 0;
-  for (auto one = due.begin(); one != due.end() && chosen.size() < subscribed::kMostClaims; ++one) {
-    if (one->worker->is_troubled && troubled == subscribed::kMostTroubledClaims) continue;
-    const auto open = under_way_.find(one->id);
-    const bool is_unsettled =
-        open != under_way_.end() && !open->second->done.settlements.empty() && !done.settled.contains(one->id);
-    if (is_unsettled || !can_claim(one->id, *one->worker, now)) continue;
-    troubled += one->worker->is_troubled ? 1 : 0;
-    chosen.push_back(*one);
-  }
-  return chosen;
 }
 
 // Returns whether there are outcomes to record.
@@ -316,8 +222,7 @@ bool SubscriptionRelay::Impl::look(std::size_t room) {
   has_any_ = read_txn(store_, catalog_, [&](Transaction& txn) {
     follow(txn);
     refresh_due_times(txn);
-    const auto can_go = [&](const auto& one) { return can_claim(one.first, *one.second, txn.now); };
-    work = (room > 0 && std::any_of(busy_.begin(), busy_.end(), can_go)) || subscribed::has_news(txn);
+    work = (room > 0 && workers_.can_claim_any(txn.now)) || subscribed::has_news(txn);
   });
   return work;
 }
@@ -339,7 +244,7 @@ SubscriptionRelay::Step SubscriptionRelay::Impl::step(std::size_t room, bool wor
   const bool is_held = may_deliver && !may_deliver();
   if (is_held) room = 0;
   Step step;
-  count_slots();
+  workers_.count_slots();
   if (has_outcomes || (works && (more_events_ || !found_.empty() || look(room)))) {
     (void)collect_due(true);  // Those that are not due yet share the commit.
     Exchange done;
@@ -349,9 +254,7 @@ SubscriptionRelay::Step SubscriptionRelay::Impl::step(std::size_t room, bool wor
   hand_out_blocking(room, works, step);
   update_watch();
   if (!has_any_) {
-    busy_.clear();
     workers_.clear();
-    followed_.reset();
     found_.clear();
   }
   if (!works || !has_any_) return step;
@@ -374,9 +277,11 @@ void SubscriptionRelay::Impl::exchange(Transaction& txn, Exchange& done, std::si
     txn.head.ordered = txn.head.ordered || context_.options.relay.claim.ordering == Ordering::aggregate;
     done.more_events = subscribed::fan_out(txn, done.found);
     for (const std::set<Id>* ids : {&txn.given, &done.settled})
-      for (const Id id : *ids) set_work_at(id, Timestamp{});
+      for (const Id id : *ids) workers_.set_work_at(id, Timestamp{});
     // The clock may have been set since follow_clock(), as while this transaction waited for its lock.
-    if (room > 0) leases.claim(next_to_claim(done, txn.now), room, slots_, steps_.read(txn.now, time()).unstepped);
+    if (room > 0)
+      leases.claim(workers_.next_to_claim(done, txn.now), room, workers_.slots(),
+                   steps_.read(txn.now, time()).unstepped);
   }
   done.more_events = done.more_events || txn.has_noted_changes;
   done.unwanted = txn.unwanted;
@@ -411,7 +316,7 @@ void SubscriptionRelay::Impl::account(Exchange& done, Step& step) {
     lease->done = {.observer = std::move(lease->done.observer)};
     lease->history = {};
   }
-  for (const auto& [id, when] : done.work_at) set_work_at(id, when);
+  for (const auto& [id, when] : done.work_at) workers_.set_work_at(id, when);
   for (auto& [id, change] : done.changes) renew(change, step);
   {
     const std::lock_guard lock(mutex_);
@@ -483,7 +388,7 @@ void SubscriptionRelay::Impl::scan() {
 void SubscriptionRelay::Impl::run_periodic_tasks() {
   if (time() < periodic_at_) return;
   periodic_at_ = time() + subscribed::kPeriodicInterval;
-  for (auto& [id, worker] : workers_) worker.close_if_unused();
+  for (auto& [id, worker] : workers_.all()) worker.close_if_unused();
   subscribed::upgrade(store_, catalog_);
   expiry_.search(store_, catalog_);
   bool has_later_times = false;
@@ -493,9 +398,9 @@ void SubscriptionRelay::Impl::run_periodic_tasks() {
   if (!has_later_times) return;
   write_with_heartbeat([&](Transaction& txn) {
     for (const auto& [id, when] : txn.tables.next_times())
-      if (workers_.contains(id) && txn.tables.restart_held(id, txn.now + kClockTolerance, txn.now) != 0) {
+      if (workers_.all().contains(id) && txn.tables.restart_held(id, txn.now + kClockTolerance, txn.now) != 0) {
         txn.changed = true;
-        set_work_at(id, Timestamp{});
+        workers_.set_work_at(id, Timestamp{});
       }
   });
 }
@@ -518,19 +423,18 @@ void SubscriptionRelay::Impl::set_next_due(Step& step, std::size_t room, Timesta
   if (is_stale_) next = std::min(next, now + refreshes_.left());
   if (const auto look = outages_.next_look()) next = std::min(next, by_store_clock(*look));
   result.more = more_events_ || expiry_.has_work();
-  count_slots();
+  workers_.count_slots();
   for (const auto& [id, lease] : under_way_) {
-    const auto worker = workers_.find(id);
-    lease->dispatcher->beside()->expect_more(worker != workers_.end() && worker->second.work_at <= now);
+    lease->dispatcher->beside()->expect_more(workers_.work_at(id) <= now);
     next = std::min(next, by_store_clock(lease->heartbeat_at));
     if (const auto due = lease->dispatcher->step_due_in()) next = std::min(next, now + *due);
     result.more = result.more || !lease->done.settlements.empty();
   }
   result.limited = is_stale_;
   // If the next step follows at once, no time is needed, and finding it would cost more than the step.
-  for (auto one = busy_.begin(); one != busy_.end() && !result.more; ++one) {
+  for (auto one = workers_.busy().begin(); one != workers_.busy().end() && !result.more; ++one) {
     const Worker& worker = *one->second;
-    if (!worker.has_work() || !has_room(one->first, worker)) continue;
+    if (!worker.has_work() || !workers_.has_room(one->first, worker)) continue;
     const Timestamp open = worker.gate().next_time(now);
     const Timestamp when = std::max(worker.work_at, open);
     if (when <= now)

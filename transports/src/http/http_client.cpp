@@ -10,16 +10,16 @@
 #include <atomic>
 #include <cerrno>
 #include <filesystem>
-#include <fstream>
 #include <list>
 #include <stdexcept>
 #include <system_error>
 #include <utility>
 
 #include "http/answer_text.hpp"
+#include "http/client_options.hpp"
+#include "http/curl_errors.hpp"
 #include "http/html_text.hpp"
 #include "http/http_poller.hpp"
-#include "waybill/binary_body.hpp"
 #include "waybill/detail/shared_connections.hpp"
 #include "waybill/error.hpp"
 #include "waybill/redaction.hpp"
@@ -32,56 +32,6 @@ void start_curl() {
   static const CURLcode started = curl_global_init(CURL_GLOBAL_DEFAULT);
   if (started != CURLE_OK) throw ConfigError(std::string("libcurl does not start: ") + curl_easy_strerror(started));
 }
-
-void require_readable(const std::string& file, const char* option) {
-  if (!file.empty() && !std::ifstream(file)) throw ConfigError(std::string(option) + ": can't read '" + file + "'");
-}
-
-constexpr const char* kProxyForm =
-    "write [SCHEME://][USER:PASSWORD@]HOST[:PORT] with http, https, socks4, socks4a, socks5 or socks5h";
-
-/// Reads it as libcurl will for each request. The message leaves it out: a mistyped one has its password anywhere.
-void require_proxy(const std::string& proxy) {
-  if (proxy.empty()) return;
-  constexpr std::array<std::string_view, 7> kSchemes{"http",    "https",  "socks",  "socks4",
-                                                     "socks4a", "socks5", "socks5h"};
-  const std::unique_ptr<CURLU, void (*)(CURLU*)> url{curl_url(), curl_url_cleanup};
-  char* scheme = nullptr;
-  CURLUcode code = curl_url_set(url.get(), CURLUPART_URL, proxy.c_str(), CURLU_NON_SUPPORT_SCHEME | CURLU_GUESS_SCHEME);
-  if (code == CURLUE_OK) code = curl_url_get(url.get(), CURLUPART_SCHEME, &scheme, 0);
-  if (code == CURLUE_OK && std::find(kSchemes.begin(), kSchemes.end(), scheme) == kSchemes.end())
-    code = CURLUE_UNSUPPORTED_SCHEME;
-  curl_free(scheme);
-  if (code != CURLUE_OK) throw ConfigError(std::string("proxy: ") + curl_url_strerror(code) + "; " + kProxyForm);
-}
-
-struct CurlError {
-  CURLcode code;
-  Ended::Kind kind;
-  const char* what;
-};
-
-constexpr std::array<CurlError, 19> kErrors{{
-    {CURLE_COULDNT_RESOLVE_HOST, Ended::Kind::away, "DNS: the host has no address"},
-    {CURLE_COULDNT_RESOLVE_PROXY, Ended::Kind::away, "DNS: the proxy has no address"},
-    {CURLE_COULDNT_CONNECT, Ended::Kind::away, "no connection"},
-    {CURLE_INTERFACE_FAILED, Ended::Kind::away, "no connection"},
-    {CURLE_SSL_CONNECT_ERROR, Ended::Kind::away, "TLS failed"},
-    {CURLE_PEER_FAILED_VERIFICATION, Ended::Kind::away, "TLS: the certificate is not trusted"},
-    {CURLE_SSL_CERTPROBLEM, Ended::Kind::away, "TLS: our own certificate can't be used"},
-    {CURLE_SSL_CIPHER, Ended::Kind::away, "TLS failed"},
-    {CURLE_SSL_CACERT_BADFILE, Ended::Kind::away, "TLS: the file of authorities can't be read"},
-    {CURLE_SSL_ISSUER_ERROR, Ended::Kind::away, "TLS: the certificate is not trusted"},
-    {CURLE_PROXY, Ended::Kind::away, "the proxy refuses"},
-    {CURLE_OUT_OF_MEMORY, Ended::Kind::away, "out of memory"},
-    {CURLE_GOT_NOTHING, Ended::Kind::silent, "reset: the connection was closed without an answer"},
-    {CURLE_RECV_ERROR, Ended::Kind::silent, "reset: the connection broke"},
-    {CURLE_SEND_ERROR, Ended::Kind::silent, "reset: the connection broke"},
-    {CURLE_PARTIAL_FILE, Ended::Kind::silent, "the connection was closed in the middle of the answer"},
-    {CURLE_WEIRD_SERVER_REPLY, Ended::Kind::silent, "the answer is no HTTP"},
-    {CURLE_UNSUPPORTED_PROTOCOL, Ended::Kind::silent, "the answer is no HTTP"},
-    {CURLE_HTTP2_STREAM, Ended::Kind::silent, "the stream was reset"},
-}};
 
 /// Any other header may hold a secret: the route's, a producer's, or the receiver's.
 bool is_harmless_header(const std::string& name) {
@@ -98,38 +48,6 @@ bool is_harmless_header(const std::string& name) {
 std::string shown_header(const std::string& line, bool is_own = false) {
   const std::string name = line.substr(0, line.find_first_of(":;"));
   return " | " + (!is_own && is_harmless_header(name) ? line : name + ": ***");
-}
-
-/// What every request has and no answer may tell. Pages for 404 and redirects name the address that was asked for.
-std::vector<std::string> secrets_in_requests(const HttpOptions& options) {
-  const std::string password = options.target.password.value_or("");
-  std::vector<std::string> secrets{options.token, password};
-  if (!options.target.user.empty()) secrets.push_back(base64_encode(options.target.user + ":" + password));
-  const std::string target = options.target.to_string();
-  std::vector<std::string_view> of_address = secrets_of_url(target);
-  of_address.emplace_back(options.query);
-  for (std::string_view secret : of_address)
-    while (!secret.empty()) {  // piece by piece, as {topic} and the like are filled in
-      secrets.emplace_back(secret.substr(0, secret.find_first_of("{&")));
-      secret.remove_prefix(std::min(secret.find_first_of("}&"), secret.size() - 1) + 1);
-    }
-  // A user that stands for a token is hidden together with its password, and may be named alone.
-  if (redact_url(target).find("//***@") != std::string::npos) secrets.push_back(options.target.user);
-  return secrets;
-}
-
-/// Tells clients apart that must not share connections or certificates. A file that was replaced gives another key.
-std::string key_of_tls_files(const HttpOptions& options) {
-  std::string key;
-  for (const std::string* file : {&options.ca_file, &options.client_cert_file, &options.client_key_file}) {
-    key.append(*file).append(1, '\0');
-    if (file->empty()) continue;
-    std::error_code none;
-    const auto written = std::filesystem::last_write_time(*file, none).time_since_epoch();
-    key += std::to_string(std::chrono::nanoseconds{written}.count()) + ' ';
-    key += std::to_string(std::filesystem::file_size(*file, none)) + ' ';
-  }
-  return key;
 }
 
 /// One request at a time, and its answer.
@@ -417,9 +335,9 @@ class Transfer final : public HttpPoller::Listener {
     curl_easy_getinfo(easy_, CURLINFO_HTTP_CONNECTCODE, &proxy_status);
     curl_easy_getinfo(easy_, CURLINFO_OS_ERRNO, &system_error);
     const auto* known =
-        std::find_if(kErrors.begin(), kErrors.end(), [&](const CurlError& one) { return one.code == code; });
-    ended.kind = known == kErrors.end() ? Ended::Kind::silent : known->kind;
-    ended.reason = known == kErrors.end() ? text : std::string(known->what) + " (" + text + ")";
+        std::find_if(kCurlErrors.begin(), kCurlErrors.end(), [&](const auto& one) { return one.code == code; });
+    ended.kind = known == kCurlErrors.end() ? Ended::Kind::silent : known->kind;
+    ended.reason = known == kCurlErrors.end() ? text : std::string(known->what) + " (" + text + ")";
     if (proxy_status >= 300) {
       ended.kind = Ended::Kind::away;
       ended.reason = "the proxy refuses: HTTP " + std::to_string(proxy_status);
@@ -559,10 +477,7 @@ class HttpClient::Impl {
 
 HttpClient::HttpClient(const HttpOptions& options) {
   start_curl();
-  require_readable(options.ca_file, "ca_file");
-  require_readable(options.client_cert_file, "client_cert_file");
-  require_readable(options.client_key_file, "client_key_file");
-  require_proxy(options.proxy);
+  require_usable_files_and_proxy(options);
   impl_ = std::make_unique<Impl>(options);
 }
 

@@ -179,6 +179,35 @@ void deliver_backlog(Context& context, std::size_t count, std::size_t events, Cu
   costs.purge_us.push_back(per_event(1e6 * seconds_since(begun)));
 }
 
+/// `written` has the monotonic_ns() of each event's write. The first event only showed that the relay runs.
+Measurement report_delays(const Customers& customers, const std::vector<std::int64_t>& written, std::size_t purged) {
+  std::vector<double> delays;
+  std::size_t missing = 0;
+  std::set<std::int64_t> bad_seconds;
+  for (std::size_t event = 1; event < written.size(); ++event) {
+    if (customers.customer_of(event) != Customer::well) continue;
+    const std::int64_t arrived = customers.arrivals().times.at(event);
+    missing += arrived == 0 ? 1 : 0;
+    delays.push_back(static_cast<double>((arrived == 0 ? monotonic_ns() : arrived) - written[event]) / 1e6);
+    if (arrived != 0 && delays.back() > 1000) bad_seconds.insert((written[event] - written[1]) / 1'000'000'000);
+  }
+  std::string late;
+  for (const std::int64_t second : bad_seconds)
+    late += (late.empty() ? "; over 1 s in second " : ", ") + std::to_string(second);
+  std::uint64_t expired = 0;
+  for (const SubscriptionStats& one : Subscriptions(customers.store()).stats()) expired += one.expired;
+  return {.name = "customers",
+          .title = "delay of those that are well, beside a fifth in trouble, p99",
+          .unit = "ms",
+          .ours = percentile(delays, 0.99),
+          .goal = below(1000),
+          .note = percentiles_note(delays) +
+                  formatted("; %zu not there at the end; through 2 restarts, %llu expiries and %zu purged events",
+                            missing, static_cast<unsigned long long>(expired), purged) +
+                  late,
+          .details = {{"events", static_cast<double>(delays.size())}}};
+}
+
 /// Writes 200 events a second while finished ones are purged. After a third of the time the relay is stopped, after two
 /// thirds it is killed, and each time another starts at once. A relay that starts also expires deliveries.
 Measurement deliver_in_trouble(Context& context, std::size_t count, std::chrono::seconds length) {
@@ -216,31 +245,7 @@ Measurement deliver_in_trouble(Context& context, std::size_t count, std::chrono:
   is_over = true;
   // What the killed relay had taken waits for its lease, and may have expired by then.
   pause_for(length / 12);
-  std::vector<double> delays;
-  std::size_t missing = 0;
-  std::set<std::int64_t> bad_seconds;
-  for (std::size_t event = 1; event < written.size(); ++event) {
-    if (customers.customer_of(event) != Customer::well) continue;
-    const std::int64_t arrived = customers.arrivals().times.at(event);
-    missing += arrived == 0 ? 1 : 0;
-    delays.push_back(static_cast<double>((arrived == 0 ? monotonic_ns() : arrived) - written[event]) / 1e6);
-    if (arrived != 0 && delays.back() > 1000) bad_seconds.insert((written[event] - written[1]) / 1'000'000'000);
-  }
-  std::string late;
-  for (const std::int64_t second : bad_seconds)
-    late += (late.empty() ? "; over 1 s in second " : ", ") + std::to_string(second);
-  std::uint64_t expired = 0;
-  for (const SubscriptionStats& one : Subscriptions(customers.store()).stats()) expired += one.expired;
-  return {.name = "customers",
-          .title = "delay of those that are well, beside a fifth in trouble, p99",
-          .unit = "ms",
-          .ours = percentile(delays, 0.99),
-          .goal = below(1000),
-          .note = percentiles_note(delays) +
-                  formatted("; %zu not there at the end; through 2 restarts, %llu expiries and %zu purged events",
-                            missing, static_cast<unsigned long long>(expired), purged.get()) +
-                  late,
-          .details = {{"events", static_cast<double>(delays.size())}}};
+  return report_delays(customers, written, purged.get());
 }
 
 }  // namespace

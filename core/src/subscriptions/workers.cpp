@@ -1,0 +1,107 @@
+#include "workers.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace waybill::subscribed {
+
+void Workers::follow(Transaction& txn) {
+  if (std::exchange(revision_, txn.head.revision) != txn.head.revision) {
+    std::vector<OutageWatch::Destination> destinations;
+    for (const Definition& one : txn.catalog.all()) {
+      Worker& worker = all_.try_emplace(one.id, context_).first->second;
+      if (worker.follow(one, txn.now)) reopened_.push_back(one.id);
+      destinations.push_back(worker.destination());
+    }
+    const auto is_removed = [&](const auto& one) { return txn.catalog.find(one.first) == nullptr; };
+    std::erase_if(busy_, is_removed);
+    std::erase_if(all_, is_removed);
+    destinations_ = std::move(destinations);
+  }
+  if (reopened_.empty()) return;
+  const std::map<Id, Timestamp> with_deliveries = txn.with_deliveries();
+  txn.load_progress(reopened_);
+  for (const Id id : reopened_)
+    if (const Progress* progress = txn.progress(id);
+        with_deliveries.contains(id) || (progress != nullptr && progress->catch_up_to))
+      set_work_at(id, Timestamp{});
+  reopened_.clear();
+}
+
+std::optional<std::vector<OutageWatch::Destination>> Workers::take_destinations() {
+  return std::exchange(destinations_, std::nullopt);
+}
+
+void Workers::clear() {
+  busy_.clear();
+  all_.clear();
+  revision_.reset();
+}
+
+Timestamp Workers::work_at(Id id) const {
+  const auto worker = busy_.find(id);
+  return worker != busy_.end() ? worker->second->work_at : Worker::kNoWork;
+}
+
+void Workers::set_work_at(Id id, Timestamp when) {
+  const auto worker = all_.find(id);
+  if (worker == all_.end()) return;
+  worker->second.work_at = when;
+  if (when == Worker::kNoWork)
+    busy_.erase(id);
+  else
+    busy_.try_emplace(id, &worker->second);
+}
+
+void Workers::look_at_busy_ones_now() {
+  for (auto& [id, worker] : busy_) worker->work_at = Timestamp{};
+}
+
+void Workers::count_slots() {
+  slots_ = SharedSlots(most_slots_);
+  for (const auto& [id, lease] : open_) slots_.take(SharedSlots::used_by(*lease->dispatcher));
+}
+
+// The deliveries of a lease that was lost, or of an earlier definition, end before others begin.
+bool Workers::has_room(Id id, const Worker& worker) const {
+  const auto has_slots = [&](std::size_t own) { return !worker.shares_thread() || slots_.room(own) > 0; };
+  const auto open = open_.find(id);
+  if (open == open_.end()) return has_slots(0);
+  Dispatcher& dispatcher = *open->second->dispatcher;
+  if (open->second->is_lost || !worker.uses(dispatcher)) return dispatcher.held() == 0 && has_slots(0);
+  return dispatcher.beside()->room().events > 0 && has_slots(SharedSlots::used_by(dispatcher));
+}
+
+bool Workers::can_claim(Id id, const Worker& worker, Timestamp now) const {
+  return worker.work_at <= now && worker.is_served() && !expiry_.awaits(id) && worker.gate().next_time(now) <= now &&
+         has_room(id, worker);
+}
+
+bool Workers::can_claim_any(Timestamp now) const {
+  return std::any_of(busy_.begin(), busy_.end(),
+                     [&](const auto& one) { return can_claim(one.first, *one.second, now); });
+}
+
+// The subscriptions take turns, so one with a backlog gets no more claims than one with a single event.
+std::vector<Leases::Ready> Workers::next_to_claim(const Exchange& done, Timestamp now) const {
+  using Ready = Leases::Ready;
+  std::vector<Ready> due;
+  for (const auto& [id, worker] : busy_)
+    if (worker->work_at <= now) due.push_back({id, worker});
+  std::stable_sort(due.begin(), due.end(),
+                   [](const Ready& a, const Ready& b) { return a.worker->last_served < b.worker->last_served; });
+  std::vector<Ready> chosen;
+  std::size_t troubled = 0;
+  for (auto one = due.begin(); one != due.end() && chosen.size() < kMostClaims; ++one) {
+    if (one->worker->is_troubled && troubled == kMostTroubledClaims) continue;
+    const auto open = open_.find(one->id);
+    const bool is_unsettled =
+        open != open_.end() && !open->second->done.settlements.empty() && !done.settled.contains(one->id);
+    if (is_unsettled || !can_claim(one->id, *one->worker, now)) continue;
+    troubled += one->worker->is_troubled ? 1 : 0;
+    chosen.push_back(*one);
+  }
+  return chosen;
+}
+
+}  // namespace waybill::subscribed

@@ -1,0 +1,57 @@
+#pragma once
+// The workers of a relay, one for each subscription, and which of them is served next.
+
+#include "expiry.hpp"
+#include "leases.hpp"
+#include "waybill/detail/shared_connections.hpp"
+
+namespace waybill::subscribed {
+
+/// It keeps the workers that may have work apart from the others. A step looks only at those, so an idle subscription
+/// costs it nothing. Thread-confined.
+class Workers {
+ public:
+  /// The arguments must outlive it.
+  Workers(const WorkerContext& context, const OpenLeases& open, const Expiry& expiry)
+      : context_(context), open_(open), expiry_(expiry) {}
+
+  /// Adopts the transaction's definitions, and finds out which of the changed subscriptions have work.
+  void follow(Transaction& txn);
+  /// Returns all destinations, once after each change of a definition.
+  [[nodiscard]] std::optional<std::vector<OutageWatch::Destination>> take_destinations();
+  /// Call it when the store has no subscription any more.
+  void clear();
+
+  [[nodiscard]] std::map<Id, Worker>& all() noexcept { return all_; }
+  /// Returns the workers that may have work, now or later.
+  [[nodiscard]] const std::map<Id, Worker*>& busy() const noexcept { return busy_; }
+  /// These three go through Worker::work_at. An unknown id has no work.
+  [[nodiscard]] Timestamp work_at(Id id) const;
+  void set_work_at(Id id, Timestamp when);
+  void look_at_busy_ones_now();
+
+  /// Counts the slots that the open leases use now. The methods below go by that count.
+  void count_slots();
+  [[nodiscard]] const SharedSlots& slots() const noexcept { return slots_; }
+  /// Returns whether the subscription's window, and its share of the slots, take more events.
+  [[nodiscard]] bool has_room(Id id, const Worker& worker) const;
+  [[nodiscard]] bool can_claim_any(Timestamp now) const;
+  /// Returns those that a transaction should claim for, after it has done this.
+  [[nodiscard]] std::vector<Leases::Ready> next_to_claim(const Exchange& done, Timestamp now) const;
+
+ private:
+  [[nodiscard]] bool can_claim(Id id, const Worker& worker, Timestamp now) const;
+
+  const WorkerContext& context_;
+  const OpenLeases& open_;
+  const Expiry& expiry_;
+  std::optional<std::int64_t> revision_;  ///< The workers were made from the definitions of this one.
+  std::map<Id, Worker> all_;
+  std::map<Id, Worker*> busy_;
+  Ids reopened_;  ///< These are new, changed or resumed, and the store has yet to say if they have work.
+  std::optional<std::vector<OutageWatch::Destination>> destinations_;
+  const std::size_t most_slots_{detail::most_shared_connections()};
+  SharedSlots slots_{most_slots_};
+};
+
+}  // namespace waybill::subscribed

@@ -1,0 +1,21 @@
+#pragma once
+// What an HttpClient works out from its options before its first request.
+
+#include <string>
+#include <vector>
+
+#include "http/http_message.hpp"
+
+namespace waybill::transports {
+
+inline constexpr const char* kProxyForm =
+    "write [SCHEME://][USER:PASSWORD@]HOST[:PORT] with http, https, socks4, socks4a, socks5 or socks5h";
+
+/// Throws ConfigError for a file that can't be read, or a proxy that libcurl would refuse.
+void require_usable_files_and_proxy(const HttpOptions& options);
+/// Tells clients apart that must not share connections or certificates. A file that was replaced gives another key.
+[[nodiscard]] std::string key_of_tls_files(const HttpOptions& options);
+/// What every request has and no answer may tell. Pages for 404 and redirects name the address that was asked for.
+[[nodiscard]] std::vector<std::string> secrets_in_requests(const HttpOptions& options);
+
+}  // namespace waybill::transports
