@@ -157,11 +157,12 @@ void BinlogParser::take_query(EventType type, ByteReader body) {
   const std::uint8_t database_size = body.byte();
   body.bytes(2);
   const std::uint64_t status_size = body.little_endian(2);
-  body.bytes((type == EventType::load_query ? 13 : 0) + status_size);
+  body.bytes(type == EventType::load_query ? 13 : 0);
+  const Quoting quoting = Quoting::of_status(body.bytes(status_size));
   const std::string_view database = body.bytes(database_size);
   body.byte();
   const std::string unpacked = type == EventType::compressed_query ? uncompressed_event(body.rest()) : "";
-  const std::string_view sql = type == EventType::compressed_query ? unpacked : body.rest();
+  const std::string sql = with_default_quoting(type == EventType::compressed_query ? unpacked : body.rest(), quoting);
   if (!open_) {
     if (effect_on(table_, database, sql).kind == StatementEffect::none) return;
     logs::refuse_message("a statement on the table stands outside of a transaction");

@@ -1,8 +1,10 @@
 #include "mysql/log/binlog_statements.hpp"
 
 #include <algorithm>
+#include <array>
 #include <cctype>
 
+#include "log/byte_reader.hpp"
 #include "waybill/detail/text.hpp"
 #include "waybill/routing.hpp"
 
@@ -184,7 +186,73 @@ bool is_followed_name(const FollowedTable& table, ObjectName object) {
          fits(table.database, object.database) && object.name != "waybill_log_position";
 }
 
+/// In Big5, GBK, GB18030 and Shift JIS, the second byte of a character may look like a backslash or a backtick.
+bool begins_two_bytes(std::uint64_t collation, unsigned char byte) {
+  constexpr auto kChinese = std::to_array<std::uint64_t>({1, 84, 28, 87, 248, 249, 250});
+  constexpr auto kJapanese = std::to_array<std::uint64_t>({13, 88, 95, 96});
+  constexpr std::uint64_t kNoPad = 1024;  // MariaDB adds this for the variant of a collation that counts blanks.
+  if (byte <= 0x80 || collation >= 2 * kNoPad) return false;
+  if (std::ranges::count(kChinese, collation % kNoPad) != 0) return true;
+  return std::ranges::count(kJapanese, collation % kNoPad) != 0 && (byte < 0xA0 || byte >= 0xE0);
+}
+
 }  // namespace
+
+// Each variable is a code and a value whose length only the code tells. Both servers write these five first.
+Quoting Quoting::of_status(std::string_view variables) {
+  enum Code : std::uint8_t { flags = 0, sql_mode = 1, auto_increment = 3, charset = 4, catalog = 6 };
+  constexpr std::uint64_t kAnsiQuotes = 1U << 2U;
+  constexpr std::uint64_t kNoBackslashEscapes = 1U << 20U;
+  Quoting quoting;
+  for (logs::ByteReader rest(variables); !rest.empty();) {
+    const std::uint8_t code = rest.byte();
+    if (code == sql_mode) {
+      const std::uint64_t mode = rest.little_endian(8);
+      quoting = {(mode & kNoBackslashEscapes) != 0, (mode & kAnsiQuotes) != 0};
+    } else if (code == flags || code == auto_increment || code == catalog) {
+      rest.bytes(code == catalog ? rest.byte() : 4);
+    } else {
+      if (code == charset) quoting.collation = rest.little_endian(2);
+      break;
+    }
+  }
+  return quoting;
+}
+
+Quoting Quoting::of_mode(std::string_view names) {
+  const auto has = [&](std::string_view name) { return names.find(name) != std::string_view::npos; };
+  return {has("NO_BACKSLASH_ESCAPES"), has("ANSI_QUOTES")};
+}
+
+std::string with_default_quoting(std::string_view sql, const Quoting& quoting) {
+  std::string plain;
+  plain.reserve(sql.size());
+  const auto copy = [&](std::size_t count) {
+    plain += sql.substr(0, count);
+    sql.remove_prefix(std::min(count, sql.size()));
+  };
+  for (char quote = 0; !sql.empty();) {
+    if (quote == 0) {
+      std::string_view behind = sql;
+      skip_comments(behind);  // A quote within a comment opens nothing.
+      if (behind.empty()) return plain.append(sql);
+      copy(static_cast<std::size_t>(behind.data() - sql.data()));
+    }
+    const char next = sql.front();
+    if (sql.size() > 1 && begins_two_bytes(quoting.collation, static_cast<unsigned char>(next))) {
+      copy(2);
+      if (plain.back() == '\\' || plain.back() == '`') plain.back() = '_';
+    } else if (next == '\\' && quote != 0 && quote != '`') {
+      const bool escapes = !quoting.has_no_escapes && !(quote == '"' && quoting.has_ansi_quotes);
+      copy(escapes ? 2 : 1);
+      if (!escapes) plain += '\\';
+    } else {
+      if (is_quote(next) && (quote == 0 || quote == next)) quote = quote == 0 ? next : '\0';
+      copy(1);
+    }
+  }
+  return plain;
+}
 
 bool FollowedTable::is(std::string_view in_database, std::string_view name) const {
   return is_followed_name(*this, {in_database, name}) ||

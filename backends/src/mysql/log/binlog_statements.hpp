@@ -2,6 +2,7 @@
 // What a statement in a binary log means for the followed tables. The log has DDL as text, and so it has the inserts of
 // a session that has left the row format.
 
+#include <cstdint>
 #include <map>
 #include <set>
 #include <string>
@@ -47,6 +48,22 @@ struct Effect {
     return kind == StatementEffect::moves || kind == StatementEffect::replaces;
   }
 };
+
+/// The settings of a session that decide where a quoted text ends.
+struct Quoting {
+  bool has_no_escapes{false};   ///< sql_mode has NO_BACKSLASH_ESCAPES.
+  bool has_ansi_quotes{false};  ///< sql_mode has ANSI_QUOTES, so double quotes enclose a name.
+  std::uint64_t collation{0};   ///< The number that stands for the client's character set.
+
+  /// Reads the status variables of a statement in the log. Throws StorageError `corrupt`.
+  [[nodiscard]] static Quoting of_status(std::string_view variables);
+  /// Reads an sql_mode as the catalogue shows it.
+  [[nodiscard]] static Quoting of_mode(std::string_view names);
+};
+
+/// Returns the statement as a session with the default settings would have written it. All functions here take
+/// statements in that form.
+[[nodiscard]] std::string with_default_quoting(std::string_view sql, const Quoting& quoting);
 
 /// `database` is the default one of the statement's session.
 [[nodiscard]] Effect effect_on(const FollowedTable& table, std::string_view database, std::string_view sql);

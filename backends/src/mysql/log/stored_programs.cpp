@@ -8,13 +8,13 @@ namespace {
 constexpr std::size_t kMostKnownActions = 10'000;
 
 constexpr std::string_view kBodiesOfTriggers = R"(
-SELECT COALESCE(action_statement, '') FROM information_schema.triggers
+SELECT COALESCE(action_statement, ''), CONCAT(sql_mode) FROM information_schema.triggers
 WHERE event_object_schema = ? AND event_object_table = ? AND LOWER(event_manipulation) = ?)";
 constexpr std::string_view kBodiesOfRoutines = R"(
-SELECT COALESCE(routine_definition, '') FROM information_schema.routines
+SELECT COALESCE(routine_definition, ''), CONCAT(sql_mode) FROM information_schema.routines
 WHERE routine_schema = ? AND routine_name = ?)";
 constexpr std::string_view kBodyOfView =
-    "SELECT COALESCE(view_definition, '') FROM information_schema.views WHERE table_schema = ? AND table_name = ?";
+    "SELECT COALESCE(view_definition, ''), '' FROM information_schema.views WHERE table_schema = ? AND table_name = ?";
 
 /// The catalogue has only characters of up to three bytes, and a comparison with others is an error.
 bool may_be_in_catalogue(const std::string& name) {
@@ -42,7 +42,10 @@ const std::set<Action>& StoredPrograms::consequences_of(const Action& action) {
   if (!is_new || !may_be_in_catalogue(action.database) || !may_be_in_catalogue(action.name)) return all;
   const auto bodies = [&](std::string_view sql, const auto&... more) {
     return backends::tolerating({ErrorCode::denied, ErrorCode::schema}, [&] {
-      return backends::texts_of(statements_.get(sql).add(action.database, action.name, more...));
+      return backends::rows_of(statements_.get(sql).add(action.database, action.name, more...),
+                               [](const backends::Statement& row) {
+                                 return with_default_quoting(row.text(0), Quoting::of_mode(row.text(1)));
+                               });
     });
   };
   const bool is_call = action.verb == "call";
