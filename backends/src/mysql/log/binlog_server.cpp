@@ -16,6 +16,7 @@ constexpr const char* kLogVariables = R"(SHOW GLOBAL VARIABLES WHERE Variable_na
     'group_replication_group_name', 'group_replication_single_primary_mode'))";
 constexpr const char* kMemberState =
     "SELECT member_state FROM performance_schema.replication_group_members WHERE member_id = @@server_uuid";
+constexpr std::string_view kHolderOfOneLock = "SELECT COALESCE(NULLIF(IS_USED_LOCK(?), IS_USED_LOCK(?)), 0)";
 constexpr std::string_view kTakeSlotLock = "SELECT GET_LOCK(?, 1)";
 
 bool has_word(const std::string& list, const std::string& word) {
@@ -25,7 +26,7 @@ bool has_word(const std::string& list, const std::string& word) {
 }  // namespace
 
 BinlogServer::BinlogServer(Connection& connection, const logs::LogOptions& options)
-    : connection_(connection), slot_(options.slot), is_mariadb_(is_mariadb(connection.handle())) {
+    : connection_(connection), slot_(options.slot), database_(options.database), is_mariadb_(is_mariadb(connection.handle())) {
   for (const std::vector<std::string>& row : ask(kLogVariables)) variables_[row.at(0)] = row.at(1);
 }
 
@@ -272,8 +273,24 @@ void BinlogServer::await_logged_transactions() {
 
 bool BinlogServer::take_lock() {
   connection_.execute("SET wait_timeout = " + std::to_string(logs::kLockIdleLimit.count()));
-  const std::string name = "waybill log " + detail::hex_digits(detail::fnv1a(slot_));
-  return first_integer(connection_.statements().get(kTakeSlotLock).add(name)) == 1;
+  const auto take = [&](const std::string& name) {
+    return first_integer(connection_.statements().get(kTakeSlotLock).add(name)) == 1;
+  };
+  const auto [of_server, of_database] = lock_names();
+  return take(of_server) && take(of_database);
+}
+
+// The first name holds for the whole server, as in earlier releases. The second tells in which database its holder
+// reads.
+std::pair<std::string, std::string> BinlogServer::lock_names() const {
+  return {"waybill log " + detail::hex_digits(detail::fnv1a(slot_)),
+          "waybill log " + detail::hex_digits(detail::fnv1a(slot_ + ' ' + detail::folded(database_)))};
+}
+
+std::optional<std::int64_t> BinlogServer::stranger() {
+  const auto [of_server, of_database] = lock_names();
+  const auto holder = first_integer(connection_.statements().get(kHolderOfOneLock).add(of_server, of_database));
+  return holder == 0 ? std::nullopt : holder;
 }
 
 }  // namespace waybill::mysql

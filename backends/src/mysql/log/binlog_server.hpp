@@ -55,12 +55,15 @@ class BinlogServer {
   void await_logged_transactions();
   /// Returns false if another connection has the slot's lock. This one keeps it until it ends.
   [[nodiscard]] bool take_lock();
+  /// Returns the id of the connection that has that lock, unless it has shown that it follows this database.
+  [[nodiscard]] std::optional<std::int64_t> stranger();
 
  private:
   enum class Replication { unknown, none, stopped, running };
 
   /// Runs a statement that can't be prepared. NULL comes as an empty text. `names` gets those of the columns.
   [[nodiscard]] Rows ask(const std::string& sql, std::vector<std::string>* names = nullptr);
+  [[nodiscard]] std::pair<std::string, std::string> lock_names() const;
   [[nodiscard]] Rows log_status();
   [[nodiscard]] Rows prepared();
   [[nodiscard]] Replication replication();
@@ -71,6 +74,7 @@ class BinlogServer {
 
   Connection& connection_;
   const std::string slot_;
+  const std::string database_;
   const bool is_mariadb_;
   std::map<std::string, std::string> variables_;
 };

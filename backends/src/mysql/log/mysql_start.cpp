@@ -20,7 +20,13 @@ MysqlReader::MysqlReader(MysqlOptions login, const logs::LogOptions& options, Po
       server_(static_cast<Connection&>(*connection_), options_),
       was_read_only_(server_.is_read_only()) {
   logs::require_no_error(server_.requirements());
-  if (!server_.take_lock()) refuse_rival();
+  if (server_.take_lock()) return;
+  // A relay of an earlier release shows only by its record that it follows this database.
+  const std::optional<std::int64_t> stranger = server_.stranger();
+  if (!stranger || !record_.read().value_or(logs::LogPosition{}).reader.empty()) refuse_rival();
+  throw StorageError(ErrorCode::schema, "the lock of slot=" + options_.slot + " is held by connection " +
+                                            std::to_string(*stranger) +
+                                            ", which is no relay of this database; give this source another slot=");
 }
 
 void MysqlReader::locate() {

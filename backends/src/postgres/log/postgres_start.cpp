@@ -4,6 +4,7 @@
 
 #include "postgres/log/postgres_reader.hpp"
 #include "postgres/log/postgres_sql.hpp"
+#include "postgres/log/slot_advice.hpp"
 #include "postgres/postgres_schema.hpp"
 
 namespace waybill::postgres {
@@ -40,7 +41,7 @@ bool take_reader_lock(Connection& connection, const std::string& slot) {
 
 void connect_for_log(std::optional<ReplicationConnection>& stream, const PostgresOptions& login, bool is_pooled) try {
   stream.reset();
-  stream.emplace(login);
+  stream.emplace(login).run(kMarkAsRelay);
 } catch (const ServerError& error) {
   if (!is_pooled) throw;
   throw StorageError(ErrorCode::schema, std::string("the URL leads to a pooler, which does not pass on replication; "
@@ -83,6 +84,7 @@ void PostgresReader::warn_of_unlogged_rows(const std::vector<Finding>& findings)
 
 void PostgresReader::locate() {
   const ReplicationSlot::State state = slot_.state();
+  if (!state.stranger.empty()) logs::require_no_error({stranger_finding(slot_.name(), state.stranger)});
   if (state.is_active) refuse_rival();
   const bool is_new = !state.has_slot || state.is_invalidated;
   const bool is_sought = !feed_.seek.empty() && feed_.seek != "table";

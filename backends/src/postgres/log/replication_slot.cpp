@@ -12,7 +12,10 @@ using logs::requirement;
 constexpr std::string_view kSlotState = R"(
 SELECT /* report */ slot_name = ?, active, wal_status = 'lost' OR to_jsonb(slots) ->> 'invalidation_reason' IS NOT NULL,
     confirmed_flush_lsn::text, plugin = 'pgoutput' AND database = current_database(), restart_lsn::text,
-    total_txns > 0, to_jsonb(slots) ->> 'failover' = 'true'
+    total_txns > 0, to_jsonb(slots) ->> 'failover' = 'true',
+    (SELECT concat_ws(' ', 'process ' || pid, '(' || NULLIF(application_name, '') || ')', 'at ' || host(client_addr))
+     FROM pg_stat_activity WHERE pid = active_pid AND NOT EXISTS (
+        SELECT FROM pg_locks WHERE locktype = 'advisory' AND classid = 1463899470 AND pg_locks.pid = active_pid))
 FROM pg_replication_slots AS slots LEFT JOIN pg_stat_replication_slots USING (slot_name)
 WHERE slot_name = ? OR (slot_name = ? AND slot_type = 'physical' AND wal_status IS NULL AND NOT active))";
 constexpr std::string_view kPublicationComment =
@@ -113,6 +116,7 @@ ReplicationSlot::State ReplicationSlot::state() {
     state.restart = parse_lsn(row->text(5));
     state.has_been_read = row->integer(6) != 0;
     state.fails_over = row->integer(7) != 0;
+    state.stranger = row->text(8);
   }
   const std::optional<std::string> comment = first_text(statements_.get(kPublicationComment).add(publication_));
   state.has_publication = comment.has_value();

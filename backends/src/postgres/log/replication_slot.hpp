@@ -16,6 +16,9 @@ inline constexpr std::uint64_t kFailoverSlotsFrom = 17;
   return static_cast<std::uint64_t>(PQserverVersion(connection.handle()) / 10000);
 }
 
+/// A relay's connection for replication holds this advisory lock, by which others tell it from any other reader.
+inline constexpr const char* kMarkAsRelay = "SELECT pg_advisory_lock_shared(1463899470, 0)";
+
 /// Reads and changes these through a usual connection. Throws StorageError.
 class ReplicationSlot {
  public:
@@ -23,6 +26,7 @@ class ReplicationSlot {
     bool has_slot{false};
     bool has_marker{false};
     bool is_active{false};
+    std::string stranger{};  ///< Names the process that reads the slot, unless that is a relay.
     bool is_invalidated{false};
     bool has_been_read{false};  ///< The server's statistics, which a crash resets, count transactions for it.
     bool fails_over{false};

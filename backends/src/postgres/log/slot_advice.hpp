@@ -9,4 +9,7 @@ namespace waybill::postgres {
 /// outlast a failover. `has_outlasted` is that of LogPosition. Throws StorageError.
 [[nodiscard]] std::vector<Finding> slot_advice(Connection& connection, ReplicationSlot& slot, bool has_outlasted);
 
+/// Says that another program than a relay reads the slot. `stranger` is that of ReplicationSlot::State.
+[[nodiscard]] Finding stranger_finding(const std::string& slot, const std::string& stranger);
+
 }  // namespace waybill::postgres
