@@ -98,11 +98,11 @@ elseif(WAYBILL_WITH_LOG)
 endif()
 if(WAYBILL_WITH_LOG)
   waybill_sources_in(waybill_backends src/log log_options log_position log_reader log_table log_table_row log_tables
-    log_scope position_record row_lookup table_read)
+    log_members log_scope position_record row_lookup table_read)
   if(WAYBILL_WITH_MYSQL)
     waybill_sources_in(waybill_backends src/mysql/log binlog_columns binlog_events binlog_history binlog_parser
       binlog_place binlog_server binlog_statements binlog_stream binlog_values mysql_log mysql_reader mysql_start
-      stored_programs)
+      mysql_deletes stored_programs)
     target_include_directories(waybill_backends SYSTEM PRIVATE ${WAYBILL_ZLIB_INCLUDE_DIR} ${WAYBILL_ZSTD_INCLUDE_DIR})
   endif()
   if(WAYBILL_WITH_POSTGRES)
@@ -127,6 +127,7 @@ waybill_cold_sources(waybill_backends survey/ binlog_columns binlog_history binl
   log_tables mysql_log mysql_start position_record postgres_log postgres_sql postgres_start replication_slot row_lookup
   _rules slot_advice wal_history backup builtin diagnose drift errors init_run open options rollup schema
   sqlite_kept_copies sqlite_definitions sqlite_plan sqlite_tree_copy log_scope postgres_shards stored_programs upkeep/
+  log_members
   sqlite_damage sqlite_draft sqlite_lost_rows sqlite_raw_file sqlite_rebuild sqlite_recovery sqlite_salvage
   sqlite_dependents sqlite_wal_damage _dialect adopted_fields column_times
   shape adopted_filters adopted_sql adopted_table repetitions sql_template table_facts unoffered zone_watch _writer

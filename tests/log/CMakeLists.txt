@@ -28,6 +28,8 @@ function(waybill_quick_log_test kind)
   waybill_log_test(quick ${kind} -m unittest
     contract_test.Source.test_run_that_ends_within_a_transaction_is_continued_there
     mapping_test.Mapping.test_paths_constants_filter_status_and_a_key_of_two_columns
+    members_test.Members.test_copied_and_moved_rows_are_not_sent_and_the_other_tables_go_on
+    rows_test.Rows.test_only_a_delete_cancels_and_not_a_partition_that_is_dropped_or_emptied
     ${ARGN})
   # With a WORKING_DIRECTORY instead, ctest would not give the test its folder's label.
   set_property(TEST log.quick.${kind} APPEND PROPERTY ENVIRONMENT PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR})
@@ -35,13 +37,17 @@ function(waybill_quick_log_test kind)
 endfunction()
 waybill_quick_log_test(postgres
   contract_test.Source.test_committed_inserts_come_in_commit_order_even_if_deleted
-  slot_test.Slot.test_slot_that_is_gone_is_a_loss_and_the_table_is_read_again)
+  slot_test.Slot.test_slot_that_is_gone_is_a_loss_and_the_table_is_read_again
+  slot_test.Slot.test_slot_that_another_program_holds_is_no_standby
+  relations_test.Children.test_other_tables_and_other_changes_stop_nothing)
 waybill_quick_log_test(mariadb
   binlog_test.Binlog.test_purged_log_is_a_loss_and_what_is_left_is_read
+  binlog_test.Binlog.test_statement_is_read_in_its_own_sql_mode
+  scope_test.Floor.test_gap_that_cannot_be_told_from_history_stops_the_source_and_both_cures_work
   mapping_test.Mapping.test_waybills_own_table)
 
 foreach(kind postgres mariadb mysql9)
-  waybill_log_test(shards ${kind} -m unittest scope_test identity_test)
+  waybill_log_test(shards ${kind} -m unittest scope_test identity_test members_test)
   set_property(TEST log.shards.${kind} APPEND PROPERTY ENVIRONMENT PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR})
 endforeach()
 

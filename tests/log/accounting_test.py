@@ -111,27 +111,29 @@ class Statements(ShardCase):
 
 @only_on("postgres")
 class Publications(ShardCase):
-    def come_and_go(self, definition, *afterwards):
+    def come_and_go(self, definition):
         self.sql(f"CREATE TABLE brief {definition}")
         self.write("brief", [1])
-        self.sql.each("DROP TABLE brief", *afterwards, "ANALYZE outboxevent")
+        self.sql.each("DROP TABLE brief", "ANALYZE outboxevent")
 
-    def test_only_child_stops_the_source_although_its_parent_has_forgotten_it(self):
+    def test_only_child_is_asked_about_although_its_parent_has_forgotten_it(self):
         self.sql("CREATE PUBLICATION everything FOR ALL TABLES")
         self.drain(slot="everything")
         self.come_and_go("() INHERITS (outboxevent)")
-        self.drain(slot="everything", status=1)
+        self.assertEqual(self.drained(slot="everything"), [])
         self.assertIn("own_tables=public.brief", self.said)
         self.assertEqual(self.drained(slot="everything", own_tables="brief"), [1])
 
     def test_dropped_copy_stops_nothing(self):
-        self.sql.each("CREATE PUBLICATION everything FOR ALL TABLES", f"CREATE ROLE {self.database}")
+        self.sql("CREATE PUBLICATION everything FOR ALL TABLES")
         self.drain(slot="everything")
-        for change in ("ALTER TABLE outboxevent ADD more text", "VACUUM FULL outboxevent",
-                       f"GRANT SELECT ON outboxevent TO {self.database}", "SELECT"):
-            self.come_and_go("(LIKE outboxevent)", change)
-            self.assertEqual(self.drained(slot="everything"), [])
-            self.assertEqual("passed over" in self.said, change != "SELECT", change)
+        self.come_and_go("(LIKE outboxevent)")
+        self.insert([2])
+        self.sql.each("CREATE TABLE twin AS TABLE outboxevent", "DROP TABLE twin")
+        self.assertEqual(self.drained(slot="everything"), [2])
+        self.sql.each("CREATE TABLE twin AS TABLE outboxevent", "DROP TABLE twin", "VACUUM FULL outboxevent")
+        self.assertEqual(self.drained(slot="everything"), [])
+        self.assertNotIn("warning", self.said)
 
     def test_filtered_rows_and_an_unpublished_child_leave_no_trace_so_the_filter_is_named(self):
         self.drain(slot="part")

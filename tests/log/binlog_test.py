@@ -167,6 +167,28 @@ class Binlog(Case):
         self.assertEqual(self.drained(status=1), [])
         self.assertIn("columns=", self.said)
 
+    def test_statement_is_read_in_its_own_sql_mode(self):
+        """In each, a backslash stands before a closing quote and escapes nothing."""
+        self.drain()
+        cases = [("sql_mode = 'NO_BACKSLASH_ESCAPES'", r"COMMENT = 'C:\'"),
+                 ("sql_mode = 'ANSI_QUOTES'", r'ADD INDEX "by\" (type)'),
+                 ("sql_mode = '', NAMES gbk", "COMMENT = '\u20ac\\'")]  # The euro's last byte pairs with it in GBK.
+        for number, (settings, front) in enumerate(cases):
+            after = "aggregatetype" if number % 2 else "type"
+            self.session().each(f"SET {settings}", f"ALTER TABLE outboxevent {front}, "
+                                f"MODIFY aggregateid varchar(255) NOT NULL AFTER {after}")
+            self.insert([number])
+            self.assertEqual([(one["aggregate_id"], one["event_type"]) for one in self.drain()],
+                             [(str(number), "Paid")], settings)
+
+    def test_relay_of_another_database_with_the_same_slot_is_no_standby(self):
+        self.start_relay(MEMORY, slot="shared")
+        self.wait_for_log("consuming")
+        self.database += "x"
+        self.use(self.server)
+        self.drain(status=1, slot="shared")
+        self.assertIn("no relay of this database", self.said)
+
     def test_names_in_the_log_serve_any_number_of_alters(self):
         self.set_globally("binlog_row_metadata", "FULL")
         self.drain()

@@ -87,7 +87,7 @@ class Identity(ShardCase):
         self.waybill("consume", self.url(), "--store", FILE, "--reread")
         self.assertEqual([event["event_payload"]["note"] for event in self.drain()], ["second"])
 
-    def test_delayed_row_that_is_gone_after_its_time_is_counted_and_can_be_sent(self):
+    def test_deleted_row_that_is_read_after_its_time_is_counted_and_can_be_sent(self):
         def follow(store):
             more = (', publish_status = "state", next_retry_time = "due"}\n'
                     'status = {pending = "NEW", succeeded = "OK"}')
@@ -99,8 +99,8 @@ class Identity(ShardCase):
             follow(store)
         due = int(time.time()) + 4
         self.sql(f"INSERT INTO shop VALUES (1, 'a', '1', 'NEW', {due}), (2, 'a', '1', 'NEW', NULL)")
-        time.sleep(max(0, due + 0.1 - time.time()))
         self.sql("DELETE FROM shop")
+        time.sleep(max(0, due + 0.1 - time.time()))
         for store in BOTH:
             self.assertEqual(follow(store), ["shop:2"])
             self.assertIn("cancelled 1 delayed event; shop:1", self.said)

@@ -243,8 +243,8 @@ class Shards(Case):
         self.sql(f"DROP TABLE {second}.shop_a")
         self.assertEqual(self.follow(), ["shop_a:2"] * 2)
         self.create(f"{second}.shop_b")
-        self.write(f"{second}.shop_b", 1)
-        self.assertEqual([number.partition("@")[0] for number in self.follow()], ["shop_b:1"])
+        self.write(f"{second}.shop_b", 3)
+        self.assertEqual([number.partition("@")[0] for number in self.follow()], ["shop_b:3"])
 
 
 if __name__ == "__main__":

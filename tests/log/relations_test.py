@@ -1,4 +1,4 @@
-"""Each row of a log becomes an event, is known to be another table's, or stops the source."""
+"""Each row of a log becomes an event, is known to be another table's, or waits until the source is told."""
 
 import unittest
 
@@ -63,25 +63,46 @@ class Children(Case):
         self.sql.each(row(4, "b", "outboxevent_b"), row(5, "c"))
         self.assert_delivers([5], MEMORY)
 
-    def test_partition_that_came_and_went_unseen_stops_the_source_until_it_is_told(self):
+    def test_rows_of_a_partition_that_came_and_went_unseen_wait_alone_until_the_source_is_told(self):
         self.publish()
-        self.sql.each(partition("b"), row(1, "b"), "ALTER TABLE outboxevent DETACH PARTITION outboxevent_b",
-                      row(2), "DROP TABLE outboxevent_a",
-                      f"CREATE TABLE scratch ({COLUMNS})", row(3, table="scratch"), "DROP TABLE scratch")
-        self.assert_delivers([], status=1)
+        self.drain()
+        self.sql.each(partition("b"), row(1, "b"), "ALTER TABLE outboxevent DETACH PARTITION outboxevent_b", row(2),
+                      f"CREATE TABLE scratch ({COLUMNS})", row(3, "c", table="scratch"), "DROP TABLE scratch", row(4))
+        self.assert_delivers([2, 4])
         self.assertIn("own_tables=public.outboxevent_b", self.said)
-        before = self.drained(own_tables="outboxevent_*", status=1)
+        self.sql(row(5))
+        self.assert_delivers([1, 5], own_tables="outboxevent_*")
         self.assertIn("other_tables=public.scratch", self.said)
-        after = self.drained(own_tables="outboxevent_*", other_tables="x,public.scratch")
-        self.assertEqual(sorted(before + after), [1, 2])
+        self.assert_delivers([], other_tables="x,public.scratch")
+        self.assertNotIn("warning", self.said)
+
+    def test_rows_that_a_table_had_before_it_was_attached_are_not_sent_unasked(self):
+        self.publish()
+        self.drain()
+        self.sql.each("CREATE TABLE filled (LIKE outboxevent)", row(1, "b", "filled"),
+                      "ALTER TABLE outboxevent ATTACH PARTITION filled FOR VALUES IN ('b')", row(2, "b"))
+        self.assert_delivers([2])
+        self.assert_delivers([1], own_tables="filled")
 
     def test_other_tables_and_other_changes_stop_nothing(self):
         self.publish()
         self.sql.each(parted("archive"), partition("a", "archive"), row(1, table="archive"),
                       "CREATE TABLE twin (LIKE outboxevent INCLUDING ALL)", row(2, table="twin"),
                       "CREATE TYPE mood AS ENUM ('ok')", "CREATE TABLE gone AS SELECT 1 AS id, 'ok'::mood",
-                      "TRUNCATE gone", "DROP TABLE gone", row(3), "UPDATE outboxevent SET type = 'x'")
+                      "TRUNCATE gone", "DROP TABLE gone", row(3), "UPDATE outboxevent SET type = 'x'",
+                      "CREATE TABLE later (LIKE archive)", "ALTER TABLE archive ATTACH PARTITION later DEFAULT",
+                      row(4, "b", "archive"), "CREATE TABLE scratch (LIKE outboxevent)", row(5, table="scratch"),
+                      "DROP TABLE scratch")
         self.assert_delivers([3])
+        self.assertNotIn("own_tables=", self.said)
+
+    def test_backup_that_fits_the_pattern_and_is_gone_again_is_not_sent(self):
+        self.publish()
+        self.sql(row(1))
+        self.assert_delivers([1], tables="outbox*")
+        self.sql.each("CREATE TABLE outbox_backup AS TABLE outboxevent", "DROP TABLE outbox_backup", row(2))
+        self.assertEqual([event["event_no"] for event in self.drain(tables="outbox*")], ["E2"])
+        self.assertIn("seen before 0, kept as dead 0", self.said)
 
     def test_partition_that_is_created_beside_a_running_relay(self):
         self.publish()

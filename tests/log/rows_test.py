@@ -84,6 +84,83 @@ class Rows(Case):
             self.assert_same(events, polled)
         self.assertIn("its row was cancelled", self.waybill("show", "--store", FILE, "deleted").stdout)
 
+    def partition_jobs(self):
+        """Each ten keys have a partition."""
+        columns = ("id bigint, number varchar(40), owner varchar(40), body text, state varchar(9) DEFAULT 'NEW', "
+                   "due bigint, gone integer DEFAULT 0, PRIMARY KEY (id)")
+        self.sql("DROP TABLE jobs")
+        if KIND == "postgres":
+            self.sql.each(f"CREATE TABLE jobs ({columns}) PARTITION BY RANGE (id)", *(
+                f"CREATE TABLE p{n} PARTITION OF jobs FOR VALUES FROM ({n}0) TO ({n + 1}0)" for n in (1, 2, 3)))
+        else:
+            self.sql(f"CREATE TABLE jobs ({columns}) PARTITION BY RANGE (id) (" +
+                     ", ".join(f"PARTITION p{n} VALUES LESS THAN ({n + 1}0)" for n in (1, 2, 3)) + ")")
+
+    def add_with_keys(self, due, **keys):
+        for number, key in keys.items():
+            self.sql("INSERT INTO jobs (id, number, owner, body, due) VALUES (%s, %s, %s, '1', %s)",
+                     key, number, number, due)
+
+    def take_in(self):
+        """Returns the states of the stored events, once the source has caught up."""
+        self.said = self.waybill("consume", *self.source(FILE)[:2], "--store", FILE, "--drain").stderr
+        events = map(json.loads, self.waybill("list", "--store", FILE, "--json").stdout.splitlines())
+        return {one["event_no"]: {0: "pending", 4: "cancelled"}[one["publish_status"]] for one in events}
+
+    def test_only_a_delete_cancels_and_not_a_partition_that_is_dropped_or_emptied(self):
+        self.partition_jobs()
+        self.take_in()
+        self.add_with_keys(int(time.time()) + FAR, dropped=10, emptied=20, deleted=30, kept=31)
+        self.take_in()
+        self.add_with_keys(int(time.time()) + FAR, dropped_unread=11, emptied_unread=21)
+        self.sql.each(*("DROP TABLE p1", "TRUNCATE p2") if KIND == "postgres" else
+                      ("ALTER TABLE jobs DROP PARTITION p1", "ALTER TABLE jobs TRUNCATE PARTITION p2"),
+                      "DELETE FROM jobs WHERE id = 30")
+        states = self.take_in()
+        self.assertEqual(states.pop("deleted"), "cancelled")
+        self.assertEqual(states, dict.fromkeys(["dropped", "emptied", "kept", "dropped_unread", "emptied_unread"],
+                                               "pending"))
+        self.assertIn("without a DELETE", self.said)
+
+    def test_events_of_an_emptied_table_are_sent_at_their_time_also_straight_through(self):
+        for store in FILE, MEMORY:
+            self.drain(store, *self.source(store))
+        due = int(time.time()) + 4
+        self.add("emptied", due)
+        self.take_in()
+        self.sql("TRUNCATE TABLE jobs")
+        self.assertEqual(self.take_in(), {"emptied": "pending"})
+        time.sleep(max(0, due + 0.1 - time.time()))
+        for store in FILE, MEMORY:
+            self.assertEqual([one["event_no"] for one in self.drain(store, *self.source(store))], ["emptied"])
+
+    def test_delete_cancels_after_the_table_was_written_anew(self):
+        self.take_in()
+        self.add("deleted", int(time.time()) + FAR)
+        self.take_in()
+        self.sql.each("VACUUM FULL jobs" if KIND == "postgres" else "ALTER TABLE jobs FORCE", "DELETE FROM jobs")
+        self.start_printing(FILE)
+        self.wait(lambda: self.stats()["by_status"]["cancelled"] == 1)
+
+    @only_on("postgres")
+    def test_delete_cancels_in_a_partition_that_has_kept_another_row_through_a_rewrite(self):
+        self.partition_jobs()
+        self.add_with_keys(int(time.time()) + FAR, deleted=10, kept=11)
+        self.take_in()
+        self.sql.each("VACUUM FULL p1", "DELETE FROM jobs WHERE id = 10")
+        self.assertEqual(self.take_in(), {"deleted": "cancelled", "kept": "pending"})
+
+    @only_on("mariadb", "mysql9")
+    def test_delete_is_not_forgotten_at_a_restart_however_many_events_wait(self):
+        """The source compares 250 events at a time with their rows, and knows the 1,000 that are due next."""
+        self.take_in()
+        self.sql("INSERT INTO jobs (number, body, due) VALUES " +
+                 ",".join(f"('n{n}', '1', {int(time.time()) + FAR + n})" for n in range(2000)))
+        self.take_in()
+        self.sql("DELETE FROM jobs WHERE number = 'n1999'")
+        self.take_in()
+        self.assertEqual(self.stats()["by_status"]["cancelled"], 1)
+
     def start_printing(self, store, **options):
         file = self.folder / (store[:6] + ".ndjson")
         with file.open("w") as output:

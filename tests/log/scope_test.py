@@ -55,14 +55,40 @@ class Floor(ShardCase):
     @only_on("mariadb", "mysql9")
     def test_gap_that_cannot_be_told_from_history_stops_the_source_and_both_cures_work(self):
         self.insert([1])
-        self.seek("end")
+        self.expect([], existing="skip")
         self.insert([2])
         self.lose_log()
-        self.expect([], says="--seek table.*existing=skip", status=1)
-        self.assertEqual(self.drained(MEMORY, slot="memory", existing="skip"), [])
-        self.assertIn("may be lost", self.said)
-        self.seek("table")
-        self.assertEqual(self.drained(FILE, slot="sqlite"), [1, 2])
+        self.insert([3])
+        self.expect([], says="--seek table", status=1, existing="skip")
+        onward = re.search(r"without them, .* --seek (\S+)`", self.said)[1]
+        self.waybill("consume", self.url(slot="memory"), "--seek", onward)
+        self.assertEqual(self.drained(MEMORY, slot="memory", existing="skip"), [3])
+        self.waybill("consume", self.url(slot="sqlite"), "--store", FILE, "--seek", "table")
+        self.assertEqual(self.drained(FILE, slot="sqlite", existing="skip"), [1, 2, 3])
+
+    @only_on("mariadb", "mysql9")
+    def test_gap_stops_the_source_once_a_new_key_has_come_below_the_skipped_ones(self):
+        self.create("shop")
+        self.write("shop", [50])
+        self.expect([], existing="skip", **ONE)
+        self.write("shop", [1])
+        self.expect([1], existing="skip", **ONE)
+        self.write("shop", [2])
+        self.lose_log()
+        self.expect([], says="--seek table", status=1, existing="skip", **ONE)
+
+    @only_on("mariadb", "mysql9")
+    def test_gap_stops_the_source_at_a_new_row_among_the_skipped_keys(self):
+        self.sql.each("CREATE TABLE shop (id bigint PRIMARY KEY, body text, made bigint)",
+                      "INSERT INTO shop VALUES (50, '1', unix_timestamp() - 60)")
+        (self.folder / "source.toml").write_text(
+            f'[[source]]\nurl = "{self.url(table=None, existing="skip")}"\n[source.table]\nname = "shop"\n'
+            'columns = {event_payload = "body", create_time = "made"}')
+        self.drain(FILE, "--config", "source.toml", "--sources")
+        self.sql("INSERT INTO shop VALUES (2, '1', unix_timestamp() + 3)")
+        self.lose_log()
+        self.assertEqual(self.drain(FILE, "--config", "source.toml", "--sources", status=1), [])
+        self.assertIn("--seek table", self.said)
 
 
 class Pattern(ShardCase):

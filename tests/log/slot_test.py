@@ -3,7 +3,7 @@
 import unittest
 
 from case import FILE, MEMORY, Case, new_server
-from testkit import LOG_OPTIONS
+from testkit import LOG_OPTIONS, postgres_program
 
 
 class Slot(Case):
@@ -61,6 +61,21 @@ class Slot(Case):
         self.assert_loss("is gone")
         self.drain(slot="sqlite")
         self.assertNotIn("may be lost", self.said)
+
+    def test_slot_that_another_program_holds_is_no_standby(self):
+        self.drain(slot="held")
+        other = self.start("--dbname", self.url(table=None), "--slot=held", "--start", "--no-loop", "--file=/dev/null",
+                           "--option=proto_version=1", "--option=publication_names=held",
+                           program=postgres_program("pg_recvlogical"))
+        self.wait(lambda: self.sql("SELECT 1 FROM pg_replication_slots WHERE active"))
+        self.start_relay(FILE, slot="held")
+        self.wait(lambda: "(pg_recvlogical)" in self.waybill("check", "--store", FILE, status=None).stdout)
+        self.assertNotEqual(self.waybill("check", "--store", FILE, status=None).returncode, 0)
+        self.assertIn("no relay", self.doctor(1, slot="held")["log-slot-reader"]["detail"])
+        other.kill()
+        self.insert([1])
+        self.wait_for([1])
+        self.assertNotIn("log-slot-reader", self.doctor(0, slot="held"))
 
     def test_slot_that_the_server_gave_up_is_a_loss(self):
         self.use(new_server(self.stack, "--max-slot-wal-keep-size=1MB", "--wal-keep-size=0").start())

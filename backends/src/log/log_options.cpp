@@ -15,12 +15,18 @@ namespace {
 constexpr std::size_t kLongestSlot = 56;
 constexpr std::string_view kSlotCharacters = "abcdefghijklmnopqrstuvwxyz0123456789_";
 
-constexpr std::array<OptionSpec, 8> kLogOptions{{
+constexpr std::array<OptionSpec, 11> kLogOptions{{
     {"table", OptionType::text, "",
      "the outbox table: biz_outbox_event, or a layout such as debezium; by default the table that [source.table] in "
      "--config describes"},
     {"tables", OptionType::text, "",
      "follow all tables that match this pattern, such as outbox_* or shop_*.outbox, all with the same column layout"},
+    {"other_tables", OptionType::text, "",
+     "tables whose rows are no events although they match `tables`, as names or patterns with commas between them"},
+    {"own_tables", OptionType::text, "",
+     "like other_tables, for tables whose rows are all events; needed only when the source asks about a table"},
+    {"new_rows_of", OptionType::text, "",
+     "like own_tables, but the rows that such a table has when the source begins to follow it are not sent"},
     {"slot", OptionType::text, "",
      "the name under which waybill saves how far it has read the log; on PostgreSQL also the replication slot's name; "
      "default: waybill_DATABASE_TABLE"},

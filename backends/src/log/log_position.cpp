@@ -22,6 +22,10 @@ void for_each_line(Position& position, Visit visit) {
   visit("unread", position.unread), visit("single", position.single), visit("refilled", position.refilled);
   visit("deferred", position.deferred), visit("resumed", position.resumed);
   visit("renamed", position.renamed), visit("strayed", position.strayed);
+  visit("floor_times", position.floor_times), visit("unordered", position.unordered);
+  visit("emptied", position.emptied), visit("fresh", position.fresh), visit("aside", position.aside);
+  visit("firsts", position.firsts), visit("listed", position.listed), visit("attached", position.attached);
+  visit("rewritten", position.rewritten), visit("bases", position.bases);
 }
 constexpr std::size_t kFirstLines = 5;
 

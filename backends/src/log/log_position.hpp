@@ -28,6 +28,26 @@ struct TableShape {
 
 /// No row tells yet where a table's history ends.
 inline constexpr std::uint64_t kUnknownFloor = UINT64_MAX;
+/// See LogPosition::fresh.
+inline constexpr std::uint64_t kAskedFor = 0;
+
+[[nodiscard]] inline std::uint64_t microseconds_of(Timestamp time) {
+  return static_cast<std::uint64_t>(std::max(time, Timestamp{}).time_since_epoch().count());
+}
+[[nodiscard]] inline Timestamp time_of(std::uint64_t microseconds) {
+  return Timestamp{Duration{static_cast<std::int64_t>(std::min<std::uint64_t>(microseconds, INT64_MAX / 2))}};
+}
+
+/// Why the rows of a table are not sent. The numbers are stored.
+enum class Doubt : std::uint8_t {
+  none = 0,
+  copied = 1,    ///< It has a row of a followed table.
+  old = 2,       ///< It has got a row that was created long before.
+  renamed = 3,   ///< It had rows before its name fitted the pattern.
+  unfit = 4,     ///< Its columns do not fit the mapping.
+  detached = 5,  ///< PostgreSQL: it was a partition of a followed table, so there is nothing to ask.
+  unplaced = 6,  ///< PostgreSQL: nothing tells whether it was a child of a followed table when it got its rows.
+};
 
 struct LogPosition {
   // Who reads, and for whom.
@@ -68,11 +88,29 @@ struct LogPosition {
   std::map<std::string, TableShape> shapes{};  ///< By the names that LogTables has, as the next three are.
   /// Rows with a lower MappedRow::serial were there before the source began, and fill no gap.
   std::map<std::string, std::uint64_t> floors{};
-  /// PostgreSQL: the tables of a pattern that `publication` speaks of, with their OIDs.
+  /// When each floor was set, in microseconds by the server's clock.
+  std::map<std::string, std::uint64_t> floor_times{};
+  /// The floor as it was just before the place in the log was chosen. The rows in between lie above it.
+  std::map<std::string, std::uint64_t> bases{};
+  std::set<std::string> unordered{};  ///< Later rows of these tables have come below their floors.
+  std::set<std::string> unread{};     ///< These tables have joined later, and the rows that they had are still owed.
+  std::string single{};               ///< The table that was followed alone before there was a pattern.
+  std::string refilled{};             ///< Names the last transaction that may have emptied or replaced a table.
+  Timestamp emptied{};                ///< PostgreSQL: when rows may last have gone without a DELETE.
+  /// PostgreSQL: the files in which delayed rows were seen, with those in which some of them have been seen since.
+  std::map<std::string, std::string> rewritten{};
+
+  // Which tables of a pattern count; see log_members.cpp.
+  /// The followed tables. On PostgreSQL they have their OIDs, and are those that `publication` speaks of.
   std::map<std::string, std::uint64_t> members{};
-  std::set<std::string> unread{};  ///< These tables have joined later, and the rows that they had are still owed.
-  std::string single{};            ///< The table that was followed alone before there was a pattern.
-  std::string refilled{};          ///< Names the last transaction that may have emptied or replaced a table.
+  /// The new tables whose first rows are still to be judged, each with a time in microseconds at which it was not there
+  /// yet. With kAskedFor instead, the URL has named the table.
+  std::map<std::string, std::uint64_t> fresh{};
+  std::map<std::string, std::uint64_t> aside{};  ///< The tables that are not followed, each with its Doubt.
+  std::map<std::string, std::string> firsts{};   ///< Each member's first row, and the one that it had before.
+  Timestamp listed{};                            ///< When the members were first recorded, by the server's clock.
+  /// PostgreSQL: the children that were tables of their own before, by OID, with the transactions that attached them.
+  std::map<std::string, std::uint64_t> attached{};
 
   // PostgreSQL: the tables that lag behind `at`, each with the LSN from which its logged rows are still owed.
   std::map<std::string, std::uint64_t> deferred{};  ///< They wait for the rows that only the table has.

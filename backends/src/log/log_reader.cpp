@@ -2,9 +2,9 @@
 
 #include <utility>
 
-#include "log/row_lookup.hpp"
 #include "waybill/detail/log_advice.hpp"
 #include "waybill/detail/source_notes.hpp"
+#include "waybill/detail/wording.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/owner.hpp"
 
@@ -51,15 +51,27 @@ void LogReader::start(const std::string& position) {
     position_.after.clear();
     position_.not_before = parse_time(feed_.seek).value_or(Timestamp{});
     position_.seen = {};
-    position_.floors.clear();
-    position_.members.clear();
-    position_.unread.clear();
+    position_.floors = position_.floor_times = position_.bases = position_.members = position_.fresh = {};
+    position_.unread = position_.unordered = {};
+  }
+  take_answers();
+  if (position_.reads_existing) judge_newcomers();
+  if (feed_.seek == "table") {  // No row counts as skipped or as read, not even in a gap that lies ahead.
+    position_.horizon = 0;
+    for (const std::string& name : tables_.names()) position_.floors[name] = 0;
   }
   const bool is_first = position_.at.empty();
+  std::map<std::string, std::uint64_t> bases;
+  if (feed_.seek.empty() ? is_first && !position_.reads_existing : feed_.seek != "table")
+    for (const std::string& name : tables_.names()) bases[name] = floor_now(name);
   locate();
+  if (!tables_.pattern().empty() && position_.listed == Timestamp{})  // An earlier release has not recorded it.
+    position_.listed = is_first ? server_now() : std::max(position_.committed, time_of(1));
   const bool skips_existing = is_first && !position_.reads_existing && !has_gap_ahead();
   if (feed_.seek.empty() ? skips_existing : feed_.seek != "table")
     for (const std::string& name : tables_.names()) record_floor(name);
+  for (const auto& [name, base] : bases)
+    if (position_.bases.contains(name)) position_.bases[name] = base;
 }
 
 void LogReader::choose_position(const std::string& given) {
@@ -164,7 +176,7 @@ std::string LogReader::sign_off(const std::string& position, const std::string& 
 bool LogReader::read_to_end() {
   if (!aim_at_end()) return false;
   const Duration until = steady_time() + std::chrono::seconds{1};
-  const auto is_clear = [&] { return batch_.events.empty() && !batch_.is_milestone; };
+  const auto is_clear = [&] { return batch_.events.empty() && batch_.deleted.empty() && !batch_.is_milestone; };
   while (!note_place() && is_clear() && steady_time() < until) (void)advance(until - steady_time());
   return is_clear();
 }
@@ -196,9 +208,10 @@ LogBatch LogReader::read_events(Duration wait, std::size_t most_bytes) {
     read_from_table_ = {};
     position_.table = tables_.label();
   }
-  batch_.trouble = trouble_;
-  batch_.obstacle = obstacle_;
   batch_.lag = measure_lag();
+  if (batch_.has_caught_up) review_tables(batch_.lag->is_behind);
+  batch_.trouble = trouble_;
+  batch_.obstacle = obstacle_.empty() ? question_ : obstacle_;
   batch_.position = returned_ = position_.text();
   batch_bytes_ = 0;
   LogBatch batch = std::exchange(batch_, {});
@@ -210,7 +223,8 @@ LogBatch LogReader::read_events(Duration wait, std::size_t most_bytes) {
 void LogReader::fill_batch(Duration wait, std::size_t most_bytes) {
   is_tables_turn_ = !is_tables_turn_;
   Duration until = steady_time() + wait;
-  while (!batch_.is_milestone && batch_.events.size() < options_.settings.in_flight && batch_bytes_ < most_bytes) {
+  while (!batch_.is_milestone && batch_.events.size() + batch_.deleted.size() < options_.settings.in_flight &&
+         batch_bytes_ < most_bytes) {
     const Duration now = steady_time();
     const bool has_table_row = table_read_ && !table_read_->is_waiting();
     if (has_table_row && (is_tables_turn_ || !table_read_->is_beside_log())) {
@@ -252,11 +266,11 @@ void LogReader::read_table_row() {
   try {
     if (table_read_->step(take)) return;
   } catch (const StorageError& error) {
-    // A source that skips the existing rows needs no right to read them.
-    if (error.code() != ErrorCode::denied || options_.reads_existing ||
-        (position_.reads_existing && !position_.fills_gap))
-      throw;
-    warn(std::string("the gap can't be filled from the table: ") + error.what());
+    // A source that skips the existing rows has needed no right to read them so far.
+    if (error.code() != ErrorCode::denied || !position_.fills_gap) throw;
+    throw StorageError(ErrorCode::denied, std::string("a gap can't be filled from the table: ") + error.what() +
+                                              "; to go on without its rows, run `waybill consume URL --store STORE "
+                                              "--seek end`");
   }
   if (const std::string doubt = table_read_->doubt(); !doubt.empty() && !std::exchange(has_warned_of_order_, true))
     warn(doubt);
@@ -276,6 +290,7 @@ void LogReader::begin_rows(const std::string& transaction, Timestamp committed) 
 }
 
 bool LogReader::add_row(LogTable& table, std::span<const Value> values, std::string_view flaw) {
+  if (!takes_rows_of(table, values)) return false;
   if (++ordinal_ <= position_.rows && position_.transaction == transaction_) return false;
   if (committed_ < position_.not_before || (flaw.empty() && !table.is_event(values))) return false;
   position_.not_before = {};
@@ -290,23 +305,31 @@ bool LogReader::add_row(LogTable& table, std::span<const Value> values, std::str
   row.row.place.append(transaction_).append(1, ' ').append(ordinal);
   if (!flaw.empty()) row.row.flaw = flaw;
   check_zone(table, row, committed_);
-  const bool is_delayed = push(table, values, row, committed_);
-  if (is_delayed) delayed_.push_back(batch_.events.size() - 1);
-  return is_delayed;
+  return push(table, values, row, committed_);
+}
+
+void LogReader::add_deleted_row(const LogTable& table, std::span<const Value> values, const MappedRow& row) {
+  LogEvent& deleted = batch_.deleted.emplace_back();
+  deleted.event.event_no = row.row.event.event_no;
+  deleted.reference = reference_to(options_.settings.name, DelayedRow{}, table, values, row);
+  if (row.is_numbered_by_key) deleted.home = home_of(table);
 }
 
 /// Moves the row into the batch, and returns whether it is delayed.
 bool LogReader::push(LogTable& table, std::span<const Value> values, MappedRow& row, Timestamp written) {
   position_.seen.add(row.mark);
-  if (const auto floor = position_.floors.find(table.name()); floor != position_.floors.end())
-    floor->second = std::min(floor->second, row.serial);
+  if (!position_.floors.empty()) lower_floor(table, row, written);
+  if (!table.name().empty() && !position_.firsts.contains(table.name()))
+    note_first_row(table.name(), sample_of(table, values, row));
   if (row.is_numbered_by_key) row.row.home = home_of(table);
-  const bool is_delayed = table.has_status() && row.due && *row.due > written + kLeastDelay;
-  if (is_delayed || options_.settings.delete_after)
-    row.row.reference = reference_to(options_.settings.name, is_delayed, table, values, row);
+  std::optional<DelayedRow> delayed;
+  if (table.has_status() && row.due && *row.due > written + kLeastDelay) delayed = {*row.due, written};
+  if (delayed || options_.settings.delete_after)
+    row.row.reference = reference_to(options_.settings.name, delayed, table, values, row);
+  if (delayed) delayed_.push_back(batch_.events.size());
   batch_bytes_ += bytes_of(row.row);
   batch_.events.push_back(std::move(row.row));
-  return is_delayed;
+  return delayed.has_value();
 }
 
 const std::string& LogReader::home_of(const LogTable& table) {
@@ -332,17 +355,19 @@ void LogReader::follow_delayed_rows() {
   std::vector<std::string> references;
   for (const std::size_t at : delayed_) references.push_back(batch_.events[at].reference);
   await_commits();
-  const std::vector<std::optional<RowState>> states = look_up(references);
+  const std::vector<Sighting> sightings = sight(references);
   std::vector<bool> is_unwanted(batch_.events.size());
-  for (std::size_t at = 0; at < states.size(); ++at) {
-    if (!states[at]) continue;
+  for (std::size_t at = 0; at < sightings.size(); ++at) {
+    const std::optional<RowState>& state = sightings[at].state;
+    if (!state) continue;
     LogEvent& row = batch_.events[delayed_[at]];
-    // Only a row that goes before its due time has certainly been taken back.
-    if (states[at]->is_gone && row.flaw.empty() && row.event.next_retry_time <= SystemClock{}.now())
+    add_file(row.reference, sightings[at].file);
+    // Only a row that is deleted before its due time has certainly been taken back.
+    if (state->is_gone && !state->is_wanted && row.flaw.empty() && row.event.next_retry_time <= SystemClock{}.now())
       row.flaw = LogRow::kGone;
     else
-      is_unwanted[delayed_[at]] = !states[at]->is_wanted;
-    row.event.next_retry_time = states[at]->due;
+      is_unwanted[delayed_[at]] = !state->is_wanted;
+    row.event.next_retry_time = state->due;
   }
   std::vector<LogEvent> rows = std::exchange(batch_.events, {});
   for (std::size_t at = 0; at < rows.size(); ++at)
@@ -351,7 +376,43 @@ void LogReader::follow_delayed_rows() {
 }
 
 std::vector<std::optional<RowState>> LogReader::look_up(std::span<const std::string> references) {
-  return look_up_rows(tables_, references);
+  std::vector<std::optional<RowState>> states;
+  for (const Sighting& one : sight(references)) states.push_back(one.state);
+  return states;
+}
+
+// A row also goes with its partition, by TRUNCATE, or when the table is replaced. None of that is the application's
+// word on the event, which therefore stays.
+std::vector<Sighting> LogReader::sight(std::span<const std::string> references) {
+  if (!can_look_up()) return std::vector<Sighting>(references.size());
+  std::vector<Sighting> sightings = look_up_rows(tables_, references);
+  const auto hash_of = [](const Sighting& one) {
+    return detail::fnv1a(one.table + ' ' + one.key, microseconds_of(one.recorded.written));
+  };
+  // A row that has come into another file of its relation shows that the first was written anew, and not emptied.
+  const auto relation_of = [](std::string_view file) { return detail::cut_word(file, '.'); };
+  for (const Sighting& one : sightings)
+    if (one.file != one.recorded.file && relation_of(one.file) == relation_of(one.recorded.file))
+      position_.rewritten[one.recorded.file] = one.file;
+  std::vector<std::size_t> places;
+  std::vector<Sighting> missing;
+  for (std::size_t at = 0; at < sightings.size(); ++at)
+    if (const std::optional<RowState>& state = sightings[at].state; state && state->is_gone)
+      places.push_back(at), missing.push_back(sightings[at]);
+  if (missing.empty()) return sightings;
+  if (vanished_.size() > kMostRememberedRows) vanished_.clear();
+  const auto is_new = [&](const Sighting& one) { return !vanished_.contains(hash_of(one)); };
+  const std::vector<bool> is_deleted = were_deleted(missing, std::ranges::any_of(missing, is_new));
+  std::size_t count = 0;
+  for (std::size_t at = 0; at < missing.size(); ++at) {
+    if (is_deleted[at]) sightings[places[at]].state = RowState{.is_wanted = false, .is_gone = true};
+    if (!is_deleted[at] && vanished_.insert(hash_of(missing[at])).second) ++count;
+  }
+  if (count != 0)
+    warn(tables_.label() + " has lost the rows of " + counted(count, "delayed event") +
+         " without a DELETE that the source can see, as with a dropped partition; the events stay due, and "
+         "`waybill cancel` takes one back");
+  return sightings;
 }
 
 void LogReader::erase(std::span<const std::string> references) {
@@ -372,13 +433,13 @@ void LogReader::note_divergence() {
   position_.transaction.clear();
 }
 
-void LogReader::note_truncation(Timestamp time) {
+void LogReader::note_truncation(const std::string& name, Timestamp time) {
   renumber(time);
   position_.refilled = transaction_;
   read_from_table_.clear();
-  if (!tables_.pattern().empty()) return;
-  position_.seen = {};
-  for (auto& [name, floor] : position_.floors) floor = 0;
+  if (const auto floor = position_.floors.find(name); floor != position_.floors.end()) floor->second = 0;
+  position_.unordered.erase(name);
+  if (tables_.pattern().empty()) position_.seen = {};
 }
 
 void LogReader::report_loss(std::string reason) {

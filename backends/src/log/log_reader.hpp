@@ -1,7 +1,10 @@
 #pragma once
 // What the readers of all logs share: whose position counts, the rows of the table, and batches.
 
+#include <unordered_set>
+
 #include "log/position_record.hpp"
+#include "log/row_lookup.hpp"
 #include "log/table_read.hpp"
 
 namespace waybill::logs {
@@ -28,7 +31,7 @@ class LogReader : public ILogReader {
   void confirm(const std::string& position) final;
   void note_delivered(const std::string& position) final;
   std::string sign_off(const std::string& position, const std::string& delivered) final;
-  std::vector<std::optional<RowState>> look_up(std::span<const std::string> references) override;
+  std::vector<std::optional<RowState>> look_up(std::span<const std::string> references) final;
   void erase(std::span<const std::string> references) final;
   [[nodiscard]] bool was_replaced() const final { return was_replaced_; }
   void renew() override;
@@ -47,6 +50,10 @@ class LogReader : public ILogReader {
   virtual void check() = 0;
   /// Asks the server where its log ends now. Returns the server's time.
   virtual Timestamp look_at_end() = 0;
+  [[nodiscard]] virtual Timestamp server_now() = 0;
+  /// Returns for each missing row whether a DELETE is known to have removed it. `has_new` is false if it has answered
+  /// for all of them before.
+  [[nodiscard]] virtual std::vector<bool> were_deleted(std::span<const Sighting> missing, bool has_new) = 0;
   /// Compares the stream's place with that end, without asking the server. LogLag::age is left to the caller.
   [[nodiscard]] virtual LogLag lag() const = 0;
   /// Returns the time of the last commit that the stream has brought, or the epoch if there was none.
@@ -58,6 +65,8 @@ class LogReader : public ILogReader {
   virtual bool aim_at_end() = 0;
   /// Returns when the rows of the transactions that were read can be seen in the table.
   virtual void await_commits() {}
+  /// Returns false while the tables lack some of what was read.
+  [[nodiscard]] virtual bool can_look_up() const { return true; }
   /// Returns whether locate() has found a gap that the stream has yet to reach.
   [[nodiscard]] virtual bool has_gap_ahead() const { return false; }
 
@@ -79,22 +88,41 @@ class LogReader : public ILogReader {
   /// Takes a row with the columns that the table is bound to. With a `flaw` it is kept, but gives no event. Returns
   /// whether it is a delayed event.
   bool add_row(LogTable& table, std::span<const Value> values, std::string_view flaw = {});
+  /// Takes a row that was deleted before it was due.
+  void add_deleted_row(const LogTable& table, std::span<const Value> values, const MappedRow& row);
   /// Counts a row that another pass over the log takes, so that all rows have the same places in both.
   void skip_row() noexcept { ++ordinal_; }
   /// Keys may come again from this time on, so the event numbers that are made of them get a new suffix.
   void renumber(Timestamp time);
   /// The database has lost commits that were read, as by a restore.
   void note_divergence();
-  void note_truncation(Timestamp time);
+  void note_truncation(const std::string& name, Timestamp time);
   void warn(std::string text) { batch_.warnings.push_back(std::move(text)); }
   void report_loss(std::string reason);
   /// One of LogPosition::strayed is back in the pattern, under this name.
   void report_stray_rows(const std::string& name);
   /// Reports a gap in the log, which is then filled from the table as far as the rows are still there. Throws if
-  /// they can't be told from those that the source was to leave out.
-  void begin_again(std::string reason);
+  /// they can't be told from those that the source was to leave out. `onward` is the place behind the gap, for --seek.
+  void begin_again(std::string reason, const std::string& onward = "end");
   /// Does only that check. `gap` says what has happened.
-  void require_floors(const std::string& gap);
+  void require_floors(const std::string& gap, const std::string& onward = "end");
+  void record_floor(const std::string& name);
+
+  // These are about the tables of a pattern, and log_members.cpp explains them.
+
+  /// Records that a table has appeared, whose first rows are still to be judged.
+  void note_fresh(const std::string& name);
+  /// Returns false, and sets the table aside, unless the rows that it has can be those of a new shard.
+  [[nodiscard]] bool passes_as_new(const std::string& name, const std::optional<RowSample>& logged = {});
+  /// Returns whether a followed table other than `name` has that row.
+  [[nodiscard]] bool is_copy(const RowSample& sample, const std::string& name);
+  void set_aside(const std::string& name, Doubt doubt);
+  [[nodiscard]] Doubt doubt_about(const std::string& name) const;
+  /// A table has changed one name that fits the pattern for another.
+  void follow_rename(const std::string& before, const std::string& after);
+  /// Drops all that is recorded of a table.
+  void forget_table(const std::string& name);
+
   [[noreturn]] void refuse_other_server(const std::string& why) const;
   [[noreturn]] void refuse_rival();
 
@@ -117,7 +145,18 @@ class LogReader : public ILogReader {
   void require_no_earlier_slot();
   void follow_other_table();
   void follow_other_pattern(const std::string& former);
-  void record_floor(const std::string& name);
+  [[nodiscard]] std::uint64_t floor_now(const std::string& name);
+  void lower_floor(const LogTable& table, const MappedRow& row, Timestamp written);
+  void take_answers();
+  void judge_newcomers();
+  [[nodiscard]] Doubt judge(const std::string& name, const std::optional<RowSample>& logged);
+  [[nodiscard]] bool takes_rows_of(LogTable& table, std::span<const Value> values);
+  void ask_about(const std::string& name);
+  void note_first_row(const std::string& name, const RowSample& row);
+  [[nodiscard]] bool was_moved(const RowSample& sample, const std::string& name);
+  [[nodiscard]] std::optional<RowSample> first_row_of(const std::string& name);
+  void review_tables(bool is_behind);
+  [[nodiscard]] std::vector<Sighting> sight(std::span<const std::string> references);
   void fill_batch(Duration wait, std::size_t most_bytes);
   void read_table_row();
   [[nodiscard]] LogLag measure_lag();
@@ -132,7 +171,11 @@ class LogReader : public ILogReader {
   std::vector<std::uint64_t> read_from_table_;
   std::uint64_t table_rows_{0};
   LogBatch batch_{.is_milestone = true};
-  std::vector<std::size_t> delayed_;  ///< The rows of batch_ that are delayed, and have come from the log.
+  std::vector<std::size_t> delayed_;            ///< The rows of batch_ that are delayed.
+  std::unordered_set<std::uint64_t> vanished_;  ///< Hashes of the references whose rows went without a DELETE.
+  std::set<std::string> asked_about_;           ///< This reader has warned of these tables.
+  Duration review_at_{Duration::min()};
+  std::string question_;  ///< What the source asks about the tables that are set aside.
   std::size_t batch_bytes_{0};
   std::string returned_;                        ///< The position of the last batch.
   std::pair<std::uint64_t, std::string> home_;  ///< What the last home_of() was made of, and its result.

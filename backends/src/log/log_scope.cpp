@@ -55,7 +55,14 @@ void LogReader::follow_other_pattern(const std::string& former) {
   for (const std::string& name : tables_.matching()) (tables_.covers(former, name) ? kept : added).insert(name);
   carry_over(position_.shapes, tables_, kept);
   carry_over(position_.floors, tables_, kept);
+  carry_over(position_.floor_times, tables_, kept);
+  carry_over(position_.bases, tables_, kept);
   carry_over(position_.members, tables_, kept);
+  for (const std::string& name : std::exchange(position_.unordered, {}))
+    position_.unordered.insert(tables_.name_now(name));
+  std::erase_if(added, [&](const std::string& name) { return position_.aside.contains(name); });
+  if (!tables_.pattern().empty())
+    for (const std::string& name : added) position_.fresh[name] = kAskedFor;
   carry_over(position_.deferred, tables_, kept);
   carry_over(position_.resumed, tables_, kept);
   position_.rows = 0;  // Other rows of a transaction count now.
@@ -69,10 +76,32 @@ void LogReader::follow_other_pattern(const std::string& former) {
   for (const std::string& name : added) record_floor(name);
 }
 
-// Each row that is read later lowers the floor to itself, so the source may begin at an earlier place of the log.
+std::uint64_t LogReader::floor_now(const std::string& name) {
+  return backends::tolerating({ErrorCode::denied}, [&] { return std::optional(tables_.at(name).next_serial()); })
+      .value_or(kUnknownFloor);
+}
+
 void LogReader::record_floor(const std::string& name) {
-  std::uint64_t& floor = position_.floors[name] = kUnknownFloor;
-  backends::tolerating({ErrorCode::denied}, [&] { floor = tables_.at(name).next_serial(); });
+  position_.floors[name] = kUnknownFloor;  // It stays so if the table does not fit the mapping.
+  position_.floors[name] = position_.bases[name] = floor_now(name);
+  position_.floor_times[name] = microseconds_of(server_now());
+  position_.unordered.erase(name);
+}
+
+// Each row that is read lowers the floor to itself, so the source may begin at an earlier place of the log. But if a
+// row that came after the floor sorts among the skipped ones, as with ids of two generators, no floor parts the two.
+void LogReader::lower_floor(const LogTable& table, const MappedRow& row, Timestamp written) {
+  const auto floor = position_.floors.find(table.name());
+  if (floor == position_.floors.end() || row.serial >= floor->second) return;
+  floor->second = row.serial;
+  const auto time = position_.floor_times.find(table.name());
+  if (time == position_.floor_times.end()) return;
+  const Timestamp set_at = std::chrono::floor<std::chrono::seconds>(time_of(time->second));  // As MariaDB logs it.
+  // A floor that is a time begins at the first row, which a slower transaction may precede by a little.
+  const bool is_among_skipped = table.is_ordered_by_key()
+                                    ? row.serial < position_.bases[table.name()]
+                                    : row.created && *row.created < set_at - std::chrono::minutes{1};
+  if (written >= set_at && is_among_skipped) position_.unordered.insert(table.name());
 }
 
 bool LogReader::owes_table_rows() {
@@ -83,19 +112,18 @@ bool LogReader::owes_table_rows() {
 }
 
 // If all keys of a table lie below its floor, they may have begun again within the gap.
-void LogReader::require_floors(const std::string& gap) {
-  if (!options_.reads_existing) return;
+void LogReader::require_floors(const std::string& gap, const std::string& onward) {
+  // A position of version 0.2 has no floors, and the first row that was read stands for them.
+  const bool has_start = !position_.floors.empty() || (!position_.seen.empty() && tables_.any().has_rising_ranks());
+  if (!options_.reads_existing && !has_start) refuse_gap(gap, tables_.label(), onward);
   for (const std::string& name : tables_.names()) {
     const auto floor = position_.floors.find(name);
     if (floor == position_.floors.end() || floor->second == 0) continue;
-    const std::uint64_t next = tables_.at(name).next_serial();
-    if (next == 0) floor->second = 0;
-    if (floor->second != kUnknownFloor && next >= floor->second) continue;
-    throw StorageError(
-        ErrorCode::schema,
-        gap + ", and the missed rows of " + tables_.qualified(name) +
-            " can't be told from those that were there before the source began. To send them all, run "
-            "`waybill consume URL --store STORE --seek table`; to send none, add existing=skip to the URL");
+    const std::uint64_t next = floor_now(name);
+    if (next == 0)
+      floor->second = 0;
+    else if (floor->second == kUnknownFloor || next < floor->second || position_.unordered.contains(name))
+      refuse_gap(gap, tables_.qualified(name), onward);
   }
 }
 
@@ -104,16 +132,16 @@ void LogReader::report_stray_rows(const std::string& name) {
               "; `waybill consume URL --store STORE --seek table` reads those that are still there");
 }
 
-void LogReader::begin_again(std::string reason) {
+void LogReader::begin_again(std::string reason, const std::string& onward) {
+  judge_newcomers();
   const bool is_exact = position_.horizon != 0;
-  if (!is_exact) require_floors(reason);
+  if (!is_exact) require_floors(reason, onward);
   const auto has_history = [](const auto& floor) { return floor.second != 0; };
   const bool leaves_history = !is_exact && std::any_of(position_.floors.begin(), position_.floors.end(), has_history);
-  const bool has_start = !position_.seen.empty() || !position_.floors.empty();
-  const bool can_tell = is_exact || (has_start && tables_.any().has_rising_ranks());
-  position_.reads_existing = position_.fills_gap = options_.reads_existing || can_tell;
-  if (position_.fills_gap) reason += "; the rows that are still in the table are read";
-  if (position_.fills_gap && leaves_history) reason += ", but not those that it had when the position was set";
+  position_.reads_existing = position_.fills_gap = true;
+  position_.emptied = server_now();
+  reason += "; the rows that are still in the table are read";
+  if (leaves_history) reason += ", but not those that it had when the position was set";
   report_loss(std::move(reason));
   position_.after.clear();
   position_.transaction.clear();

@@ -212,6 +212,11 @@ std::string LogTable::select(std::span<const SortTerm> more) {
   return "SELECT /* report */ " + backends::list_of(values) + " FROM " + quoted_name() + " AS t";
 }
 
+bool LogTable::may_be_delayed(std::span<const Value> values) {
+  const std::size_t place = fields_[field_named("next_retry_time")].column.value_or(kNoColumn);
+  return place != kNoColumn && values[place].has_value();
+}
+
 // Only the server knows what the filter means. Few rows differ in a status or a tenant, so it is seldom asked.
 bool LogTable::is_event(std::span<const Value> values) {
   if (condition_.empty()) return true;

@@ -78,6 +78,7 @@ class LogTable {
     bool sorts_nulls_first{false};
     std::string_view awaiting_commit{};  ///< The end of a SELECT that waits for rows whose commit is not visible yet.
     std::string_view hides_rows{};       ///< The query returns whether the session may not see all rows of a table.
+    std::string_view file_of_row{};      ///< SQL for RELATION.FILE, where the row `t` lies.
     /// If it is set, it returns the order in which the rows were written.
     Order (*order_of_writing)(const LogTable&){nullptr};
     // A row must not change between the look at it and its deletion. A server has one of these two ways to see to that.
@@ -107,9 +108,13 @@ class LogTable {
   /// Returns whether the mapping or its filter reads the table's column of this name.
   [[nodiscard]] bool uses(const std::string& column) const;
   [[nodiscard]] bool has_status() const noexcept { return has_status_; }
+  /// Returns whether the application can cancel an event through its row.
+  [[nodiscard]] bool has_delays() const { return has_status_ && model_.columns.contains("next_retry_time"); }
   [[nodiscard]] bool has_create_time() const { return model_.columns.contains("create_time"); }
   /// Returns whether RowMark::rank comes from a number or a time.
   [[nodiscard]] bool has_rising_ranks() const;
+  /// Returns whether MappedRow::serial is the key.
+  [[nodiscard]] bool is_ordered_by_key() const;
   /// Returns a MappedRow::serial above those of all rows: 0 if there is none, or kUnknownFloor if the key can't tell.
   [[nodiscard]] std::uint64_t next_serial() const;
   /// The SQL holds for the rows that are events. It is empty if all are.
@@ -125,6 +130,8 @@ class LogTable {
   /// Returns whether the bound column is read. The others may be given as NULL.
   [[nodiscard]] bool needs(std::size_t column) const { return needed_[column]; }
 
+  /// Returns false for a row that has no due time, without mapping it.
+  [[nodiscard]] bool may_be_delayed(std::span<const Value> values);
   /// Returns false for a row that the filter leaves out, or that was inserted as finished.
   [[nodiscard]] bool is_event(std::span<const Value> values);
   /// `written` stands in for a missing create_time, and `generation` is that of LogPosition.
@@ -160,7 +167,6 @@ class LogTable {
   [[nodiscard]] std::size_t place_of(const std::string& name);
   [[nodiscard]] std::vector<std::string> condition_columns() const;
   [[nodiscard]] std::string rank_column() const;
-  [[nodiscard]] bool is_ordered_by_key() const;
   [[nodiscard]] Duration server_offset();
   [[nodiscard]] Timestamp to_utc(Timestamp local);
 

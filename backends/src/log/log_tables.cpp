@@ -1,15 +1,35 @@
 #include "log/log_tables.hpp"
 
 #include "common/dialect.hpp"
+#include "common/text_lists.hpp"
 #include "waybill/routing.hpp"
 
 namespace waybill::logs {
 
 LogTables::LogTables(backends::Statements& statements, const LogOptions& options, LogTable::Server server)
-    : statements_(statements), model_(options.model), server_(server), pattern_(options.given.text("tables")) {
+    : statements_(statements),
+      given_(options.given),
+      model_(options.model),
+      server_(server),
+      pattern_(options.given.text("tables")) {
   schema_ = backends::first_text(statements_.get(server_.own_schema)).value_or("");
   if (!pattern_.empty() && pattern_.find('.') == std::string::npos) pattern_.insert(0, schema_ + '.');
   (void)any();
+}
+
+bool LogTables::fits(const std::string& name) const {
+  return glob_match(pattern_, name) && !name.ends_with(".waybill_log_position") && !is_listed_in("other_tables", name);
+}
+
+std::vector<std::string> LogTables::listed_in(const char* option) const {
+  std::vector<std::string> patterns = backends::split_at(given_.text(option), ",");
+  for (std::string& one : patterns)
+    if (one.find('.') == std::string::npos) one.insert(0, "*.");
+  return patterns;
+}
+
+bool LogTables::is_listed_in(const char* option, const std::string& name) const {
+  return std::ranges::any_of(listed_in(option), [&](const std::string& one) { return glob_match(one, name); });
 }
 
 std::vector<std::string> LogTables::matching() {
@@ -18,16 +38,15 @@ std::vector<std::string> LogTables::matching() {
   std::replace(like.begin(), like.end(), '*', '%');
   std::replace(like.begin(), like.end(), '?', '_');
   std::vector<std::string> all = backends::texts_of(statements_.get(server_.tables_like).add(like));
-  std::erase_if(all, [&](const std::string& name) {
-    return !glob_match(pattern_, name) || name.ends_with(".waybill_log_position");
-  });
+  std::erase_if(all, [&](const std::string& name) { return !fits(name); });
   if (all.empty()) throw StorageError(ErrorCode::schema, "no table fits tables=" + pattern_);
   std::sort(all.begin(), all.end());
   return all;
 }
 
 std::vector<std::string> LogTables::names() {
-  const std::vector<std::string> all = matching();
+  std::vector<std::string> all = matching();
+  std::erase_if(all, [&](const std::string& name) { return aside_.contains(name); });
   std::vector<std::string> followed = all;
   std::erase_if(followed, [&](const std::string& name) { return !members_.contains(name); });
   return followed.empty() ? all : followed;
@@ -58,12 +77,22 @@ LogTable& LogTables::described(const std::string& name) {
     table.emplace(describe(name));
   } catch (const StorageError& error) {
     if (error.code() != ErrorCode::schema) throw;
-    const std::vector<std::string> present = matching();
-    if (std::binary_search(present.begin(), present.end(), name)) throw;
-    table.emplace(describe(present.front())).stand_in_for(name);
+    if (has(name)) throw;
+    table.emplace(first_that_fits()).stand_in_for(name);
   }
   tables_.erase(name);
   return tables_.emplace(name, *std::move(table)).first->second;
+}
+
+// A table with other columns, whose name happens to fit, must not keep the source from the rest.
+LogTable LogTables::first_that_fits() {
+  std::vector<std::string> all = matching();
+  std::stable_partition(all.begin(), all.end(), [&](const std::string& name) { return !aside_.contains(name); });
+  for (const std::string& name : all)
+    if (auto table =
+            backends::tolerating({ErrorCode::schema, ErrorCode::denied}, [&] { return std::optional(describe(name)); }))
+      return *std::move(table);
+  return describe(all.front());
 }
 
 LogTable LogTables::describe(const std::string& name) {

@@ -14,12 +14,20 @@ class LogTables {
 
   /// The pattern has its schema in front. It is empty for a single table.
   [[nodiscard]] const std::string& pattern() const noexcept { return pattern_; }
-  /// Returns the names that the server has now, in order. Throws `schema` if there is none.
+  /// Returns whether SCHEMA.TABLE fits the pattern, and is not among the option `other_tables`.
+  [[nodiscard]] bool fits(const std::string& name) const;
+  /// Returns the names of an option such as `other_tables`, each as a pattern with a schema.
+  [[nodiscard]] std::vector<std::string> listed_in(const char* option) const;
+  [[nodiscard]] bool is_listed_in(const char* option, const std::string& name) const;
+  /// Returns the names that fit and that the server has now, in order. Throws `schema` if there is none.
   [[nodiscard]] std::vector<std::string> matching();
+  [[nodiscard]] bool has(const std::string& name) { return std::ranges::binary_search(matching(), name); }
   /// Returns those of them that are followed.
   [[nodiscard]] std::vector<std::string> names();
   /// Has only these tables be followed, for as long as the server has any of them.
   void keep_to(std::map<std::string, std::uint64_t> members) { members_ = std::move(members); }
+  /// Has these tables not be followed.
+  void leave_out(std::map<std::string, std::uint64_t> aside) { aside_ = std::move(aside); }
   /// Returns a name or a label() with its schema in front.
   [[nodiscard]] std::string qualified(const std::string& name);
   /// Returns whether a source with this label() follows the table of that name.
@@ -32,7 +40,8 @@ class LogTables {
   [[nodiscard]] LogTable& at(const std::string& name);
   /// Reads the table's definition again.
   [[nodiscard]] LogTable& described(const std::string& name);
-  [[nodiscard]] LogTable& any() { return tables_.empty() ? at(names().front()) : tables_.begin()->second; }
+  /// Returns a table that fits the mapping.
+  [[nodiscard]] LogTable& any() { return tables_.empty() ? at(first_that_fits().name()) : tables_.begin()->second; }
   /// Returns the pattern, or the name of the single table.
   [[nodiscard]] std::string label() { return pattern_.empty() ? any().facts().name : pattern_; }
   /// Returns whether a table of this label() is there. A pattern always is.
@@ -40,15 +49,18 @@ class LogTables {
 
  private:
   [[nodiscard]] LogTable describe(const std::string& name);
+  [[nodiscard]] LogTable first_that_fits();
   [[nodiscard]] backends::Statements& statements_in(const std::string& database);
 
   backends::Statements& statements_;
+  const Options given_;
   const TableModel model_;
   const LogTable::Server server_;
   std::string schema_;  ///< That of the connection.
   std::string pattern_;
   std::string single_;
   std::map<std::string, std::uint64_t> members_;
+  std::map<std::string, std::uint64_t> aside_;
   std::map<std::string, backends::Statements> in_databases_;
   std::map<std::string, LogTable> tables_;
 };

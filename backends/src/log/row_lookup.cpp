@@ -8,10 +8,12 @@ namespace waybill::logs {
 namespace {
 
 /// A reference has these words: the source, `delayed` or `due`, the row's fingerprint, its table, and its key's parts.
+/// The fingerprint of a delayed row is followed by the members of DelayedRow, each behind a slash.
 struct Reference {
   std::size_t index;  ///< Its place among those that were asked for.
   std::string_view fingerprint;
   std::string_view key;
+  std::string_view delay{};
 };
 using References = std::vector<Reference>;
 
@@ -22,9 +24,11 @@ void for_each_table(LogTables& tables, std::span<const std::string> texts,
   for (std::size_t index = 0; index < texts.size(); ++index) {
     std::string_view words = texts[index];
     detail::cut_word(words), detail::cut_word(words);
-    const std::string_view fingerprint = detail::cut_word(words);
+    std::string_view facts = detail::cut_word(words);
+    facts = facts.substr(0, facts.find(LogRow::kHome));
+    const std::string_view fingerprint = detail::cut_word(facts, '/');
     const std::string name = value_of_word(detail::cut_word(words)).value_or("");
-    by_table[name].push_back({index, fingerprint.substr(0, fingerprint.find(LogRow::kHome)), words});
+    by_table[name].push_back({index, fingerprint, words, facts});
   }
   const std::vector<std::string> present = tables.matching();
   for (auto& [name, references] : by_table) {
@@ -70,42 +74,67 @@ class KeyedStatement {
 };
 
 struct FoundRow {
-  RowState state;
+  Sighting sighting;
   std::string fingerprint;
+  RowSample sample;
 };
+using FoundRows = std::map<std::string, FoundRow, std::less<>>;
+
+/// Returns the front of a query whose rows found_by() takes. Without `filters`, each row counts as wanted.
+std::string select_for_lookup(LogTable& table, bool filters) {
+  const std::string condition = !filters || table.condition().empty() ? "1 = 1" : table.condition();
+  const std::string_view file = table.server().file_of_row;
+  return table.select(std::array<LogTable::SortTerm, 2>{
+      {{"CASE WHEN " + condition + " THEN 1 ELSE 0 END", {}}, {file.empty() ? "NULL" : std::string(file), {}}}});
+}
 
 /// Returns the rows by their keys.
-std::map<std::string, FoundRow, std::less<>> find_rows(LogTable& table, const References& references,
-                                                       std::string_view end = {}) {
-  const std::string condition = table.condition().empty() ? "1 = 1" : table.condition();
-  const LogTable::SortTerm is_event{"CASE WHEN " + condition + " THEN 1 ELSE 0 END", {}};
-  const KeyedStatement statement(table, table.select({&is_event, 1}), references, end);
+FoundRows found_by(backends::Statement& statement, LogTable& table) {
   // Mapping a row may take a statement of its own, so all are fetched first.
-  const auto rows = backends::rows_of(*statement, [](const backends::Statement& row) {
+  const auto rows = backends::rows_of(statement, [](const backends::Statement& row) {
     std::vector<std::optional<std::string>> texts;
     for (int column = 0; column < row.columns(); ++column) texts.push_back(row.optional_text(column));
     return texts;
   });
-  std::map<std::string, FoundRow, std::less<>> found;
+  FoundRows found;
   for (const auto& texts : rows) {
     const std::vector<Value> values(texts.begin(), texts.end());
     const MappedRow row = table.row_of(values, std::nullopt, {});
-    found[table.key_words(values)] = {{values.back() == "1", row.due}, detail::hex_digits(row.mark.fingerprint)};
+    const Sighting sighting{RowState{values.end()[-2] == "1", row.due}, texts.back().value_or("")};
+    found.insert(
+        {table.key_words(values), {sighting, detail::hex_digits(row.mark.fingerprint), sample_of(table, values, row)}});
   }
   return found;
 }
 
+FoundRows find_rows(LogTable& table, const References& references, std::string_view end = {}) {
+  return found_by(*KeyedStatement(table, select_for_lookup(table, true), references, end), table);
+}
+
+DelayedRow recorded_in(std::string_view words) {
+  const auto cut_time = [&] {
+    return time_of(detail::parse_number<std::uint64_t>(detail::cut_word(words, '/')).value_or(0));
+  };
+  return {cut_time(), cut_time(), std::string(words)};
+}
+
+Sighting missing_row(const std::string& table, const Reference& reference) {
+  const DelayedRow recorded = recorded_in(reference.delay);
+  return {RowState{.due = recorded.due, .is_gone = true}, {}, recorded, table, std::string(reference.key)};
+}
+
 /// Takes the references that are found out of the list. Returns false if a row has come whose key nobody has asked for,
 /// as when the server compares without regard to case.
-bool take_found(LogTable& table, References& references, std::string_view end,
-                std::vector<std::optional<RowState>>& states) {
+bool take_found(LogTable& table, References& references, std::string_view end, std::vector<Sighting>& sightings) {
   const auto found = find_rows(table, references, end);
   std::set<std::string_view> asked;
   std::erase_if(references, [&](const Reference& one) {
     const auto row = found.find(one.key);
     if (row == found.end()) return false;
     asked.insert(one.key);
-    states[one.index] = row->second.state;
+    sightings[one.index] = row->second.sighting;
+    // After TRUNCATE, another row may have the key.
+    if (row->second.fingerprint == one.fingerprint) sightings[one.index].recorded = recorded_in(one.delay);
     return true;
   });
   return asked.size() == found.size();
@@ -140,29 +169,66 @@ std::optional<std::size_t> try_erase(remote::Connection& connection, LogTable& t
 
 }  // namespace
 
-std::string reference_to(const std::string& source, bool is_delayed, const LogTable& table,
+std::string reference_to(const std::string& source, const std::optional<DelayedRow>& delayed, const LogTable& table,
                          std::span<const Value> values, const MappedRow& row) {
   const std::string home = row.row.home.empty() ? "" : LogRow::kHome + row.row.home;
-  const std::string fingerprint = detail::hex_digits(row.mark.fingerprint);
+  std::string fingerprint = detail::hex_digits(row.mark.fingerprint);
+  if (delayed)
+    for (const Timestamp time : {delayed->due, delayed->written})
+      fingerprint += '/' + std::to_string(microseconds_of(time));
   // The home stands where earlier releases still find the row.
-  return source + (is_delayed ? LogRow::kDelayed + fingerprint + home : " due" + home + ' ' + fingerprint) + ' ' +
+  return source + (delayed ? LogRow::kDelayed + fingerprint + home : " due" + home + ' ' + fingerprint) + ' ' +
          word_of(table.name()) + ' ' + table.key_words(values);
 }
 
-// An event is cancelled if its row is missing, so nothing else may be able to hide the row.
-std::vector<std::optional<RowState>> look_up_rows(LogTables& tables, std::span<const std::string> references) {
-  std::vector<std::optional<RowState>> states(references.size());
+void add_file(std::string& reference, std::string_view file) {
+  const std::size_t fingerprint = reference.find(LogRow::kDelayed) + std::string_view(LogRow::kDelayed).size();
+  if (!file.empty()) reference.insert(reference.find_first_of(" %", fingerprint), '/' + std::string(file));
+}
+
+// The table's name is left out, and with it the fields that may be made of it. JSON has other blanks in the log than in
+// the table.
+RowSample sample_of(const LogTable& table, std::span<const Value> values, const MappedRow& row) {
+  const NewEvent& event = row.row.event;
+  const std::string key = table.key_words(values);
+  std::string content = key + '\0' + (row.is_numbered_by_key ? "" : event.event_no) + '\0' + event.event_payload;
+  std::erase(content, ' ');
+  return {key, detail::fnv1a(content, microseconds_of(row.created.value_or(Timestamp{}))), row.created};
+}
+
+// A missing row may cancel its event, so nothing else may be able to hide the row.
+std::vector<Sighting> look_up_rows(LogTables& tables, std::span<const std::string> references) {
+  std::vector<Sighting> sightings(references.size());
   for_each_table(tables, references, [&](LogTable& table, References missing) {
     const LogTable::Server& server = table.server();
     backends::tolerating({ErrorCode::denied}, [&] {
-      if (!take_found(table, missing, {}, states) || missing.empty()) return;
-      if (!server.awaiting_commit.empty() && !take_found(table, missing, server.awaiting_commit, states)) return;
+      if (!take_found(table, missing, {}, sightings) || missing.empty()) return;
+      if (!server.awaiting_commit.empty() && !take_found(table, missing, server.awaiting_commit, sightings)) return;
       const std::string name = table.quoted_name();
       if (!server.hides_rows.empty() && first_integer(table.statements().get(server.hides_rows).add(name)) != 0) return;
-      for (const Reference& one : missing) states[one.index] = RowState{.is_wanted = false, .is_gone = true};
+      for (const Reference& one : missing) sightings[one.index] = missing_row(tables.name_now(table.name()), one);
     });
   });
-  return states;
+  return sightings;
+}
+
+std::optional<RowSample> first_row(LogTable table) {
+  const backends::Driver& driver = table.statements().driver();
+  std::vector<std::string> key;
+  for (const std::string& name : table.key()) key.push_back("t." + driver.dialect->quoted(name));
+  const std::string sql = select_for_lookup(table, false) + " ORDER BY " + backends::list_of(key) + " LIMIT 1";
+  const FoundRows found = backends::tolerating({ErrorCode::denied, ErrorCode::schema},
+                                               [&] { return found_by(*driver.prepare(sql), table); });
+  return found.empty() ? std::nullopt : std::optional(found.begin()->second.sample);
+}
+
+// A key of another table may be no value of this one's columns.
+bool has_row(LogTable table, const RowSample& sample) {
+  if (detail::split_at(' ', sample.key).size() != table.key().size()) return false;
+  const FoundRows found = backends::tolerating({ErrorCode::denied, ErrorCode::schema, ErrorCode::invalid}, [&] {
+    return found_by(*KeyedStatement(table, select_for_lookup(table, false), {{0, {}, sample.key}}), table);
+  });
+  return !found.empty() && found.begin()->second.sample.content == sample.content;
 }
 
 void erase_rows(remote::Connection& connection, LogTables& tables, std::span<const std::string> references) {

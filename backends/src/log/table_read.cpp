@@ -8,6 +8,14 @@
 
 namespace waybill::logs {
 
+void refuse_gap(const std::string& gap, const std::string& table, const std::string& onward) {
+  const std::string seek = "`waybill consume URL --store STORE --seek ";
+  throw StorageError(ErrorCode::schema, gap + ", and the missed rows of " + table +
+                                            " can't be told from those that were there before the source began. To "
+                                            "send them all, run " +
+                                            seek + "table`; to go on without them, " + seek + onward + "`");
+}
+
 TableRead::TableRead(Snapshot snapshot, LogTables& tables, LogPosition& position, Choice choice)
     : snapshot_(std::move(snapshot)),
       socket_(::fcntl(snapshot_.socket, F_DUPFD_CLOEXEC, 0)),
@@ -53,7 +61,8 @@ void TableRead::open_table() {
   std::string_view after = place_;
   const std::string last_table = value_of_word(detail::cut_word(after)).value_or("");
   is_joining_ = position_.unread.contains(names_[at_]);
-  is_whole_ = (position_.reads_existing && !position_.fills_gap) || (is_joining_ && choice_.wants_existing);
+  is_whole_ = (position_.reads_existing && !position_.fills_gap) ||
+              (is_joining_ && (choice_.wants_existing || tables_.is_listed_in("own_tables", names_[at_])));
   if (is_comparing_ ? is_joining_ : names_[at_] < last_table) return;
   table_.emplace(tables_.at(names_[at_]));
   parameters_.clear();
@@ -108,10 +117,17 @@ bool TableRead::fetch() {
 }
 
 // A server that knows which rows lie in the gap needs no floor.
-bool TableRead::is_history(const MappedRow& row) const {
+bool TableRead::is_history(const MappedRow& row) {
   const auto floor = position_.floors.find(names_[at_]);
   if (is_whole_ || !choice_.condition.empty() || floor == position_.floors.end()) return false;
-  return floor->second == kUnknownFloor || row.serial < floor->second;
+  if (floor->second != kUnknownFloor && row.serial >= floor->second) return false;
+  // A row that was created after the floor was set shows that the keys do not rise. NOW() may have been rounded up, and
+  // a time in the future shows only a wrong zone.
+  const auto set_at = position_.floor_times.find(names_[at_]);
+  if (set_at != position_.floor_times.end() && row.created > time_of(set_at->second) + std::chrono::seconds{1} &&
+      row.created < SystemClock{}.now() + std::chrono::minutes{1})
+    refuse_gap("the log has a gap", tables_.qualified(names_[at_]), "end");
+  return true;
 }
 
 // In a position without floors, the first row that was read stands for them.

@@ -11,6 +11,9 @@
 
 namespace waybill::logs {
 
+/// Throws the error for a gap whose rows in that table can't be told from skipped ones. `onward` is a place for --seek.
+[[noreturn]] void refuse_gap(const std::string& gap, const std::string& table, const std::string& onward);
+
 /// Has one query for each table, whose rows are fetched as they are needed. Thread-confined. Throws StorageError.
 class TableRead {
  public:
@@ -47,7 +50,7 @@ class TableRead {
 
  private:
   void open_table();
-  [[nodiscard]] bool is_history(const MappedRow& row) const;
+  [[nodiscard]] bool is_history(const MappedRow& row);
   [[nodiscard]] bool was_read(RowMark row) const;
   [[nodiscard]] std::string condition_after(std::string_view words);
   [[nodiscard]] bool fetch();

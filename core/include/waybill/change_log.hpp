@@ -76,6 +76,9 @@ struct LogBatch {
   std::optional<LogLag> lag{};          ///< The lag behind these rows is not set if the reader can't measure it.
   std::vector<LogEvent> events{};       ///< ILogReader::read_events() puts the rows here.
   std::string obstacle{};               ///< Says why one of several tables can't be followed, or is empty.
+  /// The log shows that these delayed rows were deleted. Only their numbers, references and homes are set. Look their
+  /// events up before the position is saved, since a later reader will not know of these deletions.
+  std::vector<LogEvent> deleted{};
 };
 
 /// Who reads, and for which store.
@@ -101,9 +104,11 @@ class LogInUse : public StorageError {
 
 /// What the table says of a delayed event now.
 struct RowState {
-  bool is_wanted{true};            ///< The row is still there, and is neither cancelled nor finished.
+  bool is_wanted{true};            ///< The row has been neither cancelled, finished nor deleted.
   std::optional<Timestamp> due{};  ///< Without a time it is due at once.
-  bool is_gone{false};             ///< The row has been deleted.
+  /// The row is not in the table. If it is still wanted, it has gone without a DELETE, as with its partition, and `due`
+  /// is the time that it had when it was read.
+  bool is_gone{false};
 };
 
 /// The connections of one reader. Thread-compatible. Throws StorageError, after which it is only good for destruction.

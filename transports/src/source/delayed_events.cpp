@@ -1,10 +1,12 @@
 #include "source/delayed_events.hpp"
 
 #include <map>
+#include <set>
 #include <utility>
 
 #include "waybill/detail/long_texts.hpp"
 #include "waybill/detail/source_notes.hpp"
+#include "waybill/detail/text.hpp"
 
 namespace waybill::input {
 namespace {
@@ -14,6 +16,19 @@ constexpr std::size_t kMostImminent = 1000;
 constexpr Duration kImminent = std::chrono::seconds{2};
 /// It is longer than the pause between two tries to connect.
 constexpr Duration kHeldFor = std::chrono::seconds{45};
+
+/// Returns the words of a reference that name the row: its table and its key.
+std::string row_in(std::string_view reference) {
+  for (int word = 0; word < 3; ++word) detail::cut_word(reference);
+  return std::string(reference);
+}
+
+/// A row that is gone can't say when it is due. The store knows, unless hold() has put its own time there.
+Timestamp due_without_row(const Event& event, Timestamp stored, Timestamp as_read) {
+  const Duration ahead = stored - event.update_time;
+  const bool is_held = ahead > kHeldFor / 2 && ahead < kHeldFor + kImminent;
+  return is_held ? std::min(stored, as_read) : stored;
+}
 
 }  // namespace
 
@@ -49,6 +64,30 @@ void DelayedEvents::follow(const LookUp& look_up) {
     return *one.next_retry_time < now + kImminent && imminent.size() < kMostImminent;
   });
   compare(others, look_up);
+}
+
+// An event nearly always has the number of its row. One that is made of a key may have got a suffix, and is searched.
+void DelayedEvents::follow_deleted(std::span<const LogEvent> rows, const LookUp& look_up) {
+  if (!is_in_use_) return;
+  Events found;
+  std::set<std::string> searched;
+  for (const LogEvent& row : rows) {
+    EventContent stored;
+    stored.event_no = row.event.event_no;
+    detail::shorten_long_texts(stored);
+    std::optional<Event> event = store_.find(stored.event_no);
+    const bool is_its_event = event && row_in(detail::row_header(*event)) == row_in(row.reference);
+    if (!row.home.empty() && !(is_its_event && event->publish_status == Status::pending))
+      searched.insert(row_in(row.reference));
+    else if (is_its_event)
+      found.push_back(*std::move(event));
+  }
+  compare(delayed(std::move(found), Timestamp::max()), look_up);
+  if (searched.empty()) return;
+  for_all_due_before(Timestamp::max(), [&](Events some) {
+    std::erase_if(some, [&](const Event& one) { return !searched.contains(row_in(detail::row_header(one))); });
+    compare(some, look_up);
+  });
 }
 
 void DelayedEvents::hold() {
@@ -96,7 +135,8 @@ void DelayedEvents::compare(const Events& events, const LookUp& look_up) {
   for (std::size_t at = 0; at < events.size(); ++at) {
     if (!states[at]) continue;
     const Timestamp stored = *events[at].next_retry_time;
-    const Timestamp due = std::max(states[at]->due.value_or(now), now);
+    const Timestamp wanted = states[at]->due.value_or(now);
+    const Timestamp due = std::max(states[at]->is_gone ? due_without_row(events[at], stored, wanted) : wanted, now);
     if (!states[at]->is_wanted)
       changes[std::nullopt].push_back(&events[at]);
     else if (due != std::max(stored, now))

@@ -23,6 +23,8 @@ class DelayedEvents {
   void notice(std::span<const LogEvent> rows);
   /// Compares the events that are due next with their rows, and some of the others, if it is time for that.
   void follow(const LookUp& look_up);
+  /// Compares the events of LogBatch::deleted with their rows at once.
+  void follow_deleted(std::span<const LogEvent> rows, const LookUp& look_up);
   /// Keeps events from going out while nobody can look at their rows. A later follow() gives them their time again.
   void hold();
 

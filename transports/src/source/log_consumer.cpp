@@ -81,6 +81,9 @@ std::vector<LogEvent> LogConsumer::receive_rows(Duration wait) {
 }
 
 std::vector<LogEvent> LogConsumer::take(LogBatch batch) {
+  // If this fails, the reader is gone and the batch is read again.
+  if (!batch.deleted.empty())
+    sink().retry([&] { delayed_->follow_deleted(batch.deleted, std::bind_front(&LogConsumer::look_up, this)); });
   has_caught_up_ = batch.has_caught_up;
   trouble_ = std::move(batch.trouble);
   obstacle_ = std::move(batch.obstacle);
@@ -221,16 +224,17 @@ void LogConsumer::write_position(const std::string& position) {
   with_reader([&](ILogReader& reader) { reader.confirm(position); });
 }
 
+std::vector<std::optional<RowState>> LogConsumer::look_up(std::span<const std::string> references) {
+  std::vector<std::optional<RowState>> states;
+  with_log([&] { states = reader_->look_up(references); });
+  return states;
+}
+
 void LogConsumer::follow_delayed_events() {
-  const auto look_up = [this](std::span<const std::string> references) {
-    std::vector<std::optional<RowState>> states;
-    with_log([&] { states = reader_->look_up(references); });
-    return states;
-  };
   // A relay that stands by leaves the events of a shared store to the one that reads.
   beside_events([&] {
     if (reader_ && trouble_.empty())
-      delayed_->follow(look_up);
+      delayed_->follow(std::bind_front(&LogConsumer::look_up, this));
     else if (failure_ != ErrorCode::busy || keeper_ == PositionKeeper::log)
       delayed_->hold();
   });

@@ -84,6 +84,7 @@ class LogConsumer : public brokers::IConsumer {
   void renew_lease();
   void rest_if_unread();
   [[nodiscard]] std::vector<LogEvent> take(LogBatch batch);
+  [[nodiscard]] std::vector<std::optional<RowState>> look_up(std::span<const std::string> references);
   void follow_delayed_events();
   [[nodiscard]] bool erase_delivered_rows();
 

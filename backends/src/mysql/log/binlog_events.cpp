@@ -118,14 +118,14 @@ TableMap read_table_map(ByteReader body) {
 RowImages::RowImages(EventType type, std::string_view body, std::span<const ColumnImage> images)
     : images_(images), rest_(body) {
   rest_.bytes(8);  // These are the table's id and flags.
-  if (type == EventType::write_rows || type == EventType::compressed_write_rows)
+  using enum EventType;
+  if (type == write_rows || type == compressed_write_rows || type == delete_rows || type == compressed_delete_rows)
     rest_.bytes(rest_.little_endian(2) - 2);
   if (packed_number(rest_) != images.size()) logs::refuse_message("rows have other columns than their table");
   present_ = rest_.bytes((images.size() + 7) / 8);
   for (std::size_t column = 0; column < images.size(); ++column) present_count_ += has(column) ? 1U : 0U;
   if (present_count_ == 0 && !rest_.empty()) logs::refuse_message("a row has no column");
-  if (type == EventType::compressed_write_rows_v1 || type == EventType::compressed_write_rows)
-    rest_ = ByteReader(uncompressed_ = uncompressed_event(rest_.rest()));
+  if (type >= compressed_write_rows_v1) rest_ = ByteReader(uncompressed_ = uncompressed_event(rest_.rest()));
 }
 
 bool RowImages::has(std::size_t column) const { return has_bit(present_, column); }

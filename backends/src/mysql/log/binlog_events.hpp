@@ -21,8 +21,10 @@ enum class EventType : std::uint8_t {
   load_query = 18,
   table_map = 19,
   write_rows_v1 = 23,
+  delete_rows_v1 = 25,
   incident = 26,
   write_rows = 30,
+  delete_rows = 32,
   gtid = 33,
   anonymous_gtid = 34,
   xa_prepare = 38,
@@ -31,7 +33,9 @@ enum class EventType : std::uint8_t {
   mariadb_gtid = 162,
   compressed_query = 165,
   compressed_write_rows_v1 = 166,
+  compressed_delete_rows_v1 = 168,
   compressed_write_rows = 169,
+  compressed_delete_rows = 171,
 };
 
 struct EventHeader {
@@ -67,7 +71,7 @@ struct TableMap {
 /// Reads the rest of that body.
 [[nodiscard]] TableMap read_table_map(ByteReader body);
 
-/// The rows of one event.
+/// The rows that one event inserts or deletes.
 class RowImages {
  public:
   /// The body must outlive this object. The images are those of the table map before it.

@@ -17,11 +17,12 @@ bool precedes(const std::string& file, const std::string& other) {
 
 std::string stem_of(const std::string& file) { return file.substr(0, file.rfind('.')); }
 
-/// Reads a log without its rows.
+/// Reads a log without its inserts.
 class Skimmer final : BinlogParser::Handler {
  public:
-  Skimmer(const MysqlOptions& login, const BinlogStart& from, const FollowedTable& table, BinlogPlace end)
-      : stream_(login, from.asked()), parser_(*this, table, from.place, std::move(end)) {}
+  Skimmer(const MysqlOptions& login, const BinlogStart& from, const FollowedTable& table, BinlogPlace end,
+          BinlogHistory::DeleteTaker taker = {})
+      : stream_(login, from.asked()), parser_(*this, table, from.place, std::move(end)), taker_(std::move(taker)) {}
 
   /// Returns false at the end.
   bool advance() {
@@ -33,7 +34,12 @@ class Skimmer final : BinlogParser::Handler {
 
  private:
   std::optional<std::string_view> next_event(Duration wait) override { return stream_.next(wait); }
-  void take_table_map(const TableName& /*name*/, std::string_view /*body*/) override {}
+  void take_table_map(const TableName& name, std::string_view body) override {
+    if (taker_.take_table_map) taker_.take_table_map(name, body, has_seen_move_);
+  }
+  void take_deletes(EventType type, std::string_view body, Timestamp time) override {
+    if (taker_.take_deletes) taker_.take_deletes(type, body, time);
+  }
   void take_rows(EventType /*type*/, std::string_view /*body*/, const std::string& /*name*/,
                  Timestamp /*time*/) override {}
   void take_statement(const Effect& effect, const std::string& /*name*/, Timestamp /*time*/) override {
@@ -42,6 +48,7 @@ class Skimmer final : BinlogParser::Handler {
 
   BinlogStream stream_;
   BinlogParser parser_;
+  const BinlogHistory::DeleteTaker taker_;
   bool has_seen_move_{false};
 };
 
@@ -223,6 +230,12 @@ BinlogPlace BinlogHistory::behind_anonymous(const BinlogPlace& from, const Follo
     }
   }
   return dated(end);
+}
+
+BinlogPlace BinlogHistory::read_deletes(const BinlogStart& from, const FollowedTable& table, DeleteTaker taker) {
+  Skimmer skimmer(login_, from, table, server_.log_end(), std::move(taker));
+  while (skimmer.advance()) continue;
+  return skimmer.place();
 }
 
 bool BinlogHistory::moves_columns(const BinlogStart& from, const FollowedTable& table) {

@@ -68,6 +68,15 @@ class BinlogHistory {
   /// Returns whether a statement behind `from` may change the order of the table's columns.
   [[nodiscard]] bool moves_columns(const BinlogStart& from, const FollowedTable& table);
 
+  /// What takes the deleted rows of the followed tables, as BinlogParser::Handler does. `has_moved` says that a
+  /// statement on the way may have changed the order of columns.
+  struct DeleteTaker {
+    std::function<void(const TableName& name, std::string_view body, bool has_moved)> take_table_map;
+    std::function<void(EventType type, std::string_view body, Timestamp time)> take_deletes;
+  };
+  /// Reads the log from `from` to its end, and returns the place that it has reached.
+  [[nodiscard]] BinlogPlace read_deletes(const BinlogStart& from, const FollowedTable& table, DeleteTaker taker);
+
  private:
   [[nodiscard]] Fit fit_by_gtids(const logs::LogPosition& position, Fit fit);
   [[nodiscard]] std::uint32_t begun(const std::string& file);

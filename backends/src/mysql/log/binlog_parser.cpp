@@ -17,6 +17,12 @@ bool is_insert(EventType type) {
          type == compressed_write_rows_v1;
 }
 
+bool is_delete(EventType type) {
+  using enum EventType;
+  return type == delete_rows || type == delete_rows_v1 || type == compressed_delete_rows ||
+         type == compressed_delete_rows_v1;
+}
+
 std::uint64_t savepoint_hash(std::string_view name) { return detail::fnv1a(detail::folded(detail::trim(name, "`\""))); }
 
 }  // namespace
@@ -101,6 +107,9 @@ void BinlogParser::take(std::string_view event) {
     take_map(event, read_table_name(body));
   } else if (is_insert(type)) {
     take_insert(event, body.little_endian(6));
+  } else if (is_delete(type) && table_.wants_deletes && open_) {
+    const auto table = mapped_.find(body.little_endian(6));
+    if (table != mapped_.end() && table->second.is_followed) hold(event);
   } else if (type == xid || type == xa_prepare) {
     if (!open_) return;
     const bool is_prepared = type == xa_prepare && body.byte() == 0;  // Otherwise it is XA COMMIT … ONE PHASE.
@@ -189,7 +198,7 @@ void BinlogParser::take_query(EventType type, ByteReader body) {
       handler_.take_opaque_write(actions_in(database, sql), transaction_name());
     else
       handler_.take_other_statement();
-    for (const std::string& name : table_.follow_renames(database, sql)) handler_.take_strayed_table(name);
+    for (const FollowedTable::Change& one : table_.follow_renames(database, sql)) handler_.take_name_change(one);
     if (!open.has_begin) end_transaction();
   }
 }
@@ -218,6 +227,7 @@ void BinlogParser::release_next() {
   if (const std::optional<std::string_view> event = open_->rows.next()) {
     const EventType type = EventHeader::of(*event).type;
     ByteReader body(event->substr(EventHeader::kSize));
+    if (is_delete(type)) return handler_.take_deletes(type, body.rest(), open_->time);
     if (type != EventType::table_map) return handler_.take_rows(type, body.rest(), transaction_name(), open_->time);
     const TableName name = read_table_name(body);
     return handler_.take_table_map(name, body.rest());

@@ -35,8 +35,9 @@ class BinlogParser {
     virtual void take_opaque_write(const std::set<Action>& /*actions*/, const std::string& /*transaction*/) {}
     /// Any other statement may have changed a trigger, a routine, a view or a privilege.
     virtual void take_other_statement() {}
-    /// A shard is back in the pattern, with rows that were passed over.
-    virtual void take_strayed_table(const std::string& /*name*/) {}
+    virtual void take_name_change(const FollowedTable::Change& /*change*/) {}
+    /// It is called only if FollowedTable::wants_deletes.
+    virtual void take_deletes(EventType /*type*/, std::string_view /*body*/, Timestamp /*time*/) {}
   };
 
   /// The server was asked for the events from `start` on. `end` is where its log ended then.

@@ -26,7 +26,10 @@ bool has_word(const std::string& list, const std::string& word) {
 }  // namespace
 
 BinlogServer::BinlogServer(Connection& connection, const logs::LogOptions& options)
-    : connection_(connection), slot_(options.slot), database_(options.database), is_mariadb_(is_mariadb(connection.handle())) {
+    : connection_(connection),
+      slot_(options.slot),
+      database_(options.database),
+      is_mariadb_(is_mariadb(connection.handle())) {
   for (const std::vector<std::string>& row : ask(kLogVariables)) variables_[row.at(0)] = row.at(1);
 }
 

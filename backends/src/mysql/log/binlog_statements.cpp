@@ -182,8 +182,12 @@ bool is_followed_name(const FollowedTable& table, ObjectName object) {
     const std::string lower = detail::folded(wanted);
     return table.is_pattern ? glob_match(lower, detail::folded(given)) : lower == detail::folded(given);
   };
+  const auto is_left_out = [&](const std::string& other) {
+    return table.is_pattern && fits(other, std::string(object.database) + '.' + std::string(object.name));
+  };
   return !object.name.empty() && (fits(table.table, object.name) || fits(table.former, object.name)) &&
-         fits(table.database, object.database) && object.name != "waybill_log_position";
+         fits(table.database, object.database) && object.name != "waybill_log_position" &&
+         std::ranges::none_of(table.others, is_left_out);
 }
 
 /// In Big5, GBK, GB18030 and Shift JIS, the second byte of a character may look like a backslash or a backtick.
@@ -264,24 +268,25 @@ std::string FollowedTable::whole_name(std::string_view in_database, std::string_
   return ignores_case ? detail::folded(whole) : whole;
 }
 
-std::vector<std::string> FollowedTable::follow_renames(std::string_view in_database, std::string_view sql) {
-  std::vector<std::string> returned;
+std::vector<FollowedTable::Change> FollowedTable::follow_renames(std::string_view in_database, std::string_view sql) {
+  std::vector<Change> changes;
   for (const auto& [from, to] : name_changes(in_database, sql)) {
     const std::string before = whole_name(from.database, from.name);
     const std::string after = whole_name(to.database, to.name);
     const auto known = renamed.extract(before);
     const std::string vacant = known ? known.mapped() : is_followed_name(*this, from) ? before : "";
     if (is_followed_name(*this, to)) {
-      if (strayed.erase(vacant) != 0) returned.push_back(after);
+      if (!from.name.empty()) changes.push_back({vacant, after, strayed.erase(vacant) != 0});
       std::erase_if(renamed, [&](const auto& one) { return !is_pattern || one.second == after; });
       strayed.erase(after);
     } else if (to.name.empty()) {
+      if (!vacant.empty()) changes.push_back({vacant, {}, false});
       strayed.erase(vacant);
     } else if (!vacant.empty()) {
       renamed[after] = vacant;
     }
   }
-  return returned;
+  return changes;
 }
 
 std::set<Action> actions_in(std::string_view database, std::string_view sql) {

@@ -21,13 +21,22 @@ struct FollowedTable {
   std::string former{};                          ///< The table has had this name too.
   std::map<std::string, std::string> renamed{};  ///< These two are those of LogPosition.
   std::set<std::string> strayed{};
+  std::vector<std::string> others{};  ///< These DATABASE.TABLE patterns are left out of a pattern.
+  bool wants_deletes{false};          ///< Its deleted rows are passed on too.
+
+  /// What a statement has done to a name that is followed. The names are DATABASE.TABLE.
+  struct Change {
+    std::string before;  ///< The followed name that the table has had last, or empty if it had none.
+    std::string after;   ///< It is empty if the table was dropped.
+    bool has_strayed;    ///< It has got rows in between, under a name outside the pattern.
+  };
 
   /// A shard is not followed outside its pattern, where it may be an archive or belong to another source.
   [[nodiscard]] bool is(std::string_view in_database, std::string_view name) const;
   /// Returns DATABASE.TABLE, as `renamed` has it.
   [[nodiscard]] std::string whole_name(std::string_view in_database, std::string_view name) const;
-  /// Takes any statement of the log. Returns the new names of the `strayed` shards that it brings back.
-  std::vector<std::string> follow_renames(std::string_view in_database, std::string_view sql);
+  /// Takes any statement of the log. Returns the tables that it renames to a followed name, or drops.
+  std::vector<Change> follow_renames(std::string_view in_database, std::string_view sql);
 };
 
 enum class StatementEffect {

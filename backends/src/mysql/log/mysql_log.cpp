@@ -52,6 +52,8 @@ class MysqlLog final : public logs::ServerLog<MysqlReader, MysqlOptions> {
     BinlogServer server(connection, options_);
     findings = server.requirements();
     logs::LogTables tables(connection.statements(), options_, log_server().table);
+    if (const auto recorded = logs::PositionRecord(connection, options_, log_server().record).read())
+      tables.leave_out(recorded->aside);
     for (const std::string& name : tables.names()) (void)tables.at(name);
     const auto is_met = [](const Finding& one) { return one.level == Finding::Level::ok; };
     if (!std::all_of(findings.begin(), findings.end(), is_met)) return;

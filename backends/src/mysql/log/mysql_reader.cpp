@@ -70,10 +70,6 @@ std::string_view Recoder::utf8(std::string_view text) {
   return text_ = first_text(convert.add(digits)).value_or(std::string(text));
 }
 
-std::vector<std::optional<RowState>> MysqlReader::look_up(std::span<const std::string> references) {
-  return is_behind_ ? ILogReader::look_up(references) : LogReader::look_up(references);
-}
-
 FollowedTable MysqlReader::followed() {
   const bool ignores_case = server_.variable("lower_case_table_names") != "0";
   // With this setting the log has all names in lower case, also their letters beyond ASCII.
@@ -94,6 +90,8 @@ FollowedTable MysqlReader::followed() {
   });
   table.renamed = position_.renamed;
   table.strayed = position_.strayed;
+  table.others = tables_.listed_in("other_tables");
+  table.wants_deletes = tables_.any().has_delays();
   return table;
 }
 
@@ -119,40 +117,76 @@ bool MysqlReader::advance(Duration wait) try { return parser_->advance(wait); } 
     open_stream();
     return true;
   }
-  begin_again("the server no longer has its binary log from " + place.file + " on, as after a purge or a reset");
   start_ = {history_.log_start()};
+  begin_again("the server no longer has its binary log from " + place.file + " on, as after a purge or a reset",
+              start_.place.file + ':' + std::to_string(start_.place.offset));
   if (position_.reads_existing) open_snapshot();
   return true;
 }
 
+std::string MysqlReader::name_of(const TableName& logged) const {
+  return tables_.pattern().empty() ? "" : std::string(logged.database) + '.' + std::string(logged.table);
+}
+
 void MysqlReader::take_table_map(const TableName& logged, std::string_view body) {
-  const std::string name =
-      tables_.pattern().empty() ? "" : std::string(logged.database) + '.' + std::string(logged.table);
+  const std::string name = name_of(logged);
   Decoder& decoder = decoders_[name];
+  decoder.name = name;
   // A table gets a new id whenever the server opens it again.
   if (by_id_.size() > 2 * decoders_.size() + 100)
     std::erase_if(by_id_, [&](const auto& one) { return one.second == &decoder; });
   by_id_[logged.id] = &decoder;
-  logs::TableShape& shape = position_.shapes[name];
-  if (body == decoder.map && !shape.may_be_altered) return;
+  if (position_.aside.contains(name)) return decoder.map.clear();
+  if (!name.empty() && position_.members.try_emplace(name).second) note_fresh(name);
+  if (body == decoder.map && !position_.shapes[name].may_be_altered) return;
+  try {
+    describe(logged, body, decoder);
+  } catch (const StorageError& error) {
+    const auto fresh = position_.fresh.find(name);
+    const bool is_asked_for =
+        fresh == position_.fresh.end() || fresh->second == logs::kAskedFor || tables_.is_listed_in("own_tables", name);
+    if (error.code() != ErrorCode::schema || is_asked_for) throw;
+    set_aside(name, logs::Doubt::unfit);
+  }
+}
+
+void MysqlReader::describe(const TableName& logged, std::string_view body, Decoder& decoder) {
+  const std::string name = decoder.name;
   logs::LogTable& table = tables_.described(name);
+  logs::TableShape& shape = position_.shapes[name];
+  // A new table that is gone again has only the other tables to tell its columns, if their types agree with the log.
+  if (shape.columns.empty() && !shape.may_be_moved && position_.fresh.contains(name) && !tables_.has(name))
+    shape = {table.facts().columns};
   TableMap map = read_table_map(ByteReader(body));
   FollowedTable alone = parser_->table();
   if (!name.empty()) alone = {std::string(logged.database), std::string(logged.table), alone.ignores_case};
   const auto moves_later = [&] { return history_.moves_columns(reached(), alone); };
   shape = {columns_of(map, shape, table.facts(), backends::split_at(options_.given.text("columns"), ","), moves_later)};
-  table.bind(shape.columns);
-  decoder = {name, std::string(body), std::move(map.images)};
+  decoder = decoder_for(table, body, std::move(map), shape.columns);
+}
+
+/// Binds the table to the columns too.
+MysqlReader::Decoder MysqlReader::decoder_for(logs::LogTable& table, std::string_view body, TableMap map,
+                                              std::vector<logs::Column> columns) {
+  Decoder decoder{table.name(), std::string(body), std::move(map.images)};
   const JsonBlanks blanks = options_.model.layout == "debezium" ? JsonBlanks::none : JsonBlanks::as_select;
-  for (const logs::Column& column : shape.columns) {
+  for (const logs::Column& column : columns) {
     decoder.formats.emplace_back(decoder.images[decoder.formats.size()], column.type, blanks);
     decoder.recoders.emplace_back(connection_->statements(), column);
   }
+  table.bind(std::move(columns));
+  return decoder;
+}
+
+void MysqlReader::Decoder::decode(const logs::LogTable& table, std::vector<logs::Value>& values) {
+  for (std::size_t at = 0; at < values.size(); ++at)
+    if (logs::Value& value = values[at]; value && table.needs(at)) value = recoders[at].utf8(formats[at].text(*value));
 }
 
 void MysqlReader::take_rows(EventType type, std::string_view body, const std::string& transaction, Timestamp time) {
   begin_rows(transaction, time);
   Decoder& decoder = *by_id_.at(ByteReader(body).little_endian(6));
+  if (position_.aside.contains(decoder.name)) return;
   logs::LogTable& table = tables_.at(decoder.name);
   RowImages rows(type, body, decoder.images);
   std::string flaw;
@@ -161,9 +195,7 @@ void MysqlReader::take_rows(EventType type, std::string_view body, const std::st
       flaw = "the log lacks the column " + position_.shapes[decoder.name].columns[at].name +
              ", as its writer's binlog_row_image is not FULL";
   while (rows.next(values_)) {
-    for (std::size_t at = 0; at < values_.size(); ++at)
-      if (values_[at] && table.needs(at))
-        values_[at] = decoder.recoders[at].utf8(decoder.formats[at].text(*values_[at]));
+    decoder.decode(table, values_);
     add_row(table, values_, flaw);
   }
 }
@@ -178,6 +210,9 @@ void MysqlReader::require_table() {
 }
 
 void MysqlReader::take_statement(const Effect& effect, const std::string& transaction, Timestamp time) {
+  const auto is_aside = [&](const std::string& name) { return position_.aside.contains(name); };
+  if (effect.kind == StatementEffect::inserts && !effect.tables.empty() && std::ranges::all_of(effect.tables, is_aside))
+    return;
   if (effect.kind == StatementEffect::inserts)
     return report_loss("the log lacks the rows of " + transaction + ", as when a session's binlog_format is not ROW");
   const bool is_single = tables_.pattern().empty();
@@ -188,10 +223,27 @@ void MysqlReader::take_statement(const Effect& effect, const std::string& transa
     shape.may_be_moved = shape.may_be_moved || effect.may_move_columns();
     if (!is_single && effect.kind == StatementEffect::replaces)
       position_.shapes.erase(name), decoders_[name].map.clear();
+    if (effect.kind == StatementEffect::empties) note_truncation(name, time);
   }
-  if (effect.kind == StatementEffect::empties) note_truncation(time);
   if (effect.kind == StatementEffect::replaces) renumber(time);
   if (effect.kind != StatementEffect::alters) position_.refilled = transaction;
+}
+
+void MysqlReader::take_name_change(const FollowedTable::Change& change) {
+  const std::string& before = change.before;
+  const std::string& after = change.after;
+  if (change.has_strayed && !position_.aside.contains(before)) report_stray_rows(after);
+  if (tables_.pattern().empty()) return;
+  if (after.empty()) return forget_table(before);
+  if (!before.empty()) return follow_rename(before, after);
+  if (position_.members.contains(after) || !tables_.has(after)) return;
+  // The log has passed over the rows that it had, and no gap is to bring them either.
+  backends::tolerating({ErrorCode::schema}, [&] { record_floor(after); });
+  if (position_.floors[after] != 0)
+    warn("table " + after + " has been renamed into tables=" + tables_.pattern() +
+         ", and the rows that it had before are not sent; `waybill consume URL --store STORE --seek table` sends the "
+         "unfinished rows of all tables, and other_tables=" +
+         after + " in the source's URL leaves it out");
 }
 
 // Tools such as checksums and heartbeats log statements all the time, so this is no loss by itself.
@@ -214,6 +266,7 @@ bool MysqlReader::aim_at_end() {
 }
 
 Timestamp MysqlReader::look_at_end() {
+  forget_deletes_if_many();
   unread_ = server_.files_from(parser_ ? parser_->received().first : start_.place.file);
   return server_.now();
 }

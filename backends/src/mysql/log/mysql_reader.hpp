@@ -1,6 +1,6 @@
 #pragma once
 // Follows the inserts into tables in the binary log of MySQL or MariaDB. mysql_start.cpp finds the place at which to
-// go on, and mysql_reader.cpp reads from there.
+// go on, mysql_reader.cpp reads from there, and mysql_deletes.cpp finds the deletions of delayed rows.
 
 #include "mysql/log/binlog_history.hpp"
 #include "mysql/log/binlog_stream.hpp"
@@ -34,7 +34,6 @@ class MysqlReader final : public logs::LogReader, BinlogParser::Handler {
   std::unique_ptr<ILogReader> reopen() override {
     return std::make_unique<MysqlReader>(login_, options_, keeper_, connection_);
   }
-  std::vector<std::optional<RowState>> look_up(std::span<const std::string> references) override;
 
  private:
   /// How to read a table's rows.
@@ -44,6 +43,9 @@ class MysqlReader final : public logs::LogReader, BinlogParser::Handler {
     std::vector<ColumnImage> images{};
     std::vector<ValueFormat> formats{};
     std::vector<Recoder> recoders{};
+
+    /// Turns the values that the table needs into those that SELECT shows.
+    void decode(const logs::LogTable& table, std::vector<logs::Value>& values);
   };
 
   void locate() override;
@@ -51,6 +53,7 @@ class MysqlReader final : public logs::LogReader, BinlogParser::Handler {
   void leave_other_history(const BinlogHistory::Fit& fit);
   void begin_at_end();
   void forget_order_of_columns();
+  void record_members();
   void require_no_rival_elsewhere();
   void renew_record();
   void open_snapshot(std::unique_ptr<Connection> rows = nullptr);
@@ -62,11 +65,24 @@ class MysqlReader final : public logs::LogReader, BinlogParser::Handler {
   std::optional<std::string_view> next_event(Duration wait) override { return stream_->next(wait); }
   void take_table_map(const TableName& name, std::string_view body) override;
   void take_rows(EventType type, std::string_view body, const std::string& transaction, Timestamp time) override;
+  [[nodiscard]] std::string name_of(const TableName& logged) const;
+  void describe(const TableName& logged, std::string_view body, Decoder& decoder);
+  [[nodiscard]] Decoder decoder_for(logs::LogTable& table, std::string_view body, TableMap map,
+                                    std::vector<logs::Column> columns);
   void require_table();
   void take_statement(const Effect& effect, const std::string& transaction, Timestamp time) override;
   void take_opaque_write(const std::set<Action>& actions, const std::string& transaction) override;
   void take_other_statement() override { programs_.forget(); }
-  void take_strayed_table(const std::string& name) override { report_stray_rows(name); }
+  void take_name_change(const FollowedTable::Change& change) override;
+
+  void take_deletes(EventType type, std::string_view body, Timestamp time) override;
+  void note_deletes(logs::LogTable& table, Decoder& decoder, RowImages rows, Timestamp time, bool is_ahead);
+  void read_deletes_ahead(const BinlogStart& from);
+  [[nodiscard]] std::vector<bool> were_deleted(std::span<const logs::Sighting> missing, bool has_new) override;
+  void forget_deletes_if_many();
+  [[nodiscard]] bool can_look_up() const override { return !is_behind_; }
+
+  [[nodiscard]] Timestamp server_now() override { return server_.now(); }
   [[nodiscard]] bool is_in_transaction() const override { return parser_->is_in_transaction(); }
   bool note_place() override;
   bool aim_at_end() override;
@@ -91,6 +107,10 @@ class MysqlReader final : public logs::LogReader, BinlogParser::Handler {
   std::map<std::string, Decoder> decoders_;
   std::map<std::uint64_t, Decoder*> by_id_;  ///< By the ids of the last table maps.
   std::vector<logs::Value> values_;
+  /// When delayed rows were deleted, by the hashes of their tables and keys.
+  std::unordered_map<std::uint64_t, Timestamp> deleted_;
+  std::optional<BinlogPlace> ahead_;         ///< deleted_ has the deletions from the parser's place up to here.
+  std::unordered_set<std::uint64_t> asked_;  ///< The rows for which the log is being read ahead.
   Duration recorded_at_{steady_time()};
 };
 

@@ -50,8 +50,20 @@ void MysqlReader::locate() {
   const std::string refusal = claim(spares_replica ? "the server is a replica" : "");
   if (!refusal.empty() && keeper_ == PositionKeeper::log) refuse_without_record(refusal);
   note_trouble();
+  record_members();
   if (begins_at_end) return begin_at_end();
   if (owes_table_rows()) open_snapshot();
+}
+
+// An earlier release has recorded no members, but has the shapes of the tables that it knew.
+void MysqlReader::record_members() {
+  if (tables_.pattern().empty()) return position_.members.clear();
+  if (!position_.members.empty()) return;
+  const bool has_shapes = position_.listed == Timestamp{} && feed_.seek.empty() && !position_.shapes.empty();
+  for (const auto& [name, shape] : position_.shapes)
+    if (has_shapes && tables_.fits(name)) position_.members.try_emplace(name);
+  if (position_.members.empty())
+    for (const std::string& name : tables_.names()) position_.members.try_emplace(name);
 }
 
 void MysqlReader::require_no_rival_elsewhere() {
@@ -138,6 +150,13 @@ void MysqlReader::begin_at_end() {
 }
 
 void MysqlReader::open_snapshot(std::unique_ptr<Connection> rows) {
+  // A table whose rows are read here has been judged, and its next logged row is not its first.
+  for (const std::string& name : tables_.names())
+    if (position_.fresh.contains(name) && (position_.reads_existing || position_.unread.contains(name)) &&
+        logs::first_row(tables_.at(name))) {
+      position_.members.try_emplace(name);
+      position_.fresh.erase(name);
+    }
   if (!rows) rows = std::make_unique<Connection>(login_);
   // MySQL sorts rows with their JSON, and fails on one that does not fit the buffer, which it fills as needed.
   if (!is_mariadb(rows->handle())) rows->execute("SET sort_buffer_size = 67108864, max_execution_time = 0");

@@ -3,11 +3,13 @@
 //
 // The log may name a row by its partition or inheritance child, and never says who the parent was. The catalogue tells
 // only who it is now. So the position records the children of the followed tables, and keeps a former child until all
-// rows that it had as a child are read. A relation that neither of them accounts for stops the source.
+// rows that it had as a child are read. The rows of a relation that neither of them accounts for
+// wait in the log until the URL says whose they are.
 
 #include <functional>
 #include <set>
 
+#include "log/row_lookup.hpp"
 #include "postgres/log/pgoutput.hpp"
 #include "postgres/log/replication_slot.hpp"
 
@@ -16,11 +18,14 @@ namespace waybill::postgres {
 /// Confined to the thread of its connection. Throws StorageError.
 class LoggedRelations {
  public:
-  /// A relation whose rows are those of a followed table.
+  /// A relation whose rows are, or may be, those of a followed table.
   struct Followed {
     std::string name;  ///< The table's, as LogTables has it.
     std::vector<logs::Column> columns{};
-    std::string flaw{};  ///< Says why its rows can't become events, or is empty.
+    std::string flaw{};         ///< Says why its rows can't become events, or is empty.
+    std::string relation{};     ///< Its own SCHEMA.TABLE.
+    bool is_unplaced{false};    ///< Nothing has told yet whether it was a child of that table, or another table.
+    std::uint32_t attached{0};  ///< If it is not 0, the rows of older transactions may be from before it was a child.
   };
 
   /// What it needs of the log's reader.
@@ -30,7 +35,7 @@ class LoggedRelations {
     std::function<void(std::string)> warn;
   };
 
-  /// It keeps `table_oid` and `children` of the position up to date.
+  /// It keeps `table_oid`, `children`, `attached`, `emptied` and `rewritten` of the position up to date.
   LoggedRelations(Statements& statements, const logs::LogOptions& options, logs::LogTables& tables,
                   logs::LogPosition& position, Reader reader);
 
@@ -44,6 +49,16 @@ class LoggedRelations {
   [[nodiscard]] std::optional<std::string> parent_of(const Relation& relation);
   [[nodiscard]] bool is_table(std::uint64_t oid) const;
   [[nodiscard]] bool is_child(std::uint64_t oid) const { return children_.contains(oid); }
+  /// Returns whether a table of the pattern has been a child of another one until lately.
+  [[nodiscard]] bool was_partition(std::uint64_t oid) const {
+    return is_child(oid) && children_.at(oid).left_before != 0;
+  }
+  /// Takes a row of an unplaced relation. Returns whether a partition that was there then would have got such a row.
+  [[nodiscard]] bool has_other_place(const Followed& followed, std::span<const logs::Value> values);
+  /// Says that an unplaced relation has turned out to be another table.
+  void dismiss(std::uint64_t oid) { described_.at(oid).followed.reset(); }
+  /// Returns for each missing row whether nothing but a DELETE can have removed it.
+  [[nodiscard]] std::vector<bool> were_deleted(std::span<const logs::Sighting> missing);
   /// Records the children that the followed tables have now.
   void look();
   /// Forgets the former children whose rows all lie before the position's horizon.
@@ -60,10 +75,11 @@ class LoggedRelations {
     std::uint64_t left_before{0};  ///< It was detached or dropped by a transaction with a lower id; 0 if it was not.
   };
 
-  [[nodiscard]] std::optional<std::string> table_of(const Relation& relation);
-  [[nodiscard]] bool may_have_had_events(const Relation& relation);
-  [[nodiscard]] bool may_have_been_last_child(const Relation& relation);
-  [[nodiscard]] bool is_listed_in(const char* option, const Relation& relation) const;
+  [[nodiscard]] std::optional<Followed> judge(const Relation& relation);
+  [[nodiscard]] bool has_other_parent(const Relation& relation);
+  [[nodiscard]] bool may_have_been_child(const Relation& relation);
+  [[nodiscard]] bool lacks_column(const Relation& relation);
+  [[nodiscard]] std::string roots() const;
   [[nodiscard]] Followed follow(const Relation& relation, const std::string& name);
   [[nodiscard]] std::vector<std::string> settled_columns(std::uint64_t oid);
   [[nodiscard]] std::string heading() const;

@@ -12,13 +12,9 @@ class PostgresLog final : public logs::ServerLog<PostgresReader, PostgresOptions
  public:
   static constexpr const char* kKind = "postgres";
   static constexpr const char* kSummary = "an outbox table's new rows, read by logical replication";
-  static constexpr std::array<OptionSpec, 3> kOwnOptions{
+  static constexpr std::array<OptionSpec, 1> kOwnOptions{
       {{"publication", OptionType::text, "",
-        "the publication, which is created if it is missing; default: the slot's name"},
-       {"own_tables", OptionType::text, "",
-        "former partitions whose rows in the log are events, as names or patterns with commas between them; needed "
-        "only when an error message asks for it"},
-       {"other_tables", OptionType::text, "", "like own_tables, for tables whose rows are not events"}}};
+        "the publication, which is created if it is missing; default: the slot's name"}}};
 
   PostgresLog(const logs::LogOptions& options, const OpenContext& context)
       : ServerLog(options, postgres_options(options.store_url, context)) {}
@@ -55,6 +51,7 @@ class PostgresLog final : public logs::ServerLog<PostgresReader, PostgresOptions
     if (const std::string objection = record.objection(); !objection.empty())
       findings.push_back(logs::finding_without_record(objection));
     logs::LogTables tables(connection.statements(), options_, log_server().table);
+    if (recorded) tables.leave_out(recorded->aside);
     const auto needed = slot.requirements(tables, recorded.has_value());
     findings.insert(findings.begin(), needed.begin(), needed.end());
     std::optional<ReplicationConnection> stream;

@@ -117,7 +117,8 @@ void PostgresReader::take_change(ByteReader& message) {
     is_in_transaction_ = false;
   } else if (kind == 'R') {
     Relation relation = read_relation(message);
-    if (!tables_.pattern().empty()) meet_logged_table(relations_.parent_of(relation).value_or(relation.name));
+    if (!tables_.pattern().empty())
+      meet_logged_table(relations_.parent_of(relation).value_or(relation.name), relation.oid);
     relations_.describe(std::move(relation), wanted_.name);
   } else if (kind == 'I') {
     take_insert(message);
@@ -134,7 +135,8 @@ void PostgresReader::take_truncation(std::uint64_t oid) {
   const LoggedRelations::Followed* followed = relations_.of_row(oid);
   if (followed != nullptr && !takes_change_of(followed->name)) return;
   const Timestamp time = kServerEpoch + Duration{begun_.time};
-  if (relations_.is_table(oid)) note_truncation(time);
+  position_.emptied = std::max(position_.emptied, time);
+  if (relations_.is_table(oid) && followed != nullptr) note_truncation(followed->name, time);
   if (relations_.is_child(oid)) renumber(time);
 }
 
@@ -143,21 +145,46 @@ void PostgresReader::take_insert(ByteReader& message) {
   const LoggedRelations::Followed* found = relations_.of_row(oid);
   if (found == nullptr) return meet_other_row(oid);
   const LoggedRelations::Followed& followed = *found;
-  if (!takes_change_of(followed.name)) return skip_row();
   read_new_tuple(message, values_);
   if (values_.size() != followed.columns.size()) logs::refuse_message("a row has other columns than its table");
+  const bool is_unplaced = followed.is_unplaced || (followed.attached != 0 && precedes(begun_.xid, followed.attached));
+  if (is_unplaced && !tables_.is_listed_in("own_tables", followed.relation)) {
+    if (is_dismissed(oid, followed)) return;
+    set_aside(followed.relation, logs::Doubt::unplaced);
+  }
+  if (!takes_change_of(is_unplaced ? followed.relation : followed.name)) return skip_row();
+  if (position_.fresh.contains(followed.name)) await_own_commit();  // It is judged by what the table has too.
+  if (add_row(decode(followed), values_, followed.flaw) && (awaited_.empty() || awaited_.back() != begun_.xid))
+    awaited_.push_back(begun_.xid);
+}
+
+logs::LogTable& PostgresReader::decode(const LoggedRelations::Followed& followed) {
   logs::LogTable& table = tables_.at(followed.name);
   rooms_.resize(values_.size());
   for (std::size_t at = 0; at < values_.size(); ++at)
-    if (values_[at] && table.needs(at)) values_[at] = plain_value(*values_[at], followed.columns[at].type, rooms_[at]);
-  if (add_row(table, values_, followed.flaw) && (awaited_.empty() || awaited_.back() != begun_.xid))
-    awaited_.push_back(begun_.xid);
+    if (logs::Value& value = values_[at]; value && table.needs(at))
+      value = plain_value(*value, followed.columns[at].type, rooms_[at]);
+  return table;
+}
+
+// The first row of a relation that is gone may still show that it was no child: a partition would not have taken it, or
+// the outbox has that very row, so it is a copy.
+bool PostgresReader::is_dismissed(std::uint64_t oid, const LoggedRelations::Followed& followed) {
+  if (tables_.is_listed_in("other_tables", followed.relation)) return true;
+  if (!followed.is_unplaced || doubt_about(followed.relation) == logs::Doubt::unplaced) return false;
+  if (!relations_.has_other_place(followed, values_)) {
+    logs::LogTable& table = decode(followed);
+    if (!is_copy(logs::sample_of(table, values_, table.row_of(values_, std::nullopt, {})), followed.relation))
+      return false;
+  }
+  relations_.dismiss(oid);
+  return true;
 }
 
 void PostgresReader::fill_unpublished(bool skips_log) {
   connect_for_log(stream_, login_, session().is_pooled());
   if (skips_log) at_ = std::max(at_, ServerIdentity::of(*stream_).end);
-  if (skips_log) position_.deferred = position_.resumed = {};
+  if (skips_log) forget_deferred();
   await_open_transactions();
   has_unpublished_ = is_in_transaction_ = false;
   relations_.clear();
@@ -171,6 +198,7 @@ void PostgresReader::fill_unpublished(bool skips_log) {
 
 bool PostgresReader::note_place() {
   position_.at = lsn_text(at_);
+  if (!position_.deferred.empty()) samples_.clear();  // The horizon must stay before the rows that are owed.
   for (; !is_reading_table() && !samples_.empty() && samples_.front().end <= at_; samples_.pop_front()) {
     position_.horizon = samples_.front().horizon;
     relations_.pass_horizon();

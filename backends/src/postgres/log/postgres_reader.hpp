@@ -34,6 +34,7 @@ class PostgresReader final : public logs::LogReader {
     bool is_told{false};                             ///< The source has said that the table waits.
   };
 
+  void require_tables(bool has_record);
   void warn_of_unlogged_rows(const std::vector<Finding>& findings);
   void locate() override;
   /// These return why rows may be missing between the position and what the slot will send, or nothing.
@@ -51,8 +52,9 @@ class PostgresReader final : public logs::LogReader {
   void choose_members(bool goes_on);
   [[nodiscard]] std::map<std::string, std::uint64_t> matching_relations();
   void look_for_newcomers();
+  [[nodiscard]] bool may_join(const std::string& name, std::uint64_t oid);
   void publish_newcomer(const std::string& name, Newcomer& newcomer);
-  void meet_logged_table(const std::string& name);
+  void meet_logged_table(const std::string& name, std::uint64_t oid);
   void meet_other_row(std::uint64_t oid);
   [[nodiscard]] bool is_joining() const;
   [[nodiscard]] bool waits_for_table(const std::string& name) const;
@@ -61,6 +63,7 @@ class PostgresReader final : public logs::LogReader {
   void admit_ready_newcomers();
   [[nodiscard]] bool has_early_writers(const std::string& name, std::int64_t before);
   [[nodiscard]] bool resume_deferred();
+  void forget_deferred();
   void reach(Lsn place);
   void admit(const std::string& name);
   void forget_dropped_members();
@@ -71,6 +74,8 @@ class PostgresReader final : public logs::LogReader {
   void take_message(std::string_view bytes);
   void take_change(logs::ByteReader& message);
   void take_insert(logs::ByteReader& message);
+  [[nodiscard]] bool is_dismissed(std::uint64_t oid, const LoggedRelations::Followed& followed);
+  [[nodiscard]] logs::LogTable& decode(const LoggedRelations::Followed& followed);
   void take_truncation(std::uint64_t oid);
   void fill_unpublished(bool skips_log);
   [[nodiscard]] bool is_in_transaction() const override { return is_in_transaction_; }
@@ -78,6 +83,10 @@ class PostgresReader final : public logs::LogReader {
   void check() override;
   void take_sample();
   Timestamp look_at_end() override;
+  [[nodiscard]] Timestamp server_now() override { return look_at_end(); }
+  [[nodiscard]] std::vector<bool> were_deleted(std::span<const logs::Sighting> missing, bool /*has_new*/) override {
+    return relations_.were_deleted(missing);
+  }
   [[nodiscard]] LogLag lag() const override;
   [[nodiscard]] Timestamp last_commit() const override;
   void release(const logs::LogPosition& safe) override;

@@ -23,6 +23,11 @@ SELECT /* report */ entry.oid IS NULL
 FROM pg_class AS own LEFT JOIN pg_publication_rel AS entry
     ON prrelid = own.oid AND prpubid = (SELECT oid FROM pg_publication WHERE pubname = ?)
 WHERE own.oid = to_regclass(?))";
+// A table's row type is written anew when the table gets another name, schema or owner. The other query finds a row
+// from before that transaction.
+constexpr std::string_view kRenamedIn = R"(
+SELECT /* report */ pg_type.xmin::text FROM pg_type JOIN pg_attribute ON attrelid = typrelid AND attnum = -1
+WHERE typrelid = ?::bigint::oid AND pg_type.xmin <> pg_attribute.xmin)";
 constexpr std::string_view kEarlyWriters = R"(
 WITH locks AS MATERIALIZED (SELECT * FROM pg_locks WHERE granted)
 SELECT /* report */ count(*) FROM to_regclass(?) AS own, locks AS held JOIN locks AS writer USING (virtualtransaction)
@@ -41,6 +46,7 @@ std::map<std::string, std::uint64_t> PostgresReader::matching_relations() {
   std::map<std::string, std::uint64_t> all;
   for (const Query row(connection_->statements().get(kOidsOfNames).add(list)); row->next();)
     all.emplace(names.at(all.size()), row->count(0));
+  std::erase_if(all, [&](const auto& one) { return position_.aside.contains(one.first); });
   return all;
 }
 
@@ -57,7 +63,13 @@ void PostgresReader::choose_members(bool goes_on) {
   if (goes_on && members.empty())
     for (const auto& one : matching_relations())
       if (is_as_recorded({one})) members.insert(one);
-  if (!goes_on || members.empty() || !is_as_recorded(members)) members = matching_relations();
+  if (!goes_on || members.empty() || !is_as_recorded(members)) {
+    std::map<std::string, std::uint64_t> all = matching_relations();
+    if (!members.empty())
+      std::erase_if(all,
+                    [&](const auto& one) { return !members.contains(one.first) && !may_join(one.first, one.second); });
+    members = std::move(all);
+  }
   tables_.keep_to(members);
 }
 
@@ -69,6 +81,7 @@ void PostgresReader::look_for_newcomers() {
   for (const auto& [name, oid] : present) {
     if (position_.strayed.erase(std::to_string(oid)) != 0) report_stray_rows(name);
     if (position_.members.contains(name)) continue;
+    if (!newcomers_.contains(name) && !may_join(name, oid)) continue;
     Newcomer& newcomer = newcomers_[name];
     if (newcomer.oid != oid) newcomer = {oid};
     if (!newcomer.published_before) publish_newcomer(name, newcomer);
@@ -78,6 +91,30 @@ void PostgresReader::look_for_newcomers() {
   obstacle_.clear();
   for (const auto& [name, newcomer] : newcomers_)
     if (!newcomer.obstacle.empty()) obstacle_ = newcomer.obstacle;
+}
+
+// A table is judged before it is published, so that the source leaves a backup or a history table as it is.
+bool PostgresReader::may_join(const std::string& name, std::uint64_t oid) {
+  const auto former = std::ranges::find_if(position_.members, [&](const auto& one) { return one.second == oid; });
+  if (former != position_.members.end()) {
+    if (const auto fresh = position_.fresh.find(former->first); fresh != position_.fresh.end())
+      position_.fresh[name] = fresh->second;
+    return true;
+  }
+  if (position_.unread.contains(name) || tables_.is_listed_in("own_tables", name)) return true;
+  note_fresh(name);
+  if (position_.fresh[name] == logs::kAskedFor) return true;
+  if (relations_.was_partition(oid)) return set_aside(name, logs::Doubt::detached), false;
+  if (!passes_as_new(name)) return false;
+  Statements& statements = connection_->statements();
+  const std::optional<std::string> renamed = first_text(statements.get(kRenamedIn).add(static_cast<std::int64_t>(oid)));
+  const bool had_rows = renamed && backends::tolerating({ErrorCode::denied, ErrorCode::schema}, [&] {
+                          const std::string sql = "SELECT /* report */ 1 FROM " + dialect().quoted_table(name) +
+                                                  " WHERE age(xmin) > age(?::text::xid) LIMIT 1";
+                          return first_integer(statements.driver().prepare(sql)->add(*renamed)).has_value();
+                        });
+  if (had_rows) set_aside(name, logs::Doubt::renamed);
+  return !had_rows;
 }
 
 /// Admits the table at once if none of its rows has to be read.
@@ -105,8 +142,9 @@ void PostgresReader::publish_newcomer(const std::string& name, Newcomer& newcome
   else if (is_renamed && was_published)
     return admit(name);
   const std::string table = dialect().quoted_table(name);
+  const bool skips_rows = position_.floors.contains(name) && tables_.is_listed_in("new_rows_of", name);
   if (!position_.unread.contains(name) &&
-      first_integer(statements.get(kIsLoggedWhole).add(slot_.publication(), table)) == 1)
+      (skips_rows || first_integer(statements.get(kIsLoggedWhole).add(slot_.publication(), table)) == 1))
     return admit(name);
   // A standby neither gives ids nor shows the locks of its primary.
   newcomer.published_before = session().is_read_only() ? 0 : statements.integer(kNewTransaction);
@@ -119,8 +157,15 @@ void PostgresReader::publish_newcomer(const std::string& name, Newcomer& newcome
 }
 
 // The log describes a table before its first row.
-void PostgresReader::meet_logged_table(const std::string& name) {
-  if (!position_.members.contains(name) && tables_.covers(tables_.pattern(), name)) check();
+void PostgresReader::meet_logged_table(const std::string& name, std::uint64_t oid) {
+  const auto is_known = [&] { return position_.members.contains(name) || position_.aside.contains(name); };
+  if (is_known() || !tables_.fits(name)) return;
+  check();
+  // A table that is gone again is judged by its logged rows, unless this is a former name of a member.
+  const auto has_its_oid = [&](const auto& member) { return member.second == oid; };
+  if (!is_known() && !newcomers_.contains(name) && std::ranges::none_of(position_.members, has_its_oid) &&
+      std::ranges::none_of(newcomers_, [&](const auto& one) { return one.second.oid == oid; }))
+    note_fresh(name);
 }
 
 // A shard is not followed outside its pattern, where it may be an archive or belong to another source. Each look tells
@@ -135,7 +180,7 @@ bool PostgresReader::is_joining() const {
 }
 
 bool PostgresReader::waits_for_table(const std::string& name) const {
-  return newcomers_.contains(name) || position_.unread.contains(name);
+  return newcomers_.contains(name) || position_.unread.contains(name) || doubt_about(name) == logs::Doubt::unplaced;
 }
 
 /// Returns false if the open transaction's changes of that table were taken before, or are deferred.
@@ -170,6 +215,12 @@ void PostgresReader::admit_ready_newcomers() {
   }
   if (ready.empty()) return;
   for (const std::string& name : ready) {
+    // The transactions that have just ended may have filled it with copies.
+    if (!passes_as_new(name)) {
+      newcomers_.erase(name);
+      continue;
+    }
+    position_.fresh.erase(name);
     if (position_.unread.insert(name).second)
       report_loss("table '" + name +
                   "' was not in its publication from its first row on; the rows that are still in it are read");
@@ -200,6 +251,13 @@ bool PostgresReader::resume_deferred() {
     throw StorageError(ErrorCode::unavailable, "the URL has led to two servers, as during a failover");
   open_stream();
   return true;
+}
+
+/// The part of the log that has these rows is gone.
+void PostgresReader::forget_deferred() {
+  for (const auto& [name, from] : std::exchange(position_.deferred, {}))
+    if (doubt_about(name) == logs::Doubt::unplaced) forget_table(name);
+  position_.resumed.clear();
 }
 
 void PostgresReader::admit(const std::string& name) {

@@ -71,6 +71,7 @@ const logs::LogReader::Server& log_server() {
                       "ON pg_namespace.oid = relnamespace "
                       "WHERE relkind IN ('r', 'p') AND NOT relispartition AND relpersistence <> 't' AND relname LIKE ?",
        .hides_rows = "SELECT row_security_active(to_regclass(?))",
+       .file_of_row = "concat(t.tableoid, '.', pg_relation_filenode(t.tableoid))",
        .order_of_writing = order_of_writing,
        .guard_deletion = guard_deletion},
       kRecordSql};

@@ -60,12 +60,11 @@ PostgresReader::PostgresReader(PostgresOptions login, const logs::LogOptions& op
     statements.driver().execute("SET synchronous_commit = local; SET idle_session_timeout = '" +
                                     std::to_string(logs::kLockIdleLimit.count()) + "s'",
                                 "begin a session");
-  const std::optional<logs::LogPosition> recorded = record_.read();
-  if (recorded) tables_.keep_to(recorded->members);  // What a new table lacks is no reason to stop the others.
-  const std::vector<Finding> findings = slot_.requirements(tables_, recorded.has_value());
-  logs::require_no_error(findings);
-  warn_of_unlogged_rows(findings);
-  tables_.keep_to({});
+  // What a new table lacks is no reason to stop the others, and only the position tells which ones are new.
+  if (tables_.pattern().empty())
+    require_tables(record_.read().has_value());
+  else
+    logs::require_no_error(slot_.server_requirements());
   if (!take_reader_lock(session(), slot_.name())) refuse_rival();
   connect_for_log(stream_, login_, session().is_pooled());
   server_ = ServerIdentity::of(*stream_);
@@ -74,6 +73,12 @@ PostgresReader::PostgresReader(PostgresOptions login, const logs::LogOptions& op
   const std::string table = tables_.any().quoted_name();
   for (const Query row(statements.get(kRelationName).add(table)); row->next();)
     wanted_ = {row->count(0), std::string(row->text(1))};
+}
+
+void PostgresReader::require_tables(bool has_record) {
+  const std::vector<Finding> findings = slot_.requirements(tables_, has_record);
+  logs::require_no_error(findings);
+  warn_of_unlogged_rows(findings);
 }
 
 // The server sends nothing in place of such rows, and their owner may want it so.
@@ -86,6 +91,11 @@ void PostgresReader::locate() {
   const ReplicationSlot::State state = slot_.state();
   if (!state.stranger.empty()) logs::require_no_error({stranger_finding(slot_.name(), state.stranger)});
   if (state.is_active) refuse_rival();
+  if (!tables_.pattern().empty()) {
+    tables_.keep_to(position_.members);
+    require_tables(recorded_.has_value());
+    tables_.keep_to({});
+  }
   const bool is_new = !state.has_slot || state.is_invalidated;
   const bool is_sought = !feed_.seek.empty() && feed_.seek != "table";
   const bool has_run = !position_.at.empty() && !is_sought;
@@ -97,13 +107,14 @@ void PostgresReader::locate() {
   is_sought ? seek(state) : void(gap = has_run ? follow_position(state) : begin_without_position(state));
   if (position_.node != server_.started && !position_.node.empty()) position_.has_outlasted = gap.empty();
   if (!gap.empty()) begin_again(gap);
-  if (is_sought || !gap.empty()) position_.deferred = position_.resumed = {};
+  if (is_sought || !gap.empty()) forget_deferred();
   position_.server = server_.text();
   position_.node = server_.started;
   position_.version = major_version(session());
   claim_with_marker(state);
 
   if (state.is_invalidated) slot_.drop_slot();
+  if (!tables_.pattern().empty()) relations_.look();  // It tells which tables of the pattern have been detached.
   choose_members(has_run && gap.empty());
   const bool was_unpublished = publish() && !is_new;
   has_unpublished_ = was_unpublished && goes_on && gap.empty();
@@ -268,13 +279,13 @@ void PostgresReader::open_snapshot(const std::string& name) {
   connection->pipeline().execute("SET LOCAL statement_timeout = 0; SET LOCAL row_security = off");
   const int socket = PQsocket(connection->handle());
   // All rows of a table that has been copied look new.
-  const bool is_copy =
+  const bool is_replaced =
       position_.table_oid != 0 && position_.table_oid != wanted_.oid && tables_.any().has_rising_ranks();
-  if (is_copy && position_.fills_gap) require_floors("the table was replaced by one that was not published");
-  const bool knows_gap = position_.horizon != 0 && !is_copy;
+  if (is_replaced && position_.fills_gap) require_floors("the table was replaced by one that was not published");
+  const bool knows_gap = position_.horizon != 0 && !is_replaced;
   read_table({std::move(connection), socket}, knows_gap ? written_from(position_.horizon) : "");
   if (position_.fills_gap && tables_.pattern().empty()) position_.table_oid = wanted_.oid;
-  if (is_copy) position_.horizon = 0;
+  if (is_replaced) position_.horizon = 0;
   if (!name.empty())
     stream_->run("IDENTIFY_SYSTEM");  // Any command ends the transaction that has exported the snapshot.
 }

@@ -242,7 +242,7 @@ void ReplicationSlot::add_table_findings(const logs::LogTable& table, std::vecto
   }
 }
 
-std::vector<Finding> ReplicationSlot::requirements(logs::LogTables& tables, bool is_known) {
+std::vector<Finding> ReplicationSlot::server_requirements() {
   const State now = state();
   std::vector<Finding> findings;
   for (const Query row(statements_.get(kReplicationSettings)); row->next();) {
@@ -258,10 +258,15 @@ std::vector<Finding> ReplicationSlot::requirements(logs::LogTables& tables, bool
                                      "ALTER SYSTEM SET max_replication_slots = " + std::to_string(row->integer(4) + 2) +
                                          ", and restart the server"));
   }
+  return findings;
+}
+
+std::vector<Finding> ReplicationSlot::requirements(logs::LogTables& tables, bool is_known) {
+  std::vector<Finding> findings = server_requirements();
   for (const std::string& name : tables.names()) add_table_findings(tables.at(name), findings);
   // No change of the publication would help a table that is not logged.
   if (std::ranges::count(findings, "log-table", &Finding::name) == 0)
-    findings.push_back(publication_finding(tables, now, is_known));
+    findings.push_back(publication_finding(tables, state(), is_known));
   return findings;
 }
 

@@ -56,6 +56,8 @@ class ReplicationSlot {
   [[nodiscard]] Coverage coverage(logs::LogTables& tables);
   /// Returns what must hold before the log can be followed. `is_known` says that the source has a record.
   [[nodiscard]] std::vector<Finding> requirements(logs::LogTables& tables, bool is_known);
+  /// Returns those of them that concern no table.
+  [[nodiscard]] std::vector<Finding> server_requirements();
 
   /// Publishes the tables that are still missing. Call it within change_schema(). Throws as for an unmet requirement if
   /// another source has created the publication without them.

@@ -1,0 +1,114 @@
+// A delayed event whose row is missing is cancelled only if the binary log has the row's DELETE.
+//
+// The stream brings each DELETE in its turn, and the batch then has the event looked up at once. But an event can be
+// due before the stream has come so far, as after a stop or while the store is full. So when a row is first found
+// missing, a second connection reads the rest of the log for deletions alone.
+
+#include "mysql/log/binlog_columns.hpp"
+#include "mysql/log/mysql_reader.hpp"
+
+namespace waybill::mysql {
+namespace {
+
+constexpr std::size_t kMostDeletions = 250'000;
+
+std::uint64_t hash_of_row(const std::string& table, const std::string& key) { return detail::fnv1a(table + ' ' + key); }
+
+}  // namespace
+
+void MysqlReader::take_deletes(EventType type, std::string_view body, Timestamp time) {
+  Decoder& decoder = *by_id_.at(ByteReader(body).little_endian(6));
+  if (!position_.aside.contains(decoder.name))
+    note_deletes(tables_.at(decoder.name), decoder, {type, body, decoder.images}, time, false);
+}
+
+// The log has the row as it was last. One that is deleted after its due time is only being cleaned up, unless its
+// status had cancelled it. A session whose binlog_row_image is not FULL logs the key alone.
+void MysqlReader::note_deletes(logs::LogTable& table, Decoder& decoder, RowImages rows, Timestamp time, bool is_ahead) {
+  bool is_whole = true;
+  for (std::size_t at = 0; at < decoder.images.size(); ++at) is_whole = is_whole && (rows.has(at) || !table.needs(at));
+  for (std::vector<logs::Value> values; rows.next(values);) {
+    if (is_whole && !table.may_be_delayed(values)) continue;
+    decoder.decode(table, values);
+    logs::MappedRow row = table.row_of(values, time, position_.generation);
+    const bool is_early = !is_whole || row.due > time;
+    if (!is_early && table.is_event(values)) continue;
+    const std::uint64_t hash = hash_of_row(table.name(), table.key_words(values));
+    if (!is_ahead || deleted_.size() <= kMostDeletions || asked_.contains(hash))
+      deleted_[hash] = std::max(deleted_[hash], time);
+    row.is_numbered_by_key = row.is_numbered_by_key || !is_whole;
+    if (is_early && !is_ahead) add_deleted_row(table, values, row);
+  }
+}
+
+// No batch is being followed up when this runs, so what is forgotten has either been used or can be read again.
+void MysqlReader::forget_deletes_if_many() {
+  if (deleted_.size() <= kMostDeletions) return;
+  deleted_.clear();
+  ahead_.reset();
+}
+
+// A key may have been used before, so only a deletion since the row was written counts.
+std::vector<bool> MysqlReader::were_deleted(std::span<const logs::Sighting> missing, bool has_new) {
+  const auto is_deleted = [&](const logs::Sighting& row) {
+    const auto found = deleted_.find(hash_of_row(row.table, row.key));
+    return found != deleted_.end() && found->second >= std::chrono::floor<std::chrono::seconds>(row.recorded.written);
+  };
+  if (has_new && !std::ranges::all_of(missing, is_deleted)) {
+    asked_.clear();
+    for (const logs::Sighting& row : missing) asked_.insert(hash_of_row(row.table, row.key));
+    BinlogStart from = reached();
+    const auto order = [](const BinlogPlace& one) { return std::tuple(one.file.size(), one.file, one.offset); };
+    if (ahead_ && from.by_file && order(*ahead_) > order(from.place)) from.place = *ahead_;
+    try {
+      read_deletes_ahead(from);
+    } catch (const ServerError& error) {
+      if (dump_end_of(error) == DumpEnd::other) throw;
+      // The stream will tell of this place when it comes there.
+      if (dump_end_of(error) == DumpEnd::purged) read_deletes_ahead({history_.log_start()});
+    }
+  }
+  std::vector<bool> answers;
+  for (const logs::Sighting& row : missing) answers.push_back(is_deleted(row));
+  return answers;
+}
+
+// The stream's tables stay bound to the columns of its own place, so this works on copies.
+void MysqlReader::read_deletes_ahead(const BinlogStart& from) {
+  struct Ahead {
+    logs::LogTable table;
+    Decoder decoder;
+  };
+  std::map<std::uint64_t, Ahead> by_id;
+  Duration checked_at = steady_time();
+  const auto take_map = [&](const TableName& logged, std::string_view body, bool has_moved) {
+    // The server ends the connection that has the lock if it is idle for long.
+    if (steady_time() - checked_at > logs::kLockIdleLimit / 4) (void)server_.now(), checked_at = steady_time();
+    if (const auto known = by_id.find(logged.id); known != by_id.end() && known->second.decoder.map == body) return;
+    if (by_id.size() > 2 * position_.members.size() + 100) by_id.clear();
+    by_id.erase(logged.id);
+    const std::string name = name_of(logged);
+    if (position_.aside.contains(name)) return;
+    backends::tolerating({ErrorCode::schema}, [&] {
+      logs::LogTable table = tables_.at(name);
+      TableMap map = read_table_map(ByteReader(body));
+      const auto known = position_.shapes.find(name);
+      logs::TableShape shape = known == position_.shapes.end() ? logs::TableShape{} : known->second;
+      if (has_moved) shape.may_be_altered = shape.may_be_moved = true;
+      // With the wrong columns a key fits no event, so today's are tried without a look at the rest of the log.
+      std::vector<logs::Column> columns = columns_of(map, shape, table.facts(), {}, [] { return false; });
+      Decoder decoder = decoder_for(table, body, std::move(map), std::move(columns));
+      by_id.emplace(logged.id, Ahead{std::move(table), std::move(decoder)});
+    });
+  };
+  const auto take_rows = [&](EventType type, std::string_view body, Timestamp time) {
+    const auto found = by_id.find(ByteReader(body).little_endian(6));
+    if (found == by_id.end()) return;
+    auto& [table, decoder] = found->second;
+    note_deletes(table, decoder, {type, body, decoder.images}, time, true);
+  };
+  ahead_ = history_.read_deletes(from, parser_ ? parser_->table() : followed(), {take_map, take_rows});
+  if (deleted_.size() > kMostDeletions) ahead_.reset();
+}
+
+}  // namespace waybill::mysql
