@@ -12,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import products  # noqa: F401 (It adds its steps.)
 import shards  # noqa: F401
+import upkeep  # noqa: F401
 from shop import Shop
 from steps import STEPS
 from testkit import run_trial
