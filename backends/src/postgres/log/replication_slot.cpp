@@ -9,12 +9,13 @@ using backends::enclosed;
 using logs::requirement;
 
 // Columns that not all versions have are read through JSON. A marker is physical and has never held any log.
+// A relay of an earlier release does not take the lock of kMarkAsRelay, and is known only by its default name.
 constexpr std::string_view kSlotState = R"(
 SELECT /* report */ slot_name = ?, active, wal_status = 'lost' OR to_jsonb(slots) ->> 'invalidation_reason' IS NOT NULL,
     confirmed_flush_lsn::text, plugin = 'pgoutput' AND database = current_database(), restart_lsn::text,
     total_txns > 0, to_jsonb(slots) ->> 'failover' = 'true',
     (SELECT concat_ws(' ', 'process ' || pid, '(' || NULLIF(application_name, '') || ')', 'at ' || host(client_addr))
-     FROM pg_stat_activity WHERE pid = active_pid AND NOT EXISTS (
+     FROM pg_stat_activity WHERE pid = active_pid AND application_name <> 'waybill' AND NOT EXISTS (
         SELECT FROM pg_locks WHERE locktype = 'advisory' AND classid = 1463899470 AND pg_locks.pid = active_pid))
 FROM pg_replication_slots AS slots LEFT JOIN pg_stat_replication_slots USING (slot_name)
 WHERE slot_name = ? OR (slot_name = ? AND slot_type = 'physical' AND wal_status IS NULL AND NOT active))";

@@ -13,9 +13,6 @@ SELECT slot_name::text, active, wal_status = 'lost', held, pg_size_pretty(held),
 FROM pg_replication_slots, CAST(COALESCE(CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn()
     ELSE pg_current_wal_lsn() END - restart_lsn, 0) AS bigint) AS held
 WHERE database = current_database() ORDER BY slot_name)";
-constexpr std::string_view kReaderLocks =
-    "SELECT /* report */ count(*) FROM pg_locks "
-    "WHERE locktype = 'advisory' AND classid = 1463899469 AND objid = hashtext(?)::oid";
 constexpr std::string_view kAnyStandbyCounts = "SELECT strpos(current_setting('synchronous_standby_names'), '*')";
 // Every role sees the names of other sessions' applications, and their databases. A standby's sender has none.
 constexpr std::string_view kTopology = R"(
@@ -99,9 +96,7 @@ std::vector<Finding> slot_advice(Connection& connection, ReplicationSlot& slot, 
                         "synchronous_standby_names has *, so the source may acknowledge commits in a standby's place",
                         "list the standbys by their names in synchronous_standby_names"});
   add_held_log(statements, slot.name(), findings);
-  // A relay of an earlier release does not mark its connection, but has the reader's lock.
-  if (const std::string stranger = slot.state().stranger;
-      !stranger.empty() && first_integer(statements.get(kReaderLocks).add(slot.name())) == 0) {
+  if (const std::string stranger = slot.state().stranger; !stranger.empty()) {
     findings.push_back(stranger_finding(slot.name(), stranger));
     findings.back().level = Finding::Level::warning;  // Before a takeover, the connector still runs.
   }
