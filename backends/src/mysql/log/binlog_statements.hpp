@@ -2,6 +2,7 @@
 // What a statement in a binary log means for the followed tables. The log has DDL as text, and so it has the inserts of
 // a session that has left the row format.
 
+#include <cstdint>
 #include <map>
 #include <set>
 #include <string>
@@ -20,13 +21,22 @@ struct FollowedTable {
   std::string former{};                          ///< The table has had this name too.
   std::map<std::string, std::string> renamed{};  ///< These two are those of LogPosition.
   std::set<std::string> strayed{};
+  std::vector<std::string> others{};  ///< These DATABASE.TABLE patterns are left out of a pattern.
+  bool wants_deletes{false};          ///< Its deleted rows are passed on too.
+
+  /// What a statement has done to a name that is followed. The names are DATABASE.TABLE.
+  struct Change {
+    std::string before;  ///< The followed name that the table has had last, or empty if it had none.
+    std::string after;   ///< It is empty if the table was dropped.
+    bool has_strayed;    ///< It has got rows in between, under a name outside the pattern.
+  };
 
   /// A shard is not followed outside its pattern, where it may be an archive or belong to another source.
   [[nodiscard]] bool is(std::string_view in_database, std::string_view name) const;
   /// Returns DATABASE.TABLE, as `renamed` has it.
   [[nodiscard]] std::string whole_name(std::string_view in_database, std::string_view name) const;
-  /// Takes any statement of the log. Returns the new names of the `strayed` shards that it brings back.
-  std::vector<std::string> follow_renames(std::string_view in_database, std::string_view sql);
+  /// Takes any statement of the log. Returns the tables that it renames to a followed name, or drops.
+  std::vector<Change> follow_renames(std::string_view in_database, std::string_view sql);
 };
 
 enum class StatementEffect {
@@ -47,6 +57,22 @@ struct Effect {
     return kind == StatementEffect::moves || kind == StatementEffect::replaces;
   }
 };
+
+/// The settings of a session that decide where a quoted text ends.
+struct Quoting {
+  bool has_no_escapes{false};   ///< sql_mode has NO_BACKSLASH_ESCAPES.
+  bool has_ansi_quotes{false};  ///< sql_mode has ANSI_QUOTES, so double quotes enclose a name.
+  std::uint64_t collation{0};   ///< The number that stands for the client's character set.
+
+  /// Reads the status variables of a statement in the log. Throws StorageError `corrupt`.
+  [[nodiscard]] static Quoting of_status(std::string_view variables);
+  /// Reads an sql_mode as the catalogue shows it.
+  [[nodiscard]] static Quoting of_mode(std::string_view names);
+};
+
+/// Returns the statement as a session with the default settings would have written it. All functions here take
+/// statements in that form.
+[[nodiscard]] std::string with_default_quoting(std::string_view sql, const Quoting& quoting);
 
 /// `database` is the default one of the statement's session.
 [[nodiscard]] Effect effect_on(const FollowedTable& table, std::string_view database, std::string_view sql);

@@ -9,10 +9,14 @@ using backends::enclosed;
 using logs::requirement;
 
 // Columns that not all versions have are read through JSON. A marker is physical and has never held any log.
+// A relay of an earlier release does not take the lock of kMarkAsRelay, and is known only by its default name.
 constexpr std::string_view kSlotState = R"(
 SELECT /* report */ slot_name = ?, active, wal_status = 'lost' OR to_jsonb(slots) ->> 'invalidation_reason' IS NOT NULL,
     confirmed_flush_lsn::text, plugin = 'pgoutput' AND database = current_database(), restart_lsn::text,
-    total_txns > 0, to_jsonb(slots) ->> 'failover' = 'true'
+    total_txns > 0, to_jsonb(slots) ->> 'failover' = 'true',
+    (SELECT concat_ws(' ', 'process ' || pid, '(' || NULLIF(application_name, '') || ')', 'at ' || host(client_addr))
+     FROM pg_stat_activity WHERE pid = active_pid AND application_name <> 'waybill' AND NOT EXISTS (
+        SELECT FROM pg_locks WHERE locktype = 'advisory' AND classid = 1463899470 AND pg_locks.pid = active_pid))
 FROM pg_replication_slots AS slots LEFT JOIN pg_stat_replication_slots USING (slot_name)
 WHERE slot_name = ? OR (slot_name = ? AND slot_type = 'physical' AND wal_status IS NULL AND NOT active))";
 constexpr std::string_view kPublicationComment =
@@ -113,6 +117,7 @@ ReplicationSlot::State ReplicationSlot::state() {
     state.restart = parse_lsn(row->text(5));
     state.has_been_read = row->integer(6) != 0;
     state.fails_over = row->integer(7) != 0;
+    state.stranger = row->text(8);
   }
   const std::optional<std::string> comment = first_text(statements_.get(kPublicationComment).add(publication_));
   state.has_publication = comment.has_value();
@@ -238,7 +243,7 @@ void ReplicationSlot::add_table_findings(const logs::LogTable& table, std::vecto
   }
 }
 
-std::vector<Finding> ReplicationSlot::requirements(logs::LogTables& tables, bool is_known) {
+std::vector<Finding> ReplicationSlot::server_requirements() {
   const State now = state();
   std::vector<Finding> findings;
   for (const Query row(statements_.get(kReplicationSettings)); row->next();) {
@@ -254,10 +259,15 @@ std::vector<Finding> ReplicationSlot::requirements(logs::LogTables& tables, bool
                                      "ALTER SYSTEM SET max_replication_slots = " + std::to_string(row->integer(4) + 2) +
                                          ", and restart the server"));
   }
+  return findings;
+}
+
+std::vector<Finding> ReplicationSlot::requirements(logs::LogTables& tables, bool is_known) {
+  std::vector<Finding> findings = server_requirements();
   for (const std::string& name : tables.names()) add_table_findings(tables.at(name), findings);
   // No change of the publication would help a table that is not logged.
   if (std::ranges::count(findings, "log-table", &Finding::name) == 0)
-    findings.push_back(publication_finding(tables, now, is_known));
+    findings.push_back(publication_finding(tables, state(), is_known));
   return findings;
 }
 

@@ -82,6 +82,12 @@ Finding standby_finding(const std::string& slot, bool can_fail_over, std::string
 
 }  // namespace
 
+Finding stranger_finding(const std::string& slot, const std::string& stranger) {
+  return {Finding::Level::error, "log-slot-reader",
+          "slot " + slot + " is held by the server's " + stranger + ", which is no relay of Waybill",
+          "stop that program, or give this source another slot="};
+}
+
 std::vector<Finding> slot_advice(Connection& connection, ReplicationSlot& slot, bool has_outlasted) {
   Statements& statements = connection.statements();
   std::vector<Finding> findings;
@@ -90,6 +96,10 @@ std::vector<Finding> slot_advice(Connection& connection, ReplicationSlot& slot, 
                         "synchronous_standby_names has *, so the source may acknowledge commits in a standby's place",
                         "list the standbys by their names in synchronous_standby_names"});
   add_held_log(statements, slot.name(), findings);
+  if (const std::string stranger = slot.state().stranger; !stranger.empty()) {
+    findings.push_back(stranger_finding(slot.name(), stranger));
+    findings.back().level = Finding::Level::warning;  // Before a takeover, the connector still runs.
+  }
   for (const Query row(statements.get(kTopology)); row->next();) {
     if (row->integer(0) != 0)
       findings.push_back(patroni_finding(slot.name(), row->text(3), has_outlasted));
