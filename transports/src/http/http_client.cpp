@@ -2,7 +2,6 @@
 
 #include <curl/curl.h>
 #include <netdb.h>
-#include <strings.h>
 #include <sys/socket.h>
 
 #include <algorithm>
@@ -20,6 +19,7 @@
 #include "http/curl_errors.hpp"
 #include "http/html_text.hpp"
 #include "http/http_poller.hpp"
+#include "http/shown_headers.hpp"
 #include "waybill/detail/shared_connections.hpp"
 #include "waybill/error.hpp"
 #include "waybill/redaction.hpp"
@@ -31,23 +31,6 @@ namespace {
 void start_curl() {
   static const CURLcode started = curl_global_init(CURL_GLOBAL_DEFAULT);
   if (started != CURLE_OK) throw ConfigError(std::string("libcurl does not start: ") + curl_easy_strerror(started));
-}
-
-/// Any other header may hold a secret: the route's, a producer's, or the receiver's.
-bool is_harmless_header(const std::string& name) {
-  constexpr auto kHarmless = std::to_array<const char*>(
-      {"ce-specversion",   "ce-id",          "ce-source",        "ce-type",           "ce-subject", "ce-time",
-       "ce-aggregatetype", "ce-aggregateid", "ce-eventversion",  "ce-eventsource",    "ce-topic",   "ce-routingkey",
-       "ce-traceid",       "ce-traceparent", "traceparent",      "idempotency-key",   "webhook-id", "webhook-timestamp",
-       "content-type",     "content-length", "content-encoding", "transfer-encoding", "connection", "date",
-       "server",           "allow",          "retry-after",      "x-request-id",      "prefer"});
-  return std::any_of(kHarmless.begin(), kHarmless.end(),
-                     [&](const char* one) { return ::strcasecmp(one, name.c_str()) == 0; });
-}
-
-std::string shown_header(const std::string& line, bool is_own = false) {
-  const std::string name = line.substr(0, line.find_first_of(":;"));
-  return " | " + (!is_own && is_harmless_header(name) ? line : name + ": ***");
 }
 
 /// One request at a time, and its answer.
