@@ -161,6 +161,24 @@ class Rows(Case):
         self.take_in()
         self.assertEqual(self.stats()["by_status"]["cancelled"], 1)
 
+    @only_on("mariadb", "mysql9")
+    def test_delete_cancels_from_further_on_in_the_log_and_in_each_form_but_not_after_the_due_time(self):
+        self.drain(MEMORY, *self.source(MEMORY))
+        due = int(time.time()) + 4
+        for number in "whole", "key_alone", "compressed", "cleaned_up":
+            self.add(number, due)
+        self.sql("DELETE FROM jobs WHERE number = 'whole'")
+        self.session().each("SET binlog_row_image = 'MINIMAL'", "DELETE FROM jobs WHERE number = 'key_alone'")
+        if KIND == "mariadb":
+            self.stack.callback(self.session(),
+                                "SET GLOBAL log_bin_compress = 0, GLOBAL log_bin_compress_min_len = 256")
+        self.sql.each("SET GLOBAL log_bin_compress = 1, GLOBAL log_bin_compress_min_len = 10" if KIND == "mariadb" else
+                      "SET binlog_transaction_compression = ON", "DELETE FROM jobs WHERE number = 'compressed'")
+        time.sleep(max(0, due + 0.1 - time.time()))
+        self.sql("DELETE FROM jobs")
+        events = self.drain(MEMORY, *self.source(MEMORY, in_flight=1))
+        self.assertEqual([one["event_no"] for one in events], ["cleaned_up"])
+
     def start_printing(self, store, **options):
         file = self.folder / (store[:6] + ".ndjson")
         with file.open("w") as output:
