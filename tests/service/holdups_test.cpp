@@ -355,7 +355,7 @@ TEST_CASE_METHOD(HeldUp, "a subscription is held up by a holder that seems to be
   CHECK(stale.name == "audit");
   CHECK(stale.holder == "relay-10");
   CHECK(stale.deliveries == 2);
-  CHECK(stale.detail == "subscription audit is leased until " + format_time(stale.until.value()) +
+  CHECK(stale.detail == "deliveries to audit are leased until " + format_time(stale.until.value()) +
                             " to relay-10, which seems to be gone");
   CHECK(kinds("e1") == "stale_lease no_relay");
   list({{"relay-10", false}, {.owner = "handler", .members = R"(,"routes_only":true)"}});
@@ -363,6 +363,8 @@ TEST_CASE_METHOD(HeldUp, "a subscription is held up by a holder that seems to be
   list({{"relay-10", false}, {"successor"}});
   CHECK(kinds("e1") == "stale_lease");
   append_numbered({"e3"});
+  CHECK(kinds("e3") == "queued");
+  CHECK(problems(Problem::Kind::stale_lease).at(0).deliveries == 2);
   list({{"relay-10", false}});
   CHECK(problems(Problem::Kind::no_relay).at(0).detail ==
         "no relay is seen for the backlog of 1 event and 3 deliveries");

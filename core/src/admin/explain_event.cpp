@@ -132,7 +132,9 @@ void explain_for_subscription(Situation& situation, Event event, const Delivery&
   else if (delivery.state == Delivery::State::behind)
     explainer.add(Explanation{.kind = Problem::Kind::behind, .detail = "an earlier event of its aggregate goes first"});
   explainer.add_outage();
-  explainer.add(situation.stale_lease_of(condition));
+  if (const subscribed::BatchLease& lease = condition.lease;
+      lease.is_exclusive || std::find(lease.batch.begin(), lease.batch.end(), event.id) != lease.batch.end())
+    explainer.add(situation.stale_lease_of(condition));
   condition.stats.oldest = event.create_time;
   if (!is_served && !situation.does_unlisted_relay_serve(condition.stats)) explainer.add_no_relay();
   explainer.finish(explanations);

@@ -184,10 +184,10 @@ std::optional<Explanation> Situation::explain_partition(const Event& event, cons
 
 std::optional<Problem> Situation::stale_lease_of(const subscribed::Condition& subscription) const {
   const std::string& owner = subscription.stats.served_by;
-  if (owner.empty() || !is_abandoned(relay_of(owner), subscription.lease)) return std::nullopt;
-  Problem problem{.kind = Kind::stale_lease, .until = subscription.lease.until, .holder = owner};
-  problem.detail = "subscription " + subscription.stats.subscription.name + " is leased until " +
-                   format_time(subscription.lease.until) + " to " + owner + ", which seems to be gone";
+  if (owner.empty() || !is_abandoned(relay_of(owner), subscription.lease.time)) return std::nullopt;
+  Problem problem{.kind = Kind::stale_lease, .until = subscription.lease.time.until, .holder = owner};
+  problem.detail = "deliveries to " + subscription.stats.subscription.name + " are leased until " +
+                   format_time(subscription.lease.time.until) + " to " + owner + ", which seems to be gone";
   return problem;
 }
 
@@ -332,7 +332,8 @@ void Situation::add_holdups(const subscribed::Condition& subscription, const Des
     problem.deliveries = deliveries;
     return problems.emplace_back(std::move(problem));
   };
-  if (std::optional<Problem> lease = stale_lease_of(subscription)) add(*std::move(lease), destination.backlog);
+  if (std::optional<Problem> lease = stale_lease_of(subscription))
+    add(*std::move(lease), subscription.lease.is_exclusive ? destination.backlog : subscription.lease.batch.size());
   if (!subscription.blocker || !blocks(*subscription.blocker)) return;
   Problem& blocked = add(explain_order(*subscription.blocker), subscription.behind);
   blocked.is_sampled = subscription.may_have_more;

@@ -42,7 +42,7 @@ class Situation {
   [[nodiscard]] Explanation explain_lease(const Event& event) const;
   /// Explains in whose partition an event is, as `partition` or `stale_lease`, if its route has partitions.
   [[nodiscard]] std::optional<Explanation> explain_partition(const Event& event, const RouteState& route);
-  /// Returns `stale_lease` if a relay that is gone holds the subscription.
+  /// Returns `stale_lease` if a relay that is gone holds deliveries of the subscription.
   [[nodiscard]] std::optional<Problem> stale_lease_of(const subscribed::Condition& subscription) const;
   /// Returns the earlier event of its aggregate that has to go first, if the route keeps order.
   [[nodiscard]] std::optional<Event> predecessor_of(const Event& event, const RouteState& route);

@@ -108,7 +108,7 @@ std::vector<Condition> read_conditions(IEventRepository& store, const Event* eve
       const Progress* progress = txn.progress(one.id);
       if (progress == nullptr) continue;
       Condition& condition = found.emplace_back(Condition{uncounted_stats(one, *progress, txn.now)});
-      if (const BatchLease* lease = progress->first_lease(txn.now)) condition.lease = lease->time;
+      if (const BatchLease* lease = progress->first_lease(txn.now)) condition.lease = *lease;
       if (!may_wait.contains(one.id)) continue;
       if (one.subscription.order.value_or(txn.head.ordered ? Ordering::aggregate : Ordering::none) == Ordering::none)
         continue;

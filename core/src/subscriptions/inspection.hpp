@@ -8,7 +8,7 @@ namespace waybill::subscribed {
 /// Describes a subscription without counting its deliveries, so the statistics' backlog is 0.
 struct Condition {
   SubscriptionStats stats{};
-  Lease lease{};  ///< The lease is that of `stats.served_by`.
+  BatchLease lease{};  ///< The lease is that of `stats.served_by`.
   /// So many of the first held deliveries wait behind another one, and the first of them behind `blocker`.
   std::size_t behind{0};
   bool may_have_more{false};
