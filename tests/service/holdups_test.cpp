@@ -363,7 +363,7 @@ TEST_CASE_METHOD(HeldUp, "a subscription is held up by a holder that seems to be
   list({{"relay-10", false}, {"successor"}});
   CHECK(kinds("e1") == "stale_lease");
   append_numbered({"e3"});
-  CHECK(kinds("e3") == "queued");
+  CHECK(kinds("e3") == "queued queued");  // For its route, and for the subscription.
   CHECK(problems(Problem::Kind::stale_lease).at(0).deliveries == 2);
   list({{"relay-10", false}});
   CHECK(problems(Problem::Kind::no_relay).at(0).detail ==
