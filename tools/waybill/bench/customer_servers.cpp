@@ -1,8 +1,6 @@
 #include "customer_servers.hpp"
 
 #include <netdb.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <sys/epoll.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
@@ -15,16 +13,11 @@
 #include <string_view>
 #include <utility>
 
-#include "process.hpp"
+#include "loopback.hpp"
 #include "samples.hpp"
 
 namespace waybill::bench {
 namespace {
-
-void send_without_delay(int socket) {
-  const int yes = 1;
-  ::setsockopt(socket, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof yes);
-}
 
 /// Returns a socket that listens at the address or is connected to it.
 int open_tcp(const std::string& host, const std::string& port, bool listens) {

@@ -88,6 +88,11 @@ ClosedPort::ClosedPort() : socket_(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC,
 
 ClosedPort::~ClosedPort() { ::close(socket_); }
 
+void send_without_delay(int socket) {
+  const int yes = 1;
+  ::setsockopt(socket, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof yes);
+}
+
 void exec_serve(const std::string& program, const std::string& store, const std::string& port) {
   ::execl(program.c_str(), "waybill", "serve", "--quiet", "--store", store.c_str(), "--listen", port.c_str(), nullptr);
   throw std::runtime_error("can't run " + program);

@@ -40,6 +40,9 @@ class ClosedPort {
   std::uint16_t port_{0};
 };
 
+/// Sets TCP_NODELAY.
+void send_without_delay(int socket);
+
 /// Replaces this process with `waybill serve`.
 void exec_serve(const std::string& program, const std::string& store, const std::string& port);
 
