@@ -81,7 +81,8 @@ case("subscription_erase", first, [1])
 case("subscription_state", rows(lambda one: one.id == 1, lambda one: one.state, "subscription"), [1])
 case("subscription_next_times", next_times, sqlite=[], columns=2)
 case("subscription_states", rows(lambda one: one.id in SOME, of="subscription"), mysql=[])
-case("subscription_set_states", rows(lambda one: one.id in SOME, of="subscription"), mysql=[])
+case("subscription_set_states", rows(lambda one: one.id in SOME, lambda one: (one.id, str(one.id)), "subscription"),
+     mysql=[], shows="id, state", columns=2)
 
 case("event_ids", rows(lambda e: e.id >= ONE, limit=LIMIT), [ONE, LIMIT])
 case("unmarked_ids", lambda w: [e.id for e in w.event if 3 <= e.id <= 9 and not marked(w, e)], [3, 9, "a", 99])
