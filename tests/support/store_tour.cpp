@@ -88,6 +88,7 @@ void subscribe_in_every_way(IEventRepository& store, ManualClock& clock) {
     (void)tables.unmarked(1, 2, 1);
     (void)tables.queued_before(1, clock.now(), 1);
     (void)tables.held_before(1, clock.now(), 1);
+    (void)tables.held_by_time(1, clock.now(), 1);
     (void)tables.restart_held(1, clock.now(), clock.now());
     tables.free_held(0, clock.now());
     tables.dequeue_all({{1, 1000}});

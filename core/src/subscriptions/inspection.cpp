@@ -83,10 +83,10 @@ void add_owed(Transaction& txn, std::span<const Event> events, Ids& owed) {
   }
 }
 
-/// Returns the subscriptions that have held deliveries.
+/// Returns the subscriptions that have held deliveries. Each is asked by its key, so a backlog's size does not matter.
 std::set<Id> with_held_deliveries(Transaction& txn) {
   Tables::BySubscription<std::size_t> asked;
-  for (const auto& [id, oldest] : txn.with_deliveries()) asked.emplace_back(id, 0);
+  for (const Definition& one : txn.catalog.all()) asked.emplace_back(one.id, 0);
   const std::vector<Tables::Front> fronts = txn.tables.fronts(asked);
   std::set<Id> found;
   for (std::size_t at = 0; at < asked.size(); ++at)
