@@ -145,8 +145,10 @@ DELETE FROM waybill_subscription_queue WHERE subscription = ? AND event_id IN ({
 DELETE FROM waybill_subscription_queue WHERE (subscription, event_id) IN ({rows})
 
 -- name: held_first_dues
-SELECT subscription, MIN(due) FROM waybill_subscription_held FORCE INDEX (idx_held_due)
-WHERE subscription IN ({list}) GROUP BY subscription
+-- One index entry for each subscription. MIN() with GROUP BY may read all its held rows.
+SELECT one.id, (SELECT due FROM waybill_subscription_held FORCE INDEX (idx_held_due)
+                WHERE subscription = one.id ORDER BY due LIMIT 1)
+FROM waybill_subscription AS one FORCE INDEX (PRIMARY) WHERE one.id IN ({list})
 
 -- name: held_walk
 -- ? subscription, ? from this id, ? limit.
