@@ -1,8 +1,9 @@
 #pragma once
-// What an operator does, for routes and subscriptions alike. The command and the HTTP API call these functions.
+// The operator's actions as a C++ API: search, retry, cancel and resend events, and pause or resume destinations. They
+// work for routes and subscriptions alike. The `waybill` command and the HTTP API call these functions.
 //
-// Each uses one connection and has its thread rule. All throw StorageError, and ConfigError for a wrong request.
-// listed_relays() and read_relay_list() come with this header, and tell who is at work as `waybill who` does.
+// Each function uses one connection and has its thread rule. All throw StorageError, and ConfigError for a wrong
+// request. This header also provides listed_relays() and read_relay_list(), which list relays as `waybill who` does.
 
 #include <functional>
 #include <map>
@@ -20,7 +21,8 @@ namespace waybill {
 /// Selects events; by default all of them. Thread-confined.
 struct Search {
   EventFilter filter{};  ///< The store evaluates it, with its indexes.
-  /// The library evaluates these on what the filter leaves, so patterns mean the same on every store.
+  /// Further predicates, which the library applies to the rows that pass `filter`. Patterns are matched here and not in
+  /// SQL, so that they mean the same on every store.
   std::vector<std::function<bool(const Glance&)>> tests{};
   /// If set, the search is among this subscription's events, each with the state of that delivery as its own.
   std::string subscription{};
@@ -60,9 +62,9 @@ using Parameters = std::vector<std::pair<std::string, std::string>>;
 /// Refuses an unknown name, an empty value, and any name but `status` that is given twice.
 [[nodiscard]] Search make_search(IEventRepository& store, const Parameters& conditions, SearchSyntax syntax = {});
 
-/// Counts the deliveries of an event that the route `subscriptions:` has finished. That route sends nothing, so the
-/// status `succeeded` does not say that anybody has got the event. Removed subscriptions are not counted, and nothing
-/// is known of an archived event.
+/// Counts by state the subscription deliveries of an event that the route `subscriptions:` has handed over. That route
+/// sends nothing itself, so the event's status `succeeded` does not mean that any subscriber has received it. Removed
+/// subscriptions are not counted, and nothing is known of an archived event.
 struct Handover {
   std::size_t dead{0};
   std::size_t waiting{0};  ///< The number includes the deliveries that are retried.
@@ -129,7 +131,7 @@ struct FailureGroup {
 
 struct FailureGroups {
   std::vector<FailureGroup> groups{};  ///< The largest comes first.
-  std::uint64_t others{0};             ///< So many failures are in none of them.
+  std::uint64_t others{0};             ///< The number of failures that are in none of the listed groups.
 };
 /// Returns up to `limit` groups of the failed events and deliveries that the search finds. Counts are exact. Memory is
 /// bounded, so among many thousand groups the small ones are counted as `others`.
@@ -151,8 +153,8 @@ struct ChangeResult {
   std::size_t changed{0};
   /// The list has each number that was not changed, and why. A search adds only events that it has tried in vain.
   std::vector<std::pair<std::string, std::string>> refused{};
-  std::size_t deliveries{0};  ///< So many of the changed are deliveries of subscriptions that were not named.
-  std::size_t left_out{0};    ///< So many deliveries match too, but Search::with_deliveries is off.
+  std::size_t deliveries{0};  ///< How many of `changed` are deliveries of subscriptions that were not named.
+  std::size_t left_out{0};    ///< How many deliveries matched but were skipped, as Search::with_deliveries is off.
 };
 /// Makes failed events or deliveries, dead or not, due now with all their attempts.
 ChangeResult retry_events(IEventRepository& store, const ChangeRequest& request);

@@ -49,7 +49,7 @@ class ClaimBudget {
   explicit ClaimBudget(const ClaimRequest& request) noexcept
       : whole_(request.max_bytes), per_place_(request.max_bytes == 0 ? 0 : request.max_bytes / request.limit + 1) {}
 
-  // Each of these three starts one pass of the claim, and sets what pass() allows.
+  // A claim makes several passes over the table. Each of these three methods starts one, and sets its budget, pass().
   void begin_share(std::size_t places) noexcept { pass_ = ByteBudget(places * per_place_); }
   void begin_new() noexcept { pass_ = whole_.spent() ? ByteBudget(1) : whole_; }
   void begin_lending() noexcept { pass_ = whole_; }

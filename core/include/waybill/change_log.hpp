@@ -1,6 +1,7 @@
 #pragma once
-// The port to a database's log, in which committed inserts into an outbox table are read (docs/concepts/log.md).
-// waybill/backends/log.hpp opens one, and waybill/transports/sources.hpp makes a source of it.
+// The interface to a database's log (binlog or WAL), from which Waybill reads the committed inserts into an outbox
+// table. This is also known as change data capture; see docs/concepts/log.md. waybill/backends/log.hpp opens a log, and
+// waybill/transports/sources.hpp turns it into a source of events.
 
 #include <cstddef>
 #include <cstdint>
@@ -21,26 +22,26 @@ namespace waybill {
 
 /// An inserted row after the table's mapping. Its values are not checked yet.
 struct LogRow {
-  /// The field of this name says why the row can't be an event.
+  /// The name of the entry in `fields` that holds an error message, if the row can't be turned into an event.
   static constexpr const char* kFlaw = "flaw";
-  /// The field of this name is what ILogReader::look_up() and erase() find the row by. It begins with the source's
-  /// name, followed by kDelayed if the application may still cancel the event or change its due time.
+  /// The name of the entry in `fields` by which ILogReader::look_up() and erase() find the row again. Its value begins
+  /// with the source's name, followed by kDelayed if the application may still cancel the event or change its due time.
   static constexpr const char* kReference = "reference";
   static constexpr const char* kDelayed = " delayed ";
   /// In a reference, LogEvent::home follows this mark, up to the next blank.
   static constexpr const char* kHome = "%%";
-  /// The flaw of a delayed row that was gone when it was first looked for, which was after its due time.
+  /// The error message for a delayed row that was already deleted at its first lookup, which came after its due time.
   static constexpr const char* kGone = "its row was deleted, before or after it was due";
-  /// The place of a row begins so if it was read from the table.
+  /// The prefix of `place` for a row that was read from the table itself and not from the log.
   static constexpr const char* kExisting = "existing ";
 
   /// Columns of biz_outbox_event, but for the payload, with their values as text. NULL values are left out.
   std::vector<std::pair<std::string, std::string>> fields{};
   std::string payload{};
-  std::string place{};  ///< The text is the same whenever the row is read, and no other row has it.
+  std::string place{};  ///< A unique position, which is the same each time that the row is read.
 };
 
-/// The same as a LogRow, with each value in its place in the event.
+/// The same data as a LogRow, but decoded into the members of an event.
 struct LogEvent {
   NewEvent event{};
   std::string place{};
@@ -49,8 +50,9 @@ struct LogEvent {
   /// Whether the row has these values. Otherwise the event has their defaults.
   bool has_version{false};
   bool has_max_retry_count{false};
-  /// It is set if the event's number is only a key, which other tables give too, or this one after TRUNCATE. The part
-  /// before its dot stands for the table, and the rest for the source and the table's present filling.
+  /// A namespace for the event's number. It is set if the number is only a primary key, which may recur in other
+  /// tables, or in this one after TRUNCATE. The part before the dot identifies the table, and the rest identifies the
+  /// source and the table's current contents.
   std::string home{};
 };
 
@@ -61,16 +63,17 @@ struct LogEvent {
 struct LogLag {
   bool is_behind{false};
   std::optional<Duration> age{};              ///< The age of the last commit that was read, by the server's clock.
-  std::optional<std::uint64_t> bytes{};       ///< So much log is unread, with the changes of other tables.
-  std::optional<std::uint64_t> held_bytes{};  ///< So much log the server keeps for this reader.
+  std::optional<std::uint64_t> bytes{};       ///< The bytes of unread log, including the changes of other tables.
+  std::optional<std::uint64_t> held_bytes{};  ///< The bytes of log that the server retains for this reader.
 };
 
+/// The result of one read from the log: the rows, the position after them, and any problems that the reader has seen.
 struct LogBatch {
   std::vector<LogRow> rows{};           ///< The rows are in the order of their commits.
   std::string position{};               ///< A reader that starts here goes on behind these rows.
   std::vector<std::string> losses{};    ///< Each is a sentence on rows that may have been missed.
   bool has_caught_up{false};            ///< All that was committed when the reader started has been returned.
-  bool is_milestone{false};             ///< The position is to be saved before more is read, as the first one is.
+  bool is_milestone{false};             ///< The caller must save the position before it reads more.
   std::vector<std::string> warnings{};  ///< Each is a sentence for the source's log.
   std::string trouble{};                ///< Says why new commits do not reach this server's log, or is empty.
   std::optional<LogLag> lag{};          ///< The lag behind these rows is not set if the reader can't measure it.
@@ -81,7 +84,7 @@ struct LogBatch {
   std::vector<LogEvent> deleted{};
 };
 
-/// Who reads, and for which store.
+/// Identifies the process that reads a log, and the store into which it copies the events.
 struct LogFeed {
   std::string reader{};  ///< No other run of a source has this name.
   std::string store{};   ///< The origin of a store that keeps the position; otherwise it is empty.
@@ -102,7 +105,7 @@ class LogInUse : public StorageError {
   LogFeed recorded_;
 };
 
-/// What the table says of a delayed event now.
+/// The current state of a delayed event's row, which the application may have changed since the insert was read.
 struct RowState {
   bool is_wanted{true};            ///< The row has been neither cancelled, finished nor deleted.
   std::optional<Timestamp> due{};  ///< Without a time it is due at once.
@@ -128,7 +131,7 @@ class ILogReader {
     for (LogRow& row : std::exchange(batch.rows, {})) batch.events.push_back(to_log_event(std::move(row)));
     return batch;
   }
-  /// May be called before start(), which then throws if the log feeds another store.
+  /// Tells the reader which store it feeds. If it is called before start(), that throws if the log feeds another store.
   virtual void introduce(const LogFeed& /*feed*/) {}
   /// Says that the caller's store has finished all events before this position, so that another store could go on
   /// from there.
@@ -147,10 +150,10 @@ class ILogReader {
 
   /// Returns whether start() has ignored the given position, because another reader has had a turn since.
   [[nodiscard]] virtual bool was_replaced() const { return false; }
-  /// Asks the server whether this is still the log's reader, and throws if not. It may be called before start().
+  /// Asks the server whether this is still the log's only reader, and throws if not. It may be called before start().
   virtual void renew() {}
-  /// Returns a reader that is not started and keeps others out in this one's place, or nullptr. Destroying this one
-  /// then ends its stream and its snapshot, which would hinder the server while nothing is read.
+  /// Returns an unstarted reader that takes over this one's exclusive hold on the log, or nullptr. Destroying this
+  /// reader then ends its stream and its snapshot, which would hinder the server while nothing is read.
   [[nodiscard]] virtual std::unique_ptr<ILogReader> reopen() { return nullptr; }
 };
 

@@ -1,5 +1,6 @@
 #pragma once
-// This header is internal to Waybill and not meant for users.
+// The extra store operations that a source needs when it consumes from a message broker. This header is internal to
+// Waybill and not meant for users.
 
 #include <cstdint>
 #include <span>

@@ -1,5 +1,5 @@
 #pragma once
-// When several events in a row become dead letters, the fault is probably the receiver's and not theirs.
+// Warns when several events in a row become dead letters, because the receiver is then probably at fault.
 
 #include <cstddef>
 #include <map>

@@ -1,5 +1,6 @@
 #pragma once
-// The state machine of whatever can fail alone: a destination, one of its addresses or topics, or a handler.
+// The health of a destination as a state machine: its conditions, the signals that change them, and the transitions.
+// The same machine serves anything that can fail on its own: a destination, one of its endpoints, or a handler.
 #include <array>
 #include <cstdint>
 
@@ -16,11 +17,11 @@ enum class DestinationCondition : std::uint8_t {
 
 enum class DestinationSignal : std::uint8_t {
   failed,        ///< An event has failed.
-  third_failed,  ///< The third different event has.
+  third_failed,  ///< Three different events have now failed.
   delivered,     ///< An event has arrived, from this relay or from another.
-  emptied,       ///< No event that has failed is left, so nothing speaks against the destination.
+  emptied,       ///< No failed event is left, so there is no evidence against the destination.
   unavailable,   ///< The outcome of a delivery was Outcome::Kind::unavailable.
-  answered,      ///< It was anything else, even a failure.
+  answered,      ///< A delivery had any other outcome, even a failure.
 };
 
 struct DestinationTransition {

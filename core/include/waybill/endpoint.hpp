@@ -1,5 +1,6 @@
 #pragma once
-// A destination whose address is made from the event has many endpoints, such as a host's paths or a broker's topics.
+// Endpoints, and the limits on claiming events for them. A destination whose URL has placeholders, such as {topic}, has
+// one endpoint for each set of values: a host's paths, say, or a broker's topics. Each can fail on its own.
 
 #include <array>
 #include <compare>

@@ -1,5 +1,6 @@
 #pragma once
-// What is known of a destination and its endpoints, and circuit breakers for programs that deliver by themselves.
+// The types that describe the health of a destination and its endpoints, and circuit breakers per endpoint for programs
+// that run their own delivery loop.
 
 #include <cstddef>
 #include <cstdint>
@@ -48,7 +49,7 @@ struct DestinationState {
   std::vector<PausedEndpoint> endpoints{};  ///< Only the first 20 paused endpoints are listed.
   /// The time is set once three different events have failed or been rejected, until the next delivery.
   std::optional<Timestamp> failing_since{};
-  /// So many percent of the last 100 attempts were deliveries. It is 0 only if none was, and empty before the first.
+  /// The percentage of the last 100 attempts that succeeded. It is 0 only if none did, and empty before the first.
   std::optional<unsigned> success_percent{};
   /// If only some endpoints or handlers are failing, this names the first of them, whose time `failing_since` then is.
   std::string failing_endpoint{};
@@ -67,22 +68,24 @@ struct FailureUnit {
   bool operator==(const FailureUnit&) const = default;
 };
 
-/// Pauses, probes and ramps up each endpoint separately. Thread-compatible.
+/// One circuit breaker for each endpoint, so that a failing endpoint is paused, probed and ramped up again without
+/// holding up the others. Thread-compatible.
 ///
-/// A failure that may be the whole host's (Outcome::maybe_all) can't be told from one endpoint's until some endpoint
-/// answers. Until then, those endpoints take turns at a single probe.
+/// A failure that may be host-wide (Outcome::maybe_all) can't be told from one endpoint's until some endpoint answers.
+/// Until then, the affected endpoints share a single probe and take turns at it.
 class EndpointBreakers {
  public:
   static constexpr std::size_t kMost = 10'000;  ///< No more endpoints than this are remembered.
 
-  /// Says what the outcomes of one batch have changed.
+  /// The state changes that the outcomes of one batch have caused.
   struct News {
     bool answered{false};                ///< The host is up.
     bool all_down{false};                ///< So many endpoints in a row were silent that the host must be down.
     std::vector<PausedEndpoint> paused;  ///< These endpoints were up before the batch.
+    /// The names of the endpoints that are up again.
     std::vector<std::string> back;
     std::vector<PausedEndpoint> failing{};  ///< These were not failing before the batch.
-    std::vector<std::string> recovered{};   ///< These were.
+    std::vector<std::string> recovered{};   ///< These were failing before the batch, and no longer are.
   };
 
   explicit EndpointBreakers(BreakerOptions options = {}) : options_(options), turns_(options) {}
@@ -150,7 +153,7 @@ class EndpointBreakers {
   Endpoint turn_;              ///< This endpoint has the turn, or had it last.
   bool turn_open_{false};      ///< The probe of that turn has not failed yet.
   bool newcomer_next_{false};  ///< The next turn is left to an endpoint that is not paused.
-  std::size_t silent_{0};      ///< So many endpoints fell silent since the host's last answer.
+  std::size_t silent_{0};      ///< The number of endpoints that have not answered since the host last did.
   std::optional<Timestamp> nothing_since_;  ///< The time is the first pause since an event was delivered or refused.
 };
 

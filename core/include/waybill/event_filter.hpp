@@ -1,4 +1,5 @@
 #pragma once
+// The filter and the paging by which queries and operator commands select events.
 
 #include <cstddef>
 #include <cstdint>

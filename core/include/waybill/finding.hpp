@@ -1,4 +1,5 @@
 #pragma once
+// The result type of diagnostic checks, such as those of `waybill doctor` and `waybill setup`.
 
 #include <string>
 

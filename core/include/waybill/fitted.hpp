@@ -1,5 +1,5 @@
 #pragma once
-// This header is internal to Waybill and not meant for users.
+// Shortens over-long texts so that they fit a column and stay distinct. This header is internal, not meant for users.
 
 #include <string>
 #include <utility>

@@ -1,4 +1,5 @@
 #pragma once
+// A cheap, read-only summary of an event (a "glance"), for searches that scan very many rows.
 
 #include <cstdint>
 #include <functional>
@@ -30,6 +31,7 @@ using EventSummary = Glance;  ///< New code should use this name.
 /// Returns false to end the search. The summary is valid only during the call, which must not use the store.
 using GlanceVisitor = std::function<bool(const Glance&)>;
 
+/// Returns a summary that borrows the event's texts.
 [[nodiscard]] inline Glance glance_at(const Event& event) {
   const auto or_empty = [](const auto& text) { return text ? std::string_view{*text} : std::string_view{}; };
   return {event.id,

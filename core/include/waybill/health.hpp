@@ -24,9 +24,9 @@ struct StoreCounts {
   Backlog backlog{};
   std::vector<ChannelBacklog> by_channel{};
   std::vector<SubscriptionStats> subscriptions{};
-  std::uint64_t unwritten{0};       ///< So many pending events of the whole store are delivered but not yet written.
-  std::vector<Finding> findings{};  ///< They say what other writers got wrong. count_store() leaves them to its caller.
-  bool is_sampled{false};           ///< `by_channel` counts only the front of the backlog.
+  std::uint64_t unwritten{0};       ///< The pending events of the whole store that are delivered but not yet written.
+  std::vector<Finding> findings{};  ///< Problems that other programs' writes cause. count_store() leaves this empty.
+  bool is_sampled{false};           ///< `by_channel` counts only the first part of the backlog.
 };
 
 /// Counts a store. `request` narrows StoreCounts::stats only. Throws StorageError.
@@ -69,7 +69,7 @@ struct DestinationHealth {
   std::string rate{};                 ///< The rate limit, as in `100/s`, is empty if there is none.
   std::optional<Timestamp> oldest{};  ///< Its backlog has waited since then. read_health() sets it.
   std::string oldest_event{};         ///< The number of the event that has waited so long, if it is a route's.
-  std::uint64_t expired{0};           ///< So many events or deliveries have expired by its max_age.
+  std::uint64_t expired{0};           ///< The number of events or deliveries that have expired by its max_age.
 };
 /// Returns the enumerator's name.
 [[nodiscard]] std::string_view to_string(DestinationHealth::Status status) noexcept;
@@ -113,8 +113,9 @@ struct Problem {
   std::string name{};  ///< The name of the destination, relay or source, or empty if the whole store is meant.
   std::optional<DestinationHealth> destination{};
   std::optional<Timestamp> since{};  ///< The time is not set when the beginning is unknown.
-  std::uint64_t events{0};           ///< So many events wait or are dead. For a source, they wait at the broker.
-  std::uint64_t deliveries{0};       ///< So many deliveries to subscriptions wait or are dead.
+  /// The number of events that wait or are dead. For a source, they wait at the broker.
+  std::uint64_t events{0};
+  std::uint64_t deliveries{0};       ///< The number of deliveries to subscriptions that wait or are dead.
   std::string reason{};              ///< The reason is the last error, or the reason given for a pause.
   std::string detail{};              ///< The detail says all of the above in one English sentence.
   std::optional<Timestamp> until{};  ///< The time is set if the reason ends by itself, or is looked at again then.
@@ -133,10 +134,11 @@ using Explanation = Problem;  ///< New code should use this name where the reaso
 struct StoreHealth {
   std::vector<DestinationHealth> routes{};         ///< The list is empty if no relay has run yet.
   std::vector<DestinationHealth> subscriptions{};  ///< They are in the order of StoreCounts::subscriptions.
-  std::optional<std::uint64_t> unroutable{};       ///< No route takes so many events. It is not set without routes.
-  std::size_t relays{0};                           ///< So many are listed as running.
-  std::vector<Problem> problems{};                 ///< The list is empty if nothing is stuck.
-  std::vector<Explanation> waits{};                ///< Destinations wait for these reasons too, which are no faults.
+  /// The number of events that match no route. It is not set without routes.
+  std::optional<std::uint64_t> unroutable{};
+  std::size_t relays{0};             ///< The number of relays that are listed as running.
+  std::vector<Problem> problems{};   ///< The list is empty if nothing is stuck.
+  std::vector<Explanation> waits{};  ///< Destinations wait for these reasons too, which are no faults.
   std::vector<SourceState> sources{};
   StoreRules rules{};
 };
@@ -176,7 +178,7 @@ struct StoreTotals {
 };
 [[nodiscard]] StoreTotals totals_of(const StoreCounts& counts);
 
-/// Returns what usually mends a destination that has failed with this error.
+/// Returns advice on how to fix a destination that has failed with this error.
 [[nodiscard]] std::string_view cure_for(std::string_view error);
 /// Returns the command line for a verb, up to its own arguments. By default it is `waybill VERB`.
 using CommandSpelling = std::function<std::string(std::string_view verb)>;
@@ -186,7 +188,7 @@ using CommandSpelling = std::function<std::string(std::string_view verb)>;
 /// Describes one attempt at a destination. A route records only those that failed.
 struct RecentAttempt : DeliveryAttempt {
   std::string event_no{};   ///< The number is that of its first event, and empty if that has left the table.
-  std::uint64_t events{1};  ///< So many events of one batch had the same answer.
+  std::uint64_t events{1};  ///< The number of events of one batch that had the same answer.
 };
 /// Counts failed attempts by cause_of() (admin.hpp).
 struct FailureCause {

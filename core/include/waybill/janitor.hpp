@@ -1,5 +1,6 @@
 #pragma once
-// Retention runs beside the writers and relays of a store. See docs/operating/retention.md.
+// The retention cleaner ("janitor"), which archives and purges finished events while the store's writers and relays
+// keep running. See docs/operating/retention.md.
 
 #include <cstddef>
 #include <functional>
@@ -32,16 +33,19 @@ struct JanitorOptions {
 struct JanitorReport {
   std::size_t archived{0};
   std::size_t purged{0};
-  std::size_t days{0};                 ///< The daily counts of so many days have changed.
-  std::size_t pages{0};                ///< So many pages were returned to the file system.
+  std::size_t days{0};                 ///< The number of days whose daily counts have changed.
+  std::size_t pages{0};                ///< The number of database pages that were returned to the file system.
   std::vector<StorageError> errors{};  ///< Each has ended one kind of work, which the next pass tries again.
 };
 
-/// Purges and archives old events, updates the daily counts and frees disk space, in short steps. Thread-confined.
+/// Purges and archives old events, updates the daily counts and frees disk space. Thread-confined.
 ///
-/// Cleaners with the same retention leave the work to the one that did it last, until that one has been silent for two
-/// passes or has failed. That only saves effort, since two at once do no harm. A pass over an unchanged store seldom
-/// writes. While the store's rules can't be read, nothing is removed.
+/// It works in short steps with pauses between them, because one large transaction would lock out the store's writers.
+/// Removal can't be undone, so nothing is removed while the store's rules can't be read.
+///
+/// If several processes run a cleaner with the same retention, they leave the work to the one that did it last, until
+/// that one has been silent for two passes or has failed. That only saves effort, since two at once do no harm. A pass
+/// over an unchanged store seldom writes.
 class Janitor {
  public:
   /// A Rest runs between two steps, and should sleep so long to let other writers in. Returning false ends the pass.
@@ -68,7 +72,7 @@ class Janitor {
   JanitorOptions options_;
   Rest rest_;
   std::string note_;
-  std::string turn_{};  ///< The turn is what this cleaner last wrote into the note.
+  std::string turn_{};  ///< The text that this cleaner last stored to say that the work is its own.
   bool ended_{false};   ///< The running pass has been ended.
   bool has_days_{true};
 };

@@ -1,5 +1,5 @@
 #pragma once
-// The clock of unit tests. waybill/backends/testing.hpp has the rest of their kit.
+// A fake clock for an application's unit tests. waybill/backends/testing.hpp has the rest of the test kit.
 
 #include <atomic>
 #include <chrono>

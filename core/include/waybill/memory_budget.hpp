@@ -1,5 +1,5 @@
 #pragma once
-// This header is internal to Waybill and not meant for users.
+// Sizes in-memory queues by the memory that the process may use. This header is internal and not meant for users.
 
 #include <cstddef>
 

@@ -1,5 +1,5 @@
 #pragma once
-// The base of a store that only delivers. See docs/reference/extending.md.
+// A base class for a custom store that supports delivery only. See docs/reference/extending.md.
 
 #include <map>
 #include <string>

@@ -1,4 +1,5 @@
 #pragma once
+// Helpers for creating an event and appending it to an outbox.
 
 #include <functional>
 #include <span>

@@ -1,6 +1,7 @@
 #pragma once
-// A destination that stays down is paused, and Waybill appends an event when it is paused and when it is back. Routes
-// and subscriptions follow the same rule; see docs/concepts/retries.md.
+// Pauses a destination automatically when it has been down for its setting `pause_after`, and resumes it when it is
+// back. Waybill appends an event at both moments. Routes and subscriptions follow the same rule; see
+// docs/concepts/retries.md.
 //
 // This pause is kept apart from an operator's, so neither lifts the other.
 
@@ -46,10 +47,11 @@ bool resume_destination(IEventRepository& store, const std::string& key, std::st
 /// Forgets the outage of a destination that is gone, without an event. Throws StorageError.
 void forget_destination(IEventQueries& store, const std::string& key);
 
-/// Shares the runs of failures of one relay's destinations with all other relays of the store, and pauses and resumes
-/// destinations in agreement with them. It has no thread and no clock. Thread-safe.
+/// Keeps the failure streaks and automatic pauses of one relay's destinations in step with those of all other relays,
+/// by way of the store. It has no thread and no clock. Thread-safe.
 ///
-/// A SubscriptionRelay has one of its own. For routes, call look() from RunnerOptions::steer and return its result.
+/// A SubscriptionRelay has one of its own. For routes, call look() from the runner's control hook,
+/// RunnerOptions::steer, and return its result.
 class OutageWatch {
  public:
   struct Destination {
@@ -70,10 +72,10 @@ class OutageWatch {
 
   /// Replaces the list of destinations that are watched.
   void follow(std::vector<Destination> destinations);
-  /// Records what the gates have seen, pauses or resumes them as the store says, and appends the events still owed.
-  /// `stopwatch` is any monotonic time. The store is asked at once when an outage begins or ends, otherwise at most
-  /// once a second, and never while nothing happens. A StorageError is logged and delays no pause. Returns whether
-  /// there may be new work.
+  /// Synchronizes with the store: records what the gates have seen, pauses or resumes them as the store says, and
+  /// appends any `paused` or `resumed` event that is still outstanding. `stopwatch` is any monotonic time. The store is
+  /// asked at once when an outage begins or ends, otherwise at most once a second, and never while nothing happens. A
+  /// StorageError is logged and delays no pause. Returns whether there may be new work.
   bool look(IEventRepository& store, Duration stopwatch);
   /// Makes look() read what other relays have recorded, once the second has passed. Call it when events are claimed.
   void expect_news() noexcept { expects_news_ = true; }

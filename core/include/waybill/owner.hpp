@@ -1,5 +1,5 @@
 #pragma once
-// This header is internal to Waybill and not meant for users.
+// The unique name under which a process holds leases. This header is internal to Waybill and not meant for users.
 
 #include <string>
 

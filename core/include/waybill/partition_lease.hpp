@@ -1,6 +1,6 @@
 #pragma once
-// Relays divide the partitions among themselves (docs/operating/scale.md). This header is internal and not meant for
-// users.
+// The leases by which several relays divide a store's 64 partitions among themselves (docs/operating/scale.md). This
+// header is internal and not meant for users.
 
 #include <atomic>
 #include <functional>
@@ -14,8 +14,8 @@
 
 namespace waybill {
 
-/// Keeps one relay's lease on its share of each route's partitions in a note of the store. It has no clock or thread of
-/// its own. Thread-compatible, but any thread may call held() and own_in().
+/// Keeps one relay's lease on its share of each route's partitions. The leases of all relays are in one metadata entry
+/// (note) of the store. It has no clock or thread. Thread-compatible, but any thread may call held() and own_in().
 ///
 /// A relay takes only partitions that their holder has given up or whose lease has run out. So no partition of a route
 /// has two holders, and a new relay waits until the others have renewed.
@@ -24,20 +24,20 @@ class PartitionLease {
   /// What a relay asks for one route.
   struct Demand {
     bool wanted{true};  ///< A relay that can't deliver leaves the route's partitions to the others.
-    /// These leave held() like others, but no other relay gets them until a later renewal.
+    /// Partitions with deliveries under way. They may leave held(), but no other relay gets them until a later renewal.
     Partitions busy{0};
     bool takes_rest{false};  ///< Without `wanted`: it takes the free ones for as long as no other relay wants any.
   };
   /// What the last renewal has brought for one route.
   struct Share {
     bool wanted{true};
-    bool is_whole{false};  ///< The relay holds as many partitions as are its due.
+    bool is_whole{false};  ///< The relay holds its full share of the partitions.
     Partitions kept{0};    ///< These are the partitions of held() and the busy ones.
     Partitions gained{0};  ///< Others may have held these since this relay did.
   };
   /// Who holds a lease at the moment.
   struct Holders {
-    std::string note{};  ///< The text that says so.
+    std::string note{};  ///< The text of the metadata entry that lists the leases.
     bool owner{false};
     bool others{false};
   };
@@ -63,7 +63,7 @@ class PartitionLease {
   /// Calls renew_routes() for a relay that wants all its routes, and is `busy` with the same partitions in each.
   bool renew(IEventRepository& store, Partitions busy = Partitions{0});
   void resign(IEventRepository& store);
-  /// Takes nothing, and writes only to correct the leases after a step of the clock.
+  /// Reports who holds leases, without taking any. It writes only to correct the leases after a step of the clock.
   [[nodiscard]] Holders look(IEventRepository& store);
 
   [[nodiscard]] std::size_t routes() const noexcept { return shares_.size(); }

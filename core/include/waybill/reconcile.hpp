@@ -14,7 +14,7 @@
 
 namespace waybill {
 
-/// Says how far back the other side remembers.
+/// Says how far back the records of the receiving side reach. An older event can't be judged missing.
 struct Coverage {
   /// What arrived before this time may have been deleted. It is unset if nothing was ever deleted, and
   /// Timestamp::max() if anything may have been.
@@ -24,7 +24,7 @@ struct Coverage {
   bool has_deleted{false};           ///< It is a recorded fact that something was deleted.
 };
 
-/// Says whether a destination sends an event to the other side.
+/// Says whether a destination sends an event to the receiver that is being compared (`here`), or to another one.
 enum class Reach { unknown, here, elsewhere };
 
 /// The numbers of the events that have arrived somewhere. Thread-confined; an object serves one call of reconcile().

@@ -103,7 +103,8 @@ struct ServiceOptions {
 
   std::size_t smallest_batch{0};    ///< See RelayOptions::smallest_batch.
   bool waits_while_failing{false};  ///< See RelayOptions::waits_while_failing.
-  /// An option that has its default gives way to the store's rule, unless the rule's name is here, such as `batch`.
+  /// The names of the rules, such as `batch`, whose options the caller has set explicitly. Any other option that has
+  /// its default yields to the store's rule.
   std::vector<std::string> named{};
   /// See RunnerOptions::idle_poll. The store's rule sets it, unless `poll` or `recovery` is given.
   Duration idle_poll{0};
@@ -160,9 +161,9 @@ struct StoreStatus {
 
 /// What a service has done with one store.
 struct StoreReport {
-  RunSummary summary{};                 ///< The summary adds up routes and subscriptions.
+  RunSummary summary{};                 ///< The totals of routes and subscriptions together.
   std::optional<std::uint64_t> left{};  ///< The backlog at the end; not set when the store was away or has no routes.
-  std::size_t dead_deliveries{0};       ///< So many of the summary's dead are those of subscriptions.
+  std::size_t dead_deliveries{0};       ///< How many of the dead in `summary` are deliveries of subscriptions.
   std::vector<SourceStatus> sources{};
 };
 

@@ -76,8 +76,9 @@ class StoreRules {
   [[nodiscard]] std::string value(std::string_view name) const;
   /// Returns whether the rule holds for a process that asks for something else.
   [[nodiscard]] bool binds(std::string_view name) const;
-  /// Returns the value by which a process goes if it asks for `asked`, and logs a difference. Either may be empty, for
-  /// no wish and for no rule. Of two ages for retention the longer one counts, since deleting can't be undone.
+  /// Returns the value that applies to a process which asks for `asked`, and logs a difference. An empty `asked` means
+  /// no preference, and an empty result no value. Of two retention ages the longer wins, since deleting can't be
+  /// undone.
   [[nodiscard]] std::string resolve(std::string_view name, const std::string& asked, const LogSink& log) const;
 
   /// Applies changes with the origin, time and author of `stamp`; `preset` goes first. Names and choices may have any

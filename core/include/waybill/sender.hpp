@@ -1,6 +1,7 @@
 #pragma once
-// The port to a destination that takes events through a window: each event begins when a slot is free, and has its
-// outcome as soon as that is known. docs/contributing/architecture.md explains the window.
+// The interface for concurrent delivery. The relay keeps its claimed events in a sliding window (IWindow). A sender
+// (ISender) takes an event from it whenever it has a free slot, and reports each outcome as soon as it is known. So,
+// unlike with a batch, one slow event does not hold up the rest. See docs/contributing/architecture.md.
 
 #include <cstddef>
 #include <functional>
@@ -12,10 +13,10 @@
 
 namespace waybill {
 
-/// An event that has begun. It and its event stay valid until it is ended or put back.
+/// An event that is in flight. This object and its event stay valid until IWindow::end() or put_back().
 struct BegunEvent {
   const Event* event{nullptr};
-  Duration budget{0};  ///< It must end within so long from its beginning.
+  Duration budget{0};  ///< The time allowed for the delivery, counted from its beginning.
 };
 
 /// Hands a sender the events that may begin, and takes their outcomes. It keeps the order of each aggregate.
@@ -28,8 +29,8 @@ class IWindow {
   /// Returns the next event of the aggregate, or nullptr. `last` is the latest of it under way. This is for a sender
   /// that keeps the order itself, so that no event arrives unless those before it have.
   [[nodiscard]] virtual BegunEvent* begin_follower(BegunEvent& last) = 0;
-  /// `unavailable` may also give back the waiting events of its endpoint, or of the whole destination. `not_attempted`
-  /// gives this one back to the store, where it is due after Outcome::retry_after.
+  /// Reports the outcome of a delivery. `unavailable` may also release the waiting events of its endpoint, or of the
+  /// whole destination. `not_attempted` releases this event to the store, where it is due after Outcome::retry_after.
   virtual void end(BegunEvent& delivery, Outcome outcome) = 0;
   /// The event waits for another turn, as if it had not begun.
   virtual void put_back(BegunEvent& delivery) = 0;
@@ -41,7 +42,7 @@ class IPoller {
  public:
   virtual ~IPoller() = default;
 
-  /// Moves all their deliveries on, and waits up to `wait` for one to end. It may return sooner.
+  /// Makes progress on the deliveries of all its senders, and waits up to `wait` for one to end. It may return sooner.
   virtual void poll(Duration wait) = 0;
   /// Ends the wait of a running or the next poll(). Thread-safe.
   virtual void wake() noexcept = 0;
@@ -59,8 +60,8 @@ class ISender {
   /// return sooner, and later only while it is in a call that blocks. While deliveries are under way, it is called
   /// again and again with the same window. At is_delivery_interrupted() it ends them all.
   virtual void advance(IWindow& window, Duration wait) = 0;
-  /// Shortens the wait of a running or the next advance(), because the window has new events. Thread-safe. Any call of
-  /// a window may lead to it, so the sender must hold no lock then that this takes.
+  /// Shortens the wait of a running or the next advance(), because the window has new events. Thread-safe. Any method
+  /// of the window may call it, so a sender must not call the window while it holds a lock that wake() takes.
   virtual void wake() noexcept {}
   /// Forgets all that is under way, without ending it. It is called after advance() has thrown.
   virtual void abandon() noexcept {}

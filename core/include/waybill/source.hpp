@@ -1,5 +1,6 @@
 #pragma once
-// A source brings events into a store while a RelayService runs. waybill/transports/sources.hpp has those of brokers.
+// The interface of a source, which brings events from a broker or a database's log into a store while a RelayService
+// runs. waybill/transports/sources.hpp has the built-in sources.
 
 #include <cstdint>
 #include <functional>
@@ -40,13 +41,13 @@ class IEventSource {
   virtual void run() = 0;
   virtual void stop() noexcept = 0;
   [[nodiscard]] virtual SourceStatus status() const = 0;
-  /// Is called once when both run() and the service's deliveries have ended, for a last note of how far all has come.
+  /// Is called once when both run() and the service's deliveries have ended, so that the source can save its position.
   virtual void finish() noexcept {}
   /// While this is false, the service begins no delivery from the source's store. Must be quick and thread-safe.
   [[nodiscard]] virtual bool allows_delivery() const noexcept { return true; }
 };
 
-/// Adds something to a connection, such as tracing. It may be empty.
+/// A function that wraps a connection in a decorator, such as one for tracing. It may be empty.
 using WrapStore = std::function<std::unique_ptr<IEventRepository>(std::unique_ptr<IEventRepository>)>;
 
 /// What a source gets from its service.

@@ -1,5 +1,5 @@
 #pragma once
-// The counts that IEventQueries gives.
+// The statistics that a store reports through IEventQueries: events by status, and the size and age of the backlog.
 
 #include <array>
 #include <cstddef>
@@ -15,8 +15,8 @@ namespace waybill {
 struct StatsRequest {
   std::optional<std::string> event_type;
   std::optional<std::string> topic;
-  std::optional<Timestamp> created_from;   ///< inclusive
-  std::optional<Timestamp> created_until;  ///< exclusive
+  std::optional<Timestamp> created_from;   ///< This bound is inclusive.
+  std::optional<Timestamp> created_until;  ///< This bound is exclusive.
 };
 
 /// Counts the events that a full buffer has dropped from one class of its drop order.
@@ -28,19 +28,19 @@ struct DroppedClass {
 
 /// Tells of the times when a damaged file was rebuilt.
 struct Salvages {
-  std::uint64_t lost{0};  ///< All of them together have lost so many events.
+  std::uint64_t lost{0};  ///< The number of events that all salvages together have lost.
   Timestamp last{};
   std::string report{};  ///< The report says what the last one lost. It is empty if that was not recorded.
 };
 
 struct Stats {
-  std::array<std::uint64_t, 5> by_status{};  ///< index: the status number
-  std::uint64_t dead{0};                     ///< part of failed
-  std::optional<Timestamp> oldest_pending;   ///< as Backlog::oldest, of the pending events
-  // Of the whole store, whatever the request says:
-  std::uint64_t archived{0};             ///< rows in the archive table
-  std::uint64_t purged{0};               ///< removed for good by purge
-  std::uint64_t dropped{0};              ///< removed undelivered by a full buffer
+  std::array<std::uint64_t, 5> by_status{};  ///< The index is the number of the Status.
+  std::uint64_t dead{0};                     ///< Dead events are also counted under the status `failed`.
+  std::optional<Timestamp> oldest_pending;   ///< As Backlog::oldest, but only among the pending events.
+  // The remaining members describe the whole store, whatever the request selects.
+  std::uint64_t archived{0};             ///< The rows in the archive table.
+  std::uint64_t purged{0};               ///< The events that a purge has deleted.
+  std::uint64_t dropped{0};              ///< The undelivered events that a full buffer has dropped.
   std::optional<Timestamp> last_drop{};  ///< The time is not set for drops by releases that did not record it.
   /// The list is sorted by pattern. It lacks the part of `dropped` that was dropped without a drop order.
   std::vector<DroppedClass> dropped_by_class{};
@@ -49,22 +49,23 @@ struct Stats {
   [[nodiscard]] std::uint64_t of(Status status) const { return by_status[static_cast<std::size_t>(status)]; }
 };
 
-/// Pending + in progress + failed-and-retryable.
+/// Counts the events that still have to be delivered: those that are pending, in progress, or failed with attempts
+/// left.
 struct Backlog {
   std::uint64_t pending{0};
   std::uint64_t in_progress{0};
   std::uint64_t retryable{0};
-  /// create_time of the one with the smallest id; those from the future count only when there is no other.
+  /// The create_time of the event with the smallest id. A time in the future counts only if there is no other.
   std::optional<Timestamp> oldest;
   std::optional<std::uint64_t> dead{};  ///< Dead events are no part of the backlog. A store need not count them here.
   [[nodiscard]] std::uint64_t depth() const { return pending + in_progress + retryable; }
 };
 
-/// The backlog by destination.
+/// The backlog of one combination of channel and topic, which are the fields that choose an event's route.
 struct ChannelBacklog {
   std::string publish_channel;
   std::optional<std::string> topic;
-  std::uint64_t depth{0};  ///< pending, in progress, failed and retryable: as Backlog::depth()
+  std::uint64_t depth{0};  ///< The events are counted as in Backlog::depth().
 };
 
 /// Holds the answers of IEventQueries::stats() for all events, of backlog() and of backlog_by_channel().

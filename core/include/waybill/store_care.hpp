@@ -1,4 +1,6 @@
 #pragma once
+// The optional maintenance interface of SQL stores ("care" means maintenance). It also has the methods by which an idle
+// relay waits for work cheaply.
 
 #include <cstddef>
 #include <cstdint>
@@ -28,7 +30,8 @@ class IStoreCare {
   virtual void work_in_background() = 0;
   /// If much of the file is unused, returns up to `pages` pages to the file system. The result is their number.
   [[nodiscard]] virtual std::size_t return_space(std::size_t pages) = 0;
-  /// Returns whether events that finished under a wrong clock wait for archive() or purge() to start their age.
+  /// Returns whether some events finished while the clock was wrong, and archive() or purge() has yet to give them a
+  /// time from which their age counts.
   [[nodiscard]] virtual bool has_undated() = 0;
   /// Returns warnings and errors about changes or rows from other programs that keep events from being delivered
   /// properly; by default none. It only reads and is quick at any size. diagnose() includes these findings.
@@ -43,11 +46,12 @@ class IStoreCare {
   [[nodiscard]] virtual std::shared_ptr<void> watch_file() { return nullptr; }
 
   // An idle relay calls these two in turn, in place of wait_for_work(), which asks a server many times a second.
-  /// Returns whether the store has them. Only those on a server do.
+  /// Returns whether the store supports doze() and has_news(). Only a store on a server does.
   [[nodiscard]] virtual bool can_doze() const noexcept { return false; }
-  /// Blocks until the server announces a commit, wake() is called or `timeout` has passed. It looks for nothing.
+  /// Awaits a notification: blocks until the server announces a commit, wake() is called or `timeout` has passed. It
+  /// does not query for work.
   virtual void doze(Duration /*timeout*/) {}
-  /// Looks once, and returns whether there may be new work. Unlike wait_for_work(), it also tells of what is usually
+  /// Queries once, and returns whether there may be new work. Unlike wait_for_work(), it also reports what is usually
   /// left to the next claim, such as an expired lease, a new due time, or a due event that had to wait.
   [[nodiscard]] virtual bool has_news() { return true; }
 };

@@ -1,5 +1,5 @@
 #pragma once
-// The rules that a relay relies on in any store, as a check that you can run on your own. See
+// A conformance check for custom stores: check_store() tests the behaviour that a relay relies on. See
 // docs/reference/extending.md.
 
 #include <memory>

@@ -1,5 +1,5 @@
 #pragma once
-// What a store says about itself, so that nobody has to look into its URL.
+// The properties and capabilities that a store reports about itself, so that no code has to infer them from its URL.
 
 #include <optional>
 #include <string>
@@ -35,7 +35,7 @@ struct StoreTraits {
   FixedFields fixed_fields{};
   /// Tells the stores in one `file` apart. It is empty for Waybill's own table.
   std::string name_in_file{};
-  /// Claims heed RouteRule::retries, and settlements Settlement::charge.
+  /// The store's claims honour RouteRule::retries, and its settlements honour Settlement::charge (the attempt cost).
   bool holds_retries{false};
   /// An event has one of these as its `max_retry_count` if its producer sets none. RetryPolicy::attempts() replaces
   /// only those. The list is empty if the limit is the application's in any case.

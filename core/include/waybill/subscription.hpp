@@ -58,7 +58,8 @@ struct Subscription {
   std::string breaker{};  ///< BreakerOptions::parse() gives its syntax.
   std::string rate{};     ///< RateLimit::parse() gives its syntax.
   std::optional<Duration> deadline{};
-  std::optional<std::int32_t> attempts{};  ///< So many may fail. The default is max_retry_count, or 12 for a webhook.
+  /// How many attempts may fail. The default is max_retry_count, or 12 for a webhook.
+  std::optional<std::int32_t> attempts{};
   std::optional<Ordering> order{};
   std::optional<DeadHead> dead_head{};
   bool cancel_dead{false};

@@ -1,5 +1,6 @@
 #pragma once
-// SubscriptionRelay takes one step at a time. It has no thread, clock, sleep or randomness of its own.
+// The delivery logic for subscriptions: it fans new events out to them, claims their deliveries and records the
+// outcomes. It has no thread, clock, sleep or randomness of its own. SubscriptionRunner calls it step by step.
 
 #include <functional>
 #include <memory>
@@ -57,7 +58,7 @@ class SubscriptionRelay {
   void request_stop() noexcept;
   /// As request_stop(), and asks their transports to end what they have begun.
   void interrupt() noexcept;
-  /// Makes the next steps search everywhere for overlooked events, and report `more` until done. Use it to drain.
+  /// Starts a full scan for overlooked events. The next steps report `more` until it is done. Use it to drain.
   void look_everywhere();
 
   /// Returns how many subscriptions have deliveries that were handed out and are not recorded yet.

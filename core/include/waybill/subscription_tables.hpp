@@ -1,6 +1,10 @@
 #pragma once
-// A store implements this interface to keep subscriptions. It only reads and writes rows: all rules are in the core
+// The interface that a store implements to keep subscriptions. It only reads and writes rows: all logic is in the core
 // (docs/contributing/architecture.md), so that every store behaves alike.
+//
+// Each new event is "offered" to the subscriptions once, which means that it is checked against their filters. A
+// fan-out record ("mark") stores which of them were given the event ("takers"). Each of those gets a row in its queue.
+// A delivery that fails or has to wait moves from the queue to the subscription's deferred ("held") deliveries.
 
 #include <cstdint>
 #include <functional>
@@ -36,12 +40,12 @@ class ISubscriptionTables {
     std::string name{};
     std::string definition{};
   };
-  /// A mark is the fan-out record of an event: it says who was given it. An event without one must not be removed.
+  /// The fan-out record of an event, whose `takers` encodes its recipients. An event without one must not be removed.
   struct Mark {
     Id event{0};
     std::string takers{};
   };
-  /// Holds a delivery that has left the queue unfinished, because it failed or has to wait.
+  /// A deferred delivery: one that has left the queue unfinished, because it failed or has to wait.
   struct Held {
     static constexpr Timestamp kNever = Timestamp::max();
     Id event{0};
@@ -79,7 +83,7 @@ class ISubscriptionTables {
   /// Pairs the id of a subscription with a value of its own.
   template <class Value>
   using BySubscription = std::vector<std::pair<Id, Value>>;
-  /// Holds what a claim must know of a subscription before it can choose deliveries.
+  /// The head of a subscription's queue and its next due time, which a claim must know before it can choose deliveries.
   struct Front {
     std::vector<Queued> queued{};  ///< These are the first rows of its queue.
     /// The first held delivery is due then, which may be Held::kNever. It is empty if none is held.
@@ -115,7 +119,8 @@ class ISubscriptionTables {
   /// Returns a number that changes when another connection commits, or nullopt if the store can't tell.
   [[nodiscard]] virtual std::optional<std::int64_t> commits() { return std::nullopt; }
 
-  /// Returns "" if there is no subscription. The tables may then be missing, and only set_head() may be called.
+  /// Returns the subscriptions' header record, or "" if there is no subscription. The tables may then be missing, and
+  /// only set_head() may be called.
   [[nodiscard]] virtual std::string head() = 0;
   virtual void set_head(const std::string& head) = 0;
   /// Returns the store's time, or nullopt if it can't be read within a transaction.
@@ -159,7 +164,7 @@ class ISubscriptionTables {
   [[nodiscard]] virtual std::vector<std::pair<Id, Timestamp>> next_times() = 0;
   [[nodiscard]] virtual Counts count(Id subscription) = 0;
 
-  // Marks:
+  // Fan-out records (marks):
 
   [[nodiscard]] virtual std::vector<Mark> marks(IdList events) = 0;
   [[nodiscard]] virtual Ids marked(const Walk& walk) = 0;
@@ -176,7 +181,7 @@ class ISubscriptionTables {
   virtual void enqueue(Id subscription, IdList events, Timestamp now) = 0;
   virtual void dequeue(Id subscription, IdList events) = 0;
 
-  // A subscription's held deliveries:
+  // A subscription's deferred (held) deliveries:
 
   [[nodiscard]] virtual std::vector<Held> held(Id subscription, const Walk& walk) = 0;
   [[nodiscard]] virtual std::vector<Held> held_among(Id subscription, IdList events) = 0;

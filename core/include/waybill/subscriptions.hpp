@@ -1,4 +1,6 @@
 #pragma once
+// The C++ API for adding, changing and inspecting the subscriptions that a store keeps. See
+// docs/concepts/subscriptions.md.
 
 #include <functional>
 #include <optional>

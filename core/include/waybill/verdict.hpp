@@ -1,7 +1,8 @@
 #pragma once
 // The verdict on a store's health, which `waybill check`, `doctor --strict`, the dashboard, the metrics and the status
-// of handlers all show. It answers two questions: can this process work, and do events arrive? Only the first is for a
-// probe. All processes of a store share the second answer, so a probe that went by it would take all out of service.
+// of handlers all show. It answers two questions: can this process work, and do events arrive? A readiness probe should
+// use only the first. The second answer is the same for all processes of a store, so a probe that used it would take
+// them all out of service at once.
 
 #include <cstdint>
 #include <optional>
@@ -50,7 +51,7 @@ struct HealthFacts : StoreCounts {
   StoreHealth health{};
   Timestamp read_at{};                 ///< `health` was read at this time of the store's clock.
   std::vector<Problem> past_losses{};  ///< These are the recent_losses() of any age.
-  std::size_t waits_ahead{0};          ///< So many leases and retry delays began in the future.
+  std::size_t waits_ahead{0};          ///< The number of leases and retry delays that began in the future.
   std::string clock_doubt{};           ///< Why the backlog's age can't be trusted, if it can't.
   std::string unwatched{};             ///< What the account may not read, if anything.
 };

@@ -1,6 +1,6 @@
 #pragma once
-// These correct leases and retry times after the clock was set back (docs/concepts/clocks.md). They are not meant for
-// users.
+// Detects that the system clock was set back, and works out how long a lease or a retry delay should then last
+// (docs/concepts/clocks.md). This header is not meant for users.
 
 #include <optional>
 

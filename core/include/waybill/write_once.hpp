@@ -31,9 +31,9 @@ struct WriteOnceOptions {
   std::vector<std::shared_ptr<Gate>> gates{};
   /// Returns the time since any moment. Without it, a step of the clock forward ends the other relays' leases.
   std::function<Duration()> stopwatch{};
-  /// Returns whether a relay runs that takes the same events and is not of the group. While one does, events are
-  /// claimed as usual. It is asked after each renewal of the lease, and may throw StorageError. Without it, a
-  /// RelayRunner goes by the store's list of relays.
+  /// Returns whether a conflicting relay runs: one that takes the same events and is not of the group. While one does,
+  /// events are claimed as usual. It is asked after each renewal of the lease, and may throw StorageError. Without it,
+  /// a RelayRunner goes by the store's list of relays.
   std::function<bool(IEventRepository&)> has_rival{};
 };
 

@@ -1,5 +1,6 @@
 #pragma once
-// These call IStoreMaintenance::writer_findings() on any store, for callers to whom the check is a side matter.
+// Reports the rows and changes of other programs that keep events from being delivered properly. These functions call
+// IStoreMaintenance::writer_findings(), but also accept a store that has no such check.
 
 #include <vector>
 

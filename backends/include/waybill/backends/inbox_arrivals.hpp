@@ -1,5 +1,6 @@
 #pragma once
-// A consumer's inbox as the other side of reconcile(). The build must have WAYBILL_WITH_RECONCILE.
+// Lets reconcile() check delivered events against a consumer's inbox table, to find those that never arrived. The build
+// must have WAYBILL_WITH_RECONCILE.
 
 #include <memory>
 #include <string>

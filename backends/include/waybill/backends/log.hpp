@@ -1,6 +1,7 @@
 #pragma once
-// The logs of PostgreSQL, MySQL and MariaDB, for log_source() of waybill/transports/sources.hpp. See
-// docs/concepts/log.md. A build has these functions if its switch WAYBILL_WITH_LOG is on.
+// Opens a database's log (the WAL of PostgreSQL, or the binlog of MySQL and MariaDB) for change data capture. Pass the
+// result to log_source() of waybill/transports/sources.hpp. See docs/concepts/log.md. A build has these functions if
+// its switch WAYBILL_WITH_LOG is on.
 
 #include <memory>
 #include <optional>

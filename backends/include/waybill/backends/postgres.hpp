@@ -19,8 +19,9 @@ struct PostgresOptions {
   /// A URI or `key=value` pairs, as libpq takes them. What it leaves out comes from the `PG*` variables and `.pgpass`.
   std::string connection{};
   std::string schema{};  ///< The schema of the tables. If it is empty, the role's search_path decides.
-  Duration timeout{std::chrono::seconds{30}};          ///< How long to wait for the answer to a statement.
-  Duration look_every{std::chrono::milliseconds{20}};  ///< How often wait_for_work() looks without a notification.
+  Duration timeout{std::chrono::seconds{30}};  ///< How long to wait for the answer to a statement.
+  /// The interval at which wait_for_work() polls if no notification comes.
+  Duration look_every{std::chrono::milliseconds{20}};
   OpenMode mode{OpenMode::read_write};
   Limits limits{};
   bool full_indexes{false};               ///< `init` also creates the indexes for searching large tables.
@@ -31,7 +32,7 @@ struct PostgresOptions {
   LogSink log{};
   /// With OpenMode::create, the store gets this preset (waybill/rules.hpp): `production` or `device`.
   std::string preset{};
-  /// An option that has its default gives way to the store's rule, unless it is among these names of URL options.
+  /// The URL options that the user gave explicitly. Any other option that has its default yields to the store's rule.
   std::vector<std::string> named{};
   /// `init` alters a biz_outbox_event that the application made, so that it becomes waybill's own.
   bool convert{false};

@@ -1,5 +1,6 @@
 #pragma once
-// What a program calls inside its own PostgreSQL transaction.
+// The outbox and the inbox for a program's own PostgreSQL connection. Both work inside the program's transaction, so
+// that an event and the data that it describes are committed together.
 
 #include <memory>
 #include <span>
@@ -15,9 +16,10 @@ struct pg_conn;  // libpq calls this type PGconn.
 
 namespace waybill {
 
-/// Appends within the caller's transaction, which it never begins or ends. It is thread-confined like its connection.
-/// That must outlive it, have the client encoding UTF8, not be in pipeline mode, and have no result waiting to be read.
-/// It leaves nothing in the session, so it works behind a pooler, and after DISCARD ALL or PQreset().
+/// Appends events within the caller's transaction, which it never begins or ends. Thread-confined, like its connection.
+/// The connection must outlive this object, have the client encoding UTF8, not be in pipeline mode, and have no result
+/// waiting to be read. No session state is left behind, so it works behind a pooler, and after DISCARD ALL or
+/// PQreset().
 class PostgresOutbox {
  public:
   struct Options {
@@ -44,7 +46,8 @@ class PostgresOutbox {
   std::unique_ptr<Impl> impl_;
 };
 
-/// The consumer's side, for effects that happen exactly once. It treats connection and errors as PostgresOutbox does.
+/// Records the events that a consumer has handled, so that an event which arrives twice takes effect once (the
+/// idempotent consumer pattern). It treats the connection and errors as PostgresOutbox does.
 class PostgresInbox {
  public:
   explicit PostgresInbox(pg_conn* connection, const std::string& schema = {});

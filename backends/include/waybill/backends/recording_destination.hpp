@@ -1,5 +1,5 @@
 #pragma once
-// The destination of unit tests. waybill/backends/testing.hpp has the rest of their kit.
+// A fake destination for an application's unit tests. waybill/backends/testing.hpp has the rest of the test kit.
 
 #include <cstddef>
 #include <deque>
@@ -26,14 +26,16 @@ struct Delivery {
   Outcome outcome;
 };
 
-/// A destination that records what it is offered, and takes it unless it is told otherwise. Thread-confined.
+/// A destination that records each attempt, and accepts every event unless the test arranges a failure.
+/// Thread-confined.
 class RecordingDestination final : public ITransport {
  public:
   using Answer = std::function<Outcome(const Event&)>;
 
   explicit RecordingDestination(std::shared_ptr<const IClock> clock) : clock_(std::move(clock)) {}
 
-  /// While it is down, nothing reaches it, and no event loses an attempt. What the calls below arrange has to wait.
+  /// Simulates an outage: no event arrives, and none loses an attempt. Failures and answers that the methods below have
+  /// arranged take effect only after the outage.
   void set_down(bool is_down) { is_down_ = is_down; }
   /// The next `times` attempts, of whatever events, end with `outcome`. Calls queue up, and go before answer_with().
   void fail_next(std::size_t times, Outcome outcome = Outcome::retry("the test made it fail")) {

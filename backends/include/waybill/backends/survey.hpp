@@ -1,5 +1,5 @@
 #pragma once
-// Looks at a database and says how to deliver from it, as `waybill setup` does. See docs/start/setup.md.
+// Inspects a database and recommends how to deliver from it, as `waybill setup` does. See docs/start/setup.md.
 
 #include <optional>
 #include <string>

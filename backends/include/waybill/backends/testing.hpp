@@ -25,7 +25,8 @@
 
 namespace waybill::testing {
 
-/// The first five are those of HandlerRelayOptions, with the same defaults, and give way to the same rules.
+/// The first five options are those of HandlerRelayOptions. They have the same defaults, and the store's rules override
+/// them in the same way.
 struct TestRelayOptions {
   std::string pattern{"*"};  ///< `[CHANNEL:]TOPIC-GLOB`; other events stay pending.
   Ordering ordering{Ordering::none};
@@ -110,13 +111,13 @@ class TestRelay {
   }
 
  protected:
-  /// Where the events are.
+  /// The store that holds the events, and the hooks by which a subclass keeps it in step with a real database.
   struct Backing {
     std::shared_ptr<ManualClock> clock;
     Store store;
     /// Exchanges changes with the program's own database, unless a transaction is open there.
     std::function<void()> sync{[] {}};
-    /// Does so if the next step needs it. Throws StorageError while a transaction is open.
+    /// Calls sync if the relay's next step needs it. Throws StorageError while a transaction is open.
     std::function<void()> prepare_step{[] {}};
   };
 

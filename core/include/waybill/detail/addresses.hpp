@@ -1,5 +1,6 @@
 #pragma once
-// Finds a destination whose address no row of a table can fill, before all those rows are given up.
+// Detects at startup that a destination's URL has a placeholder, such as {topic}, which no row of the table can fill.
+// Without this check, every event would fail on it one by one.
 
 #include <functional>
 #include <string>

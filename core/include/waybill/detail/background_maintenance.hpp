@@ -1,5 +1,5 @@
 #pragma once
-// Retention and the daily counts in the background, for a RelayService and for `waybill serve`.
+// Runs maintenance (archiving, purging and the daily counts) in the background, for a RelayService and `waybill serve`.
 
 #include <memory>
 #include <optional>
@@ -33,7 +33,7 @@ class BackgroundMaintenance {
   BackgroundMaintenance(const BackgroundMaintenance&) = delete;
   BackgroundMaintenance& operator=(const BackgroundMaintenance&) = delete;
 
-  /// At the end of a drain, makes one pass if the options have asked for any.
+  /// Call it at the end of a drain. It makes one maintenance pass if the options ask for maintenance.
   void drained();
   /// Makes a running pass end after its current step. Thread-safe.
   void stop() noexcept { stop_.stop(); }
@@ -57,7 +57,7 @@ class BackgroundMaintenance {
   const bool draining_;
   std::shared_ptr<SideConnection> connection_;
   std::optional<Janitor> janitor_;
-  std::string complaint_;  ///< What went wrong in the last pass.
+  std::string complaint_;  ///< The error message of the last pass.
   StopFlag stop_;
   PeriodicTask passes_;
 };

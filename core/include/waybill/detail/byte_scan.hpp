@@ -1,5 +1,6 @@
 #pragma once
-// Checks that every event's texts pass through, eight bytes at a time. This header is internal.
+// Fast character tests for the texts of every event. They treat eight bytes as one 64-bit word and test them together
+// (SWAR, "SIMD within a register"). This header is internal.
 
 #include <cstdint>
 #include <cstring>

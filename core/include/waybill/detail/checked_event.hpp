@@ -62,8 +62,9 @@ class CheckedBatch {
     event.event_payload = std::move(payload);
   }
 
-  /// Takes the proof through append(), whose signature is fixed, and through any decorators of a store. While it lives,
-  /// checks on this thread know the batch's own events by their addresses. A copy of one is checked as any other event.
+  /// A scope guard that tells a store's validation that this batch is checked already. append() has a fixed signature
+  /// and may be wrapped in decorators, so the fact can't be passed as an argument. Instead, while the guard lives,
+  /// checks on this thread recognize the batch's events by their addresses. A copy of an event is checked in full.
   class Proof {
    public:
     explicit Proof(const CheckedBatch& batch) noexcept;

@@ -1,5 +1,5 @@
 #pragma once
-// One run of a program: input in, output and status out, within a time.
+// Runs a child process with a time limit: writes its standard input, and collects its output and exit status.
 
 #include <cstddef>
 #include <string>
@@ -10,31 +10,32 @@
 namespace waybill::detail {
 
 struct RunResult {
-  int start_error{0};     ///< errno when it could not be started; the rest is then empty
-  bool timed_out{false};  ///< it was killed, its process group with it
-  bool ended{false};      ///< by the relay's stop or end_programs(), or not started; its status says nothing then
-  int exit_status{-1};    ///< -1: ended by a signal, or with a status that nobody could learn
+  int start_error{0};     ///< The errno if the program could not be started. The rest is then empty.
+  bool timed_out{false};  ///< The program and its process group were killed at the time limit.
+  bool ended{false};      ///< The relay's stop or end_programs() ended or prevented the run. Ignore the status.
+  int exit_status{-1};    ///< It is -1 if a signal ended the program, or if the status is unknown.
   int signal{0};
-  std::string output_end;  ///< the end of what it wrote
+  std::string output_end;  ///< The last bytes that the program wrote.
 };
 
 /// What is kept of a program's output.
 struct KeptOutput {
-  std::size_t bytes{600};  ///< a reason has room for 1000 characters
-  bool errors{true};       ///< standard error too; else that is discarded
+  std::size_t bytes{600};  ///< The default fits into a failure reason, which holds 1000 characters.
+  bool errors{true};       ///< If true, standard error is kept too. Otherwise it is discarded.
 };
 
-/// A command's program and arguments: blanks divide them, and nothing quotes.
+/// Splits a command into its program and arguments at blanks. There is no quoting.
 [[nodiscard]] std::vector<std::string> words_of(const std::string& text);
 
-/// `variables` (NAME=VALUE), and those others of this process whose names match a glob of `inherited`.
+/// Builds a child's environment from `variables` (NAME=VALUE), and from those other variables of this process whose
+/// names match a glob of `inherited`.
 [[nodiscard]] std::vector<std::string> environment_with(const std::vector<std::string>& variables,
                                                         const std::vector<std::string>& inherited);
 
-/// Whether run_program() would find it now, and may run it.
+/// Returns whether run_program() would find the program now, and has permission to run it.
 [[nodiscard]] bool is_program(const std::string& name);
 
-/// `command[0]` is looked up on this process's PATH. Thread-safe.
+/// Runs the command and waits for its end. `command[0]` is looked up on this process's PATH. Thread-safe.
 [[nodiscard]] RunResult run_program(const std::vector<std::string>& command, std::vector<std::string> environment,
                                     const std::string& input, Duration limit, KeptOutput kept = {});
 

@@ -1,5 +1,6 @@
 #pragma once
-// What keeps a relay from harming a database server: it has few connections, and its transactions end with its lease.
+// Two safeguards that keep a relay from harming a database server: a pool that bounds its connections, and a timeout
+// that rolls back a transaction which the relay leaves open for longer than a lease.
 
 #include <cstddef>
 #include <memory>
@@ -21,8 +22,8 @@ class IServerConnection {
   [[nodiscard]] virtual std::shared_ptr<void> share_connection(std::shared_ptr<void> other) = 0;
 };
 
-/// Calls the method of that name if the store is on a server, and returns the store. Otherwise a relay that freezes in
-/// a transaction would keep its locks, and so keep others from taking over when its lease has run out.
+/// Calls limit_transactions() if the store is on a server, and returns the store. Without that limit, a relay that
+/// freezes in a transaction would keep its locks, and no other could take over when its lease has run out.
 [[nodiscard]] std::unique_ptr<IEventRepository> with_limited_transactions(std::unique_ptr<IEventRepository> store,
                                                                           Duration lease);
 

@@ -1,5 +1,6 @@
 #pragma once
-// What the contracts of stores and of transports share. They need no test framework.
+// Assertion helpers for the conformance checks of store_contract.hpp and transport_contract.hpp, which must work
+// without a test framework.
 
 #include <exception>
 #include <functional>

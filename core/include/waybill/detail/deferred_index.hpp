@@ -1,5 +1,6 @@
 #pragma once
-// A store may put off indexing new events by aggregate while few of them are held up. This header is internal.
+// Lets the core ask whether a store has postponed indexing new events by aggregate. A store may do so while few events
+// are blocked behind earlier ones. This header is internal.
 
 #include "waybill/detail/write_once_table.hpp"
 
@@ -12,7 +13,8 @@ class IDeferredIndex {
   [[nodiscard]] virtual bool is_deferred() = 0;
 };
 
-/// Returns whether a query for the unfinished events of one aggregate would read the whole backlog for that reason.
+/// Returns whether indexing is postponed, so that a query for one aggregate's unfinished events would read the whole
+/// backlog.
 [[nodiscard]] inline bool has_deferred_index(IEventRepository& store) {
   auto* index = dynamic_cast<IDeferredIndex*>(store.write_once_table());
   return index != nullptr && index->is_deferred();

@@ -1,5 +1,6 @@
 #pragma once
-// What a SQL store supplies for reconcile(). This header is internal.
+// A full scan of a SQL store's events, which reconcile() needs to compare them with a receiver. This header is
+// internal.
 
 #include <functional>
 #include <span>
@@ -15,8 +16,9 @@ class IEventWalk {
   using Visitor = std::function<void(std::span<Event>)>;
 
   virtual ~IEventWalk() = default;
-  /// Shows the events that match the filter's texts, times and retry count, in no order. They have their state, and
-  /// the texts of a Glance. One that is archived meanwhile may come twice. The visitor must not use the store.
+  /// Passes to `visit` the events that match the filter's texts, times and retry count, in no order. Each has its
+  /// delivery state and the texts of an EventSummary. An event that is archived meanwhile may come twice. The visitor
+  /// must not use the store.
   virtual void walk(const EventFilter& filter, const Visitor& visit) = 0;
   /// Returns the earliest time at which an event of the archive was finished.
   [[nodiscard]] virtual std::optional<Timestamp> oldest_archived() = 0;

@@ -1,5 +1,6 @@
 #pragma once
-// This header is internal to Waybill and not meant for users.
+// An external merge sort, for more entries than fit in memory. This header is internal to Waybill and not meant for
+// users.
 
 #include <memory>
 #include <optional>

@@ -1,5 +1,6 @@
 #pragma once
-// How a relay on a server slows down while nothing comes. docs/operating/relays.md states these times.
+// The polling intervals of an idle relay, which grow so that it puts little load on a database server.
+// docs/operating/relays.md states these times.
 
 #include <algorithm>
 #include <cstddef>
@@ -8,8 +9,8 @@
 
 namespace waybill {
 
-/// The pauses of a relay that has had no news for `quiet`. They grow with that time, so that the delay of the next
-/// event stays a small part of it.
+/// Computes the intervals for a relay that has seen no new work for the time `quiet`. They are proportional to that
+/// time, so the extra delay of the next event stays a small fraction of it.
 struct IdlePace {
   static constexpr Duration kSlowsAfter = std::chrono::seconds{2};
 
@@ -18,10 +19,11 @@ struct IdlePace {
 
   [[nodiscard]] constexpr bool is_slow() const noexcept { return longest_look > Duration{0} && quiet >= kSlowsAfter; }
 
-  /// The pause between two looks for news.
+  /// Returns the interval between two checks for new work.
   [[nodiscard]] constexpr Duration look() const noexcept { return std::min(quiet / 40, longest_look); }
 
-  /// The pause between two claims of a worker, which are for what no look shows. Many workers cost as much as one.
+  /// Returns the interval between two claims of a worker, which find the work that those checks miss. It grows with the
+  /// number of workers, so that many cost no more than one.
   [[nodiscard]] constexpr Duration step(std::size_t workers) const noexcept {
     const Duration of_one = std::min<Duration>(quiet / 2, std::chrono::seconds{30});
     return std::min<Duration>(of_one * static_cast<Duration::rep>(workers), std::chrono::minutes{5});

@@ -1,6 +1,6 @@
 #pragma once
-// The rules of every lease: on events, on partitions and on subscriptions. docs/concepts/clocks.md explains those of
-// the clock.
+// The lease logic that events, partitions and subscriptions share, including what happens to a lease when the system
+// clock is set forward or back (a "step"). See docs/concepts/clocks.md.
 
 #include <optional>
 
@@ -34,7 +34,7 @@ class StepDetector {
   std::optional<Pair> accepted_;
 };
 
-/// The time for which a lease holds. Who stores one also stores a token, by which a former holder is fenced.
+/// The period for which a lease holds. It is stored together with a fencing token, which shuts out a former holder.
 struct Lease {
   Timestamp since{};  ///< When the lease was taken or last extended.
   Timestamp until{};

@@ -1,5 +1,5 @@
 #pragma once
-// What both a log's reader and its source tell an operator.
+// The text of an error that both a log's reader and its source report: the log already feeds another store.
 
 #include <string>
 

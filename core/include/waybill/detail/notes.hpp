@@ -1,9 +1,12 @@
 #pragma once
-// The notes that Waybill keeps in a store, and the way to change one that several processes write.
+// The registry of all metadata entries ("notes") that Waybill keeps in a store, and edit_note(), which updates one
+// atomically. A note is a named text in the table `waybill_note`.
 //
-// Names and formats are stored, so they stay as they are. A name that ends with a blank is a prefix. On a table other
-// than biz_outbox_event, IEventQueries::note() adds " of TABLE". Times are microseconds since 1970 unless one is TIME,
-// which is RFC 3339. Each entry gives the format, the writer, and what happens if the note is lost.
+// Names and formats are stored, so they must never change. A name that ends with a blank is a prefix, and its comment
+// starts with "+" and what follows the prefix. On a table other than biz_outbox_event, IEventQueries::note() adds " of
+// TABLE". Times are microseconds since 1970, except that TIME stands for RFC 3339.
+//
+// Each comment gives the format of the text, who writes it ("by ..."), and what happens if the note is lost ("Lost:").
 
 #include <functional>
 #include <string>
@@ -31,8 +34,8 @@ inline constexpr std::string_view kSubscriptions = kSubscriptionsNote;
 inline constexpr std::string_view kCommands = "orders";
 /// JSON (StoreRules::to_note()), by `init` and `rules`. Lost: each process goes by its own flags.
 inline constexpr std::string_view kRules = "rules";
-/// JSON, by relays with `pause_after` or `on-failing=wait`. Lost: outages count from anew, and an announcement that was
-/// owed is not made.
+/// JSON, by relays with `pause_after` or `on-failing=wait`. Lost: outages are timed from the start again, and a pending
+/// `paused` or `resumed` event is never appended.
 inline constexpr std::string_view kOutages = "outages";
 /// The store's name, by `init` or the first relay that needs it. Lost: a receiver takes repetitions for new events.
 inline constexpr std::string_view kOrigin = kOriginNote;
@@ -42,7 +45,8 @@ inline constexpr std::string_view kRefilled = "refilled";
 /// + SOURCE. `FIRST LAST` for each range of ids that a log's source has left in a store in memory, when it stops. Lost:
 /// after a reload, those events may follow newer ones that another relay has delivered.
 inline constexpr std::string_view kBuffered = "buffered ";
-/// The turn of one `init` on a Galera cluster (mysql_init_lease.cpp). Lost: two runs may register a row twice.
+/// The lease that lets one `init` at a time run on a Galera cluster (mysql_init_lease.cpp). Lost: two runs may register
+/// a row twice.
 inline constexpr std::string_view kInitLease = "init lease";
 /// + SOURCE. JSON with a place in a broker's log, by its reader. Lost: a gap in that log may go unnoticed. A database's
 /// log has further ones, which source_notes.hpp names.
@@ -81,7 +85,7 @@ inline constexpr std::string_view kCopiedFields = "fields of ";
 
 // These only inform, or save work. Losing one is harmless.
 
-/// JSON with the running relays, which each renew their entry. Write-once relays find their rivals there.
+/// JSON with the running relays, which each renew their entry. Write-once relays find conflicting relays there.
 inline constexpr std::string_view kRelays = "relays";
 /// JSON with the state, the ordering and the rate of each route, by relays.
 inline constexpr std::string_view kRoutes = "routes";
@@ -95,7 +99,7 @@ inline constexpr std::string_view kFigures = "figures";
 inline constexpr std::string_view kSources = "sources";
 /// JSON with what brokers have discarded unread, by readers.
 inline constexpr std::string_view kSourceLosses = "waybill.source_losses";
-/// + the ages of archive and purge. `TIME OWNER`, the end of one process's turn at retention.
+/// + the ages of archive and purge. `TIME OWNER`: which process does the retention work, and until when.
 inline constexpr std::string_view kUpkeep = "upkeep ";
 /// JSON with the time, the error and the retention of the last pass of maintenance that failed, by that pass.
 inline constexpr std::string_view kFailedPass = "failed maintenance";

@@ -1,5 +1,6 @@
 #pragma once
-// Lets the health verdict see whether retention works, at a cost that does not grow with the store.
+// Lets the health check sample for finished events that should have been archived or purged by now. The cost does not
+// grow with the store.
 
 #include <cstddef>
 
@@ -11,8 +12,8 @@ namespace waybill::detail {
 class IOverdueRows {
  public:
   virtual ~IOverdueRows() = default;
-  /// Looks at about so many rows in each place where the oldest are, and counts those that archive() or purge() would
-  /// take. It only reads. A table that is missing or forbidden has none. Throws StorageError.
+  /// Reads about `rows` rows in each place where the oldest events are, and counts those that archive() or purge()
+  /// would take. It only reads. A table that is missing or forbidden counts as 0. Throws StorageError.
   [[nodiscard]] virtual std::size_t sample_overdue(Removal removal, Timestamp before, std::size_t rows) = 0;
 };
 

@@ -1,5 +1,7 @@
 #pragma once
-// The one rule by which repeated work leaves a store's time to others.
+// Throttles repeated background work, such as scans and counts. After each run the work pauses for a multiple of the
+// time that it took. So it uses a small share of the store's time, whereas at a fixed interval a slow query would use
+// most of it.
 
 #include <algorithm>
 #include <array>
@@ -21,7 +23,8 @@ struct Pacing {
   }
 };
 
-/// Tells the cost of repeated work from a wait for a lock or for a server, which must not set the next pause.
+/// Estimates what repeated work usually costs. One run that was slow because it waited for a lock or for a server must
+/// not cause a long pause, so single outliers are ignored.
 class TypicalCost {
  public:
   /// Returns the shortest of the last three durations, this one included.

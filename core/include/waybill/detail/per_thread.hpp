@@ -1,4 +1,5 @@
 #pragma once
+// Thread-local objects that are safe to ask for while the process exits.
 
 namespace waybill::detail {
 

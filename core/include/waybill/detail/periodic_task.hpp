@@ -1,5 +1,5 @@
 #pragma once
-// Waiting and repeating, for the work that goes on beside deliveries.
+// Building blocks for background work: exponential backoff, an interruptible sleep, and tasks that repeat.
 
 #include <algorithm>
 #include <chrono>
@@ -19,7 +19,7 @@ namespace waybill {
   return a && (!b || *a < *b) ? a : b;
 }
 
-/// The waits between the tries at a store or a broker that is away. Each is twice as long as the last, up to 5 seconds.
+/// Exponential backoff for retrying a store or a broker that is unavailable. Each wait doubles, up to 5 seconds.
 class Backoff {
  public:
   static constexpr Duration kFirst = std::chrono::milliseconds{100};
@@ -32,7 +32,7 @@ class Backoff {
   Duration wait_{kFirst};
 };
 
-/// Lets one thread end the sleep of others, for good.
+/// A flag that can be set once. Setting it wakes all threads in sleep(), and makes later calls return at once.
 class StopFlag {
  public:
   void stop() noexcept;
@@ -73,8 +73,8 @@ class PeriodicTask {
   std::thread thread_;
 };
 
-/// Work that runs only when it is wanted, and then rests. So it needs no timer while nothing happens. It is wanted at
-/// first. Thread-compatible.
+/// Work that runs only after want() has requested it, with a pause between two runs. So it needs no timer while nothing
+/// happens. The first run counts as requested. Thread-compatible.
 class ThrottledTask {
  public:
   explicit ThrottledTask(Pacing pacing) : pacer_(pacing, steady_time) {}

@@ -1,5 +1,6 @@
 #pragma once
-// Who is at work on a store: its relays, and the holders of leases.
+// Reads which relays run on a store and who holds leases, as `waybill who` shows it, and detects relays whose
+// configurations conflict.
 
 #include <cstdint>
 #include <optional>
@@ -19,7 +20,7 @@ struct ListedRoute {
   std::set<std::string> event_types{};  ///< See RouteOptions::event_types.
 };
 
-/// A source as its service wrote it down, a few seconds ago at most. See SourceStatus.
+/// The state of a source as its service last recorded it, a few seconds ago at most. See SourceStatus.
 struct ListedSource {
   std::string name{};
   std::string trouble{};
@@ -45,7 +46,7 @@ struct ListedRelay {
   std::string version{};
   Timestamp started{};
   Timestamp seen{};
-  bool running{false};  ///< False when it has ended without signing off. It is then listed until another one starts.
+  bool running{false};  ///< False if it ended without deregistering. It stays listed until another one starts.
   bool is_dead{false};  ///< Its process is known to have ended, and not merely silent.
   /// Where and under which name it would hold partitions. Relays of earlier releases say neither, and yield to nobody.
   std::string partition_group{};
@@ -78,7 +79,8 @@ struct RelayList {
 
 [[nodiscard]] std::vector<ListedRelay> listed_relays(IEventRepository& store);
 [[nodiscard]] RelayList read_relay_list(IEventRepository& store);
-/// Returns whether the relays take the same events, and one would do so without claims that the other could see.
+/// Returns whether the relays conflict ("are rivals"): they take the same events, and one would do so without claims
+/// that the other could see, so both might deliver an event.
 [[nodiscard]] bool are_rivals(const ListedRelay& one, const ListedRelay& other);
 /// Returns why the two relays may send an event to different destinations, break its order, or both deliver it, when
 /// they run side by side. Returns an empty text if they can't.

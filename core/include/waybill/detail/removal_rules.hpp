@@ -1,6 +1,6 @@
 #pragma once
-// The store's rules, for those who are about to purge or archive events. That can't be undone, so they read the rules
-// before each step, and remove nothing while the rules are in doubt.
+// Reads the store's rules for code that is about to purge or archive events. Removal can't be undone, so that code
+// reads the rules before each step, and removes nothing if it can't be sure what they say.
 
 #include <span>
 #include <string>
@@ -10,8 +10,9 @@
 
 namespace waybill {
 
-/// Unlike read_rules(), it takes no failure for the absence of rules. Throws StorageError if the account may not read
-/// them, if this release can't tell what they say of retention, or if a preset would purge the application's table.
+/// Unlike read_rules(), this never treats a failure to read as "no rules". Throws StorageError if the account may not
+/// read them, if this release can't tell what they say of retention, or if a preset would purge the application's
+/// table.
 [[nodiscard]] StoreRules read_removal_rules(IEventQueries& store);
 
 /// Returns the retention of a process on a store with these rules. For `named`, see ServiceOptions::named.

@@ -1,6 +1,6 @@
 #pragma once
-// The backlog, the deliveries and the latency of each route over time. All relays add to it. It takes a fixed number of
-// the store's notes.
+// Time series of each route's backlog, deliveries and latency. All relays add to them. They are kept in a fixed number
+// of the store's metadata entries (notes), so they never grow.
 
 #include <chrono>
 #include <cstddef>
@@ -33,10 +33,11 @@ struct RouteSample {
 };
 using RouteSamples = std::map<std::string, RouteSample>;  ///< The key is the route's pattern.
 
+/// The resolution of a time series: the length of one step, and the prefix of the metadata entries that hold it.
 struct HistoryScale {
   std::string_view name;
   Duration step;
-  std::size_t steps;  ///< So many are kept.
+  std::size_t steps;  ///< The number of steps that are kept.
   std::string_view note;
 };
 inline constexpr HistoryScale kByMinute{"minute", std::chrono::minutes{1}, 360, notes::kMinutes};

@@ -21,7 +21,7 @@ struct Pause : Subscription::Pause {
 /// The route with this URL sends nothing. It only finishes events, and leaves their delivery to the subscriptions.
 inline constexpr std::string_view kHandoverUrl = "subscriptions:";
 
-/// A route as a relay has written it down.
+/// The configuration and health of a route, as a relay has recorded them in the store.
 struct RouteState {
   RoutePattern pattern;
   std::string name;
@@ -57,8 +57,8 @@ template <class AnyRoute>
   return filter;
 }
 
-/// Relays don't write down probes that change nothing. This moves the times of next tries that have passed on, as a
-/// breaker would have done.
+/// Relays don't record a probe that changes nothing, so a saved time of the next probe may lie in the past. This
+/// advances such times as the circuit breaker would have done.
 void estimate_next_tries(RouteState& route, Timestamp now);
 /// Adds the route, unless one with its pattern is there.
 void add_route(RouteState route, std::vector<RouteState>& routes);
@@ -70,7 +70,8 @@ struct RoutesWriter {
   bool leaves{false};                                  ///< The relay is ending, so what the others know goes first.
 };
 void save_routes(IEventQueries& store, const std::vector<RouteState>& routes, const RoutesWriter& writer);
-/// Returns the routes of the relay that wrote last and of all that ran beside it, with the latest news of each pattern.
+/// Returns the routes of the relay that wrote last and of all that ran at the same time, each pattern in its latest
+/// state.
 /// Returns nullopt when no relay has run on this store.
 [[nodiscard]] std::optional<std::vector<RouteState>> saved_routes(IEventQueries& store);
 

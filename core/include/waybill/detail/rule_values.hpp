@@ -1,5 +1,6 @@
 #pragma once
-// The values of rules as texts. This header is internal to Waybill and not meant for users.
+// Parses, validates and normalizes the values of a store's rules (rules.hpp). This header is internal to Waybill and
+// not meant for users.
 
 #include <string>
 #include <string_view>

@@ -1,5 +1,5 @@
 #pragma once
-// URL options that name a program which prints a secret. This header is internal, not meant for users.
+// Runs a program that prints a secret, for URL options such as `password_command`. This header is internal.
 // No message quotes the program's arguments or its output.
 
 #include <string>

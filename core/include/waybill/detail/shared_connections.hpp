@@ -1,4 +1,5 @@
 #pragma once
+// The limit on connections that the destinations of one process may hold open together.
 
 #include <cstddef>
 

@@ -1,5 +1,5 @@
 #pragma once
-// What a store remembers of the sources that feed it.
+// Reads and writes the metadata entries (notes) in which a store keeps each source's position and its lost messages.
 
 #include <cstdint>
 #include <optional>
@@ -14,7 +14,7 @@ namespace waybill {
 /// Returns the URL without its login and without the options that do not choose what is read.
 [[nodiscard]] std::string source_name(const Url& url);
 
-/// Where a source goes on at its next start.
+/// The position at which a source resumes at its next start.
 struct SourcePlace {
   std::string checkpoint{};     ///< The last IConsumer::checkpoint().
   std::size_t wanted_bytes{0};  ///< The size of the payload that last found no room in the store, or 0.
@@ -28,12 +28,12 @@ void write_source_place(IEventQueries& store, const std::string& source, const S
 /// A source that follows a database's log keeps its position under this name, apart from its SourcePlace.
 [[nodiscard]] inline std::string log_place_name(const std::string& source) { return source + " log"; }
 
-/// It notes under this name that the store has had delayed events, whose rows may change.
+/// The entry of this name records that the store has had delayed events from that source, whose rows may change.
 [[nodiscard]] inline std::string log_delays_name(const std::string& source) { return source + " delays"; }
-/// It notes under this name up to which event it has deleted rows.
+/// The entry of this name records up to which event that source has deleted rows.
 [[nodiscard]] inline std::string log_cleaning_name(const std::string& source) { return source + " cleaning"; }
 
-/// A source whose trouble has these words only stands by.
+/// A source whose `trouble` contains this text is not failing. It is on standby, while another relay reads the log.
 inline constexpr const char* kAnotherReader = "another relay follows this log";
 [[nodiscard]] inline bool stands_by(const std::string& trouble) {
   return trouble.find(kAnotherReader) != std::string::npos;

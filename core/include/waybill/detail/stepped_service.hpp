@@ -1,5 +1,6 @@
 #pragma once
-// What a RelayService does for one route, in steps and on the store's clock. The test kit runs on it.
+// A single-threaded version of RelayService for one route, which the caller advances step by step on the store's clock.
+// The test kit (waybill/backends/testing.hpp) is built on it.
 
 #include <memory>
 

@@ -1,5 +1,6 @@
 #pragma once
-// What a TableModel may name beside the columns of biz_outbox_event, and its JSON paths.
+// The extra fields and JSON paths that the mapping of an existing table (TableModel) may use, besides the columns of
+// biz_outbox_event.
 
 #include <optional>
 #include <string>

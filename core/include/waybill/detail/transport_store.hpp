@@ -1,5 +1,5 @@
 #pragma once
-// How a relay's transports reach its store.
+// Lets all transports of a relay share one connection to the store, and one cached copy of the store's identity.
 
 #include <memory>
 #include <mutex>
@@ -12,7 +12,7 @@ namespace waybill::detail {
 
 struct StoreIdentity {
   std::string origin{};
-  bool is_refilled{false};  ///< Each start fills the store anew from a log, under the same origin.
+  bool is_refilled{false};  ///< The store is ephemeral: each start refills it from a log, under the same origin.
 };
 
 /// Serves as OpenContext::open_store in a RelayService, which may have thousands of transports. The repositories that

@@ -1,5 +1,6 @@
 #pragma once
-// Lets a header offer typed events without including nlohmann_json.
+// Forward declarations and traits that let a header accept typed events (waybill/typed.hpp) without including
+// nlohmann_json.
 
 #include <functional>
 #include <stdexcept>

@@ -17,13 +17,13 @@ namespace waybill::detail::typed {
 
 using Json = nlohmann::json;
 
-/// Says which field does not fit, and why. The reason never quotes a value.
+/// The exception for a value that does not match its field's type. The reason never quotes the value.
 struct Misfit {
   std::string field;
   std::string reason;
 };
 
-/// The way to a value. It becomes a text only for an error.
+/// The location of a value in a payload, as a linked list on the stack. It is turned into text only for an error.
 struct Path {
   const Path* parent{nullptr};
   std::string_view name{};

@@ -1,4 +1,5 @@
 #pragma once
+// The marker for a handler's failure that was not counted as an attempt.
 
 #include <string_view>
 
@@ -6,8 +7,8 @@
 
 namespace waybill::detail {
 
-/// This ends the reason of a handler's failure that has cost no attempt. Nothing else tells such an event from one
-/// that an operator has sent again, for which the late success of an earlier run must not stand.
+/// This suffix is added to the failure reason. It is the only way to tell such an event from one that an operator has
+/// sent again, for which a late success of an earlier run must not be accepted.
 inline constexpr std::string_view kUncounted = " (no attempt counted)";
 
 }  // namespace waybill::detail

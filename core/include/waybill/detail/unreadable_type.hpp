@@ -1,6 +1,6 @@
 #pragma once
-// A source keeps a message that gives no event inside a dead event of this type. That wrapper goes only to a
-// subscription that names the type.
+// When a source can't turn a message into an event, it keeps the message inside a dead event of this type. Such an
+// event goes only to a subscription that names the type explicitly.
 
 #include <string_view>
 

@@ -1,5 +1,5 @@
 #pragma once
-// Numbers and times as the messages of the library and of the command write them.
+// Formats numbers, sizes and times for the messages of the library and of the command.
 
 #include <cstdint>
 #include <string>

@@ -1,5 +1,7 @@
 #pragma once
-// What a store supplies for write-once delivery. All rules are in core/src/write_once/. This header is internal.
+// The storage operations that a store supplies for write-once delivery, in which a relay reads new events without
+// claiming them and updates each row only once, afterwards (docs/concepts/write-once.md). The logic is all in
+// core/src/write_once/. This header is internal.
 
 #include <functional>
 #include <span>
@@ -23,7 +25,8 @@ struct ClaimRestriction {
   std::vector<std::int64_t> ids{};  ///< They ascend, and are no more than the request's limit.
   /// Unless it is empty, a listed row is taken only if this accepts it: its id may have gone to another event.
   std::function<bool(const Event&)> is_meant{};
-  /// Unless it is empty, the claim takes nothing if `allows` refuses this note, which can't change until it has ended.
+  /// If `note` is not empty, the claim first passes the text of that metadata entry to `allows`, and takes nothing if
+  /// the result is false. The entry can't change until the claim has ended.
   std::string note{};
   std::function<bool(std::string_view)> allows{};
 };
@@ -69,12 +72,12 @@ struct NewEvents {
 
 struct UnclaimedEvents {
   std::vector<Event> events{};  ///< They ascend, and have any status. Rows that are gone are missing.
-  std::size_t looked_at{0};     ///< For so many of the ids; the limit of bytes kept it from the others.
+  std::size_t looked_at{0};     ///< How many of the ids were read before the byte limit was reached.
   bool needs_claim{false};      ///< One of the rows has something that a claim would repair or set aside.
 };
 
-/// Tells a row as it was read from a later event that has its id, and from itself after an update that has raised its
-/// `version`. The result is stored, so it must never change.
+/// Returns a fingerprint that distinguishes the row as it was read from a later event that reuses its id, and from the
+/// same row after an update has raised its `version`. The result is stored, so the formula must never change.
 [[nodiscard]] constexpr std::uint32_t fingerprint_of_number(std::string_view event_no,
                                                             std::int64_t version = 0) noexcept {
   const std::uint64_t hash = detail::fnv1a(event_no);

@@ -1,6 +1,7 @@
 #pragma once
-// What the client of one kind of broker implements. Order, the window, time limits, outcomes, CloudEvents and
-// reconnecting are not its business: they are the same for all.
+// The interfaces that a client for one kind of message broker implements: IProducer to send, IConsumer to receive, and
+// a Broker that describes both. A client only speaks its protocol. Ordering, the window of messages in flight, time
+// limits, outcomes, CloudEvents and reconnecting are handled by code that all brokers share.
 
 #include <cstddef>
 #include <cstdint>
@@ -18,41 +19,45 @@
 
 namespace waybill::brokers {
 
-/// A message on its way out or in. A client leaves out what its protocol has no place for.
+/// A message that is sent or received. A client leaves out the members that its protocol has no place for.
 struct Message {
-  std::string topic{};         ///< Kafka, MQTT, RocketMQ: the topic; NATS: the subject; RabbitMQ: the exchange
-  std::string routing_key{};   ///< RabbitMQ: the routing key; RocketMQ: the tag
-  std::string key{};           ///< chooses the partition or queue; empty: any
-  std::string id{};            ///< out: the event number. In: the same at each redelivery, unique in `topic`; or empty
-  std::string type{};          ///< out: the event type
-  std::string content_type{};  ///< only where Binding::content_type is empty
-  std::vector<std::pair<std::string, std::string>> headers{};  ///< any bytes
+  std::string topic{};        ///< Kafka, MQTT, RocketMQ: the topic; NATS: the subject; RabbitMQ: the exchange
+  std::string routing_key{};  ///< RabbitMQ: the routing key; RocketMQ: the tag
+  std::string key{};          ///< Chooses the partition or queue. If it is empty, any will do.
+  /// When sending, the event number. When receiving, an id that is unique in `topic` and the same at each redelivery,
+  /// or empty.
+  std::string id{};
+  std::string type{};          ///< When sending, the event type.
+  std::string content_type{};  ///< It is used only where Binding::content_type is empty.
+  std::vector<std::pair<std::string, std::string>> headers{};  ///< Names and values may hold any bytes.
   std::string body{};
-  /// In: where the broker keeps it. It is the same at each redelivery, and no other message of `topic` has it, also
-  /// after the topic was made anew. Empty: the broker has no positions.
+  /// When receiving, where the broker keeps the message. It is the same at each redelivery, and no other message of
+  /// `topic` has it, even after the topic was recreated. It is empty if the broker has no positions.
   std::string position{};
 };
 
 /// Messages that a consumer has not had and can no longer get, as when retention removed them.
 struct Loss {
-  std::optional<std::uint64_t> count{};  ///< nullopt: the broker does not tell how many; there may be none
-  std::string reason{};                  ///< a sentence that names the topic
+  std::optional<std::uint64_t> count{};  ///< Unset if the broker does not tell how many; there may be none.
+  std::string reason{};                  ///< A sentence that names the topic.
 };
 
-/// The broker's word on one message.
+/// The broker's answer to one message that was sent.
 struct Receipt {
   enum class Kind {
     confirmed,
-    rejected,   ///< it will never take this message
-    suspect,    ///< it will never take one of those in flight: each is sent again alone, and rejected if that fails so
-    no_topic,   ///< topic, exchange or queue is missing, forbidden or full; others may work
-    no_broker,  ///< it takes nothing now: as if TransportError were thrown
-    again,      ///< lost with another message, which has a receipt that says why: is sent again
-    no_partition,  ///< the part of the topic that its key chooses takes nothing now, but other parts do
+    rejected,  ///< The broker will never take this message.
+    /// The broker refuses one of the messages in flight, without saying which. Each is sent again alone, and is
+    /// rejected if it gets this answer again.
+    suspect,
+    no_topic,      ///< The topic, exchange or queue is missing, forbidden or full. Others may work.
+    no_broker,     ///< The broker takes nothing now. This has the effect of a TransportError.
+    again,         ///< The message was lost because of another one, whose receipt says why. It is sent again.
+    no_partition,  ///< The partition that the key chooses takes nothing now, but others do.
   };
   std::size_t tag{0};
   Kind kind{Kind::confirmed};
-  std::string reason{};  ///< no payload, no secret; the broker's address is put in front
+  std::string reason{};  ///< It must hold no payload or secret. The broker's address is put in front.
 };
 
 /// Why a broker that is known to be alive holds receipts back.
@@ -73,7 +78,7 @@ class IProducer {
   /// Sends what is buffered, waits up to `wait` for a receipt and appends all that have come; may return early with
   /// none. Those appended before it throws count.
   virtual void collect(Duration wait, std::vector<Receipt>& receipts) = 0;
-  /// What it knows of why receipts don't come; may be empty.
+  /// Returns what the client knows about why receipts don't come, or an empty text.
   [[nodiscard]] virtual std::string trouble() const { return {}; }
   /// Asked right after send(), with the same message. Returns true if further messages with its topic and key may be
   /// sent before its receipt, because the broker will store none of them unless it has stored all before it. By
@@ -93,7 +98,7 @@ class IConsumer {
   /// Waits up to `wait` for a message and returns those that have come: about Settings::in_flight, and kMostReceived
   /// bytes, at most.
   [[nodiscard]] virtual std::vector<Message> receive(Duration wait) = 0;
-  /// All that receive() has returned is stored. Called after each receive() that returned something.
+  /// Tells the broker that all which receive() has returned is stored. It is called after each receive() with messages.
   virtual void acknowledge() = 0;
   /// False while an empty receive() doesn't yet mean that there is nothing, as when a group is being joined.
   [[nodiscard]] virtual bool ready() const { return true; }
@@ -114,20 +119,22 @@ class IConsumer {
   /// Returns how many messages still wait for it behind those that it has returned, or nullopt when that is not known.
   /// It must not wait for the broker.
   [[nodiscard]] virtual std::optional<std::uint64_t> lag() const { return std::nullopt; }
-  /// Those that were found since the last call.
+  /// Returns the losses that were found since the last call.
   [[nodiscard]] virtual std::vector<Loss> take_losses() { return {}; }
-  /// What the broker does not remember of how far it has acknowledged, as UTF-8 text. The caller stores it whenever it
-  /// has changed, and the next consumer finds it in Settings::checkpoint. Empty: the stored one stays.
+  /// Returns the part of the consumer's position that the broker does not remember, as UTF-8 text. The caller stores it
+  /// whenever it has changed, and the next consumer finds it in Settings::checkpoint. If it is empty, the stored one
+  /// stays.
   [[nodiscard]] virtual std::string checkpoint() const { return {}; }
 };
 
+/// The approximate limit on the bytes that one IConsumer::receive() returns.
 inline constexpr std::size_t kMostReceived = std::size_t{8} << 20U;
 
 struct Host {
   std::string name{};  ///< IPv6 without brackets
   std::uint16_t port{0};
 
-  /// `name:port`, `[::1]:port`.
+  /// Returns `name:port`, or for IPv6 `[::1]:port`.
   [[nodiscard]] std::string text() const {
     return (name.find(':') == std::string::npos ? name : '[' + name + ']') + ':' + std::to_string(port);
   }
@@ -136,21 +143,21 @@ struct Host {
 struct Tls {
   bool on{false};
   bool verify{true};
-  std::string ca_file{};  ///< empty: the system's
+  std::string ca_file{};  ///< If it is empty, the system's certificates are trusted.
   std::string cert_file{};
   std::string key_file{};
 };
 
-/// A broker's URL, read.
+/// The parsed form of a broker's URL.
 struct Settings {
-  Options options;            ///< also those of Broker::Side::options
-  std::vector<Host> hosts{};  ///< one or more
-  std::string path{};         ///< without the first slash; placeholders are not filled in
+  Options options;            ///< They include those of Broker::Side::options.
+  std::vector<Host> hosts{};  ///< There is at least one.
+  std::string path{};         ///< It lacks the first slash, and placeholders are not filled in.
   std::string user{};
   std::string password{};
   Tls tls{};
   Duration connect_timeout{};
-  Duration timeout{};  ///< for any answer
+  Duration timeout{};  ///< How long to wait for any answer.
   std::size_t in_flight{1};
   std::string reader{};      ///< consumers: the lasting name of the store that takes the messages; may be empty
   std::string checkpoint{};  ///< consumers: the last IConsumer::checkpoint() of this source and reader; may be empty
@@ -158,28 +165,29 @@ struct Settings {
 
 /// How a protocol carries CloudEvents in binary mode.
 struct Binding {
-  std::string_view prefix{};        ///< of the headers that are attributes
-  std::string_view content_type{};  ///< the header that says it; empty: Message::content_type
-  bool percent_encoded{false};      ///< values are written as in HTTP
+  std::string_view prefix{};        ///< The prefix of the headers that carry attributes.
+  std::string_view content_type{};  ///< The header for the content type. If empty, Message::content_type is used.
+  bool percent_encoded{false};      ///< Values are percent-encoded as in HTTP.
 };
 
-/// One kind of broker.
+/// Describes one kind of broker: its URL scheme, its options, and the functions that connect to it.
 struct Broker {
   template <class Client>
   struct Side {
-    std::string_view usage{};               ///< the URL behind `scheme://`
-    std::span<const OptionSpec> options{};  ///< beside the common ones
+    std::string_view usage{};               ///< The syntax of the URL after `scheme://`, for help texts.
+    std::span<const OptionSpec> options{};  ///< The options beyond those that all brokers have.
     /// Connects, within Settings::connect_timeout. Throws TransportError. The settings outlive the client.
     std::unique_ptr<Client> (*connect)(const Settings&){nullptr};
-    /// At the start, without the network: loads the library, throws ConfigError for what can never work. May be null.
+    /// Runs at startup, without the network. It loads the client library, and throws ConfigError for settings that can
+    /// never work. It may be null.
     void (*check)(const Settings&){nullptr};
   };
 
-  std::string_view name{};  ///< for people: `Kafka`
+  std::string_view name{};  ///< The name for messages, such as `Kafka`.
   std::string_view scheme{};
   std::uint16_t port{0};
-  std::string_view tls_scheme{};  ///< means `tls=yes`; may be empty
-  std::uint16_t tls_port{0};      ///< 0: no TLS, and none of its options
+  std::string_view tls_scheme{};  ///< A second scheme that implies `tls=yes`. It may be empty.
+  std::uint16_t tls_port{0};      ///< It is 0 if the broker has no TLS, and so no TLS options.
   Binding binding{};
   /// The options, with placeholders, from which these fields of a Message are made. Empty: the topic is the URL's path,
   /// and the others stay empty.
@@ -190,14 +198,14 @@ struct Broker {
   Side<IConsumer> consumer{};
   /// Whether messages have no headers with these settings, so that binary mode gives way to structured. May be null.
   bool (*lacks_headers)(const Settings&){nullptr};
-  /// With placeholders: follows the default of `key_option`, but not a value that the URL gives.
+  /// A template that is appended to the default of `key_option`, but not to a value that the URL gives.
   std::string_view default_key_suffix{};
   /// The option, with placeholders, from which Message::id is made. Empty: it is the event number.
   std::string_view id_option{};
   bool tls_by_default{false};  ///< TLS is used unless the URL says `tls=no`.
 };
 
-/// Each is defined if its switch is on.
+/// Each of these functions is defined only if the build includes that broker.
 [[nodiscard]] const Broker& amqp_broker();
 [[nodiscard]] const Broker& kafka_broker();
 [[nodiscard]] const Broker& mqtt_broker();

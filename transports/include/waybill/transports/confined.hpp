@@ -1,6 +1,7 @@
 #pragma once
-// Destinations that less trusted people name: what they may be, and transports that keep to it
-// (docs/concepts/subscriptions.md).
+// Allow-listed ("confined") destinations. Whoever may create a subscription chooses its URL, and could otherwise make
+// the relay call internal hosts or run programs. These transports reach only what the relay's operator allows. See
+// docs/concepts/subscriptions.md.
 
 #include <memory>
 #include <string>

@@ -1,5 +1,5 @@
 #pragma once
-// The transports of this build, as a RelayService needs them.
+// Gives a RelayService the functions with which it opens the transports of this build.
 
 #include <memory>
 #include <string>

@@ -25,15 +25,16 @@ void warn_on_stderr(LogLevel level, std::string_view line);
 
 /// The defaults are those of `waybill relay`.
 struct HandlerRelayOptions {
-  std::string pattern{"*"};  ///< `[CHANNEL:]TOPIC-GLOB`; other events are left to other relays
+  std::string pattern{"*"};  ///< `[CHANNEL:]TOPIC-GLOB`. Other events are left to other relays.
   Ordering ordering{Ordering::none};
   DeadHead dead_head{DeadHead::block};
   RetryPolicy retry{};
-  unsigned workers{1};                       ///< threads that call handlers; from 1
-  std::size_t batch{100};                    ///< events claimed at a time; from 1
-  Duration lease{std::chrono::seconds{30}};  ///< how long a crashed relay holds its events; extended while handlers run
-  LogSink log{warn_on_stderr};               ///< may be empty
-  std::shared_ptr<ITelemetry> telemetry{};   ///< may be empty
+  unsigned workers{1};     ///< The number of threads that call handlers, from 1.
+  std::size_t batch{100};  ///< The number of events that are claimed at a time, from 1.
+  /// How long a crashed relay holds its events. It is extended while handlers run.
+  Duration lease{std::chrono::seconds{30}};
+  LogSink log{warn_on_stderr};              ///< It may be empty.
+  std::shared_ptr<ITelemetry> telemetry{};  ///< It may be empty.
 };
 
 /// Delivers a store's events to C++ functions, at least once. Thread-compatible.
@@ -84,7 +85,7 @@ class HandlerRelay {
  private:
   Store store_;
   HandlerRelayOptions options_;
-  std::shared_ptr<HandlerMap> handlers_{std::make_shared<HandlerMap>()};  ///< shared with the runs under way
+  std::shared_ptr<HandlerMap> handlers_{std::make_shared<HandlerMap>()};  ///< Runs under way share it.
 };
 
 }  // namespace waybill

@@ -1,6 +1,6 @@
 #pragma once
-// Messages of other programs become events as the options accept, number, type, aggregate_type and aggregate_id of a
-// source's URL say. See docs/concepts/consuming.md.
+// Turns the messages of other programs into events. The options `accept`, `number`, `type`, `aggregate_type` and
+// `aggregate_id` of a source's URL say how. See docs/concepts/consuming.md.
 
 #include <memory>
 #include <string>

@@ -1,6 +1,6 @@
 #pragma once
-// A broker's messages, or the rows in a database's log, as events of a store, as `waybill consume` takes them
-// (docs/concepts/consuming.md, docs/concepts/log.md). Programs link waybill::sources for this.
+// The built-in sources, which copy a broker's messages or the rows in a database's log into a store as events, as
+// `waybill consume` does (docs/concepts/consuming.md, docs/concepts/log.md). Programs link waybill::sources for this.
 
 #include <cstddef>
 #include <functional>

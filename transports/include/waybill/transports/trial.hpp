@@ -1,5 +1,6 @@
 #pragma once
-// A dry run checks a URL while a relay that uses it is still running. This header is internal and not meant for users.
+// Transports for a dry run, which checks a destination's URL while a relay that uses it is still running. This header
+// is internal and not meant for users.
 
 #include <functional>
 #include <memory>

@@ -1,5 +1,5 @@
 #pragma once
-// The value of a ce- header. This header is internal to Waybill and not meant for users.
+// Decodes the value of a CloudEvents `ce-` header. This header is internal to Waybill and not meant for users.
 
 #include "waybill/url.hpp"
 

@@ -1,5 +1,6 @@
 #pragma once
-// Bytes that come piece by piece, and a window to look ahead in them. All of this folder is thread-confined.
+// Streams of bytes for the input parsers, and a lookahead buffer over such a stream. All classes in this folder are
+// thread-confined.
 
 #include <cstddef>
 #include <cstdint>
@@ -20,13 +21,14 @@ class FormError : public std::runtime_error {
       : std::runtime_error("line " + std::to_string(line) + ": " + what) {}
 };
 
+/// A stream of bytes that is read in pieces.
 class ISource {
  public:
   ISource() = default;
   ISource(const ISource&) = delete;
   ISource& operator=(const ISource&) = delete;
   virtual ~ISource() = default;
-  /// The next bytes, valid until the next call; none at the end, and ever after.
+  /// Returns the next bytes, which stay valid until the next call. The result is empty from the end of the stream on.
   [[nodiscard]] virtual std::string_view read() = 0;
 };
 
@@ -41,30 +43,31 @@ class MemorySource final : public ISource {
   std::size_t piece_;
 };
 
-/// What has been read of a source and is not dropped yet; positions count from its front. It reads no further than it
-/// is asked to, so it never waits for a line behind the one at hand.
+/// A lookahead buffer: it holds the bytes that were read from a source and are not dropped yet. Positions count from
+/// the first of them. It reads no further than it is asked to, so on a pipe it never waits for the line after the
+/// current one.
 class Window final : public ISource {
  public:
   explicit Window(ISource& source) : source_(source) {}
 
   /// Reads until there is a byte at that position; false when the source ends before it.
   [[nodiscard]] bool has(std::size_t at) { return begin_ + at < buffer_.size() || fill(at); }
-  /// NUL behind the end.
+  /// Returns the byte at that position, or NUL past the end of the source.
   [[nodiscard]] char peek(std::size_t at) { return has(at) ? buffer_[begin_ + at] : '\0'; }
   [[nodiscard]] bool holds(std::string_view bytes, std::size_t at = 0);
-  /// The first position from `at` that has one of the characters, else that of the end; `limit` at most.
+  /// Returns the first position from `at` that has one of the characters, or else the end, but at most `limit`.
   [[nodiscard]] std::size_t find(const char* characters, std::size_t at, std::size_t limit);
-  /// The same for the first that has none of them.
+  /// Does the same for the first position that has none of the characters.
   [[nodiscard]] std::size_t skip(std::string_view characters, std::size_t at, std::size_t limit);
-  /// Valid until more is read.
+  /// Returns the buffered bytes, which stay valid until more is read.
   [[nodiscard]] std::string_view text() const { return std::string_view{buffer_}.substr(begin_); }
-  /// Moves the front; the bytes that it has passed are valid until more is read.
+  /// Consumes and returns the first `count` bytes, which stay valid until more is read.
   std::string_view drop(std::size_t count);
   [[nodiscard]] std::string_view read() override;
 
-  /// Bytes dropped.
+  /// Returns how many bytes were dropped so far.
   [[nodiscard]] std::uint64_t offset() const noexcept { return offset_; }
-  /// Of the front, from 1. Carriage returns count where there are no line feeds.
+  /// Returns the line number of the first buffered byte, from 1. Carriage returns count if there are no line feeds.
   [[nodiscard]] std::uint64_t line() const noexcept { return 1 + (feeds_ > 0 ? feeds_ : returns_); }
   [[nodiscard]] bool counts_returns() const noexcept { return feeds_ == 0 && returns_ > 0; }
 

@@ -1,5 +1,5 @@
 #pragma once
-// Decompression, by zlib.
+// Decompresses gzip, zlib and raw deflate data, with a limit on the size of the output.
 
 #include <memory>
 #include <optional>

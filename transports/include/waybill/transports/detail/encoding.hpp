@@ -1,5 +1,5 @@
 #pragma once
-// Character encodings, by iconv.
+// Detects the character encoding of an input, and converts it to UTF-8 with iconv.
 
 #include <memory>
 
@@ -10,9 +10,9 @@ namespace waybill::input {
 /// Returns whether it is one of the names that `iconv -l` lists.
 [[nodiscard]] bool is_encoding(const std::string& name);
 
-/// Returns the bytes as UTF-8, or nullptr when they need no change. What their beginning shows wins over the encoding
-/// that is `named`, which may be empty. Throws FormError for a kind of file that is no text; read() does for bytes that
-/// the encoding does not have.
+/// Returns a source that converts the bytes to UTF-8, or nullptr if they need no change. An encoding that the first
+/// bytes reveal wins over the one that is `named`, which may be empty. Throws FormError for a kind of file that is not
+/// text. The result's read() throws it for bytes that are invalid in the encoding.
 [[nodiscard]] std::unique_ptr<ISource> decoding(Window& bytes, const std::string& named);
 
 /// Throws FormError unless the text is UTF-8, because an encoding without a byte-order mark cannot be guessed.

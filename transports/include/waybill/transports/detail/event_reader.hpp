@@ -1,5 +1,6 @@
 #pragma once
-// The one way in for files, pipes and bodies: decompression, encoding, framing, events. See docs/reference/input.md.
+// Reads events from a file, a pipe or a request body. Every input passes through the same stages: decompression,
+// conversion to UTF-8, framing into records, and parsing. See docs/reference/input.md.
 
 #include <memory>
 #include <optional>
@@ -12,31 +13,31 @@
 
 namespace waybill::input {
 
-/// An event, or what stands in its place. Limits are not checked.
+/// One record of the input: either an event, or the reason why the record was refused. Limits are not checked.
 struct Item {
   Place place{};
-  NewEvent event{};       ///< of one that is refused only the aggregate, if that can be made out
-  std::string refusal{};  ///< empty: it is taken
+  NewEvent event{};       ///< For a refused record only the aggregate is set, if it can be made out.
+  std::string refusal{};  ///< It is empty if the event is accepted.
   bool is_cloudevent{false};
-  std::size_t bytes{0};  ///< of its text
-  Warnings warnings{};   ///< those that no item before it had
+  std::size_t bytes{0};  ///< The size of the record's text.
+  Warnings warnings{};   ///< Only the warnings that no earlier item had.
   /// With ReadOptions::keeps_proof, an event whose line was checked as a whole is here instead of in `event`.
   std::optional<waybill::detail::CheckedEvent> checked{};
 };
 
-/// Reads events in time that grows with the bytes, and in the memory that the longest needs. Thread-confined.
-/// Unless the input is `live`, all of it may throw FormError, however many events have come: so store none before
-/// the end, or before another reader's check(). What the source throws passes through.
+/// Reads events in linear time, and with only the memory that the longest record needs. Thread-confined. Unless the
+/// input is `live`, any call may throw FormError for the input as a whole, even after many good events. So store no
+/// event before the end, or before check() of a second reader has passed. The source's exceptions pass through.
 class EventReader {
  public:
   /// Borrows the source.
   EventReader(ISource& source, ReadOptions options);
 
-  /// nullopt at the end.
+  /// Returns the next item, or nullopt at the end.
   [[nodiscard]] std::optional<Item> next();
   /// Goes to the end without making events: throws exactly when next() would.
   void check();
-  /// Plain JSON objects in lines: what is left from any event's line on is an input too.
+  /// Returns whether the input is plain JSON objects in lines, so that its rest from any event's line on is valid too.
   [[nodiscard]] bool is_lines() const { return is_lines_ && !text_->counts_returns(); }
   /// Returns whether next() may wait for a producer.
   [[nodiscard]] bool is_live() const { return options_.live; }
@@ -54,10 +55,10 @@ class EventReader {
   std::size_t allowance_{most_inflated_};
   Window bytes_;
   std::vector<std::unique_ptr<ISource>> stages_;
-  Window* text_{&bytes_};  ///< behind the last stage
+  Window* text_{&bytes_};  ///< The output of the last stage.
   std::unique_ptr<IFraming> framing_;
   bool is_lines_{true};
-  bool cloudevents_;  ///< the last record was one, so the next is tried as one first
+  bool cloudevents_;  ///< The last record was a CloudEvent, so the next is tried as one first.
   std::set<std::string> warned_;
 };
 

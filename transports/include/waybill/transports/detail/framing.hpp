@@ -1,5 +1,5 @@
 #pragma once
-// Framing: where in a text one event ends and the next begins.
+// Splits an input into records, one for each event. JSON and tables (CSV and TSV) each have a framing of their own.
 
 #include <memory>
 #include <optional>
@@ -10,9 +10,9 @@
 
 namespace waybill::input {
 
-/// What the keys of an object are.
+/// Says whether the objects of an input have Waybill's own keys, are CloudEvents, or may be either.
 enum class Format { any, events, cloudevents };
-/// What a backslash is in tab-separated text.
+/// Says whether a backslash in tab-separated text is an ordinary character or begins an escape.
 enum class Backslash { unknown, text, escape };
 
 [[nodiscard]] constexpr Backslash backslash_named(std::string_view name) {
@@ -22,19 +22,19 @@ enum class Backslash { unknown, text, escape };
 /// What is known about an input before it is read.
 struct ReadOptions {
   Format format{Format::any};
-  std::string encoding{};  ///< of text without a byte-order mark; empty: UTF-8, and other bytes refuse the input
+  std::string encoding{};  ///< For text without a byte-order mark. If it is empty, the input must be UTF-8.
   Backslash backslash{Backslash::unknown};
-  bool decode_payload{false};        ///< a payload that is a string with JSON in it becomes that JSON
-  bool is_json{false};               ///< a bracket in front opens an array, whatever follows; else it may be a bad line
-  bool live{false};                  ///< UTF-8 objects that are stored as they come: each fault is a bad line
-  std::size_t max_record{8U << 20};  ///< bytes of one event's text; bounds the memory
+  bool decode_payload{false};        ///< A payload that is a string with JSON in it becomes that JSON.
+  bool is_json{false};               ///< A leading bracket always opens an array, and is never just a bad line.
+  bool live{false};                  ///< Events are stored as they come, so a fault refuses only its own line.
+  std::size_t max_record{8U << 20};  ///< The most bytes of one event's text, which bounds the memory.
   bool keeps_proof{false};           ///< The caller also takes events from Item::checked.
 };
 
-/// Where an event stands.
+/// The position of a record in the input, for messages.
 struct Place {
-  std::uint64_t line{0};     ///< its first, from 1
-  std::uint64_t element{0};  ///< in its array, from 1; 0: in none
+  std::uint64_t line{0};     ///< The record's first line, from 1.
+  std::uint64_t element{0};  ///< Its index in an array, from 1, or 0 if it is in none.
 };
 
 /// `line 3`, or `line 1: element 7`.
@@ -43,12 +43,14 @@ struct Place {
          (place.element == 0 ? "" : ": element " + std::to_string(place.element));
 }
 
-/// The text of one event, or of what stands in its place.
+/// The unparsed text of one event.
 struct Record {
   Place place{};
-  std::string_view text{};  ///< valid until the next record
-  bool check_utf8{false};   ///< not done yet, and it is whole: wrong bytes are an encoding's, not a torn write's
-  std::string fault{};      ///< why it is refused; empty: its text tells
+  std::string_view text{};  ///< It stays valid until the next record is read.
+  /// The caller must check for UTF-8. The record is complete, so invalid bytes mean a wrong encoding and not a torn
+  /// write.
+  bool check_utf8{false};
+  std::string fault{};  ///< Why the framing refuses the record. If it is empty, parsing decides.
   Warnings warnings{};
   std::optional<waybill::detail::CheckedJson> json{};  ///< The same text, if the framing has had to check it.
 };
@@ -56,18 +58,20 @@ struct Record {
 class IFraming {
  public:
   virtual ~IFraming() = default;
-  /// nullopt at the end. Throws FormError when it can't be told where the events are.
+  /// Returns the next record, or nullopt at the end. Throws FormError if the input can't be split into records.
   [[nodiscard]] virtual std::optional<Record> next() = 0;
 };
 
 /// Begins and ends a block that was copied from Markdown.
 inline constexpr std::string_view kCodeFence = "```";
 
-/// JSON objects: a line each, over many lines, in arrays, as text sequence (RFC 7464). Borrows both arguments.
+/// Frames JSON objects, whether they come one on a line, over many lines, in arrays, or as a text sequence (RFC 7464).
+/// Borrows both arguments.
 [[nodiscard]] std::unique_ptr<IFraming> json_framing(Window& text, const ReadOptions& options);
 /// Whether an array of objects is the next thing in the text.
 [[nodiscard]] bool opens_array(Window& text);
-/// The rows of CSV or TSV as JSON objects; nullptr, and the text untouched, when its first lines have no header.
+/// Frames the rows of CSV or TSV as JSON objects. Returns nullptr, and consumes nothing, if the first lines have no
+/// header.
 [[nodiscard]] std::unique_ptr<IFraming> table_framing(Window& text, const ReadOptions& options);
 
 }  // namespace waybill::input

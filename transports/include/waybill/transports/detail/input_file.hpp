@@ -10,8 +10,9 @@
 
 namespace waybill::input {
 
-/// Reads its input twice; a long pipe goes through a temporary file for that. JSON objects from a pipe that stays open
-/// can't wait for its end: they are read once, `live`. Throws std::system_error when reading fails.
+/// Reads its input twice, first to check it and then for the events. A long pipe is copied to a temporary file for
+/// that. JSON objects from a pipe that stays open can't wait for its end, so they are read once (ReadOptions::live).
+/// Throws std::system_error when reading fails.
 class InputFile final : private ISource {
  public:
   /// `-` is standard input.
