@@ -1,5 +1,6 @@
 #pragma once
-// Shared code reaches the optional transports only through this, so that a program links none that it has not named.
+// The table of optional transports that are linked into this program. Shared code calls them only through this table,
+// so that a program links no transport that it has not asked for.
 
 #include <string_view>
 #include <vector>

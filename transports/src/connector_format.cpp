@@ -1,3 +1,6 @@
+// Helps `waybill setup` take over from a Debezium connector. It reads the last records of the connector's Kafka topics,
+// infers which converters wrote them, and chooses the `mode` in which Waybill writes the same format.
+
 #include "waybill/transports/connector_format.hpp"
 
 #include <algorithm>

@@ -1,3 +1,6 @@
+// Builds the Connectors through which a RelayService opens routes and subscriptions, and adds the URL options that a
+// store's rules imply.
+
 #include "waybill/transports/connectors.hpp"
 
 #include <algorithm>
@@ -9,7 +12,7 @@
 namespace waybill {
 namespace {
 
-// A receiver that refuses today may be mended tomorrow.
+// Makes 4xx answers retryable unless the URL says otherwise, since a receiver that refuses today may be fixed tomorrow.
 std::string with_refusals_retried(const std::string& text) {
   Url url = Url::parse(text);
   if (url.option("retry_on") != nullptr || url.option("reject_on") != nullptr) return text;

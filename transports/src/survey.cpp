@@ -1,3 +1,6 @@
+// Checks a destination's URL for `waybill setup`. It completes a pasted address, opens the transport as a dry run, and
+// tries to connect, without sending any event.
+
 #include "waybill/transports/survey.hpp"
 
 #include <algorithm>
@@ -85,13 +88,13 @@ Finding reach_broker(const brokers::Broker& broker, const Url& url) {
   if (url.option("client_id") != nullptr)
     return {Finding::Level::ok,
             "destination",
-            connector.told("not tried, since a relay with this client_id would lose its connection"),
+            connector.with_broker_address("not tried, since a relay with this client_id would lose its connection"),
             {}};
   try {
     (void)connector.connect();
-    return {Finding::Level::ok, "destination", connector.told("connected; nothing was sent"), {}};
+    return {Finding::Level::ok, "destination", connector.with_broker_address("connected; nothing was sent"), {}};
   } catch (const TransportError& error) {
-    return unreached(connector.told(error.what()));
+    return unreached(connector.with_broker_address(error.what()));
   }
 }
 

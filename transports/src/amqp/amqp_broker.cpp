@@ -1,4 +1,5 @@
-// The producer for RabbitMQ speaks AMQP 0-9-1 with publisher confirms.
+// The RabbitMQ producer, and the description of that broker. It speaks AMQP 0-9-1 with publisher confirms: the broker
+// answers each message with an ack or a nack, and those become the receipts.
 
 #include <algorithm>
 #include <array>
@@ -32,8 +33,9 @@ constexpr std::array<OptionSpec, 3> kAmqpConsumerOptions{{
     kAmqpSasl,
 }};
 constexpr std::size_t kAmqpShortString = 255;
-/// Without heartbeats, a server that dies during an alarm looks as if the alarm went on.
-constexpr std::chrono::minutes kAlarmIsBelieved{2};
+/// How long a `connection.blocked` notice (a memory or disk alarm) is trusted. There must be a limit, because without
+/// heartbeats a server that dies during an alarm looks as if the alarm went on.
+constexpr std::chrono::minutes kAlarmTrustedFor{2};
 
 /// RabbitMQ writes these into a message, and its clients and plugins act on them. Those that a publisher is meant to
 /// set, such as `x-delay`, are not among them.
@@ -45,7 +47,7 @@ bool is_rabbits_header(std::string_view name) {
 }
 
 /// Returns why AMQP can't carry the message, or "" if it can. The library would fail after writing half of it.
-std::string amqp_misfit(const Message& message, std::size_t frame_bytes) {
+std::string amqp_limit_violation(const Message& message, std::size_t frame_bytes) {
   std::size_t longest =
       std::max({message.topic.size(), message.routing_key.size(), message.id.size(), message.content_type.size()});
   std::size_t bytes = 4 * kAmqpShortString;
@@ -67,7 +69,7 @@ class AmqpProducer final : public IProducer {
         mandatory_(settings.options.text("no_subscriber") == "wait") {}
 
   ~AmqpProducer() override {
-    const linger discard{1, 0};  // what the kernel still holds must not arrive behind its repetition
+    const linger discard{1, 0};  // Drop unsent bytes, which must not arrive after the message is resent.
     if (std::all_of(channels_.begin(), channels_.end(), [](const Channel& one) { return one.pending.empty(); }))
       connection_.leave();
     else
@@ -78,7 +80,7 @@ class AmqpProducer final : public IProducer {
   void send(std::size_t tag, const Message& message) override {
     if (!failure_.empty()) return;
     const auto frame_bytes = static_cast<std::size_t>(api_.amqp_get_frame_max(connection_.state()));
-    if (std::string why = amqp_misfit(message, frame_bytes); !why.empty())
+    if (std::string why = amqp_limit_violation(message, frame_bytes); !why.empty())
       return ready_.push_back({tag, Receipt::Kind::rejected, std::move(why)});
     try {
       Channel& channel = channel_for(message.topic);
@@ -92,7 +94,7 @@ class AmqpProducer final : public IProducer {
   void collect(Duration wait, std::vector<Receipt>& receipts) override {
     try {
       if (!ready_.empty() || !failure_.empty()) wait = {};
-      while (const auto frame = connection_.next_frame(std::exchange(wait, {}))) hear(*frame);
+      while (const auto frame = connection_.next_frame(std::exchange(wait, {}))) handle_frame(*frame);
     } catch (const TransportError& error) {
       failure_ = error.what();
     }
@@ -151,23 +153,23 @@ class AmqpProducer final : public IProducer {
     }));
   }
 
-  void hear(const amqp_frame_t& frame) {
+  void handle_frame(const amqp_frame_t& frame) {
     const amqp_method_t method = frame.frame_type == AMQP_FRAME_METHOD ? frame.payload.method : amqp_method_t{};
     if (method.id == AMQP_CONNECTION_BLOCKED_METHOD) {
       blocked_ = "publishers are blocked: " + amqp_text(amqp_fields<amqp_connection_blocked_t>(method).reason);
-      alarm_ = Countdown{kAlarmIsBelieved};
+      alarm_ = Countdown{kAlarmTrustedFor};
     }
     if (method.id == AMQP_CONNECTION_UNBLOCKED_METHOD) blocked_.clear();
     if (frame.channel == 0 || frame.channel > channels_.size()) return;
     Channel& channel = channels_[frame.channel - 1U];
     if (frame.frame_type == AMQP_FRAME_HEADER && frame.payload.properties.class_id == AMQP_BASIC_CLASS)
-      hear_return(channel, *static_cast<const amqp_basic_properties_t*>(frame.payload.properties.decoded));
+      handle_return(channel, *static_cast<const amqp_basic_properties_t*>(frame.payload.properties.decoded));
     else if (method.id == AMQP_BASIC_ACK_METHOD)
-      hear_confirm(channel, amqp_fields<amqp_basic_ack_t>(method), true);
+      handle_confirm(channel, amqp_fields<amqp_basic_ack_t>(method), true);
     else if (method.id == AMQP_BASIC_NACK_METHOD)
-      hear_confirm(channel, amqp_fields<amqp_basic_nack_t>(method), false);
+      handle_confirm(channel, amqp_fields<amqp_basic_nack_t>(method), false);
     else if (method.id == AMQP_CHANNEL_CLOSE_METHOD)
-      hear_close(channel, amqp_fields<amqp_channel_close_t>(method));
+      handle_channel_close(channel, amqp_fields<amqp_channel_close_t>(method));
   }
 
   static Receipt not_taken(const Unconfirmed& sent, const std::string& why) {
@@ -176,7 +178,7 @@ class AmqpProducer final : public IProducer {
   }
 
   /// A returned message has no delivery tag, and the broker still sends an ack for it afterwards.
-  void hear_return(Channel& channel, const amqp_basic_properties_t& properties) {
+  void handle_return(Channel& channel, const amqp_basic_properties_t& properties) {
     const std::string id =
         (properties._flags & AMQP_BASIC_MESSAGE_ID_FLAG) != 0 ? amqp_text(properties.message_id) : "";
     const auto returned = std::erase_if(channel.pending, [&](const auto& one) {
@@ -189,14 +191,14 @@ class AmqpProducer final : public IProducer {
   }
 
   template <class Confirm>
-  void hear_confirm(Channel& channel, const Confirm& confirm, bool taken) {
+  void handle_confirm(Channel& channel, const Confirm& confirm, bool taken) {
     const auto last = channel.pending.upper_bound(confirm.delivery_tag);
     auto one = confirm.multiple != 0 ? channel.pending.begin() : channel.pending.lower_bound(confirm.delivery_tag);
     for (; one != last; one = channel.pending.erase(one))
       ready_.push_back(taken ? Receipt{one->second.tag} : not_taken(one->second, "a queue is full or down (nack)"));
   }
 
-  void hear_close(Channel& channel, const amqp_channel_close_t& close) {
+  void handle_channel_close(Channel& channel, const amqp_channel_close_t& close) {
     const std::string why = amqp_text(close.reply_text);
     const bool of_message = close.reply_code == AMQP_PRECONDITION_FAILED || close.reply_code == AMQP_CONTENT_TOO_LARGE;
     // The reply names the size, routing key or exchange at fault. If it names none, any message may be the cause.

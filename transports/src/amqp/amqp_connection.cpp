@@ -1,3 +1,5 @@
+// Opens a librabbitmq connection (TCP or TLS, then the login), and turns the library's errors into TransportError.
+
 #include "amqp/amqp_connection.hpp"
 
 #include <sys/time.h>
@@ -62,9 +64,10 @@ amqp_socket_t* AmqpConnection::secure_socket(const Tls& tls, const Host& host) c
 
 void AmqpConnection::log_in(const Settings& settings, int heartbeat) {
   // Without these capabilities RabbitMQ says nothing when it blocks a publisher or deletes a consumer's queue.
-  std::array wishes{amqp_capability("connection.blocked"), amqp_capability("consumer_cancel_notify")};
+  std::array capabilities{amqp_capability("connection.blocked"), amqp_capability("consumer_cancel_notify")};
   std::array<amqp_table_entry_t, 2> entries{{
-      {amqp_view("capabilities"), {AMQP_FIELD_KIND_TABLE, {.table = {static_cast<int>(wishes.size()), wishes.data()}}}},
+      {amqp_view("capabilities"),
+       {AMQP_FIELD_KIND_TABLE, {.table = {static_cast<int>(capabilities.size()), capabilities.data()}}}},
       {amqp_view("connection_name"), {AMQP_FIELD_KIND_UTF8, {.bytes = amqp_view("waybill")}}},
   }};
   const amqp_table_t properties{static_cast<int>(entries.size()), entries.data()};

@@ -1,4 +1,6 @@
 #pragma once
+// The connection to RabbitMQ that the producer and the consumer both use, and the functions of librabbitmq, which is
+// loaded at run time.
 
 #if __has_include(<rabbitmq-c/amqp.h>)
 #include <rabbitmq-c/amqp.h>

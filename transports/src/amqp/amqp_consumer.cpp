@@ -1,3 +1,4 @@
+// The RabbitMQ consumer, for classic queues, quorum queues and streams.
 
 #include <algorithm>
 #include <deque>
@@ -42,7 +43,12 @@ amqp_field_value_t amqp_stream_offset(AmqpPlace::Start start) {
   return {AMQP_FIELD_KIND_UTF8, {.bytes = amqp_view(start.kind == Kind::first ? "first" : "last")}};
 }
 
-// The consumer subscribes in receive(), where it knows the caller's room and can hand on what it finds out.
+// Receives messages from one queue. Each type of queue needs its own care. A quorum queue drops a message that was
+// delivered too often, so no more is prefetched than the caller has room to store. A stream keeps no position for its
+// readers, so AmqpPlace finds it again after each reconnect.
+//
+// The consumer subscribes in receive() and not in its constructor, because only there does it know the caller's room,
+// and can report what it finds out.
 class AmqpConsumer final : public IConsumer {
  public:
   AmqpConsumer(const Settings& settings, const Host& host)
@@ -50,35 +56,35 @@ class AmqpConsumer final : public IConsumer {
   ~AmqpConsumer() override { connection_.leave(); }
 
   std::vector<Message> receive(Duration wait) override {
-    given_.clear();
-    if (away_.over()) place_.fall_behind();
+    unacknowledged_.clear();
+    if (caller_absence_.over()) place_.fall_behind();
     keep_within_room();
     if (prefetch_ == 0 && channel_ != 0) read(Duration{0}, settings_.in_flight);  // These came before the cancellation.
-    if (arrived_.empty() && (prefetch_ == 0 || place_.moves())) subscribe();
+    if (arrived_.empty() && (prefetch_ == 0 || place_.needs_resubscribe())) subscribe();
     read(wait, settings_.in_flight);
-    if (arrived_.empty()) ask_if_due();
+    if (arrived_.empty()) check_liveness_if_due();
     std::vector<Message> messages;
     for (; !arrived_.empty() && messages.size() < settings_.in_flight; arrived_.pop_front()) {
       arrived_bytes_ -= arrived_.front().message.body.size();
       messages.push_back(std::move(arrived_.front().message));
-      given_.push_back(std::move(arrived_.front().ticket));
+      unacknowledged_.push_back(std::move(arrived_.front().ack));
     }
     if (messages.size() == settings_.in_flight) place_.fall_behind();
-    if (!messages.empty()) next_question_ = Countdown{Duration{0}};
+    if (!messages.empty()) next_liveness_check_ = Countdown{Duration{0}};
     if (!place_.is_stream() && prefetch_ > 0) watch_length(messages.empty());
-    away_ = Countdown{kMoment};
+    caller_absence_ = Countdown{kMoment};
     return messages;
   }
 
-  void acknowledge() override { acknowledge_first(given_.size()); }
+  void acknowledge() override { acknowledge_first(unacknowledged_.size()); }
 
   void acknowledge_first(std::size_t count) override {
-    if (count == 0 || count > given_.size()) return;
-    place_.acknowledge(given_[count - 1].mark);
+    if (count == 0 || count > unacknowledged_.size()) return;
+    place_.acknowledge(unacknowledged_[count - 1].mark);
     // Each acknowledgement makes the broker send another message.
-    count < given_.size() ? cancel() : keep_within_room();
-    connection_.require(api_.amqp_basic_ack(connection_.state(), channel_, given_[count - 1].tag, 1));
-    given_.clear();
+    count < unacknowledged_.size() ? cancel() : keep_within_room();
+    connection_.require(api_.amqp_basic_ack(connection_.state(), channel_, unacknowledged_[count - 1].tag, 1));
+    unacknowledged_.clear();
   }
 
   // keep_alive() also reads: RabbitMQ closes a connection to which it can't write for half a minute.
@@ -86,12 +92,13 @@ class AmqpConsumer final : public IConsumer {
     amqp_frame_t heartbeat{};
     heartbeat.frame_type = AMQP_FRAME_HEARTBEAT;
     connection_.require(api_.amqp_send_frame(connection_.state(), &heartbeat));
-    if (!place_.doubts()) read(Duration{0}, SIZE_MAX);
+    if (!place_.is_position_uncertain()) read(Duration{0}, SIZE_MAX);
   }
 
   void set_room(std::size_t count) override { room_ = count; }
   [[nodiscard]] bool ready() const override {
-    return (prefetch_ > 0 || room_ == 0) && !coming_ && arrived_.empty() && !place_.doubts() && !place_.moves();
+    return (prefetch_ > 0 || room_ == 0) && !partial_ && arrived_.empty() && !place_.is_position_uncertain() &&
+           !place_.needs_resubscribe();
   }
   [[nodiscard]] std::string trouble() const override {
     return waiting_ == 0 ? "" : "the messages stay in queue '" + queue_ + "', whose delivery limit would drop them";
@@ -108,25 +115,27 @@ class AmqpConsumer final : public IConsumer {
   static constexpr Duration kMoment = std::chrono::seconds{1};
   static constexpr std::string_view kTag = "waybill";
 
-  /// Holds what is needed to acknowledge a message.
-  struct Ticket {
+  /// Holds what is needed to acknowledge a message: its delivery tag, and the stream position after it.
+  struct AckHandle {
     std::uint64_t tag{0};
     AmqpPlace::Mark mark{};
   };
   struct Arrival {
     Message message{};
-    Ticket ticket{};
+    AckHandle ack{};
     std::uint64_t bytes{0};
     std::optional<std::uint64_t> offset{};
   };
 
-  /// Two batches let the next arrive while one is stored. Half the room is used so that it need not change each time.
+  /// Returns the prefetch count. Two batches let the next one arrive while one is stored. For a queue that counts
+  /// deliveries, only half the room is used, so that the count need not change with every batch.
   [[nodiscard]] std::uint16_t wanted_prefetch() const {
     const std::size_t most = 2 * settings_.in_flight;
     return static_cast<std::uint16_t>(counts_deliveries_ ? std::clamp<std::size_t>(room_ / 2, 1, most) : most);
   }
 
-  /// A quorum queue drops a message that was delivered too often, and a consumer's prefetch can't be changed.
+  /// Cancels the subscription if its prefetch no longer suits the room, so that receive() subscribes again. A running
+  /// subscription's prefetch can't be changed, and a quorum queue drops a message that was delivered too often.
   void keep_within_room() {
     if (counts_deliveries_ && (prefetch_ > room_ || 2 * prefetch_ <= wanted_prefetch())) cancel();
   }
@@ -135,16 +144,17 @@ class AmqpConsumer final : public IConsumer {
   void cancel() {
     if (!counts_deliveries_ || prefetch_ == 0) return;
     // What the queue has sent, and the channel has not passed on yet, would go back and count as delivered.
-    for (const Countdown time{kMoment}; given_.size() + arrived_.size() < prefetch_ && !time.over();) {
+    for (const Countdown time{kMoment}; unacknowledged_.size() + arrived_.size() < prefetch_ && !time.over();) {
       const auto frame = connection_.next_frame(kMoment / 2);
       if (!frame) break;
-      if (frame->channel == channel_) hear(*frame);
+      if (frame->channel == channel_) handle_incoming(*frame);
     }
     prefetch_ = 0;
     connection_.require_answer(api_.amqp_basic_cancel(connection_.state(), channel_, amqp_view(kTag)));
   }
 
-  // Only the refusal of an offset shows a queue's type. Without an offset, a stream would begin at its end.
+  // AMQP can't ask for a queue's type, so this first subscribes with a stream offset, which only a stream accepts. The
+  // other order would not work: without an offset, a stream would begin at its end.
   void subscribe() {
     if (channel_ == 0 || place_.is_stream()) {
       if (channel_ != 0) connection_.close_channel(channel_);
@@ -152,7 +162,7 @@ class AmqpConsumer final : public IConsumer {
       amqp_table_entry_t offset{amqp_view("x-stream-offset"), amqp_stream_offset(place_.start())};
       const std::string refusal = consume({1, &offset});
       place_.subscribe(refusal.empty());
-      doubt_.reset();
+      position_wait_.reset();
       if (refusal.empty()) return;
       counts_deliveries_ = refusal.find("rabbit_classic_queue") == std::string::npos;
       open_channel();
@@ -183,7 +193,7 @@ class AmqpConsumer final : public IConsumer {
   /// The channel gets another number, so that late frames of the previous one can be told from its own.
   void open_channel() {
     channel_ = channel_ == 1 ? 2 : 1;
-    coming_.reset();
+    partial_.reset();
     connection_.require_answer(api_.amqp_channel_open(connection_.state(), channel_));
   }
 
@@ -202,7 +212,7 @@ class AmqpConsumer final : public IConsumer {
     const auto& close = amqp_fields<amqp_channel_close_t>(reply.reply);
     std::string why = amqp_text(close.reply_text);
     if (close.reply_code == AMQP_NOT_FOUND && why.find("- no queue ") != std::string::npos)
-      place_.vanish("was deleted");
+      place_.note_queue_gone("was deleted");
     if (close.reply_code != AMQP_PRECONDITION_FAILED || why.find("invalid arg") == std::string::npos)
       throw TransportError(why);
     amqp_channel_close_ok_t closed{};
@@ -210,59 +220,61 @@ class AmqpConsumer final : public IConsumer {
     return why;
   }
 
-  /// Silence means that there is nothing only if the broker answers a request. Heartbeats would take a minute to tell.
-  void ask_if_due() {
-    if (!place_.doubts())
-      doubt_.reset();
-    else if (!doubt_)
-      doubt_ = Countdown{kMoment};  // A stream sends after it has answered, and its replica may lag.
-    if (!doubt_.value_or(next_question_).over()) return;
+  /// Finds out whether silence means that the queue is empty or that the broker is gone, by sending a harmless request
+  /// and waiting for the answer. Heartbeats would take a minute to tell.
+  void check_liveness_if_due() {
+    if (!place_.is_position_uncertain())
+      position_wait_.reset();
+    else if (!position_wait_)
+      position_wait_ = Countdown{kMoment};  // A stream sends after it has answered, and its replica may lag.
+    if (!position_wait_.value_or(next_liveness_check_).over()) return;
     connection_.require_answer(api_.amqp_basic_qos(connection_.state(), channel_, 0, wanted_prefetch(), 0));
-    next_question_ = Countdown{settings_.timeout};
-    if (read(Duration{0}, settings_.in_flight) || coming_) return;
-    place_.rest();
-    doubt_.reset();
+    next_liveness_check_ = Countdown{settings_.timeout};
+    if (read(Duration{0}, settings_.in_flight) || partial_) return;
+    place_.note_idle();
+    position_wait_.reset();
   }
 
   /// Waits for one message, and reads up to `most` that have arrived. Returns false if no frame came.
   bool read(Duration wait, std::size_t most) {
-    bool heard = false;
+    bool got_frame = false;
     const Countdown time{wait};
     for (const Countdown turn{wait + kMoment}; arrived_.size() < most && arrived_bytes_ < kMostReceived;) {
-      if (place_.moves() || turn.over()) break;
+      if (place_.needs_resubscribe() || turn.over()) break;
       const auto frame = connection_.next_frame(arrived_.empty() ? time.left() : Duration{0});
       if (!frame) break;
-      heard = true;
-      if (frame->channel == channel_) hear(*frame);
+      got_frame = true;
+      if (frame->channel == channel_) handle_incoming(*frame);
     }
-    return heard;
+    return got_frame;
   }
 
-  void hear(const amqp_frame_t& frame) {
-    if (frame.frame_type == AMQP_FRAME_METHOD) return hear(frame.payload.method);
-    if (!coming_) return;
+  void handle_incoming(const amqp_frame_t& frame) {
+    if (frame.frame_type == AMQP_FRAME_METHOD) return handle_incoming(frame.payload.method);
+    if (!partial_) return;
     if (frame.frame_type == AMQP_FRAME_BODY) {
-      coming_->message.body += amqp_text(frame.payload.body_fragment);
+      partial_->message.body += amqp_text(frame.payload.body_fragment);
     } else if (frame.frame_type == AMQP_FRAME_HEADER && frame.payload.properties.class_id == AMQP_BASIC_CLASS) {
-      coming_->bytes = frame.payload.properties.body_size;
-      hear(*static_cast<const amqp_basic_properties_t*>(frame.payload.properties.decoded), *coming_);
+      partial_->bytes = frame.payload.properties.body_size;
+      handle_incoming(*static_cast<const amqp_basic_properties_t*>(frame.payload.properties.decoded), *partial_);
     }
-    if (coming_->message.body.size() < coming_->bytes) return;
-    Arrival whole = std::move(*coming_);
-    coming_.reset();
+    if (partial_->message.body.size() < partial_->bytes) return;
+    Arrival whole = std::move(*partial_);
+    partial_.reset();
     if (whole.offset && !place_.take(whole.message, *whole.offset)) {
-      if (!place_.moves()) connection_.require(api_.amqp_basic_ack(connection_.state(), channel_, whole.ticket.tag, 0));
+      if (!place_.needs_resubscribe())
+        connection_.require(api_.amqp_basic_ack(connection_.state(), channel_, whole.ack.tag, 0));
       return;
     }
-    whole.ticket.mark = place_.mark();
+    whole.ack.mark = place_.mark();
     arrived_bytes_ += whole.message.body.size();
     arrived_.push_back(std::move(whole));
   }
 
-  void hear(const amqp_method_t& method) {
+  void handle_incoming(const amqp_method_t& method) {
     if (method.id == AMQP_BASIC_CANCEL_METHOD) {
       // The next subscription to a stream finds out whether it is the same one.
-      if (!place_.is_stream()) place_.vanish("was deleted, or its node is down");
+      if (!place_.is_stream()) place_.note_queue_gone("was deleted, or its node is down");
       throw TransportError("queue '" + queue_ + "' is gone");
     }
     if (method.id == AMQP_CHANNEL_CLOSE_METHOD)
@@ -270,11 +282,11 @@ class AmqpConsumer final : public IConsumer {
     if (method.id == AMQP_QUEUE_DECLARE_OK_METHOD) length_ = amqp_fields<amqp_queue_declare_ok_t>(method).message_count;
     if (method.id != AMQP_BASIC_DELIVER_METHOD) return;
     const auto& delivery = amqp_fields<amqp_basic_deliver_t>(method);
-    coming_ = Arrival{{.topic = amqp_text(delivery.exchange), .routing_key = amqp_text(delivery.routing_key)},
-                      {delivery.delivery_tag}};
+    partial_ = Arrival{{.topic = amqp_text(delivery.exchange), .routing_key = amqp_text(delivery.routing_key)},
+                       {delivery.delivery_tag}};
   }
 
-  void hear(const amqp_basic_properties_t& properties, Arrival& arrival) const {
+  void handle_incoming(const amqp_basic_properties_t& properties, Arrival& arrival) const {
     Message& message = arrival.message;
     if ((properties._flags & AMQP_BASIC_CONTENT_TYPE_FLAG) != 0)
       message.content_type = amqp_text(properties.content_type);
@@ -299,16 +311,20 @@ class AmqpConsumer final : public IConsumer {
   std::size_t prefetch_{0};  ///< The prefetch is 0 while there is no subscription.
   std::size_t room_{SIZE_MAX};
   bool counts_deliveries_{false};
-  std::uint32_t waiting_{0};             ///< So many messages are left in the queue for lack of room.
+  std::uint32_t waiting_{0};             ///< The number of messages left in the queue for lack of room.
   std::optional<std::uint32_t> length_;  ///< The messages in the queue that no consumer has been sent yet.
   Countdown next_length_{Duration{0}};
-  std::optional<Arrival> coming_;
+  // The message whose frames are still arriving.
+  std::optional<Arrival> partial_;
   std::deque<Arrival> arrived_;
   std::size_t arrived_bytes_{0};
-  std::vector<Ticket> given_;
-  Countdown next_question_{Duration{0}};
-  Countdown away_{kMoment};
-  std::optional<Countdown> doubt_;
+  // The messages that the last receive() returned, until they are acknowledged.
+  std::vector<AckHandle> unacknowledged_;
+  Countdown next_liveness_check_{Duration{0}};
+  // If it runs out before the next receive(), the caller was slow, and retention may have overtaken this consumer.
+  Countdown caller_absence_{kMoment};
+  // While the position in a stream is uncertain, how long to wait for a message that would settle it.
+  std::optional<Countdown> position_wait_;
 };
 
 }  // namespace

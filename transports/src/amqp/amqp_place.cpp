@@ -1,3 +1,5 @@
+// Finds a consumer's position in a RabbitMQ stream again, and detects lost messages. amqp_place.hpp explains how.
+
 #include "amqp/amqp_place.hpp"
 
 #include <ctime>
@@ -33,24 +35,24 @@ AmqpPlace::Start AmqpPlace::start() const {
 }
 
 void AmqpPlace::subscribe(bool is_stream) {
-  if (kind_ == (is_stream ? "queue" : "stream")) begin_anew("was made anew with another type");
-  moves_ = behind_ = ends_early_ = false;
+  if (kind_ == (is_stream ? "queue" : "stream")) restart_from_beginning("was made anew with another type");
+  needs_resubscribe_ = behind_ = ends_early_ = false;
   kind_ = is_stream ? "stream" : "queue";
-  doubts_ = is_stream;
+  is_position_uncertain_ = is_stream;
 }
 
-void AmqpPlace::vanish(const std::string& how) {
+void AmqpPlace::note_queue_gone(const std::string& how) {
   if (kind_.empty() || kind_ == "gone") return;
-  begin_anew(how);
+  restart_from_beginning(how);
   kind_ = "gone";
 }
 
 void AmqpPlace::move(Phase phase) {
   phase_ = phase;
-  moves_ = true;
+  needs_resubscribe_ = true;
 }
 
-void AmqpPlace::begin_anew(const std::string& how) {
+void AmqpPlace::restart_from_beginning(const std::string& how) {
   losses_.push_back({std::nullopt, "queue '" + queue_ + "' " + how + "; what was unread in it may be gone"});
   ++epoch_;
   since_ = 0;
@@ -61,9 +63,9 @@ void AmqpPlace::begin_anew(const std::string& how) {
 
 bool AmqpPlace::take(Message& message, std::uint64_t offset) {
   std::string fingerprint = fingerprint_of({message.routing_key, message.id, message.body});
-  if (moves_ || !finds_place(offset, fingerprint)) return false;
+  if (needs_resubscribe_ || !finds_place(offset, fingerprint)) return false;
   phase_ = Phase::reading;
-  doubts_ = false;
+  is_position_uncertain_ = false;
   if (offset < read_.next) return false;
   // Several queues may hold the messages of one exchange.
   message.position = std::to_string(offset) + '-' + fingerprint_of({queue_, std::to_string(epoch_), fingerprint});
@@ -71,26 +73,27 @@ bool AmqpPlace::take(Message& message, std::uint64_t offset) {
   return true;
 }
 
-/// Returns whether the message is the last one that was read, or the next one that still exists.
+/// Compares an arriving message with the checkpoint. Returns true if it is the last one that was read, or the next one
+/// that still exists. Otherwise it either waits for further messages or asks for a new subscription.
 bool AmqpPlace::finds_place(std::uint64_t offset, const std::string& fingerprint) {
   const bool follows = offset >= read_.next;
   const std::uint64_t gap = follows ? offset - read_.next : 0;
   if (phase_ == Phase::reading) {
     // The stream's own records have offsets, too. Whether the last message is still there tells the two apart.
     if (behind_ && gap > 1) move(Phase::further_back);
-    return !moves_;
+    return !needs_resubscribe_;
   }
   if (offset + 1 < read_.next) {
-    ends_early_ = doubts_ = true;
+    ends_early_ = is_position_uncertain_ = true;
     return false;
   }
   if (follows ? ends_early_ : fingerprint != read_.fingerprint)
-    begin_anew("was made anew");
+    restart_from_beginning("was made anew");
   else if (follows && phase_ == Phase::at_end)
     move(Phase::further_back);
   else if (gap > 0 && (phase_ == Phase::further_back || seen_empty_))
     skip_to(offset);
-  return !moves_;
+  return !needs_resubscribe_;
 }
 
 /// The checkpoint moves, too, so that the loss is counted once.
@@ -104,13 +107,13 @@ void AmqpPlace::skip_to(std::uint64_t offset) {
   read_ = acknowledged_ = {offset};
 }
 
-void AmqpPlace::rest() {
-  doubts_ = false;
-  if (!is_stream() || moves_) return;
+void AmqpPlace::note_idle() {
+  is_position_uncertain_ = false;
+  if (!is_stream() || needs_resubscribe_) return;
   if (phase_ == Phase::beginning)
     seen_empty_ = since_ == 0;
   else if (phase_ == Phase::at_end && ends_early_)
-    begin_anew("was made anew");
+    restart_from_beginning("was made anew");
   else if (phase_ == Phase::further_back || (phase_ == Phase::reading && behind_))
     move(Phase::at_end);  // RabbitMQ 3.10 falls silent where the next segment was removed.
 }

@@ -36,33 +36,35 @@ class AmqpPlace {
   /// Notes that this subscription has been made.
   void subscribe(bool is_stream);
   /// Notes that the queue has ceased to exist, as `how` says.
-  void vanish(const std::string& how);
+  void note_queue_gone(const std::string& how);
 
   /// Returns true if the stream's message is to be handed on, and then sets its position.
   [[nodiscard]] bool take(Message& message, std::uint64_t offset);
   /// Returns the position just after the last message that was taken.
   [[nodiscard]] const Mark& mark() const noexcept { return read_; }
   void acknowledge(Mark mark) { acknowledged_ = std::move(mark); }
-  /// Notes that messages have waited for this consumer, so that retention may have overtaken it.
+  /// Notes that messages have had to wait for this consumer, so that retention may have deleted unread ones.
   void fall_behind() noexcept { behind_ = true; }
-  /// Notes that the broker has answered a request, and has sent no message before that answer.
-  void rest();
+  /// Notes that the stream has nothing to send: the broker has answered a request, with no message before that answer.
+  void note_idle();
 
   [[nodiscard]] bool is_stream() const noexcept { return kind_ == "stream"; }
   /// Returns true if the subscription must be replaced by one at start().
-  [[nodiscard]] bool moves() const noexcept { return moves_; }
-  /// Returns true while the position is unknown, until a message or rest() decides it.
-  [[nodiscard]] bool doubts() const noexcept { return doubts_; }
+  [[nodiscard]] bool needs_resubscribe() const noexcept { return needs_resubscribe_; }
+  /// Returns true while the position is unknown, until a message or note_idle() decides it.
+  [[nodiscard]] bool is_position_uncertain() const noexcept { return is_position_uncertain_; }
   [[nodiscard]] std::vector<Loss> take_losses() { return std::exchange(losses_, {}); }
   [[nodiscard]] std::string checkpoint() const;
 
  private:
+  /// The stages of the search for the last message that was read: there is none yet (`beginning`), look in the last
+  /// chunk (`at_end`), look at its own offset (`further_back`), and found (`reading`).
   enum class Phase { beginning, at_end, further_back, reading };
 
   [[nodiscard]] bool finds_place(std::uint64_t offset, const std::string& fingerprint);
   void skip_to(std::uint64_t offset);
   void move(Phase phase);
-  void begin_anew(const std::string& how);
+  void restart_from_beginning(const std::string& how);
 
   std::string queue_;
   std::string kind_;        ///< The kind is `stream`, `queue` or `gone`, or empty before the first contact.
@@ -72,8 +74,8 @@ class AmqpPlace {
   Mark read_;
   Mark acknowledged_;
   Phase phase_{Phase::beginning};
-  bool moves_{false};
-  bool doubts_{false};
+  bool needs_resubscribe_{false};
+  bool is_position_uncertain_{false};
   bool behind_{false};
   bool ends_early_{false};  ///< The last chunk has given messages from before the place.
   std::vector<Loss> losses_;

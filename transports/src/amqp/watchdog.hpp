@@ -1,5 +1,6 @@
 #pragma once
-// librabbitmq writes without a time limit, and a RabbitMQ that is short of memory or disk stops reading.
+// A timeout for writes to RabbitMQ. librabbitmq writes without a time limit, and a broker that is short of memory or
+// disk stops reading, so a write could otherwise block for ever.
 
 #include <sys/socket.h>
 

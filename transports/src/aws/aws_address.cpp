@@ -1,3 +1,5 @@
+// Works out the AWS region, the endpoint and the queue's URL or topic's ARN from an sqs: or sns: URL.
+
 #include "aws/aws_address.hpp"
 
 #include <algorithm>
@@ -11,8 +13,9 @@
 namespace waybill::brokers::aws {
 namespace {
 
+/// An AWS partition, which is a group of regions with a domain and an ARN prefix of its own.
 struct Partition {
-  std::string_view regions;  ///< Their names begin so.
+  std::string_view regions;  ///< The prefix of the names of its regions.
   std::string_view name;
   std::string_view domain;
 };

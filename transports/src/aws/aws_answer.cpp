@@ -1,3 +1,5 @@
+// Parses the answers of SQS (JSON) and SNS (XML), and maps their error codes to kinds of receipts.
+
 #include "aws/aws_answer.hpp"
 
 #include <algorithm>

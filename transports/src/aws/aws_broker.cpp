@@ -1,3 +1,5 @@
+// Describes Amazon SQS and SNS as brokers: their URL options, and the checks that run at startup.
+
 #include <array>
 
 #include "aws/aws_credentials.hpp"

@@ -1,3 +1,5 @@
+// Gets AWS credentials from the URL, a profile, the environment, STS (web identity) or a metadata service.
+
 #include "aws/aws_credentials.hpp"
 
 #include <algorithm>

@@ -9,13 +9,13 @@
 namespace waybill::brokers::aws {
 
 /// A file is read again after this time, and a renewal that has failed is tried again.
-inline constexpr std::chrono::seconds kCredentialsLook{10};
+inline constexpr std::chrono::seconds kCredentialsRecheckInterval{10};
 
 struct Credentials {
   std::string key_id{};
   std::string secret{};
   std::string token{};  ///< Only temporary credentials have one.
-  Duration renew_after{kCredentialsLook};
+  Duration renew_after{kCredentialsRecheckInterval};
 };
 
 /// Throws ConfigError for options that can never work. It does not use the network.

@@ -1,3 +1,5 @@
+// Converts a message into an entry of an SQS or SNS batch request, within the limits of those services.
+
 #include "aws/aws_entry.hpp"
 
 #include <algorithm>

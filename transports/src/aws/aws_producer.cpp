@@ -1,3 +1,5 @@
+// The producer for Amazon SQS and SNS. It groups messages into batch requests of up to ten entries.
+
 #include "aws/aws_producer.hpp"
 
 #include <algorithm>
@@ -62,16 +64,16 @@ class BatchProducer final : public IProducer {
   }
 
   void collect(Duration wait, std::vector<Receipt>& receipts) override {
-    while (failure_.empty() && !waiting_.empty() && flying_.size() < http_options_.concurrency) start_request();
+    while (failure_.empty() && !waiting_.empty() && in_flight_.size() < http_options_.concurrency) start_request();
     while (!http_.idle()) {
       const std::optional<transports::Ended> ended = http_.next(receipts_.empty() ? wait : Duration{0});
       if (!ended) break;
-      take_answer(*ended, flying_.extract(ended->tag).mapped());
+      take_answer(*ended, in_flight_.extract(ended->tag).mapped());
     }
     receipts.insert(receipts.end(), receipts_.begin(), receipts_.end());
     receipts_.clear();
     // The other requests were waited for, since giving them up would repeat their messages.
-    if (!failure_.empty() && flying_.empty()) throw TransportError(failure_);
+    if (!failure_.empty() && in_flight_.empty()) throw TransportError(failure_);
   }
 
   [[nodiscard]] std::string trouble() const override { return failure_; }
@@ -91,13 +93,13 @@ class BatchProducer final : public IProducer {
           fetch_credentials(settings_, address_.region, std::min(settings_.connect_timeout, settings_.timeout / 2));
       renewal_ = Countdown{credentials_.renew_after};
     } catch (const TransportError&) {
-      renewal_ = Countdown{kCredentialsLook};
+      renewal_ = Countdown{kCredentialsRecheckInterval};
     }
   }
 
   void start_request() {
     if (renewal_.over()) renew_credentials();
-    Batch& batch = flying_.emplace(++requests_, std::move(waiting_.front())).first->second;
+    Batch& batch = in_flight_.emplace(++requests_, std::move(waiting_.front())).first->second;
     waiting_.pop_front();
     batch.signed_with = credentials_;
     http_.start(requests_, batch_request(address_, batch.path, batch.entries, credentials_),
@@ -153,7 +155,7 @@ class BatchProducer final : public IProducer {
   HttpOptions http_options_;
   transports::HttpClient http_{http_options_};
   std::deque<Batch> waiting_;
-  std::map<std::size_t, Batch> flying_;  ///< The key is the request's number.
+  std::map<std::size_t, Batch> in_flight_;  ///< The key is the request's number.
   std::size_t requests_{0};
   std::vector<Receipt> receipts_;
   std::string failure_;  ///< Once it is set, no request begins.

@@ -1,4 +1,5 @@
 #pragma once
+// The entry point of the producer for Amazon SQS and SNS.
 
 #include <memory>
 

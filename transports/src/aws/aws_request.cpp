@@ -1,3 +1,5 @@
+// Builds the bodies and headers of SQS's SendMessageBatch and SNS's PublishBatch requests.
+
 #include "aws/aws_request.hpp"
 
 #include <nlohmann/json.hpp>

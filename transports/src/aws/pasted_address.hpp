@@ -1,4 +1,5 @@
 #pragma once
+// Recognizes an AWS address that was pasted from the console, in order to tell the user the URL that Waybill takes.
 
 #include <string_view>
 

@@ -1,3 +1,6 @@
+// Converts events to broker messages, in each format that the URL option `mode` offers, and reads a CloudEvent back
+// from a message in binary mode. A "binding" is CloudEvents' term for the way a protocol carries an event.
+
 #include "broker/binding.hpp"
 
 #include <algorithm>
@@ -99,7 +102,7 @@ EndpointFields MessageWriter::fields() const {
   return {addresses_by("{topic}"), addresses_by("{event_type}"), addresses_by("{routing_key}")};
 }
 
-bool MessageWriter::fields_say_all() const {
+bool MessageWriter::fields_determine_address() const {
   return !addresses_by("{aggregate_type}") && !addresses_by("{aggregate_id}") && !addresses_by("{event_no}") &&
          !addresses_by("{delivery}");
 }
@@ -141,8 +144,8 @@ void MessageWriter::put_cloudevent(const Event& event, std::string_view origin, 
   }
 }
 
-/// The origin belongs to the id because senders number their events each for itself. A header of its own would cost
-/// ten bytes more in MQTT.
+/// Writes only the payload and an id. The id includes the store's origin, because two senders may use the same event
+/// number. A separate header for the origin would cost ten bytes more in MQTT.
 void MessageWriter::put_minimal(const Event& event, std::string_view origin, Message& message) const {
   require_json_payload(event);
   message.headers.emplace_back("id", event.event_no + kBeforeOrigin + std::string{origin});

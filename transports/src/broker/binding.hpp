@@ -1,4 +1,5 @@
 #pragma once
+// Converts events to the messages of a broker, in the format that the URL option `mode` selects.
 
 #include <string_view>
 
@@ -22,7 +23,7 @@ class MessageWriter {
   /// Returns the fields of an event that choose its topic and routing key.
   [[nodiscard]] EndpointFields fields() const;
   /// Returns false if other fields take part too, so that events of one endpoint may go to different topics.
-  [[nodiscard]] bool fields_say_all() const;
+  [[nodiscard]] bool fields_determine_address() const;
 
  private:
   /// The last two are Debezium's outbox router with Kafka Connect's StringConverter and its JsonConverter.

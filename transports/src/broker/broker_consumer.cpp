@@ -1,4 +1,5 @@
-// A consumer that outlives its connections.
+// The consumer that make_consumer() returns. It wraps the client of any broker, reconnects after an error, and carries
+// the checkpoint and the reported losses over from one connection to the next.
 
 #include <limits>
 
@@ -19,7 +20,7 @@ class ReconnectingConsumer final : public IConsumer {
     try {
       connector_.connect();
     } catch (const TransportError& error) {
-      throw TransportError(connector_.told(error.what()));
+      throw TransportError(connector_.with_broker_address(error.what()));
     }
     std::vector<Message> messages;
     with_client([&](IConsumer& client) { messages = client.receive(wait); });
@@ -44,7 +45,7 @@ class ReconnectingConsumer final : public IConsumer {
 
   [[nodiscard]] std::string trouble() const override {
     const std::string reason = connector_.client() == nullptr ? "" : connector_.client()->trouble();
-    return reason.empty() ? reason : connector_.told(reason);
+    return reason.empty() ? reason : connector_.with_broker_address(reason);
   }
 
   [[nodiscard]] std::optional<std::uint64_t> lag() const override {
@@ -66,13 +67,14 @@ class ReconnectingConsumer final : public IConsumer {
     } catch (const TransportError& error) {
       collect_from(*client);
       connector_.disconnect();
-      throw TransportError(connector_.told(error.what()));
+      throw TransportError(connector_.with_broker_address(error.what()));
     }
   }
 
-  /// What a client has found out must outlast it.
+  /// Copies the client's losses and checkpoint, which must survive when the client is destroyed after an error.
   void collect_from(IConsumer& client) {
-    for (const Loss& loss : client.take_losses()) losses_.push_back({loss.count, connector_.told(loss.reason)});
+    for (const Loss& loss : client.take_losses())
+      losses_.push_back({loss.count, connector_.with_broker_address(loss.reason)});
     if (std::string checkpoint = client.checkpoint(); !checkpoint.empty())
       connector_.set_checkpoint(std::move(checkpoint));
   }

@@ -1,4 +1,5 @@
-// This transport serves every broker. It decides what is sent when, and what the receipts mean for the events.
+// The transport that all message brokers share. It decides what is sent when, and turns the broker's receipts into the
+// outcomes of events. A broker's own client (IProducer) only speaks the protocol.
 
 #include <algorithm>
 #include <map>
@@ -24,9 +25,22 @@ constexpr std::chrono::milliseconds kLongestCollect{25};
 /// Before a connection is given up, its other messages get at least so long to be confirmed.
 constexpr std::chrono::milliseconds kLastReceipts{250};
 constexpr std::size_t kMostSuspects = 20'000;
-/// A connection with open questions is closed after so long without an event. Probes come more often.
-constexpr std::chrono::minutes kLongestAbsence{10};
+/// A connection that only waits for late receipts is closed after so long without an event. Probes come more often.
+constexpr std::chrono::minutes kLongestIdleConnection{10};
 
+/// Sends many messages without waiting, and ends each delivery when its receipt arrives. Thread-compatible.
+///
+/// An event counts as delivered only once the broker has confirmed it. An aggregate has one message in flight at a
+/// time, unless the client guarantees their order (IProducer::keeps_order_behind()). Three cases need more than that:
+///
+/// 1. An error may be transient or the start of an outage. The message is resent at once to find out (ResendPolicy).
+///
+/// 2. The broker may refuse one of several messages without saying which. All of them become suspects, and each is sent
+/// again with nothing else in flight, so that only the one at fault is rejected.
+///
+/// 3. A delivery's time may run out while the broker is alive but slow. Reconnecting and resending would store the
+/// message twice. So the connection stays open for the late receipt, and LateReceipts remembers it for the event's next
+/// attempt.
 class BrokerTransport final : public ITransport, private ISender {
  public:
   BrokerTransport(const Broker& broker, const Url& url, const OpenContext& context)
@@ -43,24 +57,24 @@ class BrokerTransport final : public ITransport, private ISender {
   using Clock = std::chrono::steady_clock;
   using Time = Clock::time_point;
 
-  /// An endpoint that has messages in flight.
-  struct Lane {
-    std::size_t flying{0};
+  /// The state of an endpoint that has messages in flight.
+  struct EndpointLoad {
+    std::size_t message_count{0};
     Time confirmed_at{};
   };
-  using Lanes = std::map<Endpoint, Lane>;
+  using EndpointLoads = std::map<Endpoint, EndpointLoad>;
 
   /// A message whose receipt has not come.
-  struct Flight {
+  struct InFlightMessage {
     BegunEvent* delivery;
     Message message;
-    Lanes::iterator lane;
+    EndpointLoads::iterator load;
     Time sent_at;
     Time deadline;
-    bool is_sent{false};  ///< If not, it waits for the receipts of `unanswered_`.
-    std::string name{};   ///< In `unanswered_`, where `delivery` and `lane` have ended: its name among late receipts.
+    bool is_sent{false};  ///< If false, it waits until the receipts of `unanswered_` have come.
+    std::string name{};   ///< Its key for LateReceipts. It is set in `unanswered_`, where the pointers dangle.
   };
-  using Flights = std::map<std::size_t, Flight>;  ///< By tag, so the oldest is first.
+  using InFlightMessages = std::map<std::size_t, InFlightMessage>;  ///< By tag, so the oldest is first.
 
   [[nodiscard]] std::size_t slots() const override { return connector_.settings().in_flight; }
   [[nodiscard]] EndpointFields shared_by() const override { return fields_; }
@@ -69,44 +83,45 @@ class BrokerTransport final : public ITransport, private ISender {
     window_ = &window;
     try {
       fill_slots();
-      if (!flights_.empty()) await_receipts(wait);
+      if (!in_flight_.empty()) await_receipts(wait);
     } catch (const TransportError& error) {
       if (take_receipts()) lose_connection(error.what());
     }
   }
 
   void abandon() noexcept override {
-    hang_up();
+    drop_connection();
     receipts_.clear();
   }
 
   // Sending
 
-  /// It is asked only while something is in flight.
+  /// Returns whether one more message may be sent. Call it only while something is in flight, as it needs a client.
   [[nodiscard]] bool has_room() const {
-    return flights_.size() < slots() && bytes_ < kMostBytesInFlight && unanswered_.empty() && hold() == Hold::none;
+    return in_flight_.size() < slots() && bytes_ < kMostBytesInFlight && unanswered_.empty() && hold() == Hold::none;
   }
 
   [[nodiscard]] Hold hold() const { return connector_.client()->hold(); }
 
   [[nodiscard]] bool may_begin(Time now) const {
-    if (flights_.empty()) return true;
-    const Flight& oldest = flights_.begin()->second;
+    if (in_flight_.empty()) return true;
+    const InFlightMessage& oldest = in_flight_.begin()->second;
     const Duration last_moment = std::min<Duration>(kLastReceipts, oldest.delivery->budget / 4);
-    return turn_ == Turn::shared && has_room() && now < std::min(overdue_at(), oldest.deadline - last_moment);
+    return send_mode_ == SendMode::shared && has_room() && now < std::min(overdue_at(), oldest.deadline - last_moment);
   }
 
   void fill_slots() {
-    if (flights_.empty()) turn_ = Turn::shared;
-    if (flights_.empty() && !unanswered_.empty() && Clock::now() > left_at_ + kLongestAbsence) hang_up();
+    if (in_flight_.empty()) send_mode_ = SendMode::shared;
+    if (in_flight_.empty() && !unanswered_.empty() && Clock::now() > left_at_ + kLongestIdleConnection)
+      drop_connection();
     for (const Time now = Clock::now(); may_begin(now);) {
       BegunEvent* next = window_->begin_next();
       if (next == nullptr) {
-        if (flights_.empty() && !suspects_.empty()) suspects_.clear();
+        if (in_flight_.empty() && !suspects_.empty()) suspects_.clear();
         return;
       }
-      if (is_suspect(*next) && !flights_.empty()) {
-        turn_ = Turn::awaited;
+      if (is_suspect(*next) && !in_flight_.empty()) {
+        send_mode_ = SendMode::draining;
         return window_->put_back(*next);
       }
       send(*next);
@@ -128,20 +143,21 @@ class BrokerTransport final : public ITransport, private ISender {
     } catch (const TransportError& error) {
       return window_->end(delivery, Outcome::unavailable(error.what()));
     }
-    if (late_.take(*delivery.event, message)) return window_->end(delivery, Outcome::delivered());
-    if (is_suspect(delivery)) turn_ = Turn::alone;
-    for (const Flight* last = &hand_over(delivery, std::move(message)); last != nullptr;)
+    if (late_receipts_.take(*delivery.event, message)) return window_->end(delivery, Outcome::delivered());
+    if (is_suspect(delivery)) send_mode_ = SendMode::isolated;
+    for (const InFlightMessage* last = &hand_over(delivery, std::move(message)); last != nullptr;)
       last = send_follower_of(*last);
   }
 
   /// Sends the next event of the aggregate without waiting, if the client keeps it behind the last one.
-  const Flight* send_follower_of(const Flight& last) {
-    if (turn_ != Turn::shared || !has_room()) return nullptr;
+  const InFlightMessage* send_follower_of(const InFlightMessage& last) {
+    if (send_mode_ != SendMode::shared || !has_room()) return nullptr;
     const auto client_agrees = [&] {
       client_declines_ = !connector_.client()->keeps_order_behind(last.message);
       return !client_declines_;
     };
-    // A follower begins in vain if the client declines, but asking costs Kafka's client work where there is none.
+    // The client can be asked before or after a follower is begun. Asking first is wasted work for Kafka's client if
+    // there is no follower, and beginning first is wasted if the client declines. So go by its last answer.
     const bool asks_first = client_declines_;
     if (asks_first && !client_agrees()) return nullptr;
     BegunEvent* next = window_->begin_follower(*last.delivery);
@@ -158,23 +174,23 @@ class BrokerTransport final : public ITransport, private ISender {
     return nullptr;
   }
 
-  const Flight& hand_over(BegunEvent& delivery, Message message) {
+  const InFlightMessage& hand_over(BegunEvent& delivery, Message message) {
     const Time now = Clock::now();
-    const auto lane = lanes_.try_emplace(Endpoint::of(fields_, *delivery.event)).first;
-    ++lane->second.flying;
+    const auto load = loads_.try_emplace(Endpoint::of(fields_, *delivery.event)).first;
+    ++load->second.message_count;
     bytes_ += message.body.size();
-    auto& [tag, flight] = *flights_.emplace_hint(
-        flights_.end(), tags_++, Flight{&delivery, std::move(message), lane, now, now + delivery.budget});
-    if (flights_.size() == 1) {
+    auto& [tag, pending] = *in_flight_.emplace_hint(
+        in_flight_.end(), tags_++, InFlightMessage{&delivery, std::move(message), load, now, now + delivery.budget});
+    if (in_flight_.size() == 1) {
       stale_until_ = connector_.client() != nullptr ? now + timeout_ / 4 : Time{};
       connector_.connect(delivery.budget);
-      flight.sent_at = Clock::now();
-      note_new_oldest(flight.sent_at);
+      pending.sent_at = Clock::now();
+      note_new_oldest(pending.sent_at);
     }
     collect_wait_ = kFirstCollect;
-    flight.is_sent = unanswered_.empty();
-    if (flight.is_sent) connector_.client()->send(tag, flight.message);
-    return flight;
+    pending.is_sent = unanswered_.empty();
+    if (pending.is_sent) connector_.client()->send(tag, pending.message);
+    return pending;
   }
 
   // Receipts
@@ -187,9 +203,10 @@ class BrokerTransport final : public ITransport, private ISender {
     connector_.client()->collect(std::max(wait, Duration{0}), receipts_);
     if (!take_receipts()) return;
     if (is_delivery_interrupted()) return end_all(Outcome::not_attempted("the relay stopped"));
-    if (flights_.empty()) return;
-    if (unanswered_.empty() && !flights_.begin()->second.is_sent) return put_back(ground_flights());
-    if (hold() == Hold::quota) note_new_oldest(heard_at_ = Clock::now());  // Silence counts from the pause's end.
+    if (in_flight_.empty()) return;
+    if (unanswered_.empty() && !in_flight_.begin()->second.is_sent) return put_back(take_in_flight());
+    if (hold() == Hold::quota)
+      note_new_oldest(last_receipt_at_ = Clock::now());  // Silence counts from the pause's end.
     if (Clock::now() >= give_up_at()) end_the_overdue();
   }
 
@@ -197,74 +214,78 @@ class BrokerTransport final : public ITransport, private ISender {
   bool take_receipts() {
     if (receipts_.empty()) return true;
     const Time now = Clock::now();
-    const std::size_t oldest = flights_.empty() ? 0 : flights_.begin()->first;
+    const std::size_t oldest = in_flight_.empty() ? 0 : in_flight_.begin()->first;
     std::optional<std::string> down;
     for (const Receipt& receipt : receipts_) {
       if (auto late = unanswered_.extract(receipt.tag)) {
-        if (receipt.kind == Receipt::Kind::confirmed) late_.note_confirmed(std::move(late.mapped().name), now);
+        if (receipt.kind == Receipt::Kind::confirmed) late_receipts_.note_confirmed(std::move(late.mapped().name), now);
         if (receipt.kind == Receipt::Kind::no_broker) down = receipt.reason;
         note_new_oldest(now);
       }
-      const auto found = flights_.find(receipt.tag);
-      if (found == flights_.end()) continue;
-      longest_gap_ = std::max(longest_gap_, now - std::max(heard_at_, found->second.sent_at));
+      const auto found = in_flight_.find(receipt.tag);
+      if (found == in_flight_.end()) continue;
+      longest_gap_ = std::max(longest_gap_, now - std::max(last_receipt_at_, found->second.sent_at));
       if (receipt.kind == Receipt::Kind::no_broker) {
         down = receipt.reason;
         continue;
       }
       take(receipt, found->second, now);
       bytes_ -= found->second.message.body.size();
-      if (--found->second.lane->second.flying == 0) lanes_.erase(found->second.lane);
-      flights_.erase(found);
+      if (--found->second.load->second.message_count == 0) loads_.erase(found->second.load);
+      in_flight_.erase(found);
     }
     receipts_.clear();
-    heard_at_ = now;
+    last_receipt_at_ = now;
     stale_until_ = {};
     collect_wait_ = kFirstCollect;
-    if (!flights_.empty() && flights_.begin()->first != oldest) note_new_oldest(now);
+    if (!in_flight_.empty() && in_flight_.begin()->first != oldest) note_new_oldest(now);
     if (down) lose_connection(*down);
     return !down;
   }
 
-  void take(const Receipt& receipt, const Flight& flight, Time now) {
-    BegunEvent& delivery = *flight.delivery;
-    if (turn_ == Turn::alone && receipt.kind != Receipt::Kind::again) suspects_.erase(delivery.event->event_no);
+  void take(const Receipt& receipt, const InFlightMessage& pending, Time now) {
+    BegunEvent& delivery = *pending.delivery;
+    if (send_mode_ == SendMode::isolated && receipt.kind != Receipt::Kind::again)
+      suspects_.erase(delivery.event->event_no);
     switch (receipt.kind) {
       case Receipt::Kind::confirmed:
-        has_told_of_partition_ = false;
-        flight.lane->second.confirmed_at = now;
-        repeats_.note_confirmed(flight.lane->first, delivery.event->event_no);
+        has_reported_partition_ = false;
+        pending.load->second.confirmed_at = now;
+        resends_.note_confirmed(pending.load->first, delivery.event->event_no);
         return window_->end(delivery, Outcome::delivered());
       case Receipt::Kind::suspect:
-        if (turn_ != Turn::alone) return put_back_suspect(delivery);
+        if (send_mode_ != SendMode::isolated) return put_back_suspect(delivery);
         [[fallthrough]];
       case Receipt::Kind::rejected:
-        return window_->end(delivery, Outcome::rejected(connector_.told(receipt.reason)));
+        return window_->end(delivery, Outcome::rejected(connector_.with_broker_address(receipt.reason)));
       case Receipt::Kind::no_topic:
-        if (earns_repeat(flight, now)) return window_->put_back(delivery);
+        if (should_resend(pending, now)) return window_->put_back(delivery);
         return window_->end(delivery, outcome_of_refusal(receipt.reason));
       case Receipt::Kind::no_partition:
-        return window_->end(delivery, outcome_of_sick_partition(receipt.reason));
+        return window_->end(delivery, outcome_of_unavailable_partition(receipt.reason));
       case Receipt::Kind::again:
       case Receipt::Kind::no_broker:
         return window_->put_back(delivery);
     }
   }
 
-  /// The event waits alone and uses no attempt, while those for the topic's other partitions go on. A run of failures
-  /// would pause them all, so only the first since a confirmation is one, by which the relay learns the reason.
-  [[nodiscard]] Outcome outcome_of_sick_partition(const std::string& reason) {
-    if (std::exchange(has_told_of_partition_, true))
-      return {Outcome::Kind::not_attempted, connector_.told(reason), timeout_};
-    Outcome outcome = Outcome::unavailable(connector_.told(reason));
+  /// One partition is unavailable. The event waits and uses no attempt, while those for other partitions go on.
+  /// Reporting each such failure would pause the whole topic. So only the first since the last confirmation is reported
+  /// as `unavailable`, which tells the relay the reason.
+  [[nodiscard]] Outcome outcome_of_unavailable_partition(const std::string& reason) {
+    if (std::exchange(has_reported_partition_, true))
+      return {Outcome::Kind::not_attempted, connector_.with_broker_address(reason), timeout_};
+    Outcome outcome = Outcome::unavailable(connector_.with_broker_address(reason));
     outcome.endpoint = fields_;
     outcome.in_doubt = outcome.never_counts = true;
     return outcome;
   }
 
-  /// A slow failure is not repeated, because the relay would learn of an outage only after twice that time.
-  [[nodiscard]] bool earns_repeat(const Flight& flight, Time now) {
-    return now - flight.sent_at < timeout_ / 4 && repeats_.grant(flight.lane->first, flight.delivery->event->event_no);
+  /// Returns whether to resend a failed message at once. A slow failure is not resent, because the relay would then
+  /// learn of an outage only after twice that time.
+  [[nodiscard]] bool should_resend(const InFlightMessage& pending, Time now) {
+    return now - pending.sent_at < timeout_ / 4 &&
+           resends_.grant(pending.load->first, pending.delivery->event->event_no);
   }
 
   void put_back_suspect(BegunEvent& delivery) {
@@ -273,11 +294,12 @@ class BrokerTransport final : public ITransport, private ISender {
     window_->put_back(delivery);
   }
 
-  /// A topic made from the aggregate can't be paused alone, so its events spend an attempt if others get through.
+  /// The topic has refused the message. If the topic's name depends on the aggregate, the relay can't pause that topic
+  /// alone. The outcome is then marked as possibly the event's fault, and costs an attempt if others get through.
   [[nodiscard]] Outcome outcome_of_refusal(const std::string& reason) const {
-    Outcome outcome = Outcome::unavailable(connector_.told(reason));
+    Outcome outcome = Outcome::unavailable(connector_.with_broker_address(reason));
     outcome.endpoint = fields_;
-    outcome.in_doubt = !writer_.fields_say_all();
+    outcome.in_doubt = !writer_.fields_determine_address();
     return outcome;
   }
 
@@ -291,54 +313,58 @@ class BrokerTransport final : public ITransport, private ISender {
   /// A message's time counts from when none before it is in flight, since on a slow link it waits behind those.
   [[nodiscard]] Time overdue_at() const { return oldest_since_ + timeout_; }
 
-  /// A producer can't withdraw one message, so all in flight end with it. They may then arrive twice, which is why
-  /// they are waited for while receipts keep coming at their pace.
+  /// Returns when to stop waiting for the oldest message. A producer can't withdraw one message, so giving up ends all
+  /// that are in flight, and those may then arrive twice. So the wait goes on while receipts keep coming at their usual
+  /// pace, up to the oldest message's deadline.
   [[nodiscard]] Time give_up_at() const {
     const auto moment = std::min<Clock::duration>(timeout_, std::max<Clock::duration>(kLastReceipts, 2 * longest_gap_));
-    const Time quiet = std::max(heard_at_, flights_.rbegin()->second.sent_at) + moment;
-    return std::min(flights_.begin()->second.deadline, std::max(overdue_at(), quiet));
+    const Time quiet = std::max(last_receipt_at_, in_flight_.rbegin()->second.sent_at) + moment;
+    return std::min(in_flight_.begin()->second.deadline, std::max(overdue_at(), quiet));
   }
 
   void end_the_overdue() {
     const Time now = Clock::now();
-    const Flight& oldest = flights_.begin()->second;
+    const InFlightMessage& oldest = in_flight_.begin()->second;
     const bool is_silent = now >= overdue_at();
     const bool lacked_time =
-        !is_silent && heard_at_ >= oldest.sent_at && now - oldest_since_ < oldest.delivery->budget / 2;
+        !is_silent && last_receipt_at_ >= oldest.sent_at && now - oldest_since_ < oldest.delivery->budget / 2;
     const std::string trouble = connector_.client()->trouble();
-    const std::string reason = connector_.told(
+    const std::string reason = connector_.with_broker_address(
         (is_silent ? "no confirmation within " + format_duration(timeout_) : "no confirmation in time") +
         (trouble.empty() ? "" : ": " + trouble));
-    std::vector<BegunEvent*> young;
+    std::vector<BegunEvent*> recent;
     std::vector<std::pair<BegunEvent*, Outcome>> overdue;
-    for (const auto& [tag, flight] : flights_)
-      if (now - flight.sent_at < timeout_ && flight.deadline > now)
-        young.push_back(flight.delivery);
+    for (const auto& [tag, pending] : in_flight_)
+      if (now - pending.sent_at < timeout_ && pending.deadline > now)
+        recent.push_back(pending.delivery);
       else
-        overdue.emplace_back(flight.delivery, lacked_time ? Outcome::not_attempted("its time was up on a slow link")
-                                                          : outcome_of_silence(flight, reason));
+        overdue.emplace_back(pending.delivery, lacked_time ? Outcome::not_attempted("its time was up on a slow link")
+                                                           : outcome_of_silence(pending, reason));
     if (lacked_time || hold() != Hold::none)
       leave_unanswered(now);
     else
-      hang_up();
-    // They wait again first, so that they go back with the rest of an endpoint that is paused.
-    std::for_each(young.rbegin(), young.rend(), [&](BegunEvent* delivery) { window_->put_back(*delivery); });
+      drop_connection();
+    // Put the recent ones back first, so that they are released with the rest if an outcome below pauses the endpoint.
+    std::for_each(recent.rbegin(), recent.rend(), [&](BegunEvent* delivery) { window_->put_back(*delivery); });
     for (auto& [delivery, outcome] : overdue) window_->end(*delivery, std::move(outcome));
   }
 
-  /// The broker is alive, so its receipts will come. The connection stays for them, though their events can't.
+  /// Keeps the connection open for the receipts of messages whose deliveries have run out of time. The broker is alive,
+  /// so those receipts will come.
   void leave_unanswered(Time now) {
-    Flights flights = ground_flights();
-    std::erase_if(flights, [](const auto& one) { return !one.second.is_sent; });
-    for (auto& [tag, flight] : flights) flight.name = LateReceipts::name_of(*flight.delivery->event, flight.message);
-    unanswered_.merge(flights);  // The messages keep their addresses.
+    InFlightMessages messages = take_in_flight();
+    std::erase_if(messages, [](const auto& one) { return !one.second.is_sent; });
+    for (auto& [tag, pending] : messages)
+      pending.name = LateReceipts::name_of(*pending.delivery->event, pending.message);
+    unanswered_.merge(messages);  // The messages keep their addresses.
     left_at_ = now;
   }
 
-  /// Silence pauses only its endpoint, and the relay learns from the others whether all are down. If the endpoint has
-  /// confirmed other messages meanwhile, only a part of it is sick, such as a partition, and the event alone waits.
-  [[nodiscard]] Outcome outcome_of_silence(const Flight& flight, const std::string& reason) const {
-    if (flight.lane->second.confirmed_at >= flight.sent_at) return {Outcome::Kind::not_attempted, reason, timeout_};
+  /// A timeout pauses only its endpoint, and the relay learns from the other endpoints whether all are down. If the
+  /// endpoint has confirmed other messages meanwhile, only a part of it is failing, such as a partition, and only this
+  /// event waits.
+  [[nodiscard]] Outcome outcome_of_silence(const InFlightMessage& pending, const std::string& reason) const {
+    if (pending.load->second.confirmed_at >= pending.sent_at) return {Outcome::Kind::not_attempted, reason, timeout_};
     Outcome silent = Outcome::unavailable(reason);
     silent.endpoint = fields_;
     silent.maybe_all = fields_.any();
@@ -351,39 +377,42 @@ class BrokerTransport final : public ITransport, private ISender {
   void lose_connection(const std::string& reason) {
     const Time now = Clock::now();
     // The oldest message stands for all. A failure to connect is an outage at once.
-    if (!flights_.empty() && now >= stale_until_ &&
-        (connector_.client() == nullptr || !earns_repeat(flights_.begin()->second, now)))
-      return end_all(Outcome::unavailable(connector_.told(reason)));
-    put_back(hang_up());
+    if (!in_flight_.empty() && now >= stale_until_ &&
+        (connector_.client() == nullptr || !should_resend(in_flight_.begin()->second, now)))
+      return end_all(Outcome::unavailable(connector_.with_broker_address(reason)));
+    put_back(drop_connection());
   }
 
-  void put_back(const Flights& flights) {
-    std::for_each(flights.rbegin(), flights.rend(), [&](const auto& one) { window_->put_back(*one.second.delivery); });
+  void put_back(const InFlightMessages& messages) {
+    std::for_each(messages.rbegin(), messages.rend(),
+                  [&](const auto& one) { window_->put_back(*one.second.delivery); });
   }
 
   void end_all(const Outcome& outcome) {
-    for (const auto& [tag, flight] : hang_up()) window_->end(*flight.delivery, outcome);
+    for (const auto& [tag, pending] : drop_connection()) window_->end(*pending.delivery, outcome);
   }
 
-  Flights hang_up() {
+  InFlightMessages drop_connection() {
     connector_.disconnect();
     unanswered_.clear();
-    return ground_flights();
+    return take_in_flight();
   }
 
-  /// Returns what was in flight, without its lanes.
-  Flights ground_flights() {
-    lanes_.clear();
+  /// Removes and returns all messages in flight. Their iterators into the endpoints' states are no longer valid.
+  InFlightMessages take_in_flight() {
+    loads_.clear();
     bytes_ = 0;
-    return std::exchange(flights_, {});
+    return std::exchange(in_flight_, {});
   }
 
-  /// A suspect is sent with nothing else in flight: it is `awaited` until the others have ended, and then `alone`.
-  enum class Turn { shared, awaited, alone };
+  /// A suspect is sent with nothing else in flight. The mode is `draining` until the others have ended, and then
+  /// `isolated`.
+  enum class SendMode { shared, draining, isolated };
 
-  Flights flights_;  ///< The client may refer to the messages, so they end after the connector.
-  /// Their events have gone back to the store. Until their receipts have come, one event waits and none is sent.
-  Flights unanswered_;
+  InFlightMessages in_flight_;  ///< The client may refer to the messages, so they end after the connector.
+  /// Messages that were sent, but whose events have gone back to the store. Until their receipts have come, one event
+  /// waits and nothing is sent.
+  InFlightMessages unanswered_;
   Connector<IProducer> connector_;
   const MessageWriter writer_;
   const EndpointFields fields_{writer_.fields()};
@@ -392,7 +421,7 @@ class BrokerTransport final : public ITransport, private ISender {
   transports::StoreIdentity identity_;
 
   IWindow* window_{nullptr};
-  Lanes lanes_;
+  EndpointLoads loads_;
   std::size_t tags_{0};
   std::size_t bytes_{0};
   std::vector<Receipt> receipts_;
@@ -400,12 +429,12 @@ class BrokerTransport final : public ITransport, private ISender {
   bool client_declines_{false};  ///< The client's last answer was that a follower must wait.
 
   std::unordered_set<std::string> suspects_;  ///< Their event numbers.
-  Turn turn_{Turn::shared};
-  Repeats repeats_;
-  LateReceipts late_;
-  bool has_told_of_partition_{false};
+  SendMode send_mode_{SendMode::shared};
+  ResendPolicy resends_;
+  LateReceipts late_receipts_;
+  bool has_reported_partition_{false};
 
-  Time heard_at_{};
+  Time last_receipt_at_{};
   Time left_at_{};  ///< An event last gave up waiting for `unanswered_` then.
   Time oldest_since_{};
   Clock::duration longest_gap_{};  ///< The longest that a receipt was waited for, since `oldest_since_`.

@@ -1,3 +1,4 @@
+// Looks up the brokers that are linked into this program by their URL scheme.
 
 #include <string>
 

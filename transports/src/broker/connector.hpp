@@ -1,5 +1,6 @@
 #pragma once
-// A Connector puts a time limit on connecting and on closing, which name resolution and some libraries do not offer.
+// Connects to a broker, and disconnects from it, within a time limit. Name resolution and some client libraries can
+// block without one, so those calls run on a separate thread.
 
 #include <algorithm>
 #include <future>
@@ -16,9 +17,9 @@
 
 namespace waybill::brokers {
 
-/// Holds at most one client of a broker. Thread-compatible.
-/// An attempt runs on a thread of its own, and one that is late goes on: a slow name server delays, but does not
-/// prevent, a connection.
+/// Holds at most one client of a broker. Thread-compatible. An attempt to connect that exceeds the time limit keeps
+/// running, and a later connect() picks up its result. So a slow name server delays a connection, but does not prevent
+/// it.
 template <class Client>
 class Connector {
  public:
@@ -39,7 +40,7 @@ class Connector {
   /// Returns the client, after connecting if necessary. Throws TransportError.
   Client& connect(Duration most = Duration::max()) {
     if (client() != nullptr) return *client();
-    if (!attempt_ || (ends_within(Duration{0}) ? !attempt_->client : patience_.over())) begin();
+    if (!attempt_ || (ends_within(Duration{0}) ? !attempt_->client : attempt_deadline_.over())) begin();
     // The connector waits a little longer than the client, whose own error says more.
     if (!ends_within(std::min<Duration>(most, settings_.connect_timeout + std::chrono::milliseconds{500})))
       throw TransportError("no connection within " + format_duration(std::min(most, settings_.connect_timeout)) +
@@ -55,7 +56,7 @@ class Connector {
   }
 
   /// Returns the reason with the broker's name and address in front.
-  [[nodiscard]] std::string told(std::string_view reason) const {
+  [[nodiscard]] std::string with_broker_address(std::string_view reason) const {
     std::string hosts;
     for (const Host& host : settings_.hosts) hosts += (hosts.empty() ? "" : ",") + host.text();
     return std::string{broker_.name} + " at " + hosts + ": " + printable_line(reason);
@@ -112,7 +113,7 @@ class Connector {
     attempt_->settings.checkpoint = settings_.checkpoint;
     std::vector<Host>& hosts = attempt_->settings.hosts;  // one that hangs must not always be the first
     std::rotate(hosts.begin(), hosts.begin() + static_cast<std::ptrdiff_t>(attempts_++ % hosts.size()), hosts.end());
-    patience_ = Countdown{longest_attempt()};
+    attempt_deadline_ = Countdown{longest_attempt()};
     thread_ = detail::start_thread([attempt = attempt_, open = connect_] {
       try {
         run_password_command(attempt->settings);
@@ -130,7 +131,7 @@ class Connector {
   Settings settings_;
   std::shared_ptr<Attempt> attempt_;
   std::thread thread_;
-  Countdown patience_{Duration{0}};  ///< When it is over, the running attempt is abandoned.
+  Countdown attempt_deadline_{Duration{0}};  ///< When it is over, the running attempt is abandoned.
   std::size_t attempts_{0};
 };
 

@@ -1,3 +1,6 @@
+// Checks a broker's URL and settings for ways in which a confirmed message can still be lost. `waybill setup` and
+// `doctor` report the findings.
+
 #include "broker/durability.hpp"
 
 #include "waybill/detail/text.hpp"

@@ -1,4 +1,6 @@
 #pragma once
+// Avoids a duplicate when a broker confirms a message after the relay has stopped waiting for it. At the event's next
+// attempt the transport finds the receipt here, and reports success without sending again.
 
 #include <chrono>
 #include <map>

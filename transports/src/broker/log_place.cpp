@@ -1,3 +1,5 @@
+// Writes and parses a consumer's position in Kafka partitions or RocketMQ queues as the text of a checkpoint.
+
 #include "broker/log_place.hpp"
 
 #include "broker/checkpoint_text.hpp"
@@ -5,7 +7,7 @@
 namespace waybill::brokers {
 namespace {
 
-constexpr std::string_view kPlaceSign = "waybill";
+constexpr std::string_view kPlacePrefix = "waybill";
 
 template <class Number>
 bool cut_decimal(std::string_view& text, Number& number) {
@@ -17,13 +19,14 @@ bool cut_decimal(std::string_view& text, Number& number) {
 }  // namespace
 
 std::string LogPlace::text() const {
-  return std::string{kPlaceSign} + ' ' + std::to_string(next) +
+  return std::string{kPlacePrefix} + ' ' + std::to_string(next) +
          (landmark ? ' ' + std::to_string(landmark->offset) + ' ' + landmark->position : "");
 }
 
 std::optional<LogPlace> LogPlace::parse(std::string_view text) {
   LogPlace place;
-  if (cut_word(text, ' ') != kPlaceSign || !cut_decimal(text, place.next) || place.next < kOldest) return std::nullopt;
+  if (cut_word(text, ' ') != kPlacePrefix || !cut_decimal(text, place.next) || place.next < kOldest)
+    return std::nullopt;
   if (text.empty()) return place;
   Landmark landmark;
   if (!cut_decimal(text, landmark.offset) || landmark.offset < 0 || landmark.offset >= place.next) return std::nullopt;

@@ -1,3 +1,6 @@
+// Turns a broker's message that is not a CloudEvent into an event. Templates such as {header.id} fill the event's
+// columns, with defaults for plain messages, for Debezium's outbox router and for Waybill's `mode=minimal`.
+
 #include "waybill/transports/message_mapping.hpp"
 
 #include <algorithm>

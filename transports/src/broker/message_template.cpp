@@ -1,3 +1,5 @@
+// Parses and fills templates such as `{header.id}` or `{body.order.id}`, which take values from a received message.
+
 #include "broker/message_template.hpp"
 
 #include <strings.h>

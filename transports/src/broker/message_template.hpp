@@ -1,4 +1,5 @@
 #pragma once
+// The templates by which a source's URL says which part of a received message becomes which field of the event.
 
 #include <string>
 #include <string_view>

@@ -1,3 +1,5 @@
+// Fills the placeholders in a broker's topic, key or message id, such as `{topic}`, from the event that is sent.
+
 #include "broker/name_template.hpp"
 
 #include <algorithm>
@@ -16,9 +18,9 @@ constexpr PlaceholderTexts kPlaceholders{"{topic}",        "{routing_key}", "{ev
 
 std::string microseconds_of(Timestamp time) { return std::to_string(time.time_since_epoch().count()); }
 
-/// Tells the event from all others, even with its number, by what a log says of it at each reading. The time alone
-/// won't do, since it may be in whole seconds.
-std::string name_in_log(const Event& event) {
+/// Returns an id for an event that was read from a database's log, made only of values that are the same each time that
+/// the log is read. The time alone would not be unique, since it may be in whole seconds.
+std::string stable_id_from_log(const Event& event) {
   const std::string content =
       event.event_no + '\0' + event.aggregate_id + '\0' + event.event_type + '\0' + event.event_payload;
   return microseconds_of(event.create_time) + '-' + detail::hex_digits(detail::fnv1a(content));
@@ -31,7 +33,7 @@ std::string name_in_log(const Event& event) {
 /// A store that is refilled gives other row ids and times of queueing at each start, so those are left out.
 std::string delivery_name(const Event& event, bool is_refilled) {
   constexpr std::string_view kOfSubscription = "subscription ";
-  std::string name = is_refilled ? name_in_log(event) : std::to_string(event.id);
+  std::string name = is_refilled ? stable_id_from_log(event) : std::to_string(event.id);
   if (event.locked_by && event.locked_by->starts_with(kOfSubscription)) {
     const std::string_view queueing = std::string_view{*event.locked_by}.substr(kOfSubscription.size());
     name.append("-").append(is_refilled ? queueing.substr(0, queueing.find('-')) : queueing);

@@ -1,4 +1,5 @@
 #pragma once
+// Decides whether a message that a broker has failed is sent again at once, before the failure is reported.
 
 #include <cstddef>
 #include <cstdint>
@@ -9,17 +10,18 @@
 
 namespace waybill::brokers {
 
-/// Tells a broker's passing error from an outage, by what happens when the message is sent again. Error codes can't
-/// tell: a nack or a closed connection may be either. Thread-compatible.
+/// Tells a broker's transient error from an outage by resending the message. Error codes can't tell them apart: a nack
+/// or a closed connection may be either. Thread-compatible.
 ///
-/// A message is repeated once, and further only while its endpoint confirms others. After that the endpoint gets no
-/// repeats until it confirms something, so that the probes of an outage are sent once.
-class Repeats {
+/// A message is resent once, and up to three times only while its endpoint confirms other messages. After that the
+/// endpoint gets no resends until it confirms something, so each probe during an outage is sent only once.
+class ResendPolicy {
  public:
   /// Notes that the event's message has failed, and returns whether to send it again at once.
   [[nodiscard]] bool grant(const Endpoint& endpoint, const std::string& event_no) {
     if (events_.size() + endpoints_.size() >= kMostRemembered) {
-      // Events that another relay has taken would stay. The refusal keeps forgetting from making repeats endless.
+      // Bound the memory: entries for events that another relay has taken would stay for ever. Refuse this resend,
+      // since forgetting the counts could otherwise make resends endless.
       *this = {};
       return false;
     }
@@ -52,7 +54,7 @@ class Repeats {
   };
   struct Repeated {
     int count{0};
-    std::uint64_t confirmations{0};  ///< Its endpoint had so many when it last failed.
+    std::uint64_t confirmations{0};  ///< The endpoint's count of confirmations when this event last failed.
   };
 
   std::map<Endpoint, AtEndpoint> endpoints_;

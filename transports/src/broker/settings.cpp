@@ -1,4 +1,4 @@
-// The URLs of all brokers have these settings in common.
+// Parses a broker's URL into Settings, and defines the options that all brokers share: format, timeouts, login and TLS.
 
 #include <algorithm>
 #include <array>

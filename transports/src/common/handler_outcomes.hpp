@@ -1,5 +1,6 @@
 #pragma once
-// What the answers of a handler mean, in C++ and in a client package alike.
+// Maps a handler's results (success, failure, "retry later", "dependency down") to delivery outcomes. Handlers in C++
+// and those of the client packages share these rules.
 
 #include <algorithm>
 #include <chrono>
@@ -22,7 +23,8 @@ using AskedWait = std::chrono::duration<double>;
   return std::nullopt;
 }
 
-/// A success names its type, so that the relay can tell a dependency that is down from one event that always says so.
+/// The success is attributed to the event's type. So the relay can tell a dependency that is really down from a single
+/// event whose handler always says so.
 [[nodiscard]] inline Outcome handled_outcome() {
   Outcome outcome = Outcome::delivered();
   outcome.endpoint.event_type = true;

@@ -1,4 +1,5 @@
 #pragma once
+// Adapts a blocking "deliver one event" function to the ITransport and ISender interfaces.
 
 #include <cstddef>
 #include <span>

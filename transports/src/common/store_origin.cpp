@@ -1,3 +1,5 @@
+// Creates and reads a store's origin: the random id by which receivers tell its events from those of other stores.
+
 #include "common/store_origin.hpp"
 
 #include <mutex>
@@ -11,7 +13,7 @@
 namespace waybill {
 namespace {
 
-/// If several relays do this at once, the first one wins.
+/// Stores a new random origin. If several relays do this at once, the first one wins.
 void give_origin(IEventRepository& store) {
   const std::string name = detail::random_hex(16);
   if (auto* shared = dynamic_cast<IOriginStore*>(&store)) return shared->add_note(kOriginNote, name);

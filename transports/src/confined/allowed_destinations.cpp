@@ -1,4 +1,8 @@
-// Globs are compared with a URL part by part, so that no `*` runs from one part into the next.
+// The allow list of destinations (`--allow-destination`), which guards against server-side request forgery. A URL is
+// checked twice: as it is written, and again with the IP address to which its host resolves.
+//
+// Globs are compared with a URL part by part (scheme, host, port, path), so that no `*` runs from one part into the
+// next.
 
 #include <algorithm>
 #include <utility>
@@ -106,7 +110,9 @@ bool glob_covers(const Url& pattern, const Url& place) {
                                   glob_match(path_as_sent(pattern), path_to_match(path_as_sent(place))));
 }
 
-/// Whoever controls a name chooses its address, so a name alone never leads to what only this machine can reach.
+/// Returns whether a glob with this host may lead to this address. Whoever controls a DNS name chooses its address, so
+/// a wildcard reaches only public addresses, and an exact name also private networks. Loopback needs `localhost` or the
+/// address itself, and a special address, such as a metadata service, needs the address itself.
 bool host_reaches(const std::string& host, const transports::IpAddress& address) {
   using transports::AddressKind;
   if (address.kind == AddressKind::global || host == address.text) return true;

@@ -1,3 +1,6 @@
+// Checks and opens allow-listed ("confined") destinations, whose URLs come from less trusted users. Besides the
+// address, it restricts the URL's options, since some of those would read files or weaken TLS checks.
+
 #include "waybill/transports/confined.hpp"
 
 #include "components.hpp"
@@ -31,7 +34,7 @@ void require_harmless_options(const Url& url) {
       throw ConfigError("option " + name + " is for routes of the relay's own configuration only; leave it out");
 }
 
-/// What its factory would refuse.
+/// Throws the ConfigError that the transport's factory would throw for this URL, without opening anything.
 void require_sound_address(const Url& url, const TransportRegistry::Entry& entry) {
   if (entry.check_url) entry.check_url(url);
   if (transports::is_web(url)) {

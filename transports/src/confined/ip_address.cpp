@@ -1,3 +1,5 @@
+// Classifies IP addresses as public, private, loopback or special, by tables of CIDR blocks.
+
 #include "confined/ip_address.hpp"
 
 #include <arpa/inet.h>

@@ -1,5 +1,5 @@
 #pragma once
-// Public IP addresses are told here from those that only this machine or its network can reach.
+// Tells public IP addresses from those that only this machine or its network can reach, for the allow list.
 
 #include <optional>
 #include <string>

@@ -1,5 +1,5 @@
 #pragma once
-// Only for these schemes is the address of each connection checked.
+// Recognizes http and https URLs. Only for these does the allow list check the IP address of each connection.
 
 #include "waybill/url.hpp"
 

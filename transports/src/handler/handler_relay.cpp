@@ -1,3 +1,5 @@
+// HandlerRelay, which delivers events to C++ functions. It is a thin wrapper around a RelayService with one route.
+
 #include "waybill/transports/handler_relay.hpp"
 
 #include <cstdio>

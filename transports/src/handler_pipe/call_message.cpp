@@ -1,3 +1,6 @@
+// Serializes the messages that the relay sends to a service with handlers: `call`, `trim` and `cancel`.
+// docs/contributing/handlers.md describes the protocol.
+
 #include "handler_pipe/call_message.hpp"
 
 #include <algorithm>

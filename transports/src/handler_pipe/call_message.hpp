@@ -1,4 +1,6 @@
 #pragma once
+// The messages that the relay sends over a pipe to the service that runs the handlers (docs/contributing/handlers.md).
+// A `call` carries several events, `trim` asks the service to begin no more of them, and `cancel` interrupts the call.
 
 #include <chrono>
 #include <cstdint>

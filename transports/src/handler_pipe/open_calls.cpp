@@ -1,3 +1,5 @@
+// Tracks the calls to a service with handlers, including those that were abandoned. open_calls.hpp explains why.
+
 #include "handler_pipe/open_calls.hpp"
 
 #include <algorithm>
@@ -9,12 +11,12 @@
 namespace waybill::transports {
 namespace {
 
-/// An outcome stays for ever if another relay gets its event. The number is that of the events of two full calls.
+/// Bounds the late outcomes, since one is never collected if another relay gets its event. It fits two full calls.
 constexpr std::size_t kMostLateOutcomes = 512;
 
 }  // namespace
 
-LeftEvent::LeftEvent(const Event& event)
+AbandonedEvent::AbandonedEvent(const Event& event)
     : id_(event.id),
       event_no_(event.event_no),
       created_(event.create_time),
@@ -23,7 +25,7 @@ LeftEvent::LeftEvent(const Event& event)
 
 // Each claim adds one to the version, so after a greater step another relay may have delivered the event, and
 // `send --again` may have followed. That command and `retry` set the count to 0, and keep the reason of a failure.
-void LeftEvent::follow(const Event& event) {
+void AbandonedEvent::follow(const Event& event) {
   const bool is_next_claim = event.version == version_ || event.version == version_ + 1;
   const bool was_counted =
       event.fail_reason && *event.fail_reason != kServiceIsSilent && !event.fail_reason->ends_with(detail::kUncounted);
@@ -59,7 +61,7 @@ void OpenCalls::close(Id id) {
   if (closed && closed.mapped().runs()) announce_change();
 }
 
-void OpenCalls::abandon(Id id, std::size_t handled, std::deque<LeftEvent> events) {
+void OpenCalls::abandon(Id id, std::size_t handled, std::deque<AbandonedEvent> events) {
   const std::lock_guard lock(mutex_);
   const auto found = calls_.find(id);
   if (found == calls_.end()) return;
@@ -94,7 +96,7 @@ std::optional<Outcome> OpenCalls::recall(const Event& event) {
     if (late.event.is_same_job()) known = late.outcome;
   }
   for (auto& [id, call] : calls_) {
-    for (LeftEvent& left : call.events)
+    for (AbandonedEvent& left : call.events)
       if (left.is(event)) left.follow(event);
     if (call.answer && !call.events.empty() && call.events.front().is(event))
       known = failed_outcome("the handler is past its time limit, and still runs from an earlier attempt");

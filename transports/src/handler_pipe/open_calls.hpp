@@ -1,4 +1,6 @@
 #pragma once
+// The bookkeeping of calls to a service that runs handlers (docs/contributing/handlers.md). A call is one message with
+// several events, which the service handles in order.
 
 #include <chrono>
 #include <condition_variable>
@@ -20,15 +22,15 @@ struct CallAnswer {
   std::optional<Outcome> failure{};  ///< It is that of the event after the handled ones.
 };
 
-/// An event of an abandoned call, as it was last offered to this relay.
-class LeftEvent {
+/// An event of an abandoned call, with the state that it had when this relay last claimed it.
+class AbandonedEvent {
  public:
-  explicit LeftEvent(const Event& event);
+  explicit AbandonedEvent(const Event& event);
 
   [[nodiscard]] bool is(const Event& event) const { return event.id == id_ && event.event_no == event_no_; }
   /// Takes note that the event is offered again.
   void follow(const Event& event);
-  /// Returns false if somebody may have asked for another run since, which the abandoned one must not stand for.
+  /// Returns false if an operator may have asked for another run since. The abandoned run's outcome is then void.
   [[nodiscard]] bool is_same_job() const noexcept { return is_same_job_; }
 
  private:
@@ -40,7 +42,11 @@ class LeftEvent {
   bool is_same_job_{true};
 };
 
-/// The calls of all workers to one service, of which only a limited number may run. Thread-safe.
+/// Tracks the calls of all workers to one service, and limits how many run at once. Thread-safe.
+///
+/// The relay can't kill a handler that exceeds its time limit. It can only abandon the call, and the event is then
+/// retried. Forgetting the call would run the handler twice at once, and would lose a late success. So an abandoned
+/// call keeps its slot until the service ends it, and its outcomes are kept for the events' next attempts.
 class OpenCalls {
  public:
   using Id = std::uint64_t;
@@ -56,13 +62,14 @@ class OpenCalls {
   void close(Id id);
   /// Leaves a call behind whose handler does not return. It counts as running until its final answer comes. `events`
   /// are those that follow the first `handled`.
-  void abandon(Id id, std::size_t handled, std::deque<LeftEvent> events);
+  void abandon(Id id, std::size_t handled, std::deque<AbandonedEvent> events);
   /// Returns the outcome of an event that needs no call, because its handler still runs in an abandoned one or has
   /// ended there. Call forget() once the outcome is passed on.
   [[nodiscard]] std::optional<Outcome> recall(const Event& event);
   void forget(const Event& event);
-  /// Returns the outcome for an event that was handled. The first after a silence names no type, because the relay
-  /// looks for a witness under the endpoint of the failure, and a silence is of the whole service.
+  /// Returns the outcome for an event that was handled. The first one after the service was silent names no event type.
+  /// The silence was recorded against the whole service, and the relay looks for an intervening success at the same
+  /// level as the failure.
   [[nodiscard]] Outcome next_success();
   /// Returns why the service can take no event, or an empty text.
   [[nodiscard]] std::string outage() const;
@@ -84,7 +91,7 @@ class OpenCalls {
     bool is_abandoned{false};
     // These are for an abandoned call, of which the service may say only later which event runs.
     std::size_t handled{0};
-    std::deque<LeftEvent> events{};  ///< They follow the handled ones.
+    std::deque<AbandonedEvent> events{};  ///< They follow the handled ones.
     bool has_progress{false};
 
     [[nodiscard]] bool runs() const { return !answer || !answer->is_final; }
@@ -92,7 +99,7 @@ class OpenCalls {
   using Calls = std::map<Id, Call>;
   /// An outcome that came after its call was abandoned.
   struct Late {
-    LeftEvent event;
+    AbandonedEvent event;
     Outcome outcome;
     bool is_recalled{false};
   };

@@ -1,3 +1,5 @@
+// Non-blocking reads and writes on the pipes to the parent process, which is the service that runs the handlers.
+
 #include "handler_pipe/parent_pipes.hpp"
 
 #include <fcntl.h>
@@ -41,10 +43,10 @@ std::optional<std::string> ParentPipes::read_line() {
 // The pipe stays open as long as a process lives that the parent has forked, so the parent itself is watched too.
 // PR_SET_PDEATHSIG would not do: it fires when the parent's thread ends that has started this process.
 void ParentPipes::await_input() {
-  constexpr int kParentLookMs = 500;
+  constexpr int kParentCheckIntervalMs = 500;
   std::array<pollfd, 3> waits{
       {{descriptors_.input, POLLIN, 0}, {wake_up_, POLLIN, 0}, {flush() ? descriptors_.output : -1, POLLOUT, 0}}};
-  ::poll(waits.data(), waits.size(), kParentLookMs);
+  ::poll(waits.data(), waits.size(), kParentCheckIntervalMs);
   if (eventfd_t count = 0; waits[1].revents != 0) ::eventfd_read(wake_up_, &count);
   if (waits[0].revents == 0) {
     if (::getppid() != parent_) throw TransportError("the service has ended");

@@ -1,4 +1,5 @@
 #pragma once
+// The pipes between this relay and the service that started it as a child process (docs/contributing/handlers.md).
 
 #include <sys/types.h>
 
@@ -40,7 +41,7 @@ class ParentPipes {
   std::string unread_;
   std::mutex mutex_;
   std::string output_;
-  std::size_t written_{0};  ///< So much of `output_` is in the pipe.
+  std::size_t written_{0};  ///< How many bytes of `output_` were written to the pipe.
 };
 
 }  // namespace waybill::transports

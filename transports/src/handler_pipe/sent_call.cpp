@@ -1,3 +1,5 @@
+// The life cycle of one call to a service with handlers. sent_call.hpp lists its stages.
+
 #include "handler_pipe/sent_call.hpp"
 
 #include <algorithm>
@@ -9,7 +11,7 @@
 namespace waybill::transports {
 namespace {
 
-/// A call that has run for so long is held by one of its events, and the others had better go to other handlers.
+/// A call that has run for so long is stuck on one slow event, so its other events should go to other handlers.
 constexpr Duration kTrimAfter = 5 * kCallSlice;
 /// The service gets so long to answer a cancel. At a stop it is less, because the relay waits only a moment longer.
 constexpr Duration kTimeToAnswer = std::chrono::seconds{1};
@@ -29,7 +31,7 @@ SentCall::Clock::time_point SentCall::due() const {
   return may_be_trimmed() ? std::min<Clock::time_point>(deadline_, begun_ + kTrimAfter) : deadline_;
 }
 
-bool SentCall::attend(IWindow& window, Clock::time_point now) {
+bool SentCall::process_answers(IWindow& window, Clock::time_point now) {
   const std::optional<CallAnswer> answer = service_.calls.answer_to(id_);
   if (answer) follow(*answer, window);
   const bool is_interrupted = is_delivery_interrupted();
@@ -71,7 +73,7 @@ void SentCall::finish(const std::optional<CallAnswer>& answer, IWindow& window) 
   if (answer && answer->is_final) {
     service_.calls.close(id_);
   } else {
-    std::deque<LeftEvent> events;
+    std::deque<AbandonedEvent> events;
     for (const BegunEvent* delivery : deliveries_) events.emplace_back(*delivery->event);
     service_.calls.abandon(id_, handled_, std::move(events));
   }

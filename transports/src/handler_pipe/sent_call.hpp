@@ -1,4 +1,5 @@
 #pragma once
+// Follows one call (a batch of events) that was sent to a service with handlers; see docs/contributing/handlers.md.
 
 #include <chrono>
 #include <cstddef>
@@ -10,7 +11,11 @@
 
 namespace waybill::transports {
 
-/// A call that the service has been sent, until all its deliveries have ended. Thread-compatible.
+/// Turns the service's answers to one call into the outcomes of its events, and enforces its time limit.
+/// Thread-compatible.
+///
+/// A slow call is first trimmed: the service begins no more of its events, so that they can go to other handlers. At
+/// its deadline it is cancelled. If the service does not end it then, it is abandoned (see OpenCalls).
 class SentCall {
  public:
   using Clock = std::chrono::steady_clock;
@@ -20,11 +25,11 @@ class SentCall {
 
   /// Ends the deliveries whose outcome is known, and trims or cancels the call when it is time. Returns whether the
   /// call is over.
-  bool attend(IWindow& window, Clock::time_point now);
+  bool process_answers(IWindow& window, Clock::time_point now);
   /// Leaves the call behind without touching its deliveries.
   void abandon();
 
-  /// Returns when attend() has something to do, even if the service says nothing.
+  /// Returns when process_answers() has something to do, even if the service says nothing.
   [[nodiscard]] Clock::time_point due() const;
   /// Returns how many of its events are known to have succeeded.
   [[nodiscard]] std::size_t handled() const noexcept { return handled_; }

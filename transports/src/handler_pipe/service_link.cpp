@@ -1,3 +1,6 @@
+// Reads the JSON lines that a service with handlers sends, on a thread of its own, and records its answers to calls.
+// docs/contributing/handlers.md describes the protocol.
+
 #include "waybill/transports/detail/service_link.hpp"
 
 #include <pthread.h>

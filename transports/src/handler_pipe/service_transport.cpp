@@ -1,3 +1,6 @@
+// The transport that delivers events to handlers in another process, the "service" that started this relay.
+// docs/contributing/handlers.md describes the protocol.
+
 #include "handler_pipe/service_transport.hpp"
 
 #include <algorithm>
@@ -15,7 +18,11 @@ namespace {
 constexpr std::size_t kMostEventsOfCall = 256;
 constexpr std::size_t kFullCallBytes = 128U << 10U;
 
-/// A slot is a call, which has many events while handlers are quick.
+/// Groups events into calls, and sends those to the service. Each slot of the window holds one call.
+///
+/// One message for each event would be slow for quick handlers, and large calls would make events wait behind a slow
+/// one. So the size adapts: it doubles while calls end within kCallSlice, and otherwise falls to what the last call
+/// handled.
 class ServiceTransport final : public ITransport, private ISender {
  public:
   explicit ServiceTransport(LinkedService service) : service_(service) {}
@@ -28,7 +35,7 @@ class ServiceTransport final : public ITransport, private ISender {
  private:
   using Clock = SentCall::Clock;
 
-  /// A call that has its place, and is being filled.
+  /// A call that has reserved a slot, and is being filled with events.
   struct Draft {
     OpenCalls::Id id;
     std::deque<BegunEvent*> deliveries{};
@@ -42,12 +49,12 @@ class ServiceTransport final : public ITransport, private ISender {
 
   void advance(IWindow& window, Duration wait) override {
     const std::uint64_t seen = service_.calls.version();
-    const bool has_ended_some = attend(window);
+    const bool has_ended_some = process_answers(window);
     const bool waits_for_room = begin_calls(window);
     if (!has_ended_some && (waits_for_room || !sent_.empty())) await(window, seen, wait);
     while (!sent_.empty() && is_delivery_interrupted()) {
       const std::uint64_t latest = service_.calls.version();
-      if (!attend(window)) await(window, latest, kInterruptLook);
+      if (!process_answers(window)) await(window, latest, kInterruptLook);
     }
   }
 
@@ -63,16 +70,16 @@ class ServiceTransport final : public ITransport, private ISender {
     wait = std::min<Duration>(wait, kInterruptLook);
     for (const SentCall& call : sent_) wait = std::min(wait, std::chrono::ceil<Duration>(call.due() - now));
     service_.calls.await_change(seen, wait);
-    attend(window);
+    process_answers(window);
   }
 
   /// Returns whether an event has succeeded or a call is over.
-  bool attend(IWindow& window) {
+  bool process_answers(IWindow& window) {
     const Clock::time_point now = Clock::now();
     bool has_ended_some = false;
     for (auto call = sent_.begin(); call != sent_.end();) {
       const std::size_t before = call->handled();
-      const bool is_over = call->attend(window, now);
+      const bool is_over = call->process_answers(window, now);
       has_ended_some = has_ended_some || is_over || call->handled() > before;
       if (is_over) fit_call_size(call->handled(), now - call->begun() < kCallSlice);
       call = is_over ? sent_.erase(call) : std::next(call);
@@ -173,7 +180,7 @@ class ServiceTransport final : public ITransport, private ISender {
   }
 
   LinkedService service_;
-  std::size_t call_size_{1};  ///< So many events have lately fitted into a slice.
+  std::size_t call_size_{1};  ///< The most events for one call: as many as lately fitted into kCallSlice.
   std::deque<Draft> drafts_;
   std::list<SentCall> sent_;
 };

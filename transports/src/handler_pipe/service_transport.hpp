@@ -1,4 +1,5 @@
 #pragma once
+// Creates the transport that delivers events to the handlers of a service in another process.
 
 #include <memory>
 

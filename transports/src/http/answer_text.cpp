@@ -1,3 +1,7 @@
+// Makes a receiver's answer safe to store as a failure reason. Receivers often echo the request, with its secrets and
+// payload, in another encoding. So both texts are normalized (escapes decoded, blanks dropped, lower case), and each
+// stretch of the answer that also occurs in the request is replaced by `***`.
+
 #include "http/answer_text.hpp"
 
 #include <iconv.h>
@@ -19,7 +23,7 @@ namespace answer {
 namespace {
 
 constexpr std::size_t kShownCharacters = 200;
-constexpr std::size_t kRun = 16;          ///< so many bytes in a row are no coincidence
+constexpr std::size_t kRun = 16;          ///< A common substring of this length is no coincidence.
 constexpr std::size_t kShortestText = 6;  ///< A shorter match counts only as a whole word.
 constexpr std::size_t kShortestWord = 4;
 constexpr std::size_t kAbsent = std::string_view::npos;
@@ -100,10 +104,11 @@ std::string folded(std::string_view text) {
   return all;
 }
 
-/// Indexes the runs of kRun bytes in a text of at most kHead, so that one pass searches another text for them all.
-class Runs {
+/// A hash set of all substrings of kRun bytes in a text of at most kHead, so that one pass searches another text for
+/// them all.
+class SubstringIndex {
  public:
-  explicit Runs(std::string_view text)
+  explicit SubstringIndex(std::string_view text)
       : text_(text), slots_(std::bit_ceil(std::max<std::size_t>(8 * text.size(), 1024))) {
     for (std::size_t at = 0; at + kRun <= text.size(); ++at)
       slot_of(&text[at]).end = static_cast<std::uint16_t>(at + kRun);
@@ -244,7 +249,7 @@ std::vector<bool> MaskedAnswer::matches_of(std::string_view sent, std::size_t sh
   std::vector<bool> marks(folded_.size());
   if (sent.size() >= answer::kRun && folded_.size() >= answer::kRun) {
     const bool is_longer = sent.size() > folded_.size();  // a body may have any size
-    answer::Runs runs(is_longer ? std::string_view{folded_} : sent);
+    answer::SubstringIndex runs(is_longer ? std::string_view{folded_} : sent);
     if (is_longer) runs.keep_those_in(sent);
     for (std::size_t at = 0; at + answer::kRun <= folded_.size(); ++at)
       if (runs.has(&folded_[at])) std::fill_n(marks.begin() + static_cast<std::ptrdiff_t>(at), answer::kRun, true);

@@ -1,3 +1,5 @@
+// Validates the files and the proxy of an HTTP destination, and lists the secrets that its requests carry.
+
 #include "http/client_options.hpp"
 
 #include <curl/curl.h>

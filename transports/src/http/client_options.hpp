@@ -15,7 +15,8 @@ inline constexpr const char* kProxyForm =
 void require_usable_files_and_proxy(const HttpOptions& options);
 /// Tells clients apart that must not share connections or certificates. A file that was replaced gives another key.
 [[nodiscard]] std::string key_of_tls_files(const HttpOptions& options);
-/// What every request has and no answer may tell. Pages for 404 and redirects name the address that was asked for.
+/// Returns the secrets that every request carries, which must be masked in answers. Those in the address are included,
+/// because pages for 404 and redirects repeat it.
 [[nodiscard]] std::vector<std::string> secrets_in_requests(const HttpOptions& options);
 
 }  // namespace waybill::transports

@@ -1,3 +1,5 @@
+// Compresses HTTP request bodies with gzip. zlib is loaded at run time.
+
 #include "http/gzip.hpp"
 
 #include <memory>

@@ -1,3 +1,5 @@
+// Extracts the plain text of an HTML error page, for a failure reason. It is a tolerant scanner and not a full parser.
+
 #include "http/html_text.hpp"
 
 #include <algorithm>

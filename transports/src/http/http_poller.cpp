@@ -1,3 +1,5 @@
+// An event loop over libcurl's multi_socket interface: libcurl names the sockets and timers, and poll() waits for them.
+
 #include "http/http_poller.hpp"
 
 #include <sys/eventfd.h>

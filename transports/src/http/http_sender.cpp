@@ -1,3 +1,6 @@
+// Delivers events as HTTP requests, one for each event and several at once. judge() (http_outcome.hpp) turns each
+// answer into an outcome.
+
 #include "http/http_sender.hpp"
 
 #include <algorithm>

@@ -1,5 +1,5 @@
 #pragma once
-// Sends each event in a request of its own, up to `concurrency` at once.
+// The HTTP transport for single events: it sends each event in a request of its own, up to `concurrency` at once.
 
 #include <vector>
 

@@ -1,3 +1,6 @@
+// Validates the custom headers of a route or subscription (the URL option `header`), and fills in their placeholders. A
+// custom header must not replace one that the transport sets itself.
+
 #include "http/own_headers.hpp"
 
 #include <algorithm>

@@ -1,4 +1,5 @@
-// tests/clients/receiving.md has the steps, which are the same in every client package.
+// Verifies a webhook request (Standard Webhooks signature and timestamp), and parses its CloudEvents in binary,
+// structured or batch mode. Every client package follows the same steps, which tests/clients/receiving.md lists.
 
 #include "waybill/transports/receive.hpp"
 

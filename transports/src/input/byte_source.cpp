@@ -1,3 +1,5 @@
+// The lookahead buffer (Window) and the in-memory byte source that the input parsers read from.
+
 #include "waybill/transports/detail/byte_source.hpp"
 
 #include <algorithm>

@@ -1,3 +1,5 @@
+// Parses dates and times in the many forms that people and programs write, by rewriting them as RFC 3339.
+
 #include "waybill/transports/detail/calendar.hpp"
 
 #include <algorithm>

@@ -1,3 +1,5 @@
+// Streaming decompression with zlib. The output is limited, so that a small file can't inflate without bound.
+
 #include "waybill/transports/detail/compression.hpp"
 
 #define ZLIB_CONST

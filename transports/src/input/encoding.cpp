@@ -1,3 +1,6 @@
+// Detects the character encoding of an input by its first bytes, and converts it to UTF-8. It also recognizes files
+// that are not text, such as archives and workbooks, in order to tell the user what to do with them.
+
 #include "waybill/transports/detail/encoding.hpp"
 
 #include <iconv.h>
@@ -46,8 +49,8 @@ constexpr auto kOtherFiles = std::to_array<Signature>({
     {"{\\rtf", "rich text (RTF); save it as plain text"},
 });
 
-/// nullptr: the beginning does not tell.
-const char* shown_encoding(Window& bytes) {
+/// Returns the encoding that the first bytes reveal, or nullptr if they reveal none.
+const char* detected_encoding(Window& bytes) {
   for (const Signature& mark : kEncodingMarks)
     if (bytes.holds(mark.bytes)) return mark.meaning;
   if (!bytes.has(7)) return nullptr;
@@ -66,7 +69,7 @@ struct CloseConverter {
 using Converter = std::unique_ptr<std::remove_pointer_t<iconv_t>, CloseConverter>;
 
 Converter converter_from(const std::string& name) {
-  // No name would mean the locale's encoding, and behind a slash iconv takes orders, such as to drop characters.
+  // Refuse an empty name, which would mean the locale's encoding, and a slash, which adds flags such as //IGNORE.
   const auto is_plain = [](char c) { return c >= '-' && c <= 'z' && c != '/'; };
   if (folded(name).empty() || !std::all_of(name.begin(), name.end(), is_plain)) return nullptr;
   iconv_t converter = iconv_open("UTF-8", folded(name) == "latin1" ? "ISO-8859-1" : name.c_str());
@@ -115,7 +118,7 @@ std::unique_ptr<ISource> decoding(Window& bytes, const std::string& named) {
   for (const Signature& file : kOtherFiles)
     if (bytes.holds(file.bytes)) throw FormError(std::string{"the input is "} + file.meaning);
   if (bytes.holds("\0ustar"sv, 256)) throw FormError("the input is a tar archive; unpack it with tar -xOf");
-  const char* shown = shown_encoding(bytes);
+  const char* shown = detected_encoding(bytes);
   std::string name = shown != nullptr ? shown : named;
   if (name.empty() || folded(name) == "utf8") return nullptr;
   return std::make_unique<Decoding>(bytes, std::move(name));

@@ -1,3 +1,6 @@
+// Turns the records of an input into events. A record is first parsed as it stands. Only if that fails is it examined
+// further: it may be a CloudEvent, or spell its keys and values in another way (spelling.hpp).
+
 #include "waybill/transports/detail/event_reader.hpp"
 
 #include <algorithm>
@@ -15,7 +18,7 @@ constexpr std::size_t kKeysLookedAt = 1000;  // far more than an event has
 constexpr std::size_t kMostWarnings = 32;
 
 /// Whether the first character from `at` that is no blank is one of these.
-bool goes_on_with(std::string_view text, std::size_t at, std::string_view characters) {
+bool continues_with(std::string_view text, std::size_t at, std::string_view characters) {
   at = text.find_first_not_of(" \t\r\n", at);
   return at != std::string_view::npos && characters.find(text[at]) != std::string_view::npos;
 }
@@ -27,12 +30,12 @@ bool is_cloudevent(const JsonFields& fields) {
   return !has("event_no") && (has("specversion") || (has("source") && has("type")));
 }
 
-/// As {"events":[…]}: which of its arrays is meant, and what the other keys say, is not for us to guess.
+/// Refuses an object like {"events":[…]}, rather than guess which array holds the events and what the other keys mean.
 void refuse_wrapper(const JsonFields& fields) {
   for (const auto& [key, value] : fields)
     if (const EventColumn* column = column_named(key); column != nullptr && column->required) return;
   for (const auto& [key, value] : fields)
-    if (value.starts_with('[') && goes_on_with(value, 1, "{"))
+    if (value.starts_with('[') && continues_with(value, 1, "{"))
       throw InvalidEvent("", "no event, but an object with an array under the key " + shown_name(key) +
                                  "; take the array out, as with jq .KEY");
 }
@@ -53,8 +56,8 @@ std::string respelled_object(const JsonFields& fields, Warnings& warnings) {
   return object;
 }
 
-/// The string or number behind the first such key, in a text that may be torn or no JSON; empty when there is none.
-std::string glimpse(std::string_view text, std::string_view key) {
+/// Returns the string or number after the first occurrence of the key, or "". The text may be torn or not JSON at all.
+std::string scrape_value(std::string_view text, std::string_view key) {
   const std::string quoted = json_string(key);
   std::size_t at = text.find(quoted);
   if (at != std::string_view::npos) at = text.find_first_not_of(" \t\r\n:", at + quoted.size());
@@ -67,23 +70,23 @@ std::string glimpse(std::string_view text, std::string_view key) {
   return json_fault(literal) ? "" : json_unquote(literal);
 }
 
-/// Of a record that is refused.
-void glimpse_aggregate(std::string_view text, NewEvent& event) {
+/// Recovers the aggregate's type and id from a record that was refused, as far as its text allows.
+void scrape_aggregate(std::string_view text, NewEvent& event) {
   // Where it is JSON, the keys of the payload can be kept from passing for those of the event.
   std::string outer = "{}";
   for (const auto& [key, value] : json_fields(text, kKeysLookedAt))
-    if (!goes_on_with(value, 0, "{[")) add_member(outer, folded(key), value);
+    if (!continues_with(value, 0, "{[")) add_member(outer, folded(key), value);
   if (outer.size() > 2) text = outer;
   const auto either = [&](std::string_view key) {
-    std::string value = glimpse(text, key);
-    return value.empty() ? glimpse(text, folded(key)) : value;
+    std::string value = scrape_value(text, key);
+    return value.empty() ? scrape_value(text, folded(key)) : value;
   };
   event.aggregate_type = either("aggregate_type");
   event.aggregate_id = either("aggregate_id");
   if (!event.aggregate_id.empty()) return;
-  const std::string subject = glimpse(text, "subject");
+  const std::string subject = scrape_value(text, "subject");
   const std::size_t slash = subject.find('/');
-  event.aggregate_type = slash == std::string::npos ? glimpse(text, "source") : subject.substr(0, slash);
+  event.aggregate_type = slash == std::string::npos ? scrape_value(text, "source") : subject.substr(0, slash);
   event.aggregate_id = slash == std::string::npos ? subject : subject.substr(slash + 1);
 }
 
@@ -155,7 +158,7 @@ void EventReader::inspect(Item& item, Warnings& warnings) const {
       warnings.push_back(std::string{field.column} +
                          " begins or ends with a blank, which is kept and makes it another one");
   const std::string& payload = event.event_payload;
-  if (!payload.starts_with('"') || !(options_.decode_payload || goes_on_with(payload, 1, "{["))) return;
+  if (!payload.starts_with('"') || !(options_.decode_payload || continues_with(payload, 1, "{["))) return;
   std::string inner = json_unquote(std::string_view{payload}.substr(0, payload.rfind('"') + 1));
   if (json_fault(inner)) return;
   if (options_.decode_payload)
@@ -178,7 +181,7 @@ std::optional<Item> EventReader::next() {
     inspect(*item, record->warnings);
   } catch (const InvalidEvent& error) {
     item->refusal = error.what();
-    glimpse_aggregate(record->text, item->event);
+    scrape_aggregate(record->text, item->event);
   }
   for (std::string& warning : record->warnings)
     if (warned_.size() < kMostWarnings && warned_.insert(warning).second) item->warnings.push_back(std::move(warning));

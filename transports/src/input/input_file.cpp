@@ -1,3 +1,5 @@
+// Opens a file or a pipe of events so that it can be read twice: once to check its form, and once for the events.
+
 #include "waybill/transports/detail/input_file.hpp"
 
 #include <poll.h>
@@ -14,7 +16,7 @@
 namespace waybill::input {
 namespace {
 
-// A pipe that ends within these is `cat FILE |`, and is treated as the file.
+// A pipe that ends within this size and time is taken for `cat FILE |`, and is treated like a file.
 constexpr std::size_t kHeadBytes = 1U << 20;
 constexpr std::chrono::milliseconds kHeadTime{100};
 
@@ -65,7 +67,7 @@ std::string_view InputFile::read() {
   return piece.empty() ? read_descriptor() : piece;
 }
 
-/// The first line, and what follows it without delay.
+/// Reads the first line of a pipe into `head_`, and whatever follows it without delay.
 void InputFile::read_head() {
   const auto has_room = [this] { return !ended_ && head_.size() < kHeadBytes; };
   for (bool has_text = false, has_line = false; !has_line && has_room();) {
@@ -79,7 +81,7 @@ void InputFile::read_head() {
   while (has_room() && is_readable_before(fd_, deadline)) head_ += read_descriptor();
 }
 
-/// Goes on with a copy of the pipe.
+/// Copies the whole pipe to a temporary file, and continues with that file.
 void InputFile::spool() {
   const std::string failure =
       "can't keep the piped input in " + detail::temporary_folder() + " (set TMPDIR, or name a file)";

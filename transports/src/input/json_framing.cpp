@@ -1,4 +1,6 @@
-// Finds records by their brackets and quotes. What is wrong inside one says its parser.
+// Splits JSON input into records, one for each event: objects on one line or over many, and the elements of arrays. It
+// goes only by brackets and quotes, and leaves errors inside a record to the parser. So a torn line costs only its own
+// event, and reading continues at the next line.
 
 #include <algorithm>
 
@@ -60,7 +62,7 @@ class JsonFraming final : public IFraming {
     return "longer than " + std::to_string(options_.max_record) + " bytes, which is more than the payload limit allows";
   }
 
-  /// False at the end.
+  /// Skips white space and separators. Returns false at the end of the input.
   bool pass_separators() {
     while (text_.has(0)) {
       const char c = text_.peek(0);
@@ -77,7 +79,7 @@ class JsonFraming final : public IFraming {
     return text_.peek(text_.skip(kJsonBlanks, 1, limit_)) == '{';
   }
 
-  /// The quote that closes the string, or where the string breaks off.
+  /// Returns the position of the quote that closes the string, or of the place where the string breaks off.
   std::size_t end_of_string(std::size_t at) {
     while (true) {
       at = text_.find("\"\\\n\r\x1E", at + 1, limit_);
@@ -86,7 +88,7 @@ class JsonFraming final : public IFraming {
     }
   }
 
-  /// Whether an object may go on behind a line break. `last`: the character before it that is no blank.
+  /// Returns whether an object may continue after a line break. `last` is the last non-blank character before it.
   [[nodiscard]] bool may_go_on(char last, const Extent& extent) {
     if (text_.offset() < searched_) return false;  // or each of many torn lines would search all the others
     if (!options_.live || extent.first_break > 0) return true;
@@ -120,7 +122,7 @@ class JsonFraming final : public IFraming {
     return extent;
   }
 
-  /// Anything else behind an object means that a bracket has closed it too early.
+  /// Returns whether a record may end here. Any other text after an object means that a bracket closed it too early.
   bool is_boundary(std::size_t at) {
     constexpr std::string_view kBoundaries = "\n\r{[\x1E\x1A";
     at = text_.skip(" \t,", at, limit_);
@@ -179,7 +181,7 @@ class JsonFraming final : public IFraming {
     return record;
   }
 
-  /// Up to its closing bracket, or to the comma behind what has none. One that is too long is passed, not kept.
+  /// Reads an array's element, up to its closing bracket or the next comma. One that is too long is skipped, not kept.
   Record element(Place place) {
     const std::uint64_t begin = text_.offset();
     std::size_t depth = 0;
@@ -212,13 +214,13 @@ class JsonFraming final : public IFraming {
 
   Window& text_;
   const ReadOptions& options_;
-  std::size_t limit_;            ///< bytes from which a record is too long
-  std::optional<Place> array_;   ///< the open one, and its last element
-  std::uint64_t parts_{0};       ///< objects, arrays and other lines
-  bool has_lines_{false};        ///< an object outside an array took no more than a line
-  std::uint64_t searched_{0};    ///< the offset up to which the end of an object was sought in vain
-  std::uint64_t unclean_{0};     ///< and that up to which clean_line() has looked in vain
-  std::uint64_t stray_line_{0};  ///< the first that is neither object nor array
+  std::size_t limit_;            ///< A record of this many bytes is too long.
+  std::optional<Place> array_;   ///< The array that is open, with the index of its last element.
+  std::uint64_t parts_{0};       ///< The objects, arrays and other lines seen so far.
+  bool has_lines_{false};        ///< An object outside an array has fitted on one line.
+  std::uint64_t searched_{0};    ///< Up to this offset, the end of an object was sought in vain.
+  std::uint64_t unclean_{0};     ///< Up to this offset, clean_line() has found no valid line.
+  std::uint64_t stray_line_{0};  ///< The first line that is neither an object nor an array.
   std::string stray_cause_;
 };
 

@@ -1,3 +1,5 @@
+// Parses the next events of a file on a second thread while the caller stores the previous ones (double buffering).
+
 #include "waybill/transports/detail/read_ahead.hpp"
 
 #include <optional>

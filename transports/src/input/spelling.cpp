@@ -1,3 +1,5 @@
+// Normalizes column names, numbers and dates as people and spreadsheets write them, such as `Event No.` or `5E+00`.
+
 #include "waybill/transports/detail/spelling.hpp"
 
 #include <algorithm>

@@ -1,4 +1,7 @@
-// CSV and TSV: finds the header, and makes an object of each row under it.
+// Reads events from CSV and TSV. It finds the header, and turns each row under it into a JSON object.
+//
+// Programs differ in how they quote cells and escape backslashes, so the dialect is inferred from the first rows that
+// show it. If two readings make sense, the whole input is refused, because a wrong guess would store wrong data.
 
 #include <algorithm>
 #include <set>
@@ -33,7 +36,7 @@ bool names_attributes(const Cells& cells) {
   return has("specversion") && has("id") && has("source");
 }
 
-/// Whether so many of the required columns are named.
+/// Returns whether the row is a header: it names at least `enough` required columns, or the attributes of CloudEvents.
 bool is_header(const Cells& cells, std::size_t enough) {
   std::set<const EventColumn*> named;
   for (const std::string& cell : cells)
@@ -54,7 +57,7 @@ Heading column_heading(const std::string& name) {
   return column == nullptr ? Heading{} : Heading{std::string{column->name}, column->kind, column->required};
 }
 
-/// Empty, the rule of a drawn table, or what a file that was appended has above its header.
+/// Recognizes a line without data: an empty one, the rule of a drawn table, or a preamble such as `sep=,`.
 bool is_filler(std::string_view line) {
   return line.find_first_not_of(" \t,;|\"-+:\x1A") == std::string_view::npos || line.starts_with(kCodeFence) ||
          (line.starts_with("sep=") && line.size() == 5) || line.starts_with("#TYPE ");
@@ -152,7 +155,7 @@ class TableFraming final : public IFraming {
     if (!of_cloudevents) check_columns(keys);
   }
 
-  /// Each event repeats their names, so that a small table could make huge events.
+  /// Limits the header's length. Each event repeats the attributes' names, so a small table could make huge events.
   void check_attributes() const {
     constexpr std::size_t kMostBytes = 1024;
     if (row_.size() > kMostBytes)
@@ -179,7 +182,7 @@ class TableFraming final : public IFraming {
     }
   }
 
-  /// What the row shows; unknown when it has no backslash. Throws when both readings make sense.
+  /// Infers from this row what a backslash means, or returns `unknown` if it has none. Throws if both readings fit.
   [[nodiscard]] Backslash learn_backslash() const {
     if (quotes_ == Quotes::enclose) return Backslash::text;
     if (row_.find('\\') == std::string_view::npos) return Backslash::unknown;

@@ -1,3 +1,5 @@
+// Splits the rows of CSV and TSV into cells, with libcsv.
+
 #include "table_rows.hpp"
 
 #include <new>

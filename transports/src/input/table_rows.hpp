@@ -1,5 +1,5 @@
 #pragma once
-// The cells of CSV and TSV, by libcsv.
+// Splits the rows of CSV and TSV into cells, with libcsv.
 
 #include <csv.h>
 
@@ -39,7 +39,7 @@ class RowParser {
   std::exception_ptr error_;  ///< none may pass through C
 };
 
-/// Those that are complete within the line.
+/// Returns the cells that are complete within the line.
 [[nodiscard]] Cells cells_of(std::string_view line, char separator, RowParser::Quotes quotes);
 /// Undoes the escapes of mysql, PostgreSQL's COPY and jq's @tsv; nullopt when a backslash begins none of them.
 [[nodiscard]] std::optional<std::string> unescaped(std::string_view cell);

@@ -1,4 +1,5 @@
-// librdkafka has a client for OpenID Connect of its own, but Debian builds it without.
+// Fetches the OAuth tokens with which Waybill logs in to Kafka (SASL/OAUTHBEARER). librdkafka has an OpenID Connect
+// client of its own, but Debian builds the library without it.
 
 #include "kafka/bearer_token.hpp"
 

@@ -1,5 +1,5 @@
 #pragma once
-// Waybill needs librdkafka 1.9 or later, and loads it at first use.
+// The functions of librdkafka (1.9 or later), which is loaded at first use, and small helpers for its C types.
 
 #include <librdkafka/rdkafka.h>
 

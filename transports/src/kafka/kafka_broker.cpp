@@ -1,3 +1,4 @@
+// Describes Kafka as a broker: its URL options, and the checks that run at startup.
 
 #include <algorithm>
 #include <array>
@@ -56,14 +57,14 @@ void check_kafka_producer(const Settings& settings) {
   if (options.boolean("tombstones") && (options.text("mode") == "structured" || options.text("key").empty()))
     throw ConfigError("tombstones=yes needs a key, and another mode than structured");
   check_kafka(settings);
-  KafkaClient::rehearse(RD_KAFKA_PRODUCER, settings, kafka_producer_properties(settings));
+  KafkaClient::validate_settings(RD_KAFKA_PRODUCER, settings, kafka_producer_properties(settings));
 }
 
 void check_kafka_consumer(const Settings& settings) {
   if (settings.path.empty() || settings.options.text("group").empty())
     throw ConfigError("name a topic and a group: kafka://HOST/TOPIC[,TOPIC...]?group=waybill");
   check_kafka(settings);
-  KafkaClient::rehearse(RD_KAFKA_CONSUMER, settings, kafka_consumer_properties(settings));
+  KafkaClient::validate_settings(RD_KAFKA_CONSUMER, settings, kafka_consumer_properties(settings));
 }
 
 }  // namespace

@@ -1,3 +1,5 @@
+// Configures and connects a librdkafka instance: addresses, TLS, login, and the settings that the URL passes on.
+
 #include "kafka/kafka_client.hpp"
 
 #include <algorithm>
@@ -39,7 +41,7 @@ void KafkaClient::set(rd_kafka_conf_t* conf, const KafkaProperties& properties) 
       throw TransportError(error.data());
 }
 
-void KafkaClient::rehearse(rd_kafka_type_t type, const Settings& settings, const KafkaProperties& own) try {
+void KafkaClient::validate_settings(rd_kafka_type_t type, const Settings& settings, const KafkaProperties& own) try {
   const KafkaProperties passed = passed_properties(settings);
   if (passed.empty()) return;
   KafkaClient client{settings};

@@ -1,4 +1,5 @@
 #pragma once
+// The base class of all Kafka clients here: the producer, the consumer, and the readers of `setup` and `reconcile`.
 
 #include <memory>
 #include <optional>
@@ -18,7 +19,7 @@ class KafkaClient {
   KafkaClient& operator=(const KafkaClient&) = delete;
 
   /// Throws ConfigError unless the library takes the settings that the URL passes on, beside `own`. Connects nowhere.
-  static void rehearse(rd_kafka_type_t type, const Settings& settings, const KafkaProperties& own);
+  static void validate_settings(rd_kafka_type_t type, const Settings& settings, const KafkaProperties& own);
 
  protected:
   using Metadata = KafkaOwned<const rd_kafka_metadata_t>;

@@ -1,7 +1,9 @@
-// This member of a consumer group chooses itself where each partition is read from, and commits only what is stored.
+// The Kafka consumer. It joins a consumer group, but chooses the offset at which each partition is read itself, and
+// commits an offset only when the messages before it are in the store. With librdkafka's automatic commits and resets,
+// a crash or a recreated topic would skip messages without notice.
 //
-// The group's offsets come first, so that members share them and an operator can reset them. The checkpoint stands in
-// where the group has none, because they have expired or went with their topic.
+// The group's offsets take precedence, so that members share them and an operator can reset them. The checkpoint in the
+// store is the fallback where the group has none, because they have expired or were deleted with their topic.
 
 #include <algorithm>
 #include <array>
@@ -20,7 +22,7 @@ namespace {
 /// A killed member keeps its partitions for this long, while the others wait for them.
 constexpr std::chrono::milliseconds kKafkaSession{10'000};
 /// New topics and partitions are looked for this often.
-constexpr std::chrono::milliseconds kSurveyInterval{3'000};
+constexpr std::chrono::milliseconds kMetadataInterval{3'000};
 /// Nobody deletes a topic, makes it anew and fills it within this time.
 constexpr std::chrono::milliseconds kTooShortForNewTopic{100};
 
@@ -66,12 +68,12 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
     taken_.clear();
     commit();  // The commit makes up for a commit that was put off because of a loss.
     // When all brokers are down the library tries for ever, and says nothing.
-    if (std::exchange(all_down_, false) || next_survey_.over()) survey();
+    if (std::exchange(all_down_, false) || next_refresh_.over()) refresh_metadata();
     if (assigned_ && must_begin()) begin();
     std::vector<Message> messages = poll(wait);
     require_alive();
     if (!messages.empty()) check_offsets();
-    // They may be of a topic that was made anew, or another member's by now. Those that are not come again.
+    // Drop messages that may be of a recreated topic, or another member's by now. The others are fetched again.
     if (!fetching_) {
       messages.clear();
       taken_.clear();
@@ -110,16 +112,16 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
   [[nodiscard]] std::string trouble() const override {
     std::string text;
     const auto add = [&](const std::string& more) { text += (text.empty() ? "" : "; ") + more; };
-    for (const auto& [topic, reason] : sick_) add("topic '" + topic + "': " + reason);
-    std::string told;  // one partition speaks for its topic
+    for (const auto& [topic, reason] : topic_errors_) add("topic '" + topic + "': " + reason);
+    std::string last_topic;  // one partition speaks for its topic
     for (const auto& one : readers_) {
       const std::string& topic = one.first.first;
-      const bool late = patience_.over() && is_awaited(one);
-      if (topic == told || sick_.contains(topic) || (one.second.trouble.empty() && !late)) continue;
+      const bool late = report_deadline_.over() && is_awaited(one);
+      if (topic == last_topic || topic_errors_.contains(topic) || (one.second.trouble.empty() && !late)) continue;
       add(one.second.name() + ": " + (late ? silence() : one.second.trouble));
-      told = topic;
+      last_topic = topic;
     }
-    if (!assigned_ && patience_.over() && !nothing_to_join())
+    if (!assigned_ && report_deadline_.over() && !nothing_to_join())
       add("group '" + group_ + "' has handed out no partitions within " + format_duration(timeout_) +
           ": it waits for another member, or has no coordinator");
     return text;
@@ -154,39 +156,40 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
     return handle_;
   }
 
-  /// Finds what is wrong with the topics. The library tells each error once, and never that it is over.
-  void survey() {
+  /// Refreshes what is known of each topic's partitions and errors. The library reports an error once, and never that
+  /// it is over.
+  void refresh_metadata() {
     const auto cluster = metadata(nullptr);
     partitions_.clear();
-    sick_.clear();
+    topic_errors_.clear();
     for (const auto& topic : elements(cluster->topics, cluster->topic_cnt)) {
       if (topic.err != RD_KAFKA_RESP_ERR_NO_ERROR) {
         if (!listed_.contains(topic.topic)) continue;
-        sick_[topic.topic] = api_.rd_kafka_err2str(topic.err);
+        topic_errors_[topic.topic] = api_.rd_kafka_err2str(topic.err);
         places_[topic.topic];  // all that it will hold is written after the first contact
       }
       for (const auto& partition : elements(topic.partitions, topic.partition_cnt)) {
         partitions_[{topic.topic, partition.id}] = partition.leader >= 0;
         if (partition.leader < 0 && (listed_.contains(topic.topic) || places_.contains(topic.topic)))
-          sick_.try_emplace(topic.topic, "partition " + std::to_string(partition.id) + " has no leader");
+          topic_errors_.try_emplace(topic.topic, "partition " + std::to_string(partition.id) + " has no leader");
       }
     }
     check_offsets();
     for (const auto& [name, reader] : readers_)
       if (reader.state() == State::failed) fetching_ = false;
-    next_survey_ = Countdown{kSurveyInterval};
+    next_refresh_ = Countdown{kMetadataInterval};
   }
 
-  [[nodiscard]] bool is_led(const PartitionName& name) const {
+  [[nodiscard]] bool has_leader(const PartitionName& name) const {
     const auto found = partitions_.find(name);
     return found != partitions_.end() && found->second;
   }
 
   /// The library joins the group only when one of the topics is there.
-  [[nodiscard]] bool nothing_to_join() const { return !by_pattern_ && !sick_.empty() && partitions_.empty(); }
+  [[nodiscard]] bool nothing_to_join() const { return !by_pattern_ && !topic_errors_.empty() && partitions_.empty(); }
 
   [[nodiscard]] bool is_awaited(const Readers::value_type& one) const {
-    return !one.second.at_end && one.second.trouble.empty() && is_led(one.first);
+    return !one.second.at_end && one.second.trouble.empty() && has_leader(one.first);
   }
 
   [[nodiscard]] bool must_begin() const {
@@ -220,9 +223,10 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
     expect_progress();
   }
 
-  /// Finds the places of other members' partitions too, since this one may own them after the offsets have expired.
+  /// Finds the start positions of newly assigned partitions. It records those of other members' partitions too, since
+  /// this member may be given them after the group's offsets have expired.
   void find_places() {
-    survey();
+    refresh_metadata();
     std::map<std::string, std::vector<PartitionName>> topics;
     for (const PartitionName& name : unplaced_) {
       partitions_.try_emplace(name, true);
@@ -233,11 +237,12 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
       if (const auto found = topics.find(name.first); found != topics.end())
         found->second.push_back(all.emplace_back(name));
     PartitionPlaces committed = offsets_.committed(all);
-    const bool first_contact = !std::exchange(has_met_, true);
+    const bool first_contact = !std::exchange(has_had_contact_, true);
     for (const auto& [topic, names] : topics) {
       const bool known = places_.contains(topic);
       const bool is_new = std::none_of(names.begin(), names.end(), [&](auto& one) { return committed.contains(one); });
-      if (!known && is_new) meet(names, from_latest_ && (first_contact || listed_.contains(topic)), committed);
+      if (!known && is_new)
+        commit_initial_offsets(names, from_latest_ && (first_contact || listed_.contains(topic)), committed);
       // A partition that was added since has begun at zero.
       for (const auto& [same, number] : names) places_[topic].try_emplace(number, known ? LogPlace{0} : LogPlace{});
     }
@@ -247,8 +252,8 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
   }
 
   /// Commits the group's first offsets in a topic, whether a message comes or not.
-  void meet(std::vector<PartitionName> names, bool at_ends, PartitionPlaces& committed) {
-    std::erase_if(names, [&](const PartitionName& name) { return !is_led(name); });
+  void commit_initial_offsets(std::vector<PartitionName> names, bool at_ends, PartitionPlaces& committed) {
+    std::erase_if(names, [&](const PartitionName& name) { return !has_leader(name); });
     const PartitionPlaces edges = offsets_.edges(names, at_ends);
     for (const PartitionName& name : offsets_.commit(edges)) committed[name] = edges.at(name);
     for (const auto& [name, place] : edges) places_[name.first][name.second] = place;
@@ -281,7 +286,7 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
     const bool of_topic = record.err == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART ||
                           record.err == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED ||
                           record.err == RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION;
-    if (of_topic) next_survey_ = Countdown{Duration{0}};
+    if (of_topic) next_refresh_ = Countdown{Duration{0}};
     // After too long a pause the library joins again by itself.
     if (!of_topic && record.err != RD_KAFKA_RESP_ERR__MAX_POLL_EXCEEDED)
       throw TransportError(api_.rd_kafka_message_errstr(&record));
@@ -332,10 +337,10 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
       one.second.advance({end, one.second.place().landmark});
   }
 
-  /// Each partition of a topic that was made anew finds that out for itself.
+  /// Records a loss. Every partition of a recreated topic reports the same one, so an uncounted loss is kept once.
   void report(std::optional<Loss> loss) {
     if (!loss) return;
-    if (loss->count || said_.insert(loss->reason).second) losses_.push_back(std::move(*loss));
+    if (loss->count || reported_losses_.insert(loss->reason).second) losses_.push_back(std::move(*loss));
   }
 
   /// Kafka deletes a group's offsets with their topic. The library would go on in a new one at the old offset.
@@ -347,33 +352,34 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
     const PartitionPlaces committed = offsets_.committed(names);
     for (const PartitionName& name : names) {
       if (committed.contains(name)) continue;
-      readers_.at(name).doubt();
+      readers_.at(name).note_offset_gone();
       fetching_ = false;
     }
   }
 
   void commit() {
-    PartitionPlaces news;
+    PartitionPlaces to_commit;
     for (auto& [name, reader] : readers_) {
       places_[name.first][name.second] = reader.place();
-      if (reader.take_news() && reader.place().next != LogPlace::kOldest) news.emplace(name, reader.place());
+      if (reader.take_needs_commit() && reader.place().next != LogPlace::kOldest)
+        to_commit.emplace(name, reader.place());
     }
-    for (const PartitionName& name : offsets_.commit(news)) readers_.at(name).confirm_commit();
+    for (const PartitionName& name : offsets_.commit(to_commit)) readers_.at(name).confirm_commit();
   }
 
   void expect_progress() {
-    patience_ = Countdown{timeout_};
-    last_patience_ = Countdown{timeout_ + kKafkaSession};
+    report_deadline_ = Countdown{timeout_};
+    give_up_deadline_ = Countdown{timeout_ + kKafkaSession};
   }
 
   /// Ends long waits: a group without a coordinator is an error, and a silent partition is no longer waited for.
   void watch_progress() {
     if (ready()) {
-      said_.clear();
+      reported_losses_.clear();
       return expect_progress();
     }
-    if (!last_patience_.over()) return;
-    last_patience_ = Countdown{timeout_ + kKafkaSession};
+    if (!give_up_deadline_.over()) return;
+    give_up_deadline_ = Countdown{timeout_ + kKafkaSession};
     if (!assigned_ && partitions_.empty()) throw TransportError("no topic matches '" + settings_.path + "'");
     if (!assigned_) (void)offsets_.committed({partitions_.begin()->first});
     for (auto& one : readers_)
@@ -412,13 +418,14 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
   Duration timeout_{settings_.timeout};
   GroupOffsets offsets_;
   LogPlaces places_{places_of(settings_.checkpoint, group_)};  ///< The list has missing topics too.
-  bool has_met_{!places_.empty()};
+  bool has_had_contact_{!places_.empty()};
 
-  std::map<std::string, KafkaOwned<rd_kafka_topic_t>> listed_;  ///< They are kept so that survey() asks about them.
+  std::map<std::string, KafkaOwned<rd_kafka_topic_t>>
+      listed_;  ///< They are kept so that refresh_metadata() asks about them.
   bool by_pattern_{false};
-  std::map<PartitionName, bool> partitions_;  ///< The map says whether each has a leader.
-  std::map<std::string, std::string> sick_;   ///< The map says what is wrong with each topic.
-  Countdown next_survey_{Duration{0}};
+  std::map<PartitionName, bool> partitions_;         ///< The map says whether each has a leader.
+  std::map<std::string, std::string> topic_errors_;  ///< The map says what is wrong with each topic.
+  Countdown next_refresh_{Duration{0}};
 
   bool closing_{false};
   bool assigned_{false};
@@ -427,10 +434,12 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
   bool fetching_{false};                                   ///< The library fetches from where the readers began.
   std::vector<std::pair<PartitionName, LogPlace>> taken_;  ///< The list has the place after each message received.
   Countdown checked_{Duration{0}};
-  Countdown patience_{timeout_};
-  Countdown last_patience_{timeout_ + kKafkaSession};
+  // When this runs out without progress, trouble() reports the wait.
+  Countdown report_deadline_{timeout_};
+  // When this runs out too, watch_progress() ends the wait.
+  Countdown give_up_deadline_{timeout_ + kKafkaSession};
   std::vector<Loss> losses_;
-  std::set<std::string> said_;  ///< These uncounted losses were reported since it was last ready.
+  std::set<std::string> reported_losses_;  ///< These uncounted losses were reported since it was last ready.
 };
 
 }  // namespace
@@ -441,7 +450,7 @@ KafkaProperties kafka_consumer_properties(const Settings& settings) {
           {"enable.auto.commit", "false"},
           {"enable.partition.eof", "true"},
           {"session.timeout.ms", std::to_string(kKafkaSession.count())},
-          {"topic.metadata.refresh.interval.ms", std::to_string(kSurveyInterval.count())},
+          {"topic.metadata.refresh.interval.ms", std::to_string(kMetadataInterval.count())},
           {"fetch.wait.max.ms", "100"},  // other requests wait behind a fetch
           {"queued.min.messages", "20000"},
           {"queued.max.messages.kbytes", "16384"},

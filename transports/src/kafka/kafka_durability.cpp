@@ -1,3 +1,5 @@
+// Checks the settings of a Kafka cluster's topics for ways to lose a confirmed record, for `setup` and `doctor`.
+
 #include <algorithm>
 #include <map>
 
@@ -40,7 +42,7 @@ class KafkaExaminer final : private KafkaClient {
   }
 
  private:
-  /// A question about one topic could create it.
+  /// Lists all topics, because asking for one by name could create it.
   [[nodiscard]] Metadata all_topics() const {
     const rd_kafka_metadata_t* answer = nullptr;
     const auto code = api_.rd_kafka_metadata(handle_, 1, nullptr, &answer, whole_milliseconds(settings_.timeout));

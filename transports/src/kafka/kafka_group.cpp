@@ -1,3 +1,6 @@
+// Reads and commits the offsets of a Kafka consumer group. Each offset's metadata holds the text of a LogPlace, by
+// which a reader can tell later whether the topic is still the same one.
+
 #include "kafka/kafka_group.hpp"
 
 #include <cstring>

@@ -1,7 +1,8 @@
-// This producer is idempotent, and waits for all replicas that are in sync.
+// The Kafka producer. It is idempotent, and waits for all replicas that are in sync.
 //
-// The library tries a partition without a leader or enough replicas for ever, and says nothing. So the producer looks
-// at a topic before it hands over a message: a refusal costs the other topics a moment, and silence a whole timeout.
+// librdkafka retries a partition without a leader or enough replicas for ever, and reports nothing. So the producer
+// checks a topic's metadata before it hands over a message. Refusing the message delays other topics by a moment,
+// whereas the library's silence would delay them by a whole timeout.
 //
 // With `pipeline`, several records of a key are in flight. Two things keep one from being stored behind a refused one:
 // - The broker refuses a batch whose sequence number does not follow the last. It checks that only for a producer that
@@ -59,12 +60,14 @@ Receipt::Kind kind_of_report(rd_kafka_resp_err_t code) {
 struct TopicHealth {
   rd_kafka_resp_err_t error{RD_KAFKA_RESP_ERR_NO_ERROR};
   std::int32_t partitions{0};
-  std::map<std::int32_t, std::string> sick{};  ///< The map says why each failing partition accepts nothing.
-  bool asked{false};                           ///< The topic was looked up since the last collect().
-  Countdown creation{Duration{0}};             ///< Until it is over, the broker may still be creating it.
-  bool is_new{true};                           ///< It was never looked up.
+  std::map<std::int32_t, std::string> partition_errors{};  ///< The map says why each failing partition accepts nothing.
+  bool asked{false};                                       ///< The topic was looked up since the last collect().
+  Countdown creation{Duration{0}};                         ///< Until it is over, the broker may still be creating it.
+  bool is_new{true};                                       ///< It was never looked up.
 
-  [[nodiscard]] bool takes_some() const { return error == RD_KAFKA_RESP_ERR_NO_ERROR && std::ssize(sick) < partitions; }
+  [[nodiscard]] bool takes_some() const {
+    return error == RD_KAFKA_RESP_ERR_NO_ERROR && std::ssize(partition_errors) < partitions;
+  }
   [[nodiscard]] bool is_being_created() const {
     return (error == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART || error == RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE) &&
            !creation.over();
@@ -162,11 +165,11 @@ class KafkaProducer final : public IProducer, private KafkaClient {
   /// Returns why the message can't be sent, or "". One without a key goes to whichever partition has a leader.
   [[nodiscard]] std::string obstacle(const TopicHealth& health, const Message& message) const {
     if (health.error != RD_KAFKA_RESP_ERR_NO_ERROR) return api_.rd_kafka_err2str(health.error);
-    if (health.sick.empty()) return {};
-    if (message.key.empty()) return health.takes_some() ? "" : health.sick.begin()->second;
-    const auto found = health.sick.find(
+    if (health.partition_errors.empty()) return {};
+    if (message.key.empty()) return health.takes_some() ? "" : health.partition_errors.begin()->second;
+    const auto found = health.partition_errors.find(
         partition_of_(nullptr, message.key.data(), message.key.size(), health.partitions, nullptr, nullptr));
-    return found == health.sick.end() ? "" : found->second;
+    return found == health.partition_errors.end() ? "" : found->second;
   }
 
   void look_up(const std::string& name, TopicHealth& health) {
@@ -179,7 +182,7 @@ class KafkaProducer final : public IProducer, private KafkaClient {
     for (const auto& topic : elements(cluster->topics, cluster->topic_cnt)) {
       health.error = topic.err;
       health.partitions = topic.partition_cnt;
-      find_sick_partitions(topic, health);
+      find_failing_partitions(topic, health);
     }
     if (!is_new || health.error == RD_KAFKA_RESP_ERR_NO_ERROR) return;
     // A broker that creates topics on demand answers the first request as if it did not.
@@ -188,19 +191,20 @@ class KafkaProducer final : public IProducer, private KafkaClient {
       health.creation = Countdown{Duration{0}};
   }
 
-  void find_sick_partitions(const rd_kafka_metadata_topic& topic, TopicHealth& health) {
+  void find_failing_partitions(const rd_kafka_metadata_topic& topic, TopicHealth& health) {
     std::optional<int> needed;
     for (const auto& partition : elements(topic.partitions, topic.partition_cnt)) {
       const std::string which = "partition " + std::to_string(partition.id);
-      if (partition.leader < 0) health.sick[partition.id] = which + " has no leader";
+      if (partition.leader < 0) health.partition_errors[partition.id] = which + " has no leader";
       if (partition.leader < 0 || partition.isr_cnt >= partition.replica_cnt) continue;
       if (!needed) {
         const std::string text = cluster_setting(RD_KAFKA_RESOURCE_TOPIC, topic.topic, "min.insync.replicas");
         std::from_chars(text.data(), text.data() + text.size(), needed.emplace(1));
       }
       if (partition.isr_cnt < *needed)
-        health.sick[partition.id] = which + " has too few replicas in sync: " + std::to_string(partition.isr_cnt) +
-                                    ", and min.insync.replicas is " + std::to_string(*needed);
+        health.partition_errors[partition.id] = which +
+                                                " has too few replicas in sync: " + std::to_string(partition.isr_cnt) +
+                                                ", and min.insync.replicas is " + std::to_string(*needed);
     }
   }
 

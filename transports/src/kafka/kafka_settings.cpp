@@ -1,3 +1,6 @@
+// Vets the librdkafka settings that a URL passes on (`librdkafka` and `librdkafka_file`). It refuses those that could
+// lose or reorder events, and those for which the URL has an option of its own.
+
 #include <algorithm>
 #include <array>
 

@@ -1,3 +1,5 @@
+// Reads the last few records of Kafka topics without joining a group, so that `setup` can see their format.
+
 #include "kafka/last_records.hpp"
 
 #include <map>
@@ -54,7 +56,7 @@ class TailReader final : private KafkaClient {
   static constexpr int kTail = 3;
   static constexpr std::size_t kMostPartitions = 200;
 
-  // A question about one topic could create it.
+  // Starts reading the topics that match. It lists all topics, because asking for one by name could create it.
   void start(const std::string& glob) {
     const rd_kafka_metadata_t* answer = nullptr;
     const auto code = api_.rd_kafka_metadata(handle_, 1, nullptr, &answer, whole_milliseconds(settings_.timeout));

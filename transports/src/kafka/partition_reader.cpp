@@ -1,3 +1,6 @@
+// Decides where a Kafka partition is read from after a restart, and detects from the first record whether the topic was
+// recreated or retention has removed unread records. A "landmark" (log_place.hpp) is a record that was read before.
+
 #include "kafka/partition_reader.hpp"
 
 #include <algorithm>
@@ -23,11 +26,11 @@ std::optional<Loss> PartitionReader::first_answer(std::int64_t offset, std::stri
                                                   const LogStart& log_start) {
   state_ = State::reading;
   moved_ = true;
-  if (from_oldest_) return meet_oldest(offset, log_start);
-  return place_.landmark ? meet_landmark(*place_.landmark, offset, position) : std::nullopt;
+  if (from_oldest_) return check_oldest_record(offset, log_start);
+  return place_.landmark ? check_landmark(*place_.landmark, offset, position) : std::nullopt;
 }
 
-std::optional<Loss> PartitionReader::meet_oldest(std::int64_t offset, const LogStart& log_start) {
+std::optional<Loss> PartitionReader::check_oldest_record(std::int64_t offset, const LogStart& log_start) {
   // Aborted and compacted records may lie between the log's start and the first one that can be read.
   const bool has_gap = place_.next != LogPlace::kOldest && offset > place_.next;
   const std::int64_t start = has_gap ? std::min(offset, log_start().value_or(offset)) : offset;
@@ -42,7 +45,8 @@ std::optional<Loss> PartitionReader::meet_oldest(std::int64_t offset, const LogS
   return std::nullopt;
 }
 
-std::optional<Loss> PartitionReader::meet_landmark(Landmark& landmark, std::int64_t offset, std::string_view position) {
+std::optional<Loss> PartitionReader::check_landmark(Landmark& landmark, std::int64_t offset,
+                                                    std::string_view position) {
   if (offset > landmark.offset) {  // compaction has removed it, or it is the marker of a transaction
     place_.landmark.reset();
     if (!committed_) state_ = State::stopped;
@@ -62,13 +66,15 @@ void PartitionReader::advance(LogPlace place) {
   moved_ = true;
 }
 
-void PartitionReader::doubt() {
+void PartitionReader::note_offset_gone() {
   committed_ = false;
   state_ = State::stopped;
 }
 
-// A commit would vouch for a place that is in doubt.
-bool PartitionReader::take_news() { return (state_ == State::reading || committed_) && std::exchange(moved_, false); }
+// A position that is not verified yet must not be committed, since a later reader trusts the group's offsets.
+bool PartitionReader::take_needs_commit() {
+  return (state_ == State::reading || committed_) && std::exchange(moved_, false);
+}
 
 std::string PartitionReader::name() const { return "topic '" + topic_ + "', partition " + std::to_string(number_); }
 

@@ -11,9 +11,10 @@
 
 namespace waybill::brokers {
 
-/// Thread-compatible. Fetching begins at the place's landmark, so the first record shows whether the log is the same.
-/// Where that can't be shown and the group does not vouch for it either, the log is read from its start: a message that
-/// comes twice is recognized by its position, and one that is skipped is lost.
+/// Thread-compatible. Fetching begins at the landmark, which is the last record that was read, so the first answer
+/// shows whether the topic is still the same. If that can't be shown and the group has no offset either, the partition
+/// is read from its start. That is the safe choice: a duplicate is recognized by its position, but a skipped message is
+/// lost.
 class PartitionReader {
  public:
   enum class State {
@@ -41,14 +42,14 @@ class PartitionReader {
   /// Notes that the group has committed the place.
   void confirm_commit() { committed_ = true; }
   /// Notes that the group's offset is gone, as happens when a topic is deleted.
-  void doubt();
+  void note_offset_gone();
 
   [[nodiscard]] State state() const { return state_; }
   [[nodiscard]] bool listens() const { return state_ == State::starting || state_ == State::reading; }
   [[nodiscard]] const LogPlace& place() const { return place_; }
   [[nodiscard]] bool committed() const { return committed_; }
   /// Returns true, once for each, if there is a place that the group does not know yet.
-  [[nodiscard]] bool take_news();
+  [[nodiscard]] bool take_needs_commit();
   /// Returns a name such as `topic 'orders', partition 0`.
   [[nodiscard]] std::string name() const;
 
@@ -56,8 +57,8 @@ class PartitionReader {
   std::string trouble{};  ///< The text says why nothing arrives.
 
  private:
-  [[nodiscard]] std::optional<Loss> meet_oldest(std::int64_t offset, const LogStart& log_start);
-  [[nodiscard]] std::optional<Loss> meet_landmark(Landmark& landmark, std::int64_t offset, std::string_view position);
+  [[nodiscard]] std::optional<Loss> check_oldest_record(std::int64_t offset, const LogStart& log_start);
+  [[nodiscard]] std::optional<Loss> check_landmark(Landmark& landmark, std::int64_t offset, std::string_view position);
 
   std::string topic_;
   std::int32_t number_;

@@ -1,4 +1,5 @@
-// The producer for MQTT 5 and 3.1.1 publishes at QoS 1.
+// The MQTT producer, and the description of that broker. It speaks MQTT 5 or 3.1.1 and publishes at QoS 1, so each
+// message is answered by a PUBACK, which becomes its receipt.
 
 #include <algorithm>
 #include <array>
@@ -84,8 +85,8 @@ class MqttProducer final : public IProducer {
         retain_(settings.options.boolean("retain")),
         needs_subscriber_(settings.options.text("no_subscriber") == "wait"),
         system_topics_(settings.path.starts_with('$')),
-        largest_(session_.heard().largest_packet),
-        aliases_(settings.options.text("mode") == "minimal" ? session_.heard().most_aliases : std::uint16_t{0}) {
+        largest_(session_.received().largest_packet),
+        aliases_(settings.options.text("mode") == "minimal" ? session_.received().most_aliases : std::uint16_t{0}) {
     if (const std::uint64_t given = settings.options.bytes("max_packet"); given != 0)
       largest_ = std::min(largest_, given);
   }
@@ -120,10 +121,10 @@ class MqttProducer final : public IProducer {
       return refused_.clear();
     }
     try {
-      session_.turn(wait);
+      session_.poll_once(wait);
     } catch (const TransportError& error) {
       take_pubacks(receipts);
-      if (blames_the_packet(session_.heard().disconnect))
+      if (blames_the_packet(session_.received().disconnect))
         for (const auto& [id, sent] : pending_) receipts.push_back({sent.tag, Receipt::Kind::suspect, error.what()});
       if (!version_3_ || pending_.empty()) throw;
       throw TransportError(std::string{error.what()} +
@@ -149,7 +150,7 @@ class MqttProducer final : public IProducer {
   }
 
   void take_pubacks(std::vector<Receipt>& receipts) {
-    for (const auto& [id, code] : session_.heard().pubacks) {
+    for (const auto& [id, code] : session_.received().pubacks) {
       const auto sent = pending_.extract(id);
       if (sent.empty()) continue;
       Receipt& receipt = receipts.emplace_back(Receipt{sent.mapped().tag});
@@ -158,7 +159,7 @@ class MqttProducer final : public IProducer {
       receipt.kind = blames_the_packet(code) ? Receipt::Kind::rejected : Receipt::Kind::no_topic;
       receipt.reason = "topic '" + sent.mapped().message->topic + "': " + api_.mosquitto_reason_string(code);
     }
-    session_.heard().pubacks.clear();
+    session_.received().pubacks.clear();
   }
 
   const MosquittoApi& api_{libmosquitto()};

@@ -1,3 +1,5 @@
+// The MQTT consumer. It subscribes at QoS 1 with a persistent session, so that the broker keeps messages while the
+// consumer is away, and it acknowledges a message only after the store has it.
 
 #include <algorithm>
 
@@ -20,7 +22,7 @@ bool mqtt_matches(std::string_view filter, const std::string& topic) {
   return matches;
 }
 
-/// Its checkpoint is the client id under which it has subscribed.
+/// The broker finds a session by its client id, so that id is this consumer's checkpoint.
 class MqttConsumer final : public IConsumer {
  public:
   MqttConsumer(const Settings& settings, const Host& host) : settings_(settings), host_(host) {
@@ -31,9 +33,9 @@ class MqttConsumer final : public IConsumer {
     else if (settings.reader.empty())
       open(kCommonClientId);
     else
-      meet();
+      choose_session();
     if (id_ == kCommonClientId && !settings.options.given("client_id") && !settings.reader.empty()) {
-      guards_ = true;
+      checks_topics_ = true;
       warning_ =
           "this store goes on with the session 'waybill', which consumers without a client_id once shared; "
           "write client_id=waybill here, and give each other consumer a client_id of its own";
@@ -43,25 +45,25 @@ class MqttConsumer final : public IConsumer {
 
   std::vector<Message> receive(Duration wait) override {
     if (std::exchange(warned_, true)) warning_.clear();
-    MqttSession::Heard& heard = session_->heard();
+    MqttSession::Received& received = session_->received();
     const Countdown time{wait};
-    while (heard.messages.size() < settings_.in_flight && heard.bytes < kMostReceived)
-      if (!turn(heard.messages.empty() ? time.left() : Duration{0})) break;
+    while (received.messages.size() < settings_.in_flight && received.bytes < kMostReceived)
+      if (!poll_once(received.messages.empty() ? time.left() : Duration{0})) break;
     require_subscription();
-    if (guards_) require_own(heard.messages);
-    if (heard.messages.empty()) ask_if_due();
-    heard.bytes = 0;
-    given_ = std::exchange(heard.ids, {});
-    return std::exchange(heard.messages, {});
+    if (checks_topics_) require_own(received.messages);
+    if (received.messages.empty()) ping_if_due();
+    received.bytes = 0;
+    unacknowledged_ids_ = std::exchange(received.ids, {});
+    return std::exchange(received.messages, {});
   }
 
   void acknowledge() override {
-    session_->heard().unacknowledged = false;
+    session_->received().unacknowledged = false;
     session_->flush();
   }
 
   void acknowledge_first(std::size_t count) override {
-    session_->acknowledge_only(std::span(given_).first(std::min(count, given_.size())));
+    session_->acknowledge_only(std::span(unacknowledged_ids_).first(std::min(count, unacknowledged_ids_.size())));
   }
 
   void keep_alive() override {
@@ -76,24 +78,25 @@ class MqttConsumer final : public IConsumer {
   [[nodiscard]] std::string checkpoint() const override { return subscribed_ ? id_ : ""; }
 
  private:
-  [[nodiscard]] Duration keep_alive_time() const { return std::chrono::seconds{session_->heard().keep_alive}; }
+  [[nodiscard]] Duration keep_alive_time() const { return std::chrono::seconds{session_->received().keep_alive}; }
 
   // The consumer does not wait for the SUBACK: what the session has kept comes first.
   void open(std::string id) {
     id_ = std::move(id);
     session_ = std::make_unique<MqttSession>(settings_, host_, Role::consumer, id_);
     const bool is_known = settings_.checkpoint == id_;
-    if (is_known && !session_->heard().session_present)
+    if (is_known && !session_->received().session_present)
       losses_.push_back({std::nullopt, "filter '" + settings_.path + "': the broker has forgotten the session '" + id_ +
                                            "', and with it what was published since"});
-    session_->heard().has_retained = speaks_mqtt_3(settings_) && is_known && session_->heard().session_present;
+    session_->received().has_retained = speaks_mqtt_3(settings_) && is_known && session_->received().session_present;
     session_->require(libmosquitto().mosquitto_subscribe_v5(session_->handle(), nullptr, settings_.path.c_str(), 1,
                                                             MQTT_SUB_OPT_SEND_RETAIN_NEW, nullptr));
     session_->flush();
   }
 
-  /// At its first contact a store gets a session of its own, unless the common one holds messages for it.
-  void meet() {
+  /// Chooses the client id at a store's first contact. The store gets a session of its own, unless the session that
+  /// consumers share by default (kCommonClientId) holds messages for it.
+  void choose_session() {
     // 23 letters and digits are what every broker must take.
     const std::string own = kCommonClientId + fingerprint_of({settings_.reader, settings_.path});
     const std::unique_ptr<MqttSession> common = find_common_session();
@@ -117,7 +120,7 @@ class MqttConsumer final : public IConsumer {
     if (speaks_mqtt_3(settings_)) return nullptr;
     try {
       auto common = std::make_unique<MqttSession>(settings_, host_, Role::consumer, kCommonClientId);
-      if (common->heard().session_present) return common;
+      if (common->received().session_present) return common;
       common->leave(/*forget=*/true);
       return nullptr;
     } catch (const MqttRefusal&) {
@@ -127,13 +130,13 @@ class MqttConsumer final : public IConsumer {
 
   /// Looks at the messages that come before the answer to a ping or just after it, and acknowledges none.
   bool holds_our_messages(MqttSession& session) const {
-    MqttSession::Heard& heard = session.heard();
+    MqttSession::Received& received = session.received();
     session.ping();
-    if (!session.turn(settings_.timeout)) throw TransportError(silence());
+    if (!session.poll_once(settings_.timeout)) throw TransportError(silence());
     for (const Countdown time{settings_.connect_timeout / 4}; !time.over();) {
-      for (const Message& message : std::exchange(heard.messages, {}))
+      for (const Message& message : std::exchange(received.messages, {}))
         if (mqtt_matches(settings_.path, message.topic)) return true;
-      if (!session.turn(std::chrono::milliseconds{100})) break;
+      if (!session.poll_once(std::chrono::milliseconds{100})) break;
     }
     return false;
   }
@@ -146,28 +149,28 @@ class MqttConsumer final : public IConsumer {
       return false;
     }
     // A session that is there already has its subscription, and its messages come before the SUBACK.
-    for (const MqttSession::Heard& heard = session_->heard(); !heard.suback && !heard.session_present;)
-      if (!turn(settings_.timeout)) throw TransportError(silence());
+    for (const MqttSession::Received& received = session_->received(); !received.suback && !received.session_present;)
+      if (!poll_once(settings_.timeout)) throw TransportError(silence());
     return true;
   }
 
-  bool turn(Duration wait) {
+  bool poll_once(Duration wait) {
     try {
-      if (!session_->turn(wait)) return false;
+      if (!session_->poll_once(wait)) return false;
     } catch (const TransportError& error) {
       // Many brokers just hang up, and none can say more in 3.1.1.
-      const int code = session_->heard().disconnect;
+      const int code = session_->received().disconnect;
       if (code != 0 && code != MQTT_RC_SESSION_TAKEN_OVER) throw;
       throw TransportError(error.what() + std::string{code == 0 ? "; if the broker is up, another" : "; another"} +
                            " consumer has taken the session '" + id_ + "': give each a client_id of its own");
     }
-    answer_.reset();
-    next_question_ = Countdown{question_interval()};
+    answer_deadline_.reset();
+    next_liveness_check_ = Countdown{liveness_interval()};
     return true;
   }
 
   void require_subscription() {
-    const std::optional<int> code = session_->heard().suback;
+    const std::optional<int> code = session_->received().suback;
     if (code.value_or(0) >= MQTT_RC_UNSPECIFIED)
       throw TransportError("the subscription to '" + settings_.path +
                            "' is refused: " + libmosquitto().mosquitto_reason_string(code.value_or(0)));
@@ -184,30 +187,30 @@ class MqttConsumer final : public IConsumer {
   }
 
   /// On a link that is paid by the byte, the library's pings are enough unless a timeout is asked for.
-  [[nodiscard]] Duration question_interval() const {
+  [[nodiscard]] Duration liveness_interval() const {
     return settings_.options.given("timeout") ? settings_.timeout : std::chrono::hours{24};
   }
   [[nodiscard]] std::string silence() const { return "no answer within " + format_duration(settings_.timeout); }
 
-  void ask_if_due() {
-    if (answer_ && answer_->over()) throw TransportError(silence());
-    if (answer_ || (subscribed_ && !next_question_.over())) return;
+  void ping_if_due() {
+    if (answer_deadline_ && answer_deadline_->over()) throw TransportError(silence());
+    if (answer_deadline_ || (subscribed_ && !next_liveness_check_.over())) return;
     if (subscribed_) session_->ping();
-    answer_ = Countdown{settings_.timeout};
+    answer_deadline_ = Countdown{settings_.timeout};
   }
 
   const Settings& settings_;
   const Host& host_;
   std::string id_;
   std::unique_ptr<MqttSession> session_;
-  std::vector<int> given_;  ///< These are the packet identifiers of the last receive().
+  std::vector<int> unacknowledged_ids_;  ///< These are the packet identifiers of the last receive().
   std::vector<Loss> losses_;
   std::string warning_;  ///< The warning is the trouble() of the first receive() only.
   bool warned_{false};
-  bool guards_{false};
+  bool checks_topics_{false};
   bool subscribed_{false};
-  std::optional<Countdown> answer_;  ///< The countdown runs while the broker owes an answer.
-  Countdown next_question_{question_interval()};
+  std::optional<Countdown> answer_deadline_;  ///< The countdown runs while the broker owes an answer.
+  Countdown next_liveness_check_{liveness_interval()};
   Countdown next_ping_{Duration{0}};
 };
 

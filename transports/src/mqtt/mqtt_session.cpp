@@ -1,3 +1,6 @@
+// Drives a libmosquitto connection without a thread. The library acknowledges a message as soon as it arrives, which
+// would lose it in a crash. So its writes are held back until the store has the message.
+
 #include "mqtt/mqtt_session.hpp"
 
 #include <fcntl.h>
@@ -16,9 +19,9 @@ namespace {
 // These are seconds. An idle producer sends no pings, so the broker hangs up and the next event connects again.
 constexpr std::uint16_t kProducerKeepAlive = 1200;
 constexpr std::uint16_t kConsumerKeepAlive = 30;
-constexpr Duration kMqttFarewell = std::chrono::milliseconds{300};
+constexpr Duration kMqttCloseTimeout = std::chrono::milliseconds{300};
 
-MqttSession::Heard& heard_at(void* data) { return *static_cast<MqttSession::Heard*>(data); }
+MqttSession::Received& received_of(void* data) { return *static_cast<MqttSession::Received*>(data); }
 
 /// Copies and frees a text that the library has allocated. An empty one may be null.
 std::string adopt_text(char*& text) {
@@ -26,11 +29,11 @@ std::string adopt_text(char*& text) {
   return owned ? owned.get() : "";
 }
 
-void hear_message(mosquitto* /*handle*/, void* data, const mosquitto_message* packet, const mosquitto_property* list) {
+void on_message(mosquitto* /*handle*/, void* data, const mosquitto_message* packet, const mosquitto_property* list) {
   const MosquittoApi& api = libmosquitto();
-  MqttSession::Heard& heard = heard_at(data);
-  if (heard.has_retained && heard.suback && packet->retain) return;  // 3.1.1 sends them at each subscription.
-  Message& message = heard.messages.emplace_back();
+  MqttSession::Received& received = received_of(data);
+  if (received.has_retained && received.suback && packet->retain) return;  // 3.1.1 sends them at each subscription.
+  Message& message = received.messages.emplace_back();
   message.topic = packet->topic;
   if (packet->payloadlen > 0)
     message.body.assign(static_cast<const char*>(packet->payload), static_cast<std::size_t>(packet->payloadlen));
@@ -41,9 +44,9 @@ void hear_message(mosquitto* /*handle*/, void* data, const mosquitto_message* pa
   while ((list = api.mosquitto_property_read_string_pair(list, MQTT_PROP_USER_PROPERTY, &name, &value,
                                                          !message.headers.empty())) != nullptr)
     message.headers.emplace_back(adopt_text(name), adopt_text(value));
-  heard.ids.push_back(packet->qos == 1 ? packet->mid : 0);
-  heard.bytes += message.body.size();
-  heard.unacknowledged = true;
+  received.ids.push_back(packet->qos == 1 ? packet->mid : 0);
+  received.bytes += message.body.size();
+  received.unacknowledged = true;
 }
 
 const char* null_if_empty(const std::string& text) { return text.empty() ? nullptr : text.c_str(); }
@@ -57,7 +60,7 @@ const MosquittoApi& libmosquitto() {
 
 MqttSession::MqttSession(const Settings& settings, const Host& host, Role role, const std::string& client_id)
     : sends_(role == Role::producer), version_3_(speaks_mqtt_3(settings)) {
-  handle_.reset(api_.mosquitto_new(null_if_empty(client_id), sends_, &heard_));
+  handle_.reset(api_.mosquitto_new(null_if_empty(client_id), sends_, &received_));
   if (!handle_) throw TransportError("client_id is not a name that MQTT accepts");
   listen();
   require(api_.mosquitto_int_option(handle(), MOSQ_OPT_PROTOCOL_VERSION,
@@ -72,11 +75,11 @@ MqttSession::MqttSession(const Settings& settings, const Host& host, Role role, 
   MqttProperties properties;
   if (!sends_ && !version_3_)
     require(api_.mosquitto_property_add_int32(&properties.list, MQTT_PROP_SESSION_EXPIRY_INTERVAL, UINT32_MAX));
-  heard_.keep_alive = sends_ ? kProducerKeepAlive : kConsumerKeepAlive;
-  require(api_.mosquitto_connect_bind_v5(handle(), host.name.c_str(), host.port, heard_.keep_alive, nullptr,
+  received_.keep_alive = sends_ ? kProducerKeepAlive : kConsumerKeepAlive;
+  require(api_.mosquitto_connect_bind_v5(handle(), host.name.c_str(), host.port, received_.keep_alive, nullptr,
                                          properties.list));
   ::fcntl(api_.mosquitto_socket(handle()), F_SETFD, FD_CLOEXEC);
-  for (const Countdown time{settings.connect_timeout}; !heard_.connack; turn(time.left()))
+  for (const Countdown time{settings.connect_timeout}; !received_.connack; poll_once(time.left()))
     if (time.over())
       throw TransportError("no answer in MQTT " + settings.options.text("version") + " within " +
                            format_duration(settings.connect_timeout));
@@ -85,29 +88,30 @@ MqttSession::MqttSession(const Settings& settings, const Host& host, Role role, 
 
 void MqttSession::listen() {
   api_.mosquitto_log_callback_set(handle(), [](mosquitto*, void* data, int level, const char* line) {
-    if (level == MOSQ_LOG_ERR && heard_at(data).complaint.empty()) heard_at(data).complaint = line;
+    if (level == MOSQ_LOG_ERR && received_of(data).first_error.empty()) received_of(data).first_error = line;
   });
-  api_.mosquitto_connect_v5_callback_set(handle(), [](mosquitto*, void* data, int code, int flags,
-                                                      const mosquitto_property* list) {
-    heard_at(data).connack = code;
-    heard_at(data).session_present = (static_cast<unsigned>(flags) & 1U) != 0;
-    libmosquitto().mosquitto_property_read_int16(list, MQTT_PROP_SERVER_KEEP_ALIVE, &heard_at(data).keep_alive, false);
-    libmosquitto().mosquitto_property_read_int32(list, MQTT_PROP_MAXIMUM_PACKET_SIZE, &heard_at(data).largest_packet,
-                                                 false);
-    libmosquitto().mosquitto_property_read_int16(list, MQTT_PROP_TOPIC_ALIAS_MAXIMUM, &heard_at(data).most_aliases,
-                                                 false);
-  });
+  api_.mosquitto_connect_v5_callback_set(
+      handle(), [](mosquitto*, void* data, int code, int flags, const mosquitto_property* list) {
+        received_of(data).connack = code;
+        received_of(data).session_present = (static_cast<unsigned>(flags) & 1U) != 0;
+        libmosquitto().mosquitto_property_read_int16(list, MQTT_PROP_SERVER_KEEP_ALIVE, &received_of(data).keep_alive,
+                                                     false);
+        libmosquitto().mosquitto_property_read_int32(list, MQTT_PROP_MAXIMUM_PACKET_SIZE,
+                                                     &received_of(data).largest_packet, false);
+        libmosquitto().mosquitto_property_read_int16(list, MQTT_PROP_TOPIC_ALIAS_MAXIMUM,
+                                                     &received_of(data).most_aliases, false);
+      });
   api_.mosquitto_disconnect_callback_set(handle(), [](mosquitto*, void* data, int code) {
-    if (code >= MQTT_RC_UNSPECIFIED) heard_at(data).disconnect = code;  // smaller ones are the library's own
+    if (code >= MQTT_RC_UNSPECIFIED) received_of(data).disconnect = code;  // smaller ones are the library's own
   });
   api_.mosquitto_publish_v5_callback_set(handle(),
                                          [](mosquitto*, void* data, int id, int code, const mosquitto_property*) {
-                                           heard_at(data).pubacks.emplace_back(id, code);
+                                           received_of(data).pubacks.emplace_back(id, code);
                                          });
   api_.mosquitto_subscribe_callback_set(handle(), [](mosquitto*, void* data, int, int count, const int* codes) {
-    if (count > 0) heard_at(data).suback = *codes;
+    if (count > 0) received_of(data).suback = *codes;
   });
-  api_.mosquitto_message_v5_callback_set(handle(), hear_message);
+  api_.mosquitto_message_v5_callback_set(handle(), on_message);
 }
 
 void MqttSession::secure(const Tls& tls) {
@@ -120,29 +124,29 @@ void MqttSession::secure(const Tls& tls) {
   require(api_.mosquitto_tls_insecure_set(handle(), !tls.verify));
 }
 
-bool MqttSession::turn(Duration wait) {
+bool MqttSession::poll_once(Duration wait) {
   require(api_.mosquitto_loop_misc(handle()));
   pollfd watched{api_.mosquitto_socket(handle()), POLLIN, 0};
   if (watched.fd < 0) require(MOSQ_ERR_CONN_LOST);
-  if (!heard_.unacknowledged && api_.mosquitto_want_write(handle())) watched.events |= POLLOUT;
+  if (!received_.unacknowledged && api_.mosquitto_want_write(handle())) watched.events |= POLLOUT;
   if (::poll(&watched, 1, whole_milliseconds(wait)) <= 0) return false;
   errno = 0;  // it stops reading at an EAGAIN, also an old one
-  if (watched.revents != POLLOUT || !heard_.connack) require(api_.mosquitto_loop_read(handle(), 1));
+  if (watched.revents != POLLOUT || !received_.connack) require(api_.mosquitto_loop_read(handle(), 1));
   // libmosquitto takes a reset within the TLS handshake for "not yet".
-  if (!heard_.connack && (watched.revents & POLLHUP) != 0) require(MOSQ_ERR_CONN_LOST);
+  if (!received_.connack && (watched.revents & POLLHUP) != 0) require(MOSQ_ERR_CONN_LOST);
   flush();
   return true;
 }
 
 void MqttSession::flush() {
-  if (!heard_.unacknowledged && api_.mosquitto_want_write(handle())) require(api_.mosquitto_loop_write(handle(), 1));
+  if (!received_.unacknowledged && api_.mosquitto_want_write(handle())) require(api_.mosquitto_loop_write(handle(), 1));
 }
 
-/// The library writes its queue whole or not at all, and the PUBACKs in it may not go yet.
+/// Writes packets straight to the socket. The library can only flush its whole queue, whose PUBACKs must not go yet.
 bool MqttSession::write_past_queue(std::string_view packets) const {
   const int socket = api_.mosquitto_socket(handle());
   void* tls = api_.mosquitto_ssl_get(handle());
-  for (const Countdown time{kMqttFarewell}; !packets.empty();) {
+  for (const Countdown time{kMqttCloseTimeout}; !packets.empty();) {
     pollfd watched{socket, POLLOUT, 0};
     if (socket < 0 || ::poll(&watched, 1, whole_milliseconds(time.left())) <= 0) return false;
     const ssize_t written = tls == nullptr ? ::send(socket, packets.data(), packets.size(), MSG_NOSIGNAL)
@@ -175,7 +179,7 @@ void MqttSession::leave(bool forget) noexcept {
 void MqttSession::await_close() const {
   std::array<char, 16384> unread{};
   pollfd watched{api_.mosquitto_socket(handle()), POLLIN, 0};
-  for (const Countdown time{kMqttFarewell}; !time.over();)
+  for (const Countdown time{kMqttCloseTimeout}; !time.over();)
     if (::poll(&watched, 1, whole_milliseconds(time.left())) <= 0 ||
         ::recv(watched.fd, unread.data(), unread.size(), 0) <= 0)
       return;
@@ -185,7 +189,7 @@ void MqttSession::require(int status) const {
   if (status == MOSQ_ERR_SUCCESS) return;
   std::string why = status == MOSQ_ERR_EAI ? "the host name is not found" : api_.mosquitto_strerror(status);
   if (why.ends_with('.')) why.pop_back();
-  const int code = heard_.connack.value_or(0);
+  const int code = received_.connack.value_or(0);
   const std::string other_version = version_3_ ? "version=5" : "version=3.1.1";
   if (code == MQTT_RC_UNSUPPORTED_PROTOCOL_VERSION || code == CONNACK_REFUSED_PROTOCOL_VERSION)
     throw TransportError("it refuses this version of MQTT; write " + other_version);
@@ -195,13 +199,14 @@ void MqttSession::require(int status) const {
     if (code == MQTT_RC_CLIENTID_NOT_VALID || code == MQTT_RC_NOT_AUTHORIZED) throw MqttRefusal(why);
     throw TransportError(why);
   }
-  if (heard_.disconnect != 0)
-    throw TransportError(std::string{"it closed the connection: "} + api_.mosquitto_reason_string(heard_.disconnect));
-  if (!heard_.complaint.empty()) why += ": " + heard_.complaint;
+  if (received_.disconnect != 0)
+    throw TransportError(std::string{"it closed the connection: "} +
+                         api_.mosquitto_reason_string(received_.disconnect));
+  if (!received_.first_error.empty()) why += ": " + received_.first_error;
   const bool is_unreadable = status == MOSQ_ERR_PROTOCOL || status == MOSQ_ERR_MALFORMED_PACKET;
-  if (!heard_.connack && !version_3_ && (status == MOSQ_ERR_CONN_LOST || is_unreadable))
+  if (!received_.connack && !version_3_ && (status == MOSQ_ERR_CONN_LOST || is_unreadable))
     why += "; a broker that does not speak MQTT 5 needs " + other_version;
-  throw TransportError(heard_.connack ? why : "can't connect: " + why);
+  throw TransportError(received_.connack ? why : "can't connect: " + why);
 }
 
 }  // namespace waybill::brokers

@@ -88,7 +88,7 @@ struct MqttProperties {
 class MqttSession {
  public:
   /// Collects what the broker has sent. The numbers are MQTT's reason codes.
-  struct Heard {
+  struct Received {
     std::optional<int> connack{};
     std::optional<int> suback{};
     int disconnect{0};
@@ -102,15 +102,15 @@ class MqttSession {
     std::vector<int> ids{};      ///< These are the messages' packet identifiers, with 0 for QoS 0.
     std::size_t bytes{0};        ///< The size of the messages' bodies.
     bool unacknowledged{false};  ///< While it is set nothing is written, and so no PUBACK.
-    std::string complaint{};     ///< The complaint is the library's first error while connecting.
+    std::string first_error{};   ///< The complaint is the library's first error while connecting.
   };
 
   MqttSession(const Settings& settings, const Host& host, Role role, const std::string& client_id);
 
   [[nodiscard]] mosquitto* handle() const noexcept { return handle_.get(); }
-  [[nodiscard]] Heard& heard() noexcept { return heard_; }
+  [[nodiscard]] Received& received() noexcept { return received_; }
   /// Waits up to `wait` for the socket, and then reads and writes. Returns false if it did not become ready.
-  bool turn(Duration wait);
+  bool poll_once(Duration wait);
   /// Writes what is queued, as far as that goes without waiting.
   void flush();
   /// Makes the broker send something, and acknowledges nothing.
@@ -131,7 +131,7 @@ class MqttSession {
   const MosquittoApi& api_{libmosquitto()};
   bool sends_;
   bool version_3_;
-  Heard heard_;
+  Received received_;
   std::unique_ptr<mosquitto, void (*)(mosquitto*)> handle_{nullptr, api_.mosquitto_destroy};
 };
 

@@ -1,4 +1,4 @@
-// The producer for NATS publishes to JetStream.
+// The NATS producer, and the description of that broker. It publishes to JetStream, whose replies are the receipts.
 
 #include <strings.h>
 
@@ -68,7 +68,7 @@ class NatsProducer final : public IProducer {
         connection_(connect_nats(settings, host)) {
     // If replies are forbidden, messages would be stored again and again without anybody hearing of it.
     require_nats(api_.natsConnection_FlushTimeout(connection_.get(), whole_milliseconds(settings.connect_timeout)));
-    if (const std::string why = nats_complaint(connection_.get()); !why.empty()) throw TransportError(why);
+    if (const std::string why = nats_last_error(connection_.get()); !why.empty()) throw TransportError(why);
   }
   ~NatsProducer() override { api_.natsConnection_Close(connection_.get()); }
 
@@ -117,7 +117,7 @@ class NatsProducer final : public IProducer {
   /// A forbidden subject gets no reply, and the library keeps only the last complaint: the others need a new
   /// connection.
   void explain_silence(std::vector<Receipt>& receipts) const {
-    const std::string why = nats_complaint(connection_.get());
+    const std::string why = nats_last_error(connection_.get());
     if (api_.natsConnection_IsClosed(connection_.get()))
       throw TransportError("the connection is lost" + (why.empty() ? "" : ": " + why));
     if (why.empty()) return;

@@ -1,3 +1,5 @@
+// Opens a libnats connection, with TLS and login, and has small helpers for reading its messages and errors.
+
 #include "nats/nats_connection.hpp"
 
 #include "broker/checkpoint_text.hpp"
@@ -92,7 +94,7 @@ NatsOwned<natsConnection> connect_nats(const Settings& settings, const Host& hos
   return make_nats("can't connect", api.natsConnection_Destroy, api.natsConnection_Connect, options);
 }
 
-std::string nats_complaint(natsConnection* connection) {
+std::string nats_last_error(natsConnection* connection) {
   const char* text = nullptr;
   return libnats().natsConnection_GetLastError(connection, &text) == NATS_OK || text == nullptr ? "" : text;
 }

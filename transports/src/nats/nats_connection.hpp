@@ -1,5 +1,5 @@
 #pragma once
-// These functions wrap libnats.
+// The functions of libnats, which is loaded at first use, and the helpers that the NATS producer and consumer share.
 
 #include <nats/nats.h>
 
@@ -91,7 +91,7 @@ template <class Thing, class Create, class... Arguments>
 /// TransportError.
 [[nodiscard]] NatsOwned<natsConnection> connect_nats(const Settings& settings, const Host& host);
 /// Returns the last error that the server has sent, such as a denied permission, or an empty string.
-[[nodiscard]] std::string nats_complaint(natsConnection* connection);
+[[nodiscard]] std::string nats_last_error(natsConnection* connection);
 
 [[nodiscard]] std::string_view nats_body(natsMsg* message);
 /// Returns the number of the request that the message answers, which is the last token of its subject.

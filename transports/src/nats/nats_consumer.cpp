@@ -1,3 +1,6 @@
+// The NATS consumer. It pulls batches from a durable JetStream consumer (a "group"), and acknowledges each message
+// after the store has it. NatsPlace detects messages that the stream has removed unread.
+
 #include <algorithm>
 #include <thread>
 
@@ -76,11 +79,11 @@ class NatsConsumer final : public IConsumer {
   NatsConsumer(const Settings& settings, const Host& host)
       : settings_(settings), group_(settings, host), inbox_(group_.connection(), nats_arrival) {
     // What a predecessor left unacknowledged comes again only after a while, and later messages would overtake it.
-    if (info_->NumAckPending > 0) held_ = Countdown{ack_wait() + std::chrono::milliseconds{500}};
+    if (info_->NumAckPending > 0) redelivery_wait_ = Countdown{ack_wait() + std::chrono::milliseconds{500}};
   }
 
   std::vector<Message> receive(Duration wait) override {
-    given_.clear();
+    unacknowledged_.clear();
     starved_ = room_ == 0 && info_->Config->MaxDeliver > 0;
     if (starved_) {
       std::this_thread::sleep_for(wait);
@@ -88,32 +91,33 @@ class NatsConsumer final : public IConsumer {
       return {};
     }
     if (holds_back(wait)) return {};
-    if (away_.over()) place_.fall_behind();
+    if (caller_absence_.over()) place_.fall_behind();
     const bool answered = fetch(caught_up_ ? std::max(wait, kBrief) : kBrief);
-    if (!given_.empty())
+    if (!unacknowledged_.empty())
       note_batch();
-    else if (!answered || !caught_up_ || next_question_.over())  // A group that was deleted is just silent.
-      note_rest();
-    away_ = Countdown{std::chrono::seconds{1}};
+    else if (!answered || !caught_up_ || next_group_query_.over())  // A group that was deleted is just silent.
+      note_empty_fetch();
+    caller_absence_ = Countdown{std::chrono::seconds{1}};
     std::vector<Message> messages;
-    messages.reserve(given_.size());
-    for (NatsArrival& one : given_) messages.push_back(std::move(one.message));
+    messages.reserve(unacknowledged_.size());
+    for (NatsArrival& one : unacknowledged_) messages.push_back(std::move(one.message));
     return messages;
   }
 
-  void acknowledge() override { acknowledge_first(given_.size()); }
+  void acknowledge() override { acknowledge_first(unacknowledged_.size()); }
 
   void acknowledge_first(std::size_t count) override {
-    count = std::min(count, given_.size());
+    count = std::min(count, unacknowledged_.size());
     answer(count, "+ACK");
-    place_.acknowledge(count < given_.size() ? std::optional{given_[count].numbers.in_stream} : std::nullopt);
-    given_.clear();
+    place_.acknowledge(count < unacknowledged_.size() ? std::optional{unacknowledged_[count].numbers.in_stream}
+                                                      : std::nullopt);
+    unacknowledged_.clear();
   }
 
-  void keep_alive() override { answer(given_.size(), "+WPI"); }
+  void keep_alive() override { answer(unacknowledged_.size(), "+WPI"); }
   void set_room(std::size_t count) override { room_ = count; }
-  [[nodiscard]] bool ready() const override { return caught_up_ || starved_ || (!held_ && stalled_); }
-  [[nodiscard]] std::optional<std::uint64_t> lag() const override { return pending_ + place_.owed(); }
+  [[nodiscard]] bool ready() const override { return caught_up_ || starved_ || (!redelivery_wait_ && stalled_); }
+  [[nodiscard]] std::optional<std::uint64_t> lag() const override { return pending_ + place_.expected_redeliveries(); }
   [[nodiscard]] std::vector<Loss> take_losses() override { return place_.take_losses(); }
   [[nodiscard]] std::string checkpoint() const override { return place_.checkpoint(); }
 
@@ -123,7 +127,8 @@ class NatsConsumer final : public IConsumer {
     if (starved_ || !stalled_) return {};
     const std::string state = "group '" + group_.name() + "' has " + std::to_string(info_->NumAckPending) +
                               " unacknowledged messages of another reader or an earlier run";
-    if (held_) return state + "; to keep the order, its ack_wait of " + format_duration(ack_wait()) + " is waited out";
+    if (redelivery_wait_)
+      return state + "; to keep the order, its ack_wait of " + format_duration(ack_wait()) + " is waited out";
     return state + ", and gives none of the " + std::to_string(info_->NumPending) +
            " that wait; its max_ack_pending is " + std::to_string(info_->Config->MaxAckPending);
   }
@@ -133,8 +138,8 @@ class NatsConsumer final : public IConsumer {
 
   [[nodiscard]] Duration ack_wait() const { return Duration{info_->Config->AckWait / 1000}; }
   /// The group's limits are 0 or negative where it has none.
-  [[nodiscard]] static std::uint64_t within(std::uint64_t wish, std::int64_t limit) {
-    return limit > 0 ? std::min(wish, static_cast<std::uint64_t>(limit)) : wish;
+  [[nodiscard]] static std::uint64_t within(std::uint64_t wanted_count, std::int64_t limit) {
+    return limit > 0 ? std::min(wanted_count, static_cast<std::uint64_t>(limit)) : wanted_count;
   }
 
   void ask_group() {
@@ -142,19 +147,20 @@ class NatsConsumer final : public IConsumer {
     pending_ = info_->NumPending;
   }
 
+  /// Returns true while it waits for the redelivery of what an earlier reader left unacknowledged, to keep the order.
   bool holds_back(Duration wait) {
-    if (!held_) return false;
-    std::this_thread::sleep_for(std::min(wait, held_->left()));
-    const bool over = held_->over();
-    if (!over && !next_question_.over()) return true;
+    if (!redelivery_wait_) return false;
+    std::this_thread::sleep_for(std::min(wait, redelivery_wait_->left()));
+    const bool over = redelivery_wait_->over();
+    if (!over && !next_group_query_.over()) return true;
     ask_group();
-    next_question_ = Countdown{std::chrono::milliseconds{500}};
+    next_group_query_ = Countdown{std::chrono::milliseconds{500}};
     if (over || info_->NumAckPending == 0) {
-      held_.reset();
+      redelivery_wait_.reset();
       place_.inherit(*info_);
-      patience_ = Countdown{settings_.timeout};
+      stall_deadline_ = Countdown{settings_.timeout};
     }
-    stalled_ = patience_.over();
+    stalled_ = stall_deadline_.over();
     return true;
   }
 
@@ -162,7 +168,9 @@ class NatsConsumer final : public IConsumer {
   bool fetch(Duration wait) {
     const jsConsumerConfig& limits = *info_->Config;
     // Redeliveries come in the order in which they fell due, so all of them are needed to sort them.
-    std::uint64_t wanted = place_.owed() > 0 ? within(place_.owed(), kMostOwed) : settings_.in_flight;
+    std::uint64_t wanted = place_.expected_redeliveries() > 0
+                               ? within(place_.expected_redeliveries(), kMostRedeliveries)
+                               : settings_.in_flight;
     if (limits.MaxDeliver > 0) wanted = std::min<std::uint64_t>(wanted, room_);
     wanted = within(wanted, limits.MaxAckPending);
     const auto largest = static_cast<std::uint64_t>(api_.natsConnection_GetMaxPayload(group_.connection()));
@@ -170,14 +178,14 @@ class NatsConsumer final : public IConsumer {
       const std::uint64_t batch = within(wanted - before, limits.MaxRequestBatch);
       auto status = pull(batch, within(kMostReceived + largest - bytes, limits.MaxRequestMaxBytes), wait);
       // A message that is larger than the group's max_bytes comes only to a request that names no size.
-      if (status == kTooLarge && given_.size() == before) status = pull(1, 0, kBrief);
-      if (given_.size() == before) return status.has_value();
-      for (; before < given_.size(); ++before) bytes += given_[before].message.body.size();
-      if (place_.owed() == 0 || before >= wanted || bytes >= kMostReceived) return true;
+      if (status == kTooLarge && unacknowledged_.size() == before) status = pull(1, 0, kBrief);
+      if (unacknowledged_.size() == before) return status.has_value();
+      for (; before < unacknowledged_.size(); ++before) bytes += unacknowledged_[before].message.body.size();
+      if (place_.expected_redeliveries() == 0 || before >= wanted || bytes >= kMostReceived) return true;
     }
   }
 
-  /// Adds what one request brings to `given_`. Returns the status that ended it, or nullopt if none came.
+  /// Adds what one request brings to `unacknowledged_`. Returns the status that ended it, or nullopt if none came.
   std::optional<std::uint64_t> pull(std::uint64_t batch, std::uint64_t bytes, Duration wait) {
     const std::uint64_t nanoseconds =
         within(static_cast<std::uint64_t>(wait.count()) * 1000, info_->Config->MaxRequestExpires);
@@ -188,11 +196,12 @@ class NatsConsumer final : public IConsumer {
                                                           inbox_.subject(++requests_).c_str(), request.c_str()));
     const Duration grace = std::min<Duration>(settings_.timeout, std::chrono::seconds{1});
     std::optional<std::uint64_t> status;
-    const std::size_t full = given_.size() + batch;
-    for (Countdown time{wait + grace}; !status && given_.size() < full && !time.over(); group_.require_health()) {
+    const std::size_t full = unacknowledged_.size() + batch;
+    for (Countdown time{wait + grace}; !status && unacknowledged_.size() < full && !time.over();
+         group_.require_health()) {
       for (NatsArrival& one : inbox_.take(std::min(time.left(), kBrief * 5))) {
         if (!one.reply.empty()) {
-          given_.push_back(std::move(one));
+          unacknowledged_.push_back(std::move(one));
           time = Countdown{grace};
         } else if (one.request == requests_) {
           status = ending(one);
@@ -212,34 +221,35 @@ class NatsConsumer final : public IConsumer {
 
   void note_batch() {
     std::vector<NatsNumbers> numbers;
-    numbers.reserve(given_.size());
-    for (const NatsArrival& one : given_) numbers.push_back(one.numbers);
+    numbers.reserve(unacknowledged_.size());
+    for (const NatsArrival& one : unacknowledged_) numbers.push_back(one.numbers);
     place_.pass(numbers);
     pending_ = numbers.back().pending;
     caught_up_ = lag() == 0U;
     stalled_ = false;
-    patience_ = Countdown{settings_.timeout};
+    stall_deadline_ = Countdown{settings_.timeout};
     const auto earlier = [](const auto& a, const auto& b) { return a.numbers.in_stream < b.numbers.in_stream; };
-    if (!std::is_sorted(given_.begin(), given_.end(), earlier)) std::sort(given_.begin(), given_.end(), earlier);
+    if (!std::is_sorted(unacknowledged_.begin(), unacknowledged_.end(), earlier))
+      std::sort(unacknowledged_.begin(), unacknowledged_.end(), earlier);
   }
 
-  void note_rest() {
+  void note_empty_fetch() {
     const std::uint64_t delivered = info_->Delivered.Consumer;
     ask_group();
-    place_.rest(*info_);
+    place_.note_idle(*info_);
     caught_up_ = info_->NumPending == 0;
-    next_question_ = Countdown{settings_.timeout};
-    if (caught_up_ || info_->Delivered.Consumer != delivered) patience_ = Countdown{settings_.timeout};
-    stalled_ = !caught_up_ && patience_.over();
+    next_group_query_ = Countdown{settings_.timeout};
+    if (caught_up_ || info_->Delivered.Consumer != delivered) stall_deadline_ = Countdown{settings_.timeout};
+    stalled_ = !caught_up_ && stall_deadline_.over();
   }
 
   void answer(std::size_t count, const char* word) {
-    for (const NatsArrival& one : std::span(given_).first(count))
+    for (const NatsArrival& one : std::span(unacknowledged_).first(count))
       require_nats(api_.natsConnection_PublishString(group_.connection(), one.reply.c_str(), word));
   }
 
   static constexpr std::uint64_t kTooLarge = 409;
-  static constexpr std::int64_t kMostOwed = 10'000;  ///< The largest in_flight.
+  static constexpr std::int64_t kMostRedeliveries = 10'000;  ///< The largest in_flight.
 
   const NatsApi& api_{libnats()};
   const Settings& settings_;
@@ -249,13 +259,13 @@ class NatsConsumer final : public IConsumer {
   NatsGroup::Info info_{place_.open()};
   std::uint64_t pending_{info_->NumPending};  ///< The server's last count of messages that wait for the group.
   std::string pull_subject_{"$JS.API.CONSUMER.MSG.NEXT." + group_.stream_name() + '.' + group_.name()};
-  std::vector<NatsArrival> given_;  ///< The list keeps the last receive() until that is acknowledged.
+  std::vector<NatsArrival> unacknowledged_;  ///< The list keeps the last receive() until that is acknowledged.
   std::size_t requests_{0};
   std::size_t room_{SIZE_MAX};
-  std::optional<Countdown> held_;
-  Countdown next_question_{Duration{0}};
-  Countdown away_{Duration{0}};
-  Countdown patience_{settings_.timeout};  ///< The countdown limits the wait for a group that withholds messages.
+  std::optional<Countdown> redelivery_wait_;
+  Countdown next_group_query_{Duration{0}};
+  Countdown caller_absence_{Duration{0}};
+  Countdown stall_deadline_{settings_.timeout};  ///< The countdown limits the wait for a group that withholds messages.
   bool caught_up_{false};
   bool stalled_{false};
   bool starved_{false};  ///< Nothing is asked for, because each delivery counts and there is no room.

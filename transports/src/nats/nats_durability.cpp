@@ -1,3 +1,5 @@
+// Checks the settings of JetStream's streams for ways to lose a confirmed message, for `setup` and `doctor`.
+
 #include <algorithm>
 
 #include "broker/client_support.hpp"
@@ -18,7 +20,7 @@ struct NatsExaminer {
                                                                answers.subject(1).c_str(), ""));
     for (const Countdown time{timeout}; !time.over();) {
       if (std::vector<std::string> all = answers.take(std::chrono::milliseconds{20}); !all.empty()) return all.front();
-      if (const std::string why = nats_complaint(connection.get()); !why.empty()) throw TransportError(why);
+      if (const std::string why = nats_last_error(connection.get()); !why.empty()) throw TransportError(why);
     }
     throw TransportError("JetStream does not list its streams within " + format_duration(timeout));
   }

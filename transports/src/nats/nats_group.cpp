@@ -1,3 +1,5 @@
+// Finds, creates and queries the durable JetStream consumer (the "group") that a URL names, and its stream.
+
 #include "nats/nats_group.hpp"
 
 #include <algorithm>
@@ -49,7 +51,7 @@ std::optional<std::string> NatsGroup::request(const std::string& subject, const 
   for (const Countdown time{settings_.timeout}; !time.over(); require_health()) {
     for (Answer& answer : answers_.take(std::chrono::milliseconds{20}))
       if (answer.number == requests_) return std::move(answer.body);
-    if (nats_complaint(connection()).ends_with('"' + subject + '"')) return std::nullopt;
+    if (nats_last_error(connection()).ends_with('"' + subject + '"')) return std::nullopt;
   }
   throw TransportError(silence());
 }
@@ -57,7 +59,7 @@ std::optional<std::string> NatsGroup::request(const std::string& subject, const 
 std::string NatsGroup::silence() const { return "no answer within " + format_duration(settings_.timeout); }
 
 void NatsGroup::require_health() const {
-  const std::string why = nats_complaint(connection());
+  const std::string why = nats_last_error(connection());
   if (!why.empty() && why.find(kNatsStreamInfo) == std::string::npos) throw TransportError(why);
   if (api_.natsConnection_IsClosed(connection())) throw TransportError("the connection is lost");
 }

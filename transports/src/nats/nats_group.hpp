@@ -12,7 +12,7 @@ namespace waybill::brokers {
 struct NatsStream {
   std::string created{};   ///< Tells it from an earlier stream of the same name.
   std::uint64_t first{0};  ///< The lowest sequence number that the stream still has.
-  std::uint64_t holes{0};  ///< So many messages after that one are deleted.
+  std::uint64_t holes{0};  ///< The number of messages after that one that are deleted.
   bool by_limits{false};   ///< Only its limits remove messages; acknowledgements don't.
   bool all_wanted{false};  ///< The URL's subject covers all of its subjects.
 };

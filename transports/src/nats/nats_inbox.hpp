@@ -1,5 +1,5 @@
 #pragma once
-// An inbox receives the answers to requests.
+// Collects the replies to NATS requests, which arrive on the library's thread, for the caller's thread.
 
 #include <condition_variable>
 #include <memory>
@@ -23,14 +23,14 @@ class NatsInbox {
     shared_->read = read;
     prefix_ = make_nats("can't subscribe", api.natsInbox_Destroy, api.natsInbox_Create).get() + std::string{"."};
     auto share = std::make_unique<Share>(shared_);
-    const natsMsgHandler hear = [](natsConnection*, natsSubscription*, natsMsg* message, void* data) {
+    const natsMsgHandler on_message = [](natsConnection*, natsSubscription*, natsMsg* message, void* data) {
       Shared& shared = **static_cast<Share*>(data);
       shared.add(shared.read(message));
       libnats().natsMsg_Destroy(message);
     };
     const natsOnCompleteCB forget = [](void* data) { delete static_cast<Share*>(data); };
     subscription_ = make_nats("can't subscribe", api.natsSubscription_Destroy, api.natsConnection_Subscribe, connection,
-                              (prefix_ + "*").c_str(), hear, share.get());
+                              (prefix_ + "*").c_str(), on_message, share.get());
     require_nats(api.natsSubscription_SetOnCompleteCB(subscription_.get(), forget, share.get()));
     static_cast<void>(share.release());
   }

@@ -1,3 +1,5 @@
+// Tracks a JetStream consumer's position, and detects messages that were removed unread. nats_place.hpp explains how.
+
 #include "nats/nats_place.hpp"
 
 #include <algorithm>
@@ -16,7 +18,8 @@ NatsGroup::Info NatsPlace::open() {
   stream_ = group_.stream();
   NatsGroup::Info info = group_.find();
   if (info) group_.require_own_subject();
-  // A group goes with its stream. So one that has lasted vouches for the stream, whose time a restart can change.
+  // A group is deleted with its stream. So if the group has survived, the stream is the same, even if a restart has
+  // changed its time of creation.
   const bool lasted = info && info->Delivered.Consumer >= std::max<std::uint64_t>(delivered_, 1);
   const bool comparable = stream_ && !created_.empty();
   const bool same_stream = !settings_.checkpoint.empty() && (lasted || (comparable && stream_->created == created_));
@@ -48,9 +51,9 @@ NatsGroup::Info NatsPlace::open() {
   return info;
 }
 
-// If anything was delivered meanwhile, they belong to a reader that is alive.
+// If the group has delivered anything meanwhile, the unacknowledged messages belong to another reader that is alive.
 void NatsPlace::inherit(const jsConsumerInfo& info) {
-  if (info.Delivered.Consumer == delivered_) owed_ = static_cast<std::uint64_t>(info.NumAckPending);
+  if (info.Delivered.Consumer == delivered_) expected_redeliveries_ = static_cast<std::uint64_t>(info.NumAckPending);
 }
 
 void NatsPlace::pass(std::span<const NatsNumbers> batch) {
@@ -59,11 +62,11 @@ void NatsPlace::pass(std::span<const NatsNumbers> batch) {
   for (const NatsNumbers& one : batch) {
     if (one.in_group > last.in_group) last = one;
     if (one.in_stream > seen_) ++fresh;
-    if (one.again && owed_ > 0) --owed_;
+    if (one.again && expected_redeliveries_ > 0) --expected_redeliveries_;
   }
   const bool alone = last.in_group == delivered_ + batch.size();
   delivered_ = last.in_group;
-  if (owed_ > 0 && !last.again) close_debt(*group_.ask(), batch.size());
+  if (expected_redeliveries_ > 0 && !last.again) stop_expecting_redeliveries(*group_.ask(), batch.size());
   move_on(last.in_stream, fresh, alone);
   behind_ = last.pending > 0;
   if (losses_.empty()) return;
@@ -72,8 +75,8 @@ void NatsPlace::pass(std::span<const NatsNumbers> batch) {
   acknowledge(std::min_element(batch.begin(), batch.end(), earlier)->in_stream);
 }
 
-void NatsPlace::rest(const jsConsumerInfo& info) {
-  if (owed_ > 0) close_debt(info, 0);
+void NatsPlace::note_idle(const jsConsumerInfo& info) {
+  if (expected_redeliveries_ > 0) stop_expecting_redeliveries(info, 0);
   const bool alone = std::exchange(delivered_, info.Delivered.Consumer) == info.Delivered.Consumer;
   // Newer servers leave the group's place in front of removed messages until they deliver another.
   const bool is_through = info.NumPending == 0 && behind_ && stream_ && stream_->by_limits;
@@ -87,14 +90,15 @@ void NatsPlace::rest(const jsConsumerInfo& info) {
 void NatsPlace::acknowledge(std::optional<std::uint64_t> before) {
   if (before)
     acknowledged_ = *before - 1;
-  else if (owed_ == 0)
+  else if (expected_redeliveries_ == 0)
     acknowledged_ = seen_;
   save();
 }
 
-/// The server has gone on to other messages. `held` of those that it waits for are this reader's.
-void NatsPlace::close_debt(const jsConsumerInfo& info, std::uint64_t held) {
-  const std::uint64_t missing = std::exchange(owed_, 0) + held;
+/// Stops expecting redeliveries, because the server has gone on to other messages, and reports those that it gave up as
+/// lost. `held` of the unacknowledged messages are this reader's.
+void NatsPlace::stop_expecting_redeliveries(const jsConsumerInfo& info, std::uint64_t held) {
+  const std::uint64_t missing = std::exchange(expected_redeliveries_, 0) + held;
   const std::uint64_t pending = std::max(held, static_cast<std::uint64_t>(info.NumAckPending));
   if (info.Config->MaxDeliver <= 0 || info.Delivered.Consumer != delivered_ || missing <= pending) return;
   lose(missing - pending, "group '" + group_.name() + "' gave messages up after its max_deliver of " +

@@ -1,8 +1,8 @@
 #pragma once
-// A NatsPlace tracks how far a group has come in its stream, and what it has missed on the way.
+// Tracks how far a durable JetStream consumer (a "group") has read its stream, and which messages it has missed.
 //
-// The server passes over removed messages without a word. They show as gaps in the stream's sequence numbers, while the
-// group's own count of deliveries has none; where that count has one, too, another reader of the group got them.
+// The server skips removed messages without saying so. They show as a gap in the stream's sequence numbers while the
+// group's own count of deliveries has none. If that count has a gap too, another reader of the group got them.
 
 #include <span>
 #include <utility>
@@ -17,7 +17,7 @@ struct NatsNumbers {
   std::uint64_t in_stream{0};
   std::uint64_t in_group{0};  ///< Counts redeliveries, too.
   bool again{false};
-  std::uint64_t pending{0};  ///< So many further messages were waiting for the group.
+  std::uint64_t pending{0};  ///< The number of further messages that were waiting for the group.
 };
 
 /// Thread-compatible. Its methods throw TransportError.
@@ -30,14 +30,14 @@ class NatsPlace {
   [[nodiscard]] NatsGroup::Info open();
   /// Takes the group's state after the wait in which an earlier reader's messages have become due again.
   void inherit(const jsConsumerInfo& info);
-  /// Returns how many of those messages have not come yet.
-  [[nodiscard]] std::uint64_t owed() const noexcept { return owed_; }
+  /// Returns how many of those redeliveries have not come yet.
+  [[nodiscard]] std::uint64_t expected_redeliveries() const noexcept { return expected_redeliveries_; }
   /// Notes that nobody has asked for messages for a while.
   void fall_behind() noexcept { behind_ = true; }
   /// Notes that these messages have come. There must be at least one.
   void pass(std::span<const NatsNumbers> batch);
   /// Notes that no message has come, and that the server has then reported this state.
-  void rest(const jsConsumerInfo& info);
+  void note_idle(const jsConsumerInfo& info);
   /// Notes that the messages before this sequence number are acknowledged, or for nullopt all that have come.
   void acknowledge(std::optional<std::uint64_t> before);
 
@@ -48,7 +48,7 @@ class NatsPlace {
   /// Returns the sequence number up to which the stream has nothing left, as far as that is known.
   [[nodiscard]] std::uint64_t last_removed() const;
   void move_on(std::uint64_t to, std::uint64_t fresh, bool alone);
-  void close_debt(const jsConsumerInfo& info, std::uint64_t held);
+  void stop_expecting_redeliveries(const jsConsumerInfo& info, std::uint64_t held);
   void lose(std::optional<std::uint64_t> count, const std::string& why);
   void lose_to_limits(std::optional<std::uint64_t> count);
   void save();
@@ -61,8 +61,8 @@ class NatsPlace {
   std::uint64_t acknowledged_{0};  ///< Nothing up to this sequence number is needed any more.
   std::string created_;            ///< The stream's time of creation, or empty if that is unknown.
   std::optional<NatsStream> stream_;
-  std::uint64_t old_holes_{0};  ///< So many were deleted before the group existed, which is no loss.
-  std::uint64_t owed_{0};
+  std::uint64_t old_holes_{0};  ///< The messages that were deleted before the group existed, and are no loss.
+  std::uint64_t expected_redeliveries_{0};
   bool behind_{true};      ///< Messages may have waited long enough to be removed.
   bool selective_{false};  ///< The group was made to skip messages.
   std::vector<Loss> losses_;

@@ -1,3 +1,6 @@
+// Tells reconcile() which event numbers are in a Kafka topic. It reads the whole topic, sorts the numbers on disk, and
+// merges them with the store's numbers, which also ascend. So memory is bounded for a topic of any size.
+
 #include "waybill/transports/topic_arrivals.hpp"
 
 #include <algorithm>

@@ -1,3 +1,5 @@
+// Reads every committed record of Kafka topics for reconcile(), and finds out how far back each topic is complete.
+
 #include "reconcile/topic_scan.hpp"
 
 #include <set>
@@ -73,10 +75,10 @@ void TopicScan::start() {
 
 Coverage TopicScan::read(const Visitor& visit) {
   start();
-  Countdown patience{settings_.timeout};
+  Countdown progress_deadline{settings_.timeout};
   bool was_flowing = false;
   for (std::size_t unfinished = partitions_.size(); unfinished > 0;) {
-    if (patience.over()) throw TransportError(stall());
+    if (progress_deadline.over()) throw TransportError(stall());
     const KafkaOwned<rd_kafka_message_t> record{api_.rd_kafka_consume_queue(queue_.get(), 5),
                                                 api_.rd_kafka_message_destroy};
     if (!record) {
@@ -95,7 +97,7 @@ Coverage TopicScan::read(const Visitor& visit) {
     advance(name, partition, *record);
     if (record->err == RD_KAFKA_RESP_ERR_NO_ERROR) visit(content_of(*record));
     if (partition.next >= partition.end) --unfinished;
-    patience = Countdown{settings_.timeout};
+    progress_deadline = Countdown{settings_.timeout};
   }
   return coverage();
 }

@@ -1,4 +1,5 @@
 #pragma once
+// A one-time scan of Kafka topics, with which reconcile() finds the events that have arrived there.
 
 #include <functional>
 #include <map>

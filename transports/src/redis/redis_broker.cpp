@@ -1,4 +1,7 @@
-// The producer for Redis appends to streams, with a pipeline of XADD commands.
+// The Redis producer, and the description of that broker. It appends to streams with a pipeline of XADD commands.
+//
+// Redis answers XADD before any replica has the entry, so a failover could lose it. If the option `replicas` asks for
+// that, an entry is confirmed only after a later WAIT has counted enough replicas. See replication.hpp.
 
 #include <algorithm>
 #include <array>
@@ -62,7 +65,7 @@ class StreamProducer final : public IProducer {
   }
 
   void collect(Duration wait, std::vector<Receipt>& receipts) override {
-    if (!is_proving_) ask_for_proof();
+    if (!is_checking_replication_) start_replication_check();
     connection_.transfer(wait);
     while (!unanswered_.empty()) {
       const Reply reply = next_reply(receipts);
@@ -90,13 +93,13 @@ class StreamProducer final : public IProducer {
     return "only " + std::to_string(confirmed_) + " of " + std::to_string(replicas_) + " replicas have confirmed";
   }
 
-  /// INFO shows whether the replicas that WAIT has counted are still all that there are. One proof is asked for at a
-  /// time, since each WAIT holds up what is behind it.
-  void ask_for_proof() {
+  /// Asks whether the entries so far are replicated: WAIT counts the replicas that have them, and INFO shows whether
+  /// those are still all that there are. One such check runs at a time, since each WAIT holds up what is behind it.
+  void start_replication_check() {
     const auto ask = [&](Asked asked, const Command& command) {
       connection_.post(command);
       unanswered_.push_back({asked});
-      is_proving_ = true;
+      is_checking_replication_ = true;
     };
     if (replicas_ > 0) ask(Asked::wait, {"WAIT", std::to_string(replicas_), text_of(wait_)});
     if (!primary_) return;
@@ -122,7 +125,7 @@ class StreamProducer final : public IProducer {
       case Asked::replication:
         follow_primary(read_primary(info_.append(info_in(reply))));
     }
-    is_proving_ = false;
+    is_checking_replication_ = false;
     // Only this connection can ask for its entries again: WAIT speaks of the writes of the client that sends it.
     if (!enough_replicas(confirmed_, replicas_)) look_for_failover();
     stall_ = enough_replicas(confirmed_, replicas_) ? "" : shortfall();
@@ -150,7 +153,7 @@ class StreamProducer final : public IProducer {
     if (!fixed_replicas(settings_))
       replicas_ = all_replicas(settings_, host_,
                                primary_ ? primary_ : count_replicas(*std::make_unique<Connection>(settings_, host_)));
-    else if (has_rival(settings_, host_))
+    else if (has_other_primary(settings_, host_))
       throw TransportError(shortfall() + ", and another of the URL's hosts is a primary too");
   }
 
@@ -211,14 +214,14 @@ class StreamProducer final : public IProducer {
   const Settings& settings_;
   Host host_;
   std::string maxlen_{std::to_string(settings_.options.integer("maxlen"))};
-  std::int64_t replicas_{fixed_replicas(settings_).value_or(0)};  ///< So many must confirm.
-  std::int64_t confirmed_{0};       ///< So many have confirmed every entry that is answered.
+  std::int64_t replicas_{fixed_replicas(settings_).value_or(0)};  ///< The number of replicas that must confirm.
+  std::int64_t confirmed_{0};       ///< The number of replicas that have every entry which is answered.
   std::optional<Primary> primary_;  ///< It is set with `replicas=all`, if the server tells.
   std::string info_;
   Duration wait_{std::min<Duration>(settings_.timeout / 2, kLongestWait)};  ///< One WAIT takes so long at most.
-  bool is_proving_{false};             ///< A proof has been asked for, and has not come.
-  std::string stall_;                  ///< It says what the last proof lacked.
-  Countdown answer_due_{Duration{0}};  ///< If it is over before the next proof, the primary itself is silent.
+  bool is_checking_replication_{false};  ///< A replication check has been sent, and is not answered yet.
+  std::string stall_;                    ///< Why the last replication check failed, or empty.
+  Countdown answer_due_{Duration{0}};    ///< If it is over before the next check's answer, the primary is silent.
   Connection connection_{settings_, host_};
   Command command_;
   std::deque<Request> unanswered_;

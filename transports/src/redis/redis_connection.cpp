@@ -1,3 +1,5 @@
+// A pipelined connection to Redis. hiredis formats the commands and parses the replies, and CurlSocket carries them.
+
 #include "redis/redis_connection.hpp"
 
 #include "waybill/detail/shared_library.hpp"

@@ -1,3 +1,6 @@
+// Checks a Redis server's eviction, persistence and replicas for ways to lose a confirmed entry, for `setup` and
+// `doctor`.
+
 #include "broker/durability.hpp"
 #include "redis/redis_primary.hpp"
 

@@ -1,3 +1,6 @@
+// Asks the Redis servers of a URL about their roles and replicas, so that replication.hpp can tell whether a failover
+// is under way.
+
 #include "redis/redis_primary.hpp"
 
 #include <algorithm>
@@ -10,14 +13,15 @@ namespace {
 
 constexpr std::int64_t kMostReplicas = 1000;
 
-/// It belongs to the process, because a failover ends connections, and a change of rules ends transports.
-struct Recollections {
+/// What is known of each host. It is global, because a failover ends connections, and a change of rules ends
+/// transports.
+struct HostHistories {
   std::mutex mutex;
   std::map<std::string, Recollection> by_host;
 };
 
-Recollections& recollections() {
-  static auto& all = *new Recollections;
+HostHistories& host_histories() {
+  static auto& all = *new HostHistories;
   return all;
 }
 
@@ -77,9 +81,9 @@ void require_primary(Connection& connection, const Host& host) {
   if (error.starts_with("DENIED") || error.starts_with("ERR max number")) throw TransportError(error);
   if (value_of(*hello, "mode") == "sentinel") throw TransportError("it is a Sentinel, not the primary");
   if (value_of(*hello, "role") != "replica") return;
-  // A doubt that has run out must not excuse this host in a later failover.
-  const std::lock_guard lock(recollections().mutex);
-  recollections().by_host.erase(host.text());
+  // Forget this host. An expired suspicion of a failover would otherwise let it be trusted at once in a later one.
+  const std::lock_guard lock(host_histories().mutex);
+  host_histories().by_host.erase(host.text());
   throw TransportError("it is a replica, not the primary");
 }
 
@@ -98,7 +102,7 @@ std::optional<Primary> count_replicas(Connection& connection) {
   return reply->type == REDIS_REPLY_INTEGER ? std::optional{Primary{reply->integer}} : std::nullopt;
 }
 
-bool has_rival(const Settings& settings, const Host& host) {
+bool has_other_primary(const Settings& settings, const Host& host) {
   return ask_other_hosts(settings, host, {}).rival != Rival::none;
 }
 
@@ -108,9 +112,9 @@ std::int64_t all_replicas(const Settings& settings, const Host& host, const std:
   Observation seen{primary.value_or(Primary{others.replicas}), others.rival};
   if (seen.primary.replicas == 0 && seen.primary.had_replicas != false)
     seen.has_sentinel = ask_for_sentinel(settings, host);
-  const std::lock_guard lock(recollections().mutex);
+  const std::lock_guard lock(host_histories().mutex);
   const std::string reason =
-      reason_to_wait(seen, recollections().by_host[host.text()], std::chrono::steady_clock::now());
+      reason_to_wait(seen, host_histories().by_host[host.text()], std::chrono::steady_clock::now());
   if (!reason.empty()) throw TransportError(reason);
   return seen.primary.replicas;
 }

@@ -20,7 +20,7 @@ void require_primary(Connection& connection, const Host& host);
 [[nodiscard]] std::optional<Primary> count_replicas(Connection& connection);
 
 /// Returns whether another of the URL's hosts is a primary too. It asks them within Settings::connect_timeout.
-[[nodiscard]] bool has_rival(const Settings& settings, const Host& host);
+[[nodiscard]] bool has_other_primary(const Settings& settings, const Host& host);
 
 /// Returns how many replicas must confirm an entry under `replicas=all`, and throws while a failover may be under way.
 /// `primary` is what `host` has just said. It asks the URL's other hosts, within Settings::connect_timeout.

@@ -34,7 +34,7 @@ struct Primary {
   std::string history{};   ///< Its replication id, which is new after each promotion.
   std::string parent{};    ///< The history that it was promoted from.
   std::uint64_t syncs{0};  ///< It grows whenever a replica connects, also one that has left again.
-  std::int64_t silent{0};  ///< So many have said nothing for kLongestDoubt. Redis drops them only at `repl-timeout`.
+  std::int64_t silent{0};  ///< Replicas that are silent for kLongestFailover. Redis drops them only at `repl-timeout`.
 
   bool operator==(const Primary&) const = default;
 };
@@ -88,7 +88,8 @@ struct Observation {
 
 /// What a process remembers of one host, from connection to connection.
 struct Recollection {
-  std::int64_t replicas{0};  ///< It had so many when it was last trusted.
+  std::int64_t replicas{0};  ///< The number of its replicas when it was last trusted.
+  /// The observation that last suggested a failover. The wait starts again whenever it changes.
   std::optional<Observation> doubted{};
   std::chrono::steady_clock::time_point doubted_since{};
 };
@@ -113,13 +114,13 @@ struct Recollection {
   // Events have waited for a silent replica already, and it is no news when Redis drops it.
   const std::int64_t silent = std::exchange(seen.primary.silent, 0);
   const bool has_waited = silent > 0 && seen.rival == Rival::none && seen.primary.replicas + silent >= known.replicas;
-  const std::string sign = sign_of_failover(seen, known.replicas);
-  if (!sign.empty() && std::exchange(known.doubted, seen) != seen) known.doubted_since = now;
+  const std::string evidence = sign_of_failover(seen, known.replicas);
+  if (!evidence.empty() && std::exchange(known.doubted, seen) != seen) known.doubted_since = now;
   if (has_waited) known.doubted_since = now - kLongestDoubt;
-  if (!sign.empty() && now - known.doubted_since < kLongestDoubt)
-    return sign + ", so a failover may be under way; events wait until that ends, or for " +
+  if (!evidence.empty() && now - known.doubted_since < kLongestDoubt)
+    return evidence + ", so a failover may be under way; events wait until that ends, or for " +
            std::to_string(kLongestDoubt.count()) + "s";
-  if (sign.empty()) known.doubted.reset();
+  if (evidence.empty()) known.doubted.reset();
   known.replicas = seen.primary.replicas;
   return {};
 }

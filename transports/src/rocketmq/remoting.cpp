@@ -1,3 +1,5 @@
+// Sends requests to RocketMQ's brokers and name servers over non-blocking connections, and caches the routes of topics.
+
 #include "rocketmq/remoting.hpp"
 
 #include <poll.h>

@@ -1,3 +1,4 @@
+// Describes RocketMQ as a broker: its URL options, and the checks that run at startup.
 
 #include <array>
 

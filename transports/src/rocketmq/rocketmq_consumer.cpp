@@ -1,7 +1,8 @@
-// Pulls from all queues of a topic, and keeps the group's offsets on the brokers.
+// The RocketMQ consumer. It pulls from all queues of a topic, and keeps the group's offsets on the brokers.
 //
-// What a pull brings is handed on only after the queue's landmark was seen to be still there, so it is never the middle
-// of a topic that was made anew.
+// A topic that is deleted and created again counts its offsets from zero, and no broker says so. Reading on at the old
+// offset would skip messages. So after each pull the consumer fetches the last message that it had read (the
+// "landmark") again, and hands the new messages on only if that one is still there.
 
 #include <algorithm>
 #include <set>
@@ -20,10 +21,10 @@ constexpr std::chrono::milliseconds kBetweenChecks{3'000};
 constexpr unsigned kMayBeHeld = 2, kHasSubscription = 4;
 
 /// Stands for a request in flight.
-struct Asked {
+struct PendingRequest {
   std::uint32_t id{0};
-  Countdown due;       ///< When it is over, trouble() reports the silence.
-  Countdown patience;  ///< When it is over, the silence is an error.
+  Countdown due;      ///< When it is over, trouble() reports the silence.
+  Countdown give_up;  ///< When it is over, the silence is an error.
 };
 
 /// Tracks how far one queue has been read.
@@ -35,8 +36,8 @@ struct Cursor {
   std::string unread{};
   bool checked{false};  ///< The landmark was still there after the last pull.
   bool at_end{false};
-  std::optional<Asked> pull{};
-  std::optional<Asked> check{};
+  std::optional<PendingRequest> pull{};
+  std::optional<PendingRequest> check{};
   Countdown next_check{kBetweenChecks};
   std::int64_t end{LogPlace::kOldest};  ///< The queue ended here at the last pull.
 };
@@ -166,7 +167,7 @@ class Consumer final : public IConsumer {
       if (const Response response = brokers_.await(request); response.code != Code::success) fail(response.reason());
   }
 
-  Asked pull(const Queue& queue, std::int64_t offset, std::size_t count, bool may_be_held) {
+  PendingRequest pull(const Queue& queue, std::int64_t offset, std::size_t count, bool may_be_held) {
     return {post(queue, Operation::pull,
                  {{"queueOffset", std::to_string(std::max<std::int64_t>(offset, 0))},
                   {"maxMsgNums", std::to_string(count)},
@@ -194,10 +195,10 @@ class Consumer final : public IConsumer {
 
   void await_answers(Duration wait) {
     Remoting::Responses responses = brokers_.exchange(wait);
-    const auto answer_to = [&](const Cursor& cursor, std::optional<Asked>& asked) -> Response* {
+    const auto answer_to = [&](const Cursor& cursor, std::optional<PendingRequest>& asked) -> Response* {
       const auto found = asked ? responses.find(asked->id) : responses.end();
       if (found == responses.end()) {
-        if (asked && asked->patience.over()) fail(silence_of(cursor));
+        if (asked && asked->give_up.over()) fail(silence_of(cursor));
         return nullptr;
       }
       const Code code = found->second.code;
@@ -211,14 +212,14 @@ class Consumer final : public IConsumer {
       if (const Response* response = answer_to(cursor, cursor.check)) take_check(cursor, *response);
       if (Response* response = answer_to(cursor, cursor.pull)) take_pull(cursor, *response);
     }
-    if (ready()) said_anew_ = false;
+    if (ready()) has_reported_recreation_ = false;
   }
 
   void take_pull(Cursor& cursor, Response& response) {
     const std::int64_t oldest = offset_in(response, "minOffset");
     const bool vouched_for = cursor.committed || cursor.landmark;
     cursor.end = offset_in(response, "maxOffset");
-    if (cursor.next > cursor.end || (!vouched_for && cursor.next > oldest)) return begin_anew(cursor);
+    if (cursor.next > cursor.end || (!vouched_for && cursor.next > oldest)) return restart_from_beginning(cursor);
     if (cursor.next != LogPlace::kOldest && cursor.next < oldest)
       losses_.push_back(loss_to_retention(
           topic_name() + ", queue " + std::to_string(cursor.queue.number) + " of " + cursor.queue.broker, cursor.next,
@@ -236,13 +237,13 @@ class Consumer final : public IConsumer {
     if (!cursor.landmark || offset_in(response, "minOffset") > cursor.landmark->offset)
       cursor.landmark.reset();  // The landmark is gone with all before it, so nothing can be skipped.
     else if (body.empty() || take_from(cursor, body).message.position != cursor.landmark->position)
-      return begin_anew(cursor);
+      return restart_from_beginning(cursor);
     cursor.checked = true;
   }
 
-  void begin_anew(Cursor& cursor) {
+  void restart_from_beginning(Cursor& cursor) {
     cursor = {cursor.queue, cursor.committed};
-    if (!std::exchange(said_anew_, true)) losses_.push_back(loss_of_topic(settings_.path));
+    if (!std::exchange(has_reported_recreation_, true)) losses_.push_back(loss_of_topic(settings_.path));
   }
 
   static Pulled take_from(const Cursor& cursor, std::string_view& bytes) {
@@ -277,7 +278,7 @@ class Consumer final : public IConsumer {
   std::vector<Cursor> cursors_;
   std::vector<std::pair<Cursor*, Landmark>> taken_;  ///< the messages of the last receive()
   std::vector<Loss> losses_;
-  bool said_anew_{false};  ///< The flag keeps each queue from reporting the same recreated topic.
+  bool has_reported_recreation_{false};  ///< The flag keeps each queue from reporting the same recreated topic.
 };
 
 }  // namespace

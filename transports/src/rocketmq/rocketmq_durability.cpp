@@ -1,3 +1,5 @@
+// Checks whether RocketMQ's brokers confirm a message before a disk or a replica has it, for `setup` and `doctor`.
+
 #include <set>
 
 #include "broker/durability.hpp"

@@ -1,4 +1,4 @@
-// Each message is a request of its own, to the queue that its key chooses.
+// The RocketMQ producer. It sends each message in a request of its own, to the queue that the message's key chooses.
 
 #include <algorithm>
 #include <unordered_map>

@@ -1,3 +1,5 @@
+// Encodes and decodes the frames, routes and messages of RocketMQ's remoting protocol. It does no I/O.
+
 #include "rocketmq/rocketmq_wire.hpp"
 
 #include <openssl/evp.h>

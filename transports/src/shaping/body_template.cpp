@@ -1,5 +1,8 @@
-// The library tells its source of values only a tag's name, and neither limits its work nor knows JSON. So each tag is
-// renamed to its number in a table that says what kind it is, how its value is escaped and what a round of it costs.
+// Renders the Mustache template of a destination (the options `template` and `template_file`) for an event.
+//
+// The Mustache library passes only a tag's name to its source of values. It can't escape for JSON, and does not limit
+// its work. So the template is rewritten once: each tag's name becomes an index into a table, which says what kind of
+// tag it is, how its value is escaped, and what it costs against the limit on work.
 
 #include "shaping/body_template.hpp"
 

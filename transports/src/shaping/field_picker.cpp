@@ -1,3 +1,5 @@
+// Implements the URL option `fields`, which keeps only the named members of a JSON payload.
+
 #include "shaping/field_picker.hpp"
 
 #include <algorithm>

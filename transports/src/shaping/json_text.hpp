@@ -43,7 +43,7 @@ class JsonStringState {
 
  private:
   bool inside_{false};
-  int escape_{0};  ///< The current escape lacks so many characters.
+  int escape_{0};  ///< The number of characters that the current escape still lacks.
 };
 
 }  // namespace waybill::transports

@@ -1,3 +1,6 @@
+// "Shaping" rewrites an event's payload just before it is sent, by the URL options `fields` and `template`. It is a
+// decorator around any transport. The stored event stays unchanged.
+
 #include "shaping/shaping.hpp"
 
 #include <algorithm>
@@ -140,7 +143,7 @@ class ShapingSender final : public ForwardingSender {
 
   PayloadShape& shape_;
   std::unordered_map<const BegunEvent*, Shaped> under_way_;
-  std::size_t growth_{0};  ///< By so many bytes the payloads under way are larger than the stored ones.
+  std::size_t growth_{0};  ///< How many bytes larger the payloads under way are than the stored ones.
 };
 
 class ShapingTransport final : public ITransport {
@@ -154,7 +157,7 @@ class ShapingTransport final : public ITransport {
     std::vector<Event> shaped;
     std::size_t bytes = 0;
     std::size_t most_bytes = kMostBatchGrowth;
-    // Until the transport has spoken, `delivered` marks the events that go to it.
+    // Until the inner transport has answered, `delivered` only marks the events that are passed to it.
     std::vector<Outcome> outcomes = deliver_in_order(events, [&](const Event& event) {
       if (&event != events.data() && (bytes > most_bytes || spent() > budget / 4))
         return Outcome::not_attempted("the batch has no room or time left for shaping");

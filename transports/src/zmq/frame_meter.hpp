@@ -1,5 +1,6 @@
 #pragma once
-// Follows the frames in the bytes that a peer sends (https://rfc.zeromq.org/spec/37), without keeping any of them.
+// Measures the frames in the bytes that a ZeroMQ peer sends (https://rfc.zeromq.org/spec/37), without keeping them, so
+// that a Gate can limit a peer's memory use.
 
 #include <algorithm>
 #include <cstddef>

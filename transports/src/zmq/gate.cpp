@@ -1,3 +1,5 @@
+// A proxy between a ZeroMQ socket and its peers that applies backpressure. gate.hpp explains why it is needed.
+
 #include "zmq/gate.hpp"
 
 #include <poll.h>

@@ -1,5 +1,6 @@
 #pragma once
-// A gate bounds what waits in a ZeroMQ socket, by passing its peers' bytes on only while there is room for them.
+// A Gate is a proxy in front of a ZeroMQ socket. It bounds the memory of the messages that wait in the socket, by
+// passing its peers' bytes on only while there is room. It is unrelated to the relay's flow control, waybill::Gate.
 //
 // libzmq's own limit, ZMQ_RCVHWM, can't be used. If a connection ends while that limit holds its input back, the next
 // heartbeat (PING) in the input aborts the process (libzmq's issue 4364). Nor does that limit count the frames of a
@@ -23,7 +24,7 @@
 
 namespace waybill::transports {
 
-/// For a gate that peers connect to.
+/// The listening socket and the limits of a gate that peers connect to.
 struct Entrance {
   OwnedDescriptor listening;
   std::size_t most_waiting_bytes{0};  ///< of all peers together; each frame counts 128 more than its size

@@ -1,3 +1,6 @@
+// Combines a subscriber's ZeroMQ sockets and a timer into one epoll descriptor, which an application's event loop can
+// poll.
+
 #include "zmq/readiness.hpp"
 
 #include <sys/epoll.h>

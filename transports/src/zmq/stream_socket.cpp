@@ -1,3 +1,5 @@
+// Listens at ZeroMQ's endpoints (tcp:// and ipc://) and connects to them with plain system sockets, for the Gate.
+
 #include "zmq/stream_socket.hpp"
 
 #include <netdb.h>
