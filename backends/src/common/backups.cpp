@@ -66,7 +66,8 @@ void DraftFile::write(std::string_view bytes) { write_all(file_, bytes, target_)
 
 void DraftFile::publish() {
   if (::fsync(file_) != 0) throw_file_error("write", target_);
-  // A link replaces nothing. Where the file system has no links, a look just before the renaming has to do.
+  // Unlike rename(), link() fails if the target exists. On a file system without links, the best that can be done is to
+  // check for the target just before renaming.
   if (!replaces_ && ::link(path_.c_str(), target_.c_str()) == 0) {
     ::unlink(path_.c_str());
   } else {

@@ -38,10 +38,10 @@ class DraftFile {
 [[noreturn]] void throw_file_error(const std::string& doing, const std::string& path);
 /// `path` names the file in an error.
 void write_all(int file, std::string_view bytes, const std::string& path);
-/// Makes it durable that the file is there.
+/// Syncs the folder that contains `path`, so that the file's name survives a power cut.
 void sync_folder_of(const std::string& path);
-/// Returns the names of the delivery tables of all its filters, of the user's table, and of the tables of copies if it
-/// needs them. The last one has the model's events.
+/// Returns the tables that belong to an existing table's mapping: the delivery tables of all its filters, the user's
+/// table, and the tables of copies if it needs them. The last name is the table from which events are read.
 [[nodiscard]] std::vector<std::string> tables_of(Statements& statements, const TableModel& model);
 /// Gives new event numbers to the keys that the backup lacks, since they may have been used after it was taken. This
 /// affects numbers that are made of keys. Call it in the transaction of a restore.
@@ -51,7 +51,7 @@ void renumber_lost_keys(Statements& statements, Timestamp now);
 std::string note_restore(Statements& statements, Timestamp now, const std::string& taken, const std::string& more = {});
 /// Splits a note of the form `TIME: TEXT`. One without that separator is returned as both parts.
 [[nodiscard]] std::pair<std::string_view, std::string_view> time_and_text(std::string_view note);
-/// Returns such a note if its time is within the last 30 days.
+/// Returns the metadata entry `name`, of the form `TIME: TEXT`, if its time is within the last 30 days.
 [[nodiscard]] std::optional<std::string> recent_note(Statements& statements, std::string_view name, Timestamp now);
 /// Adds a finding if the store was restored within the last 30 days.
 void add_restore_finding(Statements& statements, Timestamp now, std::vector<Finding>& findings);

@@ -1,5 +1,6 @@
 #pragma once
-// How many unfinished events a buffer keeps that drops its oldest ones, and how it tells of the others.
+// Helpers for a store that is a bounded buffer (`max_events`, `max_bytes`) and drops undelivered events when it is
+// full: how many events it may keep, and the warning about those that it drops.
 
 #include <algorithm>
 #include <cstdint>
@@ -10,8 +11,11 @@
 
 namespace waybill::backends {
 
-/// Events in progress can't be dropped, and after a power cut they may hold every place until their leases end. They
-/// must not push out the events of the call that is appending, so the buffer may be above its limit by that many.
+/// Returns how many unfinished events the buffer may hold after a call that has appended `appended` events.
+///
+/// That is normally `max_events`. But events in progress can't be dropped, and after a power cut they may fill the
+/// buffer until their leases expire. They must not push out the events that were just appended, so the limit then
+/// grows.
 [[nodiscard]] constexpr std::uint64_t buffer_places(std::uint64_t max_events, std::uint64_t in_progress,
                                                     std::uint64_t appended) noexcept {
   return std::max(max_events, in_progress + std::min(appended, max_events));

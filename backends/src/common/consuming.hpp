@@ -1,5 +1,6 @@
 #pragma once
-// Implements IConsumingStore for all SQL stores.
+// Implements IConsumingStore for all SQL stores. A consumer of a broker uses it to store an unusable message as a dead
+// event, and to record in the inbox which messages it has handled.
 
 #include <span>
 #include <string>

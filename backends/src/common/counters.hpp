@@ -1,11 +1,13 @@
 #pragma once
-// Counters and notes (named metadata entries). Each event table has its own set.
+// Reads and writes a store's counters (such as the number of purged events) and its metadata entries, which the code
+// calls notes. Each event table has its own set of both, told apart by a suffix in their names.
 
 #include "common/open_store.hpp"
 
 namespace waybill::backends {
 
-/// The counter holds a time in microseconds. It shares its page with `dropped`, so it costs a full buffer no write.
+/// The time of the last drop, in microseconds. It is a counter so that it shares a database page with `dropped`, and
+/// costs a full buffer no extra write.
 inline constexpr std::string_view kLastDropCounter = "last_drop";
 /// These two count the events that all salvages of a SQLite file have lost, and hold the time of the last one in
 /// microseconds. They belong to the whole file, so they have these names for every table.

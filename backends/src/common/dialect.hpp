@@ -15,7 +15,8 @@ namespace waybill::backends {
 
 class ColumnTimes;
 
-/// Immutable, with one instance for each database. Nothing has a default, so a new dialect must decide every point.
+/// Generates the SQL fragments that differ between SQLite, MySQL and PostgreSQL. It is immutable, with one instance for
+/// each database. No method has a default, so that a new database must decide every point.
 ///
 /// Arguments and results are SQL unless noted otherwise. A Column belongs to the user's table, whose alias is `t`. No
 /// expression may fail, whatever a row contains, because that would fail the statement for all rows.
@@ -139,7 +140,11 @@ class Dialect {
   /// Returns the text that is bound to find these bytes in a column that may hold bytes.
   [[nodiscard]] virtual std::string bytes_parameter(std::string_view bytes) const = 0;
 
-  // Tables of copies.
+  // Tables of copies: a trigger copies the rows of some existing tables into a table of Waybill's (adopted_copies.hpp).
+  //
+  // Returns a column's copy, with the type that `table_columns` will report. If the database refused a copied value,
+  // the application's INSERT would fail. So bytes and times keep their kind, and all else becomes a text of any length,
+  // except numbers with which waybill `calculates`.
 
   /// Returns a column's copy, with the type that `table_columns` will report. If the database refused a copied value,
   /// the application's INSERT would fail. So bytes and times keep their kind, and all else becomes a text of any

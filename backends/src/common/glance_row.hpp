@@ -1,5 +1,6 @@
 #pragma once
-// Reads event summaries (Glance) for a scan. The columns are kEventColumns, with the unused texts left empty.
+// Reads event summaries (the type Glance) for a search through many events. A summary has the labels that a search
+// looks at, and no payload or headers.
 
 #include <string>
 
@@ -9,6 +10,8 @@
 
 namespace waybill::backends {
 
+/// Returns the SELECT list for read_glance(). It has the columns of kEventColumns in the same positions, with an empty
+/// text in place of each one that a summary does not need.
 [[nodiscard]] inline std::string glance_columns(const TableTexts& texts) {
   std::string columns = texts.listed_columns(false);
   for (const std::string_view name : {" event_source,", " routing_key,", " event_headers,", " locked_by,", " remark,"})

@@ -1,15 +1,17 @@
 #pragma once
-// An open SQL store: a connection that reopens itself, its transactions and its table.
+// The interface through which the code in common/ uses a SQLite, MySQL or PostgreSQL store.
 
 #include "common/claim/passed_rows.hpp"
 #include "common/table.hpp"
 
 namespace waybill::backends {
 
-/// Upkeep runs in the foreground while a user waits for it, or else after IStoreCare::work_in_background().
+/// Maintenance runs in the foreground while a user waits for it, and in the background after
+/// IStoreCare::work_in_background().
 enum class Priority { foreground, background };
 
-/// Raises `depth` while it lives. A store must not replace its connection under work that is nested in other work.
+/// Increments `depth` for its lifetime, so that a store can tell nested work from outermost work. Only outermost work
+/// may replace a broken connection, because outer work still refers to the old one.
 class WorkLevel {
  public:
   explicit WorkLevel(int& depth) : depth_(++depth) {}
@@ -21,8 +23,11 @@ class WorkLevel {
   int& depth_;
 };
 
-/// Thread-confined. A connection that breaks is reopened, so keep no reference into table() between pieces of work.
-/// Work may be rolled back and run again. `doing` names the work at the start of its error messages.
+/// An open SQL store: a connection, its transactions, and the table of events. Thread-confined.
+///
+/// All database work is passed as a function to guarded(), read() or write(). The store may roll that function back and
+/// run it again, and it reopens a connection that breaks, so keep no reference into table() between two calls. `doing`
+/// names the work at the start of its error messages.
 class OpenStore {
  public:
   using Task = std::function<void()>;

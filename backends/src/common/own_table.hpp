@@ -9,7 +9,8 @@
 
 namespace waybill::backends {
 
-/// Each dialect adds append() and its findings.
+/// Implements Table for biz_outbox_event. The outbox needs no mapping, so one set of statements serves all purposes.
+/// Each database derives from it to add append() and the findings that `waybill doctor` reports.
 class OwnTable : public Table {
  public:
   explicit OwnTable(Statements& statements)

@@ -1,11 +1,15 @@
 #pragma once
-// Keeps replay positions rising when the clock goes back. A position is the time of a claim (published.hpp).
+// Keeps the order of a replay stable when the clock is set back.
+//
+// A reader replays delivered events in the order of their positions, and a position is the time of the event's claim
+// with its id (published.hpp). If a claim got an earlier time than the one before it, a reader that has already passed
+// that time would miss the event. So such a claim gets a time just after the last position.
 
 #include "common/open_store.hpp"
 
 namespace waybill::backends {
 
-/// Makes later claims keep the positions rising. A store that is never replayed keeps the clock's own times.
+/// Records that the store has been replayed, which turns the adjustment on. Until then, claims keep the clock's times.
 void mark_replayed(OpenStore& store);
 /// Returns the position of the last event that was archived or purged.
 [[nodiscard]] Position last_gone(Statements& statements);

@@ -27,7 +27,7 @@ Attempt read_attempt(const Statement& row) {
 bool has_known_status(const Statement& row) { return !row.is_null(0) && row.count(0) < kAllStatuses.size(); }
 
 /// Prepares a sample without headers: every relay takes samples, also on a device, and headers may have 64 KiB.
-Statement& sampling(Statements& view, std::string_view name) {
+Statement& sample_query(Statements& view, std::string_view name) {
   const std::string columns = replaced_everywhere(view.texts().listed_columns(false), "event_headers", "NULL");
   return view.get(view.text(name), nullptr, {{"columns", columns}});
 }
@@ -36,8 +36,8 @@ bool is_id_before(Table& table, std::int64_t a, std::int64_t b) {
   return table.traits().signed_ids ? a < b : table.rows().driver().id_before(a, b);
 }
 
-/// Passes on the statements that count a huge backlog's table in slices of ids, and returns whether it has one. On a
-/// server that must look up each row of its index, a single statement would outlast the timeout.
+/// If the backlog is huge, calls `use` with one counting statement for each slice of ids, and returns true. On a server
+/// that must look up each row of its index, a single statement would outlast the timeout.
 template <class Use>
 bool count_in_slices(Table& table, const Use& use) {
   constexpr std::size_t kHugeBacklog = 500'000;
@@ -88,7 +88,7 @@ std::vector<AttemptOfEvent> recent_attempts_of(Table& table, std::size_t limit) 
 }
 
 std::vector<Event> sample_by_indexes(Statements& view, std::size_t limit) {
-  std::vector<Event> events = rows_of(sampling(view, "sample_backlog").add(limit, limit, limit, limit), read_event);
+  std::vector<Event> events = rows_of(sample_query(view, "sample_backlog").add(limit, limit, limit, limit), read_event);
   std::erase_if(events, [](const Event& event) { return is_dead(event); });
   const auto id_before = view.driver().id_before;
   std::sort(events.begin(), events.end(), [&](const Event& a, const Event& b) { return id_before(a.id, b.id); });
@@ -100,7 +100,7 @@ std::vector<Event> completed_sample(Table& table, std::vector<Event> front, std:
   const auto waiting = static_cast<std::size_t>(std::count_if(front.begin(), front.end(), waits));
   if (waiting == limit || (front.size() < limit && !table.traits().late_ids)) return front;
   Statements& view = table.view(View::unfinished);
-  std::vector<Event> more = rows_of(sampling(view, "sample_waiting").add(now, limit), read_event);
+  std::vector<Event> more = rows_of(sample_query(view, "sample_waiting").add(now, limit), read_event);
   const std::vector<std::int64_t> known = ids_of(front);
   std::erase_if(more, [&](const Event& event) { return std::count(known.begin(), known.end(), event.id) != 0; });
   std::sort(more.begin(), more.end(), [&](const Event& a, const Event& b) {
@@ -120,8 +120,8 @@ std::vector<ChannelBacklog> count_by_channel(Table& table) {
 std::optional<Timestamp> create_time_of(Table& table, std::optional<std::int64_t> id) {
   if (!id) return std::nullopt;
   if (*id == 0 && table.traits().late_ids) return first_time(table.view(View::unfinished).named("adopted_oldest"));
-  Statement& look = table.view(View::unfinished).named("create_time_of");
-  return first_time(table.add_key(look, *id));
+  Statement& query = table.view(View::unfinished).named("create_time_of");
+  return first_time(table.add_key(query, *id));
 }
 
 Stats stats_of(Table& table, Statement& counts) {

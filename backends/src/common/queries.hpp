@@ -10,8 +10,9 @@ namespace waybill::backends {
 [[nodiscard]] std::vector<AttemptOfEvent> recent_attempts_of(Table& table, std::size_t limit);
 /// Implements IEventQueries::sample_backlog() for a table that has the usual indexes.
 [[nodiscard]] std::vector<Event> sample_by_indexes(Statements& view, std::size_t limit);
-/// Implements sample_backlog() for a table without those indexes. Adds to `front`, the first `limit` events by id, the
-/// events that wait behind scheduled ones, and last the rows that have no id yet, with the id 0.
+/// Implements sample_backlog() for a table without those indexes. `front` holds the first `limit` events by id, which
+/// may all be scheduled for later. The result adds the waiting events after them, and last the rows that have no id
+/// yet, with the id 0.
 [[nodiscard]] std::vector<Event> completed_sample(Table& table, std::vector<Event> front, std::size_t limit,
                                                   Timestamp now);
 [[nodiscard]] std::vector<ChannelBacklog> count_by_channel(Table& table);

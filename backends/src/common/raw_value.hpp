@@ -1,9 +1,10 @@
 #pragma once
-// The payload and the headers of an adopted table's row leave the database as the column has them, and become JSON
-// here. The databases' own JSON functions round numbers, sort members and disagree on what JSON is.
+// Turns the payload and the headers of an existing table's row into JSON.
 //
-// The SQL value is kRawMark, any items, and the column's value. An item is a letter, hexadecimal digits and a comma.
-// The column's value is a letter and all that follows it.
+// The values leave the database unchanged and are converted here, because the databases' own JSON functions round
+// numbers, sort members and disagree on what valid JSON is. To carry the mapping's settings along, the SELECT builds
+// one string: kRawMark, then any number of items, then the column's value. An item is a RawItem letter, hexadecimal
+// digits and a comma. The column's value is a RawKind letter and all that follows it.
 
 #include <optional>
 #include <string>
@@ -53,7 +54,8 @@ struct RawValue {
 [[nodiscard]] std::optional<std::string> bytes_of_hex(std::string_view digits);
 
 inline constexpr std::size_t kUuidBytes = 16;
-/// Bytes in a column for text: sixteen that are no plain text as a UUID, UTF-8 as it is. nullopt: neither.
+/// Converts bytes from a column that is mapped to a text field. Sixteen bytes that are not plain text become a UUID,
+/// and UTF-8 is kept. Returns nullopt for anything else.
 [[nodiscard]] std::optional<std::string> text_of_bytes(std::string_view bytes);
 
 }  // namespace waybill::backends

@@ -33,12 +33,15 @@
 
 namespace waybill::backends {
 
-/// `Store` is a dialect's OpenStore, and the functions that take it are in its namespace. Those that write open their
-/// own transactions, since a full disk or a lost COMMIT may take several. Use one repository per thread.
+/// Implements IEventRepository once for SQLite, MySQL and PostgreSQL. Use one repository per thread.
 ///
-/// The dialect's functions get valid requests, limits above 0, and filters that match only what the command may change.
-/// Queries run within read(), findings_of() within guarded(). scan_events() advances its page with each event, so that
-/// repeated work visits none twice. times_of() gets the mode of the opening. In the foreground, roll_up() is told
+/// `Store` is the database's OpenStore. Calls such as claim_events(store_, ...) are found by argument-dependent lookup
+/// in its namespace (see sqlite_operations.hpp and remote_operations.hpp). The functions that write open their own
+/// transactions, since a full disk or a lost COMMIT may take several.
+///
+/// Those functions get valid requests, limits above 0, and filters that match only what the command may change. Queries
+/// run within read(), findings_of() within guarded(). scan_events() advances its page with each event, so that repeated
+/// work visits none twice. times_of() gets the mode in which the store was opened. In the foreground, roll_up() is told
 /// whether it `audits`: whether it searches all events for those that the cursor has missed.
 template <class Store>
 class SqlRepository final : public IEventRepository,
@@ -226,17 +229,17 @@ class SqlRepository final : public IEventRepository,
     });
   }
   RollupResult rollup(std::size_t limit) override {
-    const bool rests = priority_ == Priority::background;
-    if (limit == 0 || (rests && rollup_rest_.lasts_at(now()))) return {};
+    const bool is_throttled = priority_ == Priority::background;
+    if (limit == 0 || (is_throttled && rollup_throttle_.is_paused_at(now()))) return {};
     // Maintenance asks every table, and an existing one has no daily counts.
-    if (rests && !store_.guarded("rollup", [&] { return store_.table().traits().archive; })) return {};
+    if (is_throttled && !store_.guarded("rollup", [&] { return store_.table().traits().archive; })) return {};
     times_->before_rollup();
     const RollupResult result = roll_up(store_, limit, priority_, !rollup_has_more_);
     rollup_has_more_ = result.more;
-    if (rests && !result.more) {
+    if (is_throttled && !result.more) {
       const Timestamp time = now();
       const std::string blocks = note(notes::kCountBlocks).value_or("");
-      rollup_rest_.begin(time, rows_of_each_rollup(blocks, time), std::chrono::hours{1});
+      rollup_throttle_.begin(time, rows_of_each_rollup(blocks, time), std::chrono::hours{1});
     }
     return result;
   }
@@ -358,9 +361,10 @@ class SqlRepository final : public IEventRepository,
     return changed;
   }
 
-  class Subscribed final : public SqlSubscriptionTables {
+  /// Supplies the parts of the subscription tables that depend on the database.
+  class StoreSubscriptionTables final : public SqlSubscriptionTables {
    public:
-    Subscribed(Store& store, StoreTimes& times) : SqlSubscriptionTables(store), store_(store), times_(times) {}
+    StoreSubscriptionTables(Store& store, StoreTimes& times) : SqlSubscriptionTables(store), store_(store), times_(times) {}
     void create() override { create_subscription_tables(store_); }
     std::optional<Timestamp> now() override { return store_.now_in_transaction(); }
     std::optional<std::int64_t> commits() override { return store_.commits(); }
@@ -377,9 +381,10 @@ class SqlRepository final : public IEventRepository,
     StoreTimes& times_;
   };
 
-  class Unclaimed final : public SqlWriteOnceTable, public detail::IDeferredIndex {
+  /// Supplies the parts of write-once delivery that depend on the database.
+  class StoreWriteOnceTable final : public SqlWriteOnceTable, public detail::IDeferredIndex {
    public:
-    Unclaimed(Store& store, StoredAges& ages, RefusedRows& refused)
+    StoreWriteOnceTable(Store& store, StoredAges& ages, RefusedRows& refused)
         : SqlWriteOnceTable(store), store_(store), ages_(ages), refused_(refused) {}
     bool is_deferred() override {
       if constexpr (requires { is_order_index_deferred(store_); }) return is_order_index_deferred(store_);
@@ -415,19 +420,19 @@ class SqlRepository final : public IEventRepository,
   bool may_have_local_times_{!times_->counts_only() &&
                              !store_.guarded("time zone", [this] { return times_->is_zone_told(); })};
 #ifndef WAYBILL_WITHOUT_SUBSCRIPTIONS
-  Subscribed subscription_tables_{store_, *times_};
+  StoreSubscriptionTables subscription_tables_{store_, *times_};
 #endif
   std::unique_ptr<WaitRows> waits_{waits_of(store_)};
   ClockWatch clock_watch_{store_.options().clock.get(), store_.options().log};
   ZoneWatch zone_watch_{store_, *this, *times_, store_.options().clock.get(), store_.options().log};
   StoredAges ages_{store_, *this};
   RefusedRows refused_{store_, store_.options().table.has_value(), store_.options().log, writes()};
-  Unclaimed write_once_table_{store_, ages_, refused_};
+  StoreWriteOnceTable write_once_table_{store_, ages_, refused_};
   SavedCursor saved_cursor_{store_, [this]() -> NewEventCursor& { return store_.scanner().cursor(); }};
   DueRows due_rows_{store_, *this};
-  RereadRest rollup_rest_;
+  RereadThrottle rollup_throttle_;
   Priority priority_{Priority::foreground};
-  bool rollup_has_more_{false};  ///< A series of calls audits once.
+  bool rollup_has_more_{false};  ///< The last rollup left work, so the next continues it without another audit.
   bool replayed_{false};
 };
 

@@ -15,8 +15,8 @@
 
 namespace waybill::backends {
 
-/// Parameters are added in the order of their placeholders. Added text must stay alive until the statement has run and
-/// its rows are read. It is confined to its connection's thread, and throws StorageError.
+/// A prepared statement. Parameters are added in the order of their placeholders, and added text must stay alive until
+/// the statement has run and its rows are read. It is confined to its connection's thread, and throws StorageError.
 class Statement {
  public:
   enum class Type { null, integer, text, bytes, other };

@@ -17,7 +17,8 @@ class Dialect;
 class Statements;
 class TimeZone;
 
-/// A connection, waybill's own or the caller's, and the SQL of its dialect.
+/// What Statements needs from a database: a way to run SQL on one connection (Waybill's own or the caller's), and the
+/// query texts and conventions of that database.
 struct Driver {
   const Dialect* dialect;  ///< The dialect lives as long as the program.
   std::function<std::unique_ptr<Statement>(const std::string& sql)> prepare;

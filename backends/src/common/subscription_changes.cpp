@@ -9,12 +9,13 @@
 namespace waybill::backends {
 namespace {
 
-/// Calls `tell` if the table has subscriptions. A database user with privileges on the events alone can still deliver
-/// and purge them; the subscriptions then notice it later, in their search through the whole table.
-template <class Tell>
-void if_subscribed(Statements& statements, const std::string& event_table, Tell tell) {
+/// Calls `notify` if the table has subscriptions, and ignores missing privileges. A database user with privileges on
+/// the events alone can thus still deliver and purge them. The subscriptions notice that later, in their search through
+/// the whole table.
+template <class Notify>
+void if_subscribed(Statements& statements, const std::string& event_table, Notify notify) {
   tolerating({ErrorCode::denied}, [&] {
-    if (has_subscriptions(statements, event_table)) tell();
+    if (has_subscriptions(statements, event_table)) notify();
   });
 }
 
@@ -43,8 +44,8 @@ void note_claimed(Table& table, std::span<const Event> events) {
     std::vector<std::int64_t> unoffered;
     in_parts(events, [&](std::span<const Event> part) {
       std::unordered_map<std::int64_t, std::string> marks;
-      Statement& look = statements.named_list("marks_among", part.size());
-      for (const Query row(look.add(name).add_list(part, std::mem_fn(&Event::id))); row->next();)
+      Statement& query = statements.named_list("marks_among", part.size());
+      for (const Query row(query.add(name).add_list(part, std::mem_fn(&Event::id))); row->next();)
         marks.emplace(row->integer(0), row->text(1).substr(0, kMarkPrefixBytes));
       for (const Event& event : part)
         if (const auto mark = marks.find(event.id);

@@ -1,6 +1,10 @@
 #pragma once
-// Claims, cancellations and upkeep use these functions, in their own transactions, to inform a table's subscriptions.
-// If the table has none, each function costs one read of a note.
+// Tells the subscriptions of a table about changes to its events. Claims, cancellations and maintenance call these
+// functions within their own transactions. If the table has no subscriptions, each function costs one read of a
+// metadata entry.
+//
+// An event has been "offered" once a relay has checked it against the subscriptions' filters and written its fan-out
+// record, which the tables call a mark.
 
 #include <bit>
 
@@ -15,7 +19,8 @@ namespace waybill::backends {
 /// Returns false for a user's table, whose create_time may be a column that the server sets at each update.
 [[nodiscard]] inline bool has_fixed_create_time(const Table& table) { return table.traits().name.empty(); }
 
-/// Queues the events that were not offered yet as changed, since no search by status finds them once finished.
+/// Adds the claimed events that have not been offered yet to the queue of changed events. The search for new events
+/// only finds pending ones, so it would miss these once they are finished.
 void note_claimed(Table& table, std::span<const Event> events);
 /// Queues the events as changed, so that their deliveries follow when they are cancelled or replaced.
 void note_changed(Table& table, std::span<const std::int64_t> ids);

@@ -43,8 +43,8 @@ auto read_among(Statements& statements, std::string_view name, const Key& key, S
                 Read read) {
   std::vector<std::invoke_result_t<Read, const Statement&>> found;
   in_parts(ids, [&](auto part) {
-    Statement& look = statements.named_list(name, part.size());
-    for (const Query row(look.add(key).add_list(part)); row->next();) found.push_back(read(*row));
+    Statement& query = statements.named_list(name, part.size());
+    for (const Query row(query.add(key).add_list(part)); row->next();) found.push_back(read(*row));
   });
   return found;
 }
@@ -57,9 +57,9 @@ std::vector<Row> in_order(const Statements& statements, std::vector<Row> rows) {
 }
 
 /// Returns the subscription and the time of each row that has one.
-SubscriptionRows::BySubscription<Timestamp> times_of(Statement& look) {
+SubscriptionRows::BySubscription<Timestamp> times_of(Statement& query) {
   SubscriptionRows::BySubscription<Timestamp> times;
-  for (const Query row(look); row->next();)
+  for (const Query row(query); row->next();)
     if (!row->is_null(1)) times.emplace_back(row->integer(0), time_in(*row, 1));
   return times;
 }
@@ -116,10 +116,10 @@ std::vector<std::int64_t> still_unowed(Table& table, std::vector<std::int64_t> i
   std::vector<std::int64_t> free;
   in_parts(ids, [&](std::span<const std::int64_t> part) {
     const std::string places = list_of(std::vector<std::string>(part.size(), "?"));
-    const auto look = table.upkeep().prepare(table.upkeep().text("still_unowed"),
+    const auto query = table.upkeep().prepare(table.upkeep().text("still_unowed"),
                                              {{"list", places}, {"unowed", " AND " + condition}});
-    for (const std::int64_t id : part) table.add_key(*look, id);
-    for (const std::int64_t id : integers(*look)) free.push_back(id);
+    for (const std::int64_t id : part) table.add_key(*query, id);
+    for (const std::int64_t id : integers(*query)) free.push_back(id);
   });
   return free;
 }
@@ -173,9 +173,9 @@ SubscriptionRows::Ids SqlSubscriptionTables::event_ids(const Walk& walk) {
 }
 
 SubscriptionRows::Ids SqlSubscriptionTables::unmarked(Id first, Id last, std::size_t limit) {
-  Statement& look = open_.table().view(View::listed).named("unmarked_ids");
-  for (const Id end : {first, last}) open_.table().add_key(look, end);
-  return integers(look.add(event_table(), limit));
+  Statement& query = open_.table().view(View::listed).named("unmarked_ids");
+  for (const Id end : {first, last}) open_.table().add_key(query, end);
+  return integers(query.add(event_table(), limit));
 }
 
 std::vector<SubscriptionRows::Row> SqlSubscriptionTables::rows() {
@@ -356,14 +356,14 @@ auto SqlSubscriptionTables::fronts(const BySubscription<std::size_t>& limits) ->
   std::vector<Front> found(limits.size());
   query_each(
       statements, "queue_front", limits.size(),
-      [&](Statement& look, std::size_t at, bool pads) { look.add(limits[at].first, pads ? 0 : limits[at].second); },
+      [&](Statement& query, std::size_t at, bool is_padding) { query.add(limits[at].first, is_padding ? 0 : limits[at].second); },
       [&](const Statement& row, std::size_t at) {
         found[at].queued.push_back({row.integer(1), time_in(row, 2)});
       });
   std::map<Id, Timestamp> dues;
   in_parts(limits, [&](auto part) {
-    Statement& look = statements.named_list("held_first_dues", part.size());
-    for (const auto& due : times_of(look.add_list(part, [](const auto& one) { return one.first; }))) dues.insert(due);
+    Statement& query = statements.named_list("held_first_dues", part.size());
+    for (const auto& due : times_of(query.add_list(part, [](const auto& one) { return one.first; }))) dues.insert(due);
   });
   for (std::size_t at = 0; at < limits.size(); ++at) {
     found[at].queued = in_order(statements, std::move(found[at].queued));  // A UNION promises no order.
@@ -419,8 +419,8 @@ auto SqlSubscriptionTables::history_pages_between(IdList subscriptions, Id first
   for (const Id id : subscriptions) tables.emplace_back(by_table.emplace(history_table(id), id).first->first);
   BySubscription<HistoryPage> found;
   in_parts(tables, [&](auto part) {
-    Statement& look = open_.rows().named_list("marks_between", part.size());
-    for (const Query row(look.add_list(part).add_id(first).add_id(last)); row->next();)
+    Statement& query = open_.rows().named_list("marks_between", part.size());
+    for (const Query row(query.add_list(part).add_id(first).add_id(last)); row->next();)
       if (const auto table = by_table.find(row->text(0)); table != by_table.end())
         found.emplace_back(table->second, HistoryPage{row->integer(1), std::string(row->text(2))});
   });

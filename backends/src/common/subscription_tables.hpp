@@ -1,5 +1,6 @@
 #pragma once
-// The subscription tables of an SQL store, and the conditions that keep upkeep from removing what they need.
+// The subscription tables of an SQL store, and the conditions that keep maintenance from removing an event that a
+// subscription still needs. Such an event is called "owed" here, and any other "unowed".
 
 #include <bit>
 
@@ -8,14 +9,16 @@
 
 namespace waybill::backends {
 
-/// Returns the condition that no subscription needs the event, or nothing if the table has no subscriptions.
+/// Returns an SQL condition that is true if no subscription needs the event. It is empty if the table has no
+/// subscriptions.
 [[nodiscard]] std::string unowed(Table& table, std::string_view event_id = "biz_outbox_event.id");
 /// Returns the same for Table::upkeep(), or for biz_outbox_event on any connection.
 [[nodiscard]] std::string unowed(Statements& statements);
 /// Keeps others from changing what the table's subscriptions need, until the transaction ends.
 void lock_subscriptions(Table& table);
-/// Returns the ids that no subscription needs even now, since a replay may have queued one after it was found. Call it
-/// in the transaction that removes them: it takes the subscriptions' lock, which holds replays off until then.
+/// Checks again which of these events no subscription needs, and returns them. A replay may have queued an event since
+/// it was selected for removal. Call it in the transaction that removes them: it takes the subscriptions' lock, which
+/// keeps replays out until that ends.
 [[nodiscard]] std::vector<std::int64_t> still_unowed(Table& table, std::vector<std::int64_t> ids);
 /// Like Statements::get(), for a query whose WHERE ends in {unowed}. `table` must be a constant.
 [[nodiscard]] Statement& unless_owed(Statements& statements, std::string_view text, const std::string& condition,
@@ -37,13 +40,14 @@ void query_each(Statements& statements, std::string_view name, std::size_t count
   for (std::size_t first = 0; first < count; first += at_once) {
     const std::size_t items = std::min(count - first, at_once);
     const std::size_t padded = std::bit_ceil(items);
-    Statement& look = statements.get_union(statements.text(name), padded);
-    for (std::size_t at = 0; at < padded; ++at) add(look, first + std::min(at, items - 1), at >= items);
-    for (const Query row(look); row->next();) read(*row, first + static_cast<std::size_t>(row->count(0)));
+    Statement& query = statements.get_union(statements.text(name), padded);
+    for (std::size_t at = 0; at < padded; ++at) add(query, first + std::min(at, items - 1), at >= items);
+    for (const Query row(query); row->next();) read(*row, first + static_cast<std::size_t>(row->count(0)));
   }
 }
 
-/// SqlRepository adds the methods that depend on the dialect: creating the tables, waiting and listing events.
+/// Implements ISubscriptionTables, which documents the methods, with the queries in subscriptions.sql. SqlRepository
+/// adds the methods that depend on the database: creating the tables, waiting and listing events.
 class SqlSubscriptionTables : public ISubscriptionTables {
  public:
   explicit SqlSubscriptionTables(OpenStore& store) : open_(store) {}

@@ -1,5 +1,6 @@
 #pragma once
-// The table that a store delivers from: waybill's own (own_table.hpp) or one of the user's (adopted_store.hpp).
+// The interface to the table that a store delivers from. That is either Waybill's own outbox (own_table.hpp), or an
+// existing table of the application's (adopted_store.hpp).
 
 #include <set>
 
@@ -23,6 +24,10 @@ struct Batch {
   bool may_drop{true};                    ///< If not, a full buffer refuses the batch whatever its `on_full` says.
 };
 
+/// Hides where a store keeps its events and their delivery state, so that claims, queries and maintenance are written
+/// once. In Waybill's own outbox both are in one row. For an existing table, the state is in a separate delivery table,
+/// and rows(), view() and upkeep() refer to different tables.
+///
 /// A Table belongs to one connection and is thread-confined. Its methods run within the store's transactions.
 class Table {
  public:
@@ -97,11 +102,11 @@ class Table {
   virtual void rolled_back() noexcept {}
   /// Reports that another connection has committed since the last claim. Stores that can't tell never call it.
   virtual void note_commit() noexcept {}
-  /// Returns a number that changes when there may be events that are not in rows() yet.
-  [[nodiscard]] virtual std::int64_t sign() { return 0; }
-  /// Returns a number that changes when there may be events that sign() misses, and 0 if there are none. It may take as
-  /// long as a search of the table.
-  [[nodiscard]] virtual std::int64_t late_sign() { return 0; }
+  /// Returns a change token: a number that changes when there may be events that are not in rows() yet.
+  [[nodiscard]] virtual std::int64_t change_token() { return 0; }
+  /// Returns a second change token for the events that change_token() misses, such as late commits, or 0 if there are
+  /// none. It may take as long as a search of the table.
+  [[nodiscard]] virtual std::int64_t late_change_token() { return 0; }
   /// Registers new rows in rows() as a claim would, and returns whether there may be more. Unless it `waits`, it leaves
   /// that to another connection that is already doing so.
   virtual bool discover(bool /*waits*/) { return false; }
@@ -119,10 +124,11 @@ class Table {
   }
   /// Returns the number of values in a KeyBound, or 0 if the key allows no bounds.
   [[nodiscard]] virtual std::size_t bound_columns() const { return 1; }
-  /// Returns a query of the first keys, each with the time at which its row finished, or nullptr if there is an
-  /// archive.
+  /// Returns a query for the first `limit` keys within `keys`, each with the time at which its row finished. Returns
+  /// nullptr for a table with an archive, for which the caller uses the standard query.
   [[nodiscard]] virtual Statement* finish_times(const KeyBounds& /*keys*/, std::size_t /*limit*/) { return nullptr; }
-  /// Does WrongTimesLog::Redate without an archive, and returns the count. It only changes times that waybill writes.
+  /// Implements WrongTimesLog::Redate for a table without an archive, and returns how many rows it changed. It only
+  /// changes times that Waybill writes.
   virtual std::size_t redate(const WrongTimes& /*wrong*/, Timestamp /*time*/, std::size_t /*most*/) { return 0; }
   /// Returns the latest time among its newest events, which must therefore have passed.
   [[nodiscard]] virtual std::optional<Timestamp> latest_change() { return std::nullopt; }

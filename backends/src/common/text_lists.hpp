@@ -1,5 +1,5 @@
 #pragma once
-// Splits, joins and fills in texts.
+// Small string helpers for building SQL and messages: splitting, joining, replacing placeholders, and hexadecimal.
 
 #include <algorithm>
 #include <map>
@@ -9,7 +9,7 @@
 
 namespace waybill::backends {
 
-/// The parts between the separators.
+/// Returns the parts of `text` between the separators.
 [[nodiscard]] inline std::vector<std::string> split_at(std::string_view text, std::string_view separator) {
   std::vector<std::string> parts;
   while (!text.empty()) {
@@ -30,7 +30,7 @@ namespace waybill::backends {
 
 using Names = std::map<std::string, std::string, std::less<>>;
 
-/// `{name}` by what it stands for; others stay, for those who know them.
+/// Replaces each `{name}` by its value in `names`. Unknown placeholders are kept, for a later step to replace.
 [[nodiscard]] inline std::string replaced(std::string_view text, const Names& names) {
   std::string result;
   std::size_t at = 0;

@@ -1,4 +1,5 @@
-// Finds the pending events that have not been offered to the subscriptions yet.
+// Finds the pending events that have not been offered to the subscriptions yet, that is, that no relay has checked
+// against the subscriptions' filters. An offered event has a fan-out record (a mark) that matches its row.
 
 #include <array>
 #include <list>
@@ -16,7 +17,7 @@ struct PendingRow {
   bool is_offered{false};
 };
 
-/// The row's own columns begin at `first`. `event` only saves allocations.
+/// Reads a PendingRow from the columns that begin at `first`. `event` is scratch space that saves allocations.
 PendingRow pending_row(const Table& table, const Statement& row, int first, Event& event) {
   event.event_no = row.text(first + 2);
   event.aggregate_id = row.text(first + 3);
@@ -32,32 +33,36 @@ std::vector<PendingRow> pending_from(Table& table, const ISubscriptionTables::Pe
   constexpr std::array<std::string_view, 4> kDue{"IS NULL", "= ?", "IS NOT NULL", "> ?"};
   const std::size_t form = (later ? 2U : 0U) + (place.due ? 1U : 0U);
   Statements& statements = table.rows();
-  Statement& look = statements.get(statements.text("pending_marks"), nullptr,
+  Statement& query = statements.get(statements.text("pending_marks"), nullptr,
                                    {{"due", kDue.at(form)}, {"order", later ? "next_retry_time, id" : "id"}}, form);
-  look.add(table.traits().name);
-  if (place.due) look.add(*place.due);
+  query.add(table.traits().name);
+  if (place.due) query.add(*place.due);
   Event event;
-  return rows_of(add_walk(look, {limit, later ? std::nullopt : place.after}, has_signed_ids(statements)),
+  return rows_of(add_walk(query, {limit, later ? std::nullopt : place.after}, has_signed_ids(statements)),
                  [&](const Statement& row) { return pending_row(table, row, 0, event); });
 }
 
-/// Walks back through one aggregate from its latest event, until it meets one that was offered: all earlier ones were
-/// offered with that. If the caller has an event from before that one, the walk begins again there.
-class WalkBack {
+/// Finds the unoffered events that precede given events of one aggregate, which must be offered first to keep the
+/// order.
+///
+/// It reads the aggregate's pending events backwards, in growing pages, until it meets one that was offered: all
+/// earlier ones were offered together with that one. If another given event lies before that point, the scan restarts
+/// there.
+class PredecessorScan {
  public:
   /// The events must come latest first.
   void add(const Event& event) { starts_.push_back(&event); }
   [[nodiscard]] bool is_over() const noexcept { return starts_.empty(); }
 
-  void bind(Table& table, Statement& look, bool pads) const {
+  void bind(Table& table, Statement& query, bool is_padding) const {
     const Event& start = *starts_.front();
-    look.add(table.traits().name, start.aggregate_type, start.aggregate_id);
-    add_walk(look, {pads ? 0 : page_size_, after_.value_or(start.id), true}, has_signed_ids(table.rows()));
+    query.add(table.traits().name, start.aggregate_type, start.aggregate_id);
+    add_walk(query, {is_padding ? 0 : page_size_, after_.value_or(start.id), true}, has_signed_ids(table.rows()));
   }
   void read(const PendingRow& row) { page_.push_back(row); }
 
-  /// Goes through the page that was read. Of each walk, the first `most` events are added to `found`.
-  void turn_page(bool (*is_before)(std::int64_t, std::int64_t), std::size_t most, ISubscriptionTables::Ids& found) {
+  /// Processes the page that was read. When a scan ends, its `most` earliest events are added to `found`.
+  void process_page(bool (*is_before)(std::int64_t, std::int64_t), std::size_t most, ISubscriptionTables::Ids& found) {
     constexpr std::size_t kLargestPage = 1024;
     std::vector<PendingRow> rows = std::exchange(page_, {});
     std::sort(rows.begin(), rows.end(), [&](const auto& a, const auto& b) { return is_before(b.id, a.id); });
@@ -115,19 +120,19 @@ SqlSubscriptionTables::Ids SqlSubscriptionTables::unoffered_before(std::span<con
   std::vector<const Event*> latest_first(events.begin(), events.end());
   std::sort(latest_first.begin(), latest_first.end(),
             [&](const Event* a, const Event* b) { return is_before(b->id, a->id); });
-  std::map<std::pair<std::string_view, std::string_view>, WalkBack> by_aggregate;
+  std::map<std::pair<std::string_view, std::string_view>, PredecessorScan> by_aggregate;
   for (const Event* event : latest_first) by_aggregate[{event->aggregate_type, event->aggregate_id}].add(*event);
-  std::vector<WalkBack*> walks;
+  std::vector<PredecessorScan*> walks;
   walks.reserve(by_aggregate.size());
   for (auto& [aggregate, walk] : by_aggregate) walks.push_back(&walk);
   Ids found;
   // All walks take each step together, so that many aggregates share a round trip.
-  for (Event scratch; !walks.empty(); std::erase_if(walks, [](const WalkBack* walk) { return walk->is_over(); })) {
+  for (Event scratch; !walks.empty(); std::erase_if(walks, [](const PredecessorScan* walk) { return walk->is_over(); })) {
     query_each(
         table.rows(), "pending_marks_before", walks.size(),
-        [&](Statement& look, std::size_t at, bool pads) { walks[at]->bind(table, look, pads); },
+        [&](Statement& query, std::size_t at, bool is_padding) { walks[at]->bind(table, query, is_padding); },
         [&](const Statement& row, std::size_t at) { walks[at]->read(pending_row(table, row, 1, scratch)); });
-    for (WalkBack* walk : walks) walk->turn_page(table.rows().driver().id_before, limit, found);
+    for (PredecessorScan* walk : walks) walk->process_page(table.rows().driver().id_before, limit, found);
   }
   return found;
 }

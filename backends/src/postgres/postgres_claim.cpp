@@ -104,7 +104,7 @@ void note_direct(Store& store, const ClaimRequest& request, const ClaimResult& r
   remote::Store::Memory& memory = store.memory();
   memory.short_claim = result.events.size() < request.limit && !result.more;
   if (result.events.empty()) return;
-  if (memory.signs) memory.signs->due = 0;
+  if (memory.change_tokens) memory.change_tokens->due = 0;
   remote::follow_server_time(store, result);
 }
 

@@ -6,13 +6,13 @@
 namespace waybill::remote {
 namespace {
 
-constexpr std::string_view kLean =
+constexpr std::string_view kCandidateColumns =
     "id, next_retry_time, aggregate_type, aggregate_id, publish_channel, topic, event_type, routing_key";
 constexpr std::string_view kId = "id";
 constexpr std::string_view kIdAndAggregate = "id, aggregate_id";
-constexpr std::string_view kSoOften = "= ?";
-constexpr std::string_view kSoOftenOrMore = ">= ?";
-constexpr std::size_t kMostRuns = 32;   ///< The last run of released events has all beyond, and must be sorted.
+constexpr std::string_view kExactTries = "= ?";
+constexpr std::string_view kAtLeastTries = ">= ?";
+constexpr std::size_t kMostRuns = 32;  ///< The last run covers all higher counts, so it has to be sorted.
 constexpr std::size_t kSpareRows = 25;  ///< Partitions are not filled evenly.
 
 }  // namespace
@@ -22,23 +22,23 @@ void CandidateReader::begin_claim(IndexFront front, Partitions partitions) {
   partitions_ = partitions;
 }
 
-// At the beginning no time bounds the look: the zero date is before all that can be said.
+// The first page has no lower bound on the time, because MySQL's zero date sorts before any time that can be bound.
 Candidates CandidateReader::timed(IndexFront::Kind kind, Timestamp time, std::int64_t id, bool in_order,
                                   std::size_t most) {
   if (front_.lacks(kind)) return {};
   const std::string_view order = in_order ? "next_retry_time, id" : "next_retry_time";
   const bool midway = in_order && time > kFirstTime;
   const std::string_view since = midway ? "next_retry_time >= ? AND " : "";
-  Statement& look =
+  Statement& query =
       statements_.get(statements_.text(kind == IndexFront::Kind::retry ? "look_retries" : "look_scheduled"),
-                      midway ? since.data() : order.data(), {{"lean", kLean}, {"order", order}, {"since", since}});
-  if (midway) look.add(time);
-  return read(look.add(std::max(time, kFirstTime)).add_id(id).add(most));
+                      midway ? since.data() : order.data(), {{"lean", kCandidateColumns}, {"order", order}, {"since", since}});
+  if (midway) query.add(time);
+  return read(query.add(std::max(time, kFirstTime)).add_id(id).add(most));
 }
 
 Candidates CandidateReader::fresh(std::int64_t after, std::int64_t until, std::size_t most) {
   if (front_.lacks(IndexFront::Kind::fresh)) return {};
-  return with_released(read(add_range(look_new(kLean, "AND deleted = 0"), after, until).add(most)), after, until, most);
+  return with_released(read(add_range(new_events_query(kCandidateColumns, "AND deleted = 0"), after, until).add(most)), after, until, most);
 }
 
 Candidates CandidateReader::fresh_ids(std::int64_t after, std::size_t most) {
@@ -52,15 +52,15 @@ Candidates CandidateReader::fresh_ids(std::int64_t after, std::size_t most) {
   }
   const auto own = static_cast<std::size_t>(std::max(std::popcount(partitions_.bits), 1));
   const std::size_t rows_read = has_all ? most : (most + most / 4 + kSpareRows) * Partitions::kCount / own;
-  const Query rows(add_range(look_new(has_all ? kId : kIdAndAggregate, ""), after, kNoEnd).add(rows_read));
+  const Query rows(add_range(new_events_query(has_all ? kId : kIdAndAggregate, ""), after, kNoEnd).add(rows_read));
   while (candidates.size() < most && rows->next())
     if (has_all || partitions_.has(rows->text(1))) candidates.push_back({.id = rows->integer(0)});
   return candidates;
 }
 
 Candidates CandidateReader::run_of(const Candidate::AggregateKey& aggregate, std::int64_t until, std::size_t most) {
-  Statement& look = statements_.get(statements_.text("aggregate_run"), kLean.data(), {{"lean", kLean}});
-  return read(look.add(aggregate.first, aggregate.second).add_id(until).add(most));
+  Statement& query = statements_.get(statements_.text("aggregate_run"), kCandidateColumns.data(), {{"lean", kCandidateColumns}});
+  return read(query.add(aggregate.first, aggregate.second).add_id(until).add(most));
 }
 
 bool CandidateReader::find_released() {
@@ -80,10 +80,10 @@ bool CandidateReader::find_released() {
 Candidates CandidateReader::with_released(Candidates fresh, std::int64_t after, std::int64_t until, std::size_t most) {
   if (released_.empty()) return fresh;
   for (std::size_t run = 0; run < released_.size(); ++run) {
-    const std::string_view tries = run + 1 == kMostRuns ? kSoOftenOrMore : kSoOften;
-    Statement& look =
-        statements_.get(statements_.text("look_released"), tries.data(), {{"lean", kLean}, {"tries", tries}});
-    for (Candidate& one : read(add_range(look.add(released_[run]), after, until).add(most)))
+    const std::string_view tries = run + 1 == kMostRuns ? kAtLeastTries : kExactTries;
+    Statement& query =
+        statements_.get(statements_.text("look_released"), tries.data(), {{"lean", kCandidateColumns}, {"tries", tries}});
+    for (Candidate& one : read(add_range(query.add(released_[run]), after, until).add(most)))
       fresh.push_back(std::move(one));
   }
   return first_by_id(std::move(fresh), most);
@@ -109,16 +109,16 @@ Candidates CandidateReader::first_by_id(Candidates candidates, std::size_t most)
   return candidates;
 }
 
-Statement& CandidateReader::look_new(std::string_view columns, std::string_view kept) {
+Statement& CandidateReader::new_events_query(std::string_view columns, std::string_view kept) {
   return statements_.get(statements_.text("look_new"), columns.data(),
                          {{"lean", columns}, {"fresh", seed_index_ ? "AND retry_count = 0" : ""}, {"kept", kept}});
 }
 
 /// Binds `id >= ? AND id <= ?`.
-Statement& CandidateReader::add_range(Statement& look, std::int64_t after, std::int64_t until) const {
+Statement& CandidateReader::add_range(Statement& query, std::int64_t after, std::int64_t until) const {
   const std::uint64_t lowest = statements_.driver().id_before(-1, 0) ? std::uint64_t{1} << 63U : 0;
-  look.add_id(static_cast<std::int64_t>(after == 0 ? lowest : static_cast<std::uint64_t>(after) + 1));
-  return look.add_id(until == kNoEnd ? static_cast<std::int64_t>(lowest - 1) : until);
+  query.add_id(static_cast<std::int64_t>(after == 0 ? lowest : static_cast<std::uint64_t>(after) + 1));
+  return query.add_id(until == kNoEnd ? static_cast<std::int64_t>(lowest - 1) : until);
 }
 
 }  // namespace waybill::remote

@@ -1,5 +1,5 @@
 #pragma once
-// Reads, without locks, the events that a claim on a server may be able to take.
+// Reads, without locks, the events that a claim on a database server may be able to take.
 
 #include <limits>
 #include <string>
@@ -12,6 +12,7 @@
 
 namespace waybill::remote {
 
+/// The columns of an event that decide whether a claim may take it.
 struct Candidate {
   using AggregateKey = std::pair<std::string, std::string>;
   std::int64_t id;
@@ -25,47 +26,52 @@ struct Candidate {
 };
 using Candidates = std::vector<Candidate>;
 
-/// Thread-confined. A range of ids after 0 begins at the lowest id, which may be 0 itself.
+/// Lists candidates for ClaimScanner, which then locks only those that it chooses. Thread-confined.
 ///
-/// A locking read would walk each entry that is settled but not purged yet, and to find the end of its range those
-/// behind it too: 25 times as long as a plain one on MariaDB, 7 times on MySQL (25,000 such entries: 25, 8 and 1 ms).
+/// A locking read would be simpler, but it visits every index entry of a settled event that the server has not cleaned
+/// up yet, and those beyond its range too. With 25,000 such entries it takes 25 ms on MariaDB and 8 ms on MySQL, where
+/// a plain read takes 1 ms.
+///
+/// A range of ids "after 0" begins at the lowest id, which may be 0 itself.
 class CandidateReader {
  public:
   static constexpr std::int64_t kNoEnd = std::numeric_limits<std::int64_t>::max();
 
-  /// `seed_index`: idx_status_retry_time has retry_count as its third column.
+  /// `seed_index` says that the claim index, idx_status_retry_time, has retry_count as its third column.
   CandidateReader(Statements& statements, bool seed_index) : statements_(statements), seed_index_(seed_index) {}
 
-  /// What `front` knows is not looked for again, so it must have been read for this claim.
+  /// Starts a claim. Queries whose answer `front` already has are skipped, so it must have been read for this claim.
   void begin_claim(IndexFront front, Partitions partitions);
   [[nodiscard]] const IndexFront& front() const noexcept { return front_; }
 
   /// Reads due retries or scheduled events. With `in_order`, a later call can go on behind `time` and `id`.
   [[nodiscard]] Candidates timed(IndexFront::Kind kind, Timestamp time, std::int64_t id, bool in_order,
                                  std::size_t most);
+  /// Reads up to `most` new events whose ids are greater than `after` and at most `until`.
   [[nodiscard]] Candidates fresh(std::int64_t after, std::int64_t until, std::size_t most);
   /// Reads only the ids of new events in the claim's partitions, but no released ones. Some may be marked as deleted.
   [[nodiscard]] Candidates fresh_ids(std::int64_t after, std::size_t most);
   /// Reads those of the aggregate's first `most` pending events that are due.
   [[nodiscard]] Candidates run_of(const Candidate::AggregateKey& aggregate, std::int64_t until, std::size_t most);
 
-  /// With the seed's index, new events that were tried before (and released, or set back by hand) stand in runs of
-  /// their own: by how often they were tried, and only then by id. Finds those runs, and returns whether there are any.
+  /// Prepares to read released events, and returns whether there are any. These are pending events whose retry_count is
+  /// not 0, because they were tried and then released or reset by hand. An index with retry_count sorts them by that
+  /// count before their ids, so each count forms a run that needs a query of its own.
   bool find_released();
-  /// Returns the first `most` of these and of the released events in the same range.
+  /// Merges the released events of the same range into `fresh`, and returns the first `most` by id.
   [[nodiscard]] Candidates with_released(Candidates fresh, std::int64_t after, std::int64_t until, std::size_t most);
 
  private:
   [[nodiscard]] Candidates read(Statement& scan) const;
   [[nodiscard]] Candidates first_by_id(Candidates candidates, std::size_t most) const;
-  [[nodiscard]] Statement& look_new(std::string_view columns, std::string_view kept);
-  Statement& add_range(Statement& look, std::int64_t after, std::int64_t until) const;
+  [[nodiscard]] Statement& new_events_query(std::string_view columns, std::string_view kept);
+  Statement& add_range(Statement& query, std::int64_t after, std::int64_t until) const;
 
   Statements& statements_;
   bool seed_index_;
   IndexFront front_;
   Partitions partitions_;
-  std::vector<std::int64_t> released_;  ///< How often the released events of each run were tried.
+  std::vector<std::int64_t> released_;  ///< The retry_count of each run of released events.
 };
 
 }  // namespace waybill::remote

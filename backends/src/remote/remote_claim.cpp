@@ -9,15 +9,15 @@
 namespace waybill::remote {
 namespace {
 
-constexpr int kTimeColumn = 27;  // behind kEventColumns: the server's time
+constexpr int kTimeColumn = 27;  // The column after kEventColumns has the server's time.
 constexpr std::size_t kSmallestPage = 50;
 /// Claims from this size on take short cuts; smaller ones gain nothing by them.
 constexpr std::size_t kLargeClaim = 32;
-constexpr Pacing kLookPacing{20, std::chrono::milliseconds{200}, std::chrono::seconds{5}};
+constexpr Pacing kFullScanPacing{20, std::chrono::milliseconds{200}, std::chrono::seconds{5}};
 constexpr std::int32_t kIntEnd = std::numeric_limits<std::int32_t>::max();
 
-/// Candidates are dear with ordering, where each one's front is read: only as many as are wanted, and when they do not
-/// do, so many that the rows to pass over take few round trips.
+/// Returns how many candidates to read next. With ordering each candidate costs a look-up in its aggregate, so the
+/// first page is only as large as needed. Later pages grow, so that skipping many rows takes few round trips.
 std::size_t page_size(std::size_t last, std::size_t most, std::size_t passed) {
   return std::min(last == 0 ? std::max(most, kSmallestPage) : 4 * last, backends::NewEventCursor::kQuantum - passed);
 }
@@ -29,12 +29,12 @@ ClaimScanner::ClaimScanner(Connection& connection, backends::Table& table, bool 
       table_(table),
       statements_(table.rows()),
       reader_(statements_, seed_index),
-      looks_(kLookPacing, stopwatch_of(connection.clock())) {}
+      full_scan_pacer_(kFullScanPacing, stopwatch_of(connection.clock())) {}
 
 void ClaimScanner::start_over() noexcept {
   ClaimPasses::start_over();
   newest_taken_ = 0;
-  looks_.make_due();
+  full_scan_pacer_.make_due();
 }
 
 ClaimResult ClaimScanner::claim(const ClaimRequest& request, IndexFront front) {
@@ -46,12 +46,12 @@ ClaimResult ClaimScanner::claim(const ClaimRequest& request, IndexFront front) {
 }
 
 bool ClaimScanner::begin_passes() {
-  looks_.begin();
-  looking_ = request_->limit < kLargeClaim || looks_.is_due() || reader_.front().has_all(Kind::fresh);
-  if (!takes_new_) constrained_ = looking_ = true;
-  fresh_ = constrained_ ? Candidates{} : look_fresh();
-  if (!request_->partitions.all() && fresh_.size() < request_->limit) constrained_ = true;
-  return constrained_ || looking_ || !timed_empty_;
+  full_scan_pacer_.begin();
+  scans_from_start_ = request_->limit < kLargeClaim || full_scan_pacer_.is_due() || reader_.front().has_all(Kind::fresh);
+  if (!takes_new_) constrained_ = scans_from_start_ = true;
+  new_candidates_ = constrained_ ? Candidates{} : read_new_candidates();
+  if (!request_->partitions.all() && new_candidates_.size() < request_->limit) constrained_ = true;
+  return constrained_ || scans_from_start_ || !timed_empty_;
 }
 
 bool ClaimScanner::take_new() {
@@ -60,8 +60,8 @@ bool ClaimScanner::take_new() {
     take_in_order();
     return true;
   }
-  lend(fresh_.size());  // New events are locked last, in one order by all relays.
-  return take_fresh(fresh_) == 0;
+  lend(new_candidates_.size());  // New events are locked last, in one order by all relays.
+  return take_new_candidates(new_candidates_) == 0;
 }
 
 void ClaimScanner::take_listed(std::span<const std::int64_t> ids) {
@@ -74,13 +74,13 @@ void ClaimScanner::take_listed(std::span<const std::int64_t> ids) {
 }
 
 void ClaimScanner::end_passes() {
-  if (left() > 0 && !looking_) {  // others were faster behind the last one taken; there may be some in front
+  if (left() > 0 && !scans_from_start_) {  // Other relays took those ids, but earlier ones may be left.
     result_.more = true;
-    looks_.make_due();
+    full_scan_pacer_.make_due();
   }
   const bool none_waits = reader_.front().lacks(Kind::scheduled_later) && reader_.front().lacks(Kind::retry_later);
   if (left() > 0 && !result_.more && !none_waits) result_.next_due = first_time(statements_.named("next_due"));
-  if (looking_) looks_.end();
+  if (scans_from_start_) full_scan_pacer_.end();
   std::sort(result_.events.begin(), result_.events.end(),
             [this](const Event& a, const Event& b) { return id_before_(a.id, b.id); });
   if (!request_->partitions.all())
@@ -95,7 +95,7 @@ std::vector<Event> ClaimScanner::read_locked(Statement& scan) {
   for (const Query rows(scan.streamed()); rows->next(); ++count) {
     Event event = backends::read_event(*rows);
     bytes += content_bytes(event);
-    if (budget_.pass().spent()) continue;  // its lock ends with the transaction
+    if (budget_.pass().spent()) continue;  // Its lock ends with the transaction.
     budget_.take(event);
     events.push_back(std::move(event));
     now_ = rows->time(kTimeColumn);
@@ -104,7 +104,7 @@ std::vector<Event> ClaimScanner::read_locked(Statement& scan) {
   return events;
 }
 
-// By the primary key: a range over the claim index would lock rows that others hold.
+// The UPDATE names the rows by their primary key. A range over the claim index would lock rows that others hold.
 void ClaimScanner::take(std::vector<Event> events) {
   if (events.empty()) return;
   note_written(events);
@@ -114,7 +114,7 @@ void ClaimScanner::take(std::vector<Event> events) {
   if (rows.run() != events.size())
     throw StorageError(ErrorCode::corrupt, "claim: an index and its table disagree; check and repair the table");
   for (Event& event : events) {
-    event.version %= kIntEnd;  // as the statement does
+    event.version %= kIntEnd;  // The UPDATE wraps the version in the same way.
     event.retry_count = std::min(event.retry_count, kIntEnd - 1);
     if (request_->ordering == Ordering::aggregate) order_.note_taken(event);
   }
@@ -127,34 +127,35 @@ ClaimScanner::TimedWalk ClaimScanner::walk_timed(Source source, Place from, std:
   for (std::size_t page = 0; most > 0 && walk.passed < kQuantum && !walk.at_end;) {
     page = page_size(page, most, walk.passed);
     const Candidates candidates = reader_.timed(kind, walk.last.time, walk.last.id, constrained_, page);
-    const Looked looked = take_candidates(candidates, most, walk.passed);
+    const CandidateCounts counts = take_candidates(candidates, most, walk.passed);
     if (budget_.pass().spent()) break;
-    most -= looked.taken;
-    walk.passed += constrained_ ? looked.passed : looked.seen - looked.taken;  // the others' are met again
-    walk.at_end = looked.seen == candidates.size() && candidates.size() < page;
-    if (constrained_ && looked.seen > 0)
-      walk.last = {candidates[looked.seen - 1].due.value_or(walk.last.time), candidates[looked.seen - 1].id};
+    most -= counts.taken;
+    walk.passed += constrained_ ? counts.passed : counts.seen - counts.taken;  // Rows that others hold count too.
+    walk.at_end = counts.seen == candidates.size() && candidates.size() < page;
+    if (constrained_ && counts.seen > 0)
+      walk.last = {candidates[counts.seen - 1].due.value_or(walk.last.time), candidates[counts.seen - 1].id};
   }
   return walk;
 }
 
-/// Released events are looked for every so often, as in the short cut, and whenever the others do not fill the claim.
+/// Claims new events through the cursor, which skips blocked ones. Released events are included in each scan from the
+/// start, and whenever the other events do not fill the claim.
 void ClaimScanner::take_in_order() {
   if (left() == 0) return;
-  if (looking_) reader_.find_released();
+  if (scans_from_start_) reader_.find_released();
   if (cursor_.take(*this, now_, left())) result_.more = true;
-  if (looking_ || left() == 0) return;
-  looking_ = true;
+  if (scans_from_start_ || left() == 0) return;
+  scans_from_start_ = true;
   if (reader_.find_released() && cursor_.take(*this, now_, left())) result_.more = true;
 }
 
-/// Those behind the last one taken, or from the front when they do not do.
-Candidates ClaimScanner::look_fresh() {
-  const std::size_t most = request_->limit + spare_;
-  if (!looking_) {
+/// Returns the new events after the last one that was taken, or from the start of the index if those are too few.
+Candidates ClaimScanner::read_new_candidates() {
+  const std::size_t most = request_->limit + extra_candidates_;
+  if (!scans_from_start_) {
     Candidates behind = reader_.fresh_ids(newest_taken_, most);
     if (behind.size() >= request_->limit) return behind;
-    looking_ = true;
+    scans_from_start_ = true;
   }
   reader_.find_released();
   Candidates fresh = reader_.with_released(reader_.fresh_ids(0, most), 0, kNoEnd, most);
@@ -162,7 +163,7 @@ Candidates ClaimScanner::look_fresh() {
   return fresh;
 }
 
-std::size_t ClaimScanner::take_fresh(const Candidates& fresh) {
+std::size_t ClaimScanner::take_new_candidates(const Candidates& fresh) {
   budget_.begin_new();
   const std::size_t before = result_.events.size();
   const std::size_t wanted = fitting(left());
@@ -173,7 +174,7 @@ std::size_t ClaimScanner::take_fresh(const Candidates& fresh) {
   const std::int64_t last = taken < wanted && left() > 0 ? fresh.back().id : result_.events.back().id;
   const auto seen = std::upper_bound(fresh.begin(), fresh.end(), last,
                                      [&](std::int64_t id, const Candidate& one) { return id_before_(id, one.id); });
-  spare_ = std::min(static_cast<std::size_t>(seen - fresh.begin()) - taken, kQuantum);
+  extra_candidates_ = std::min(static_cast<std::size_t>(seen - fresh.begin()) - taken, kQuantum);
   newest_taken_ = std::max(newest_taken_, last, id_before_);
   if (left() > 0 && (fresh.size() >= request_->limit || seen != fresh.end()))
     newest_taken_ = std::max(newest_taken_, walk(last, kNoEnd, left()).last_id, id_before_);
@@ -186,20 +187,21 @@ ClaimScanner::Walk ClaimScanner::walk(std::int64_t after, std::int64_t until, st
   for (std::size_t page = 0; walk.taken < most && walk.walked < kQuantum && !walk.at_end;) {
     page = page_size(page, most, walk.walked);
     const Candidates candidates = reader_.fresh(walk.last_id, until, page);
-    const Looked looked = take_candidates(candidates, most - walk.taken, walk.walked);
-    if (budget_.pass().spent()) {  // maybe before all that were chosen: the next walk sees them again
+    const CandidateCounts counts = take_candidates(candidates, most - walk.taken, walk.walked);
+    if (budget_.pass().spent()) {  // Some chosen rows may be left. The next walk sees them again.
       walk.taken = most;
       break;
     }
-    walk.taken += looked.taken;
-    walk.walked += looked.passed;
-    walk.at_end = looked.seen == candidates.size() && candidates.size() < page;
-    if (looked.seen > 0) walk.last_id = candidates[looked.seen - 1].id;
+    walk.taken += counts.taken;
+    walk.walked += counts.passed;
+    walk.at_end = counts.seen == candidates.size() && candidates.size() < page;
+    if (counts.seen > 0) walk.last_id = candidates[counts.seen - 1].id;
   }
   return walk;
 }
 
-// Each settled event is a hint, but one look serves its whole aggregate. Under an old snapshot a look is slow.
+// A hint is the id of a settled event, whose aggregate may now move on. Each aggregate is queried at most once in a
+// claim unless it fills the room, because that query is slow while an old snapshot is open.
 std::size_t ClaimScanner::follow(std::span<const std::int64_t> hints, std::int64_t until, std::size_t most) {
   const std::optional<Candidate::AggregateKey>& aggregate = aggregate_of_last(hints);
   if (!aggregate || followed_.contains(*aggregate)) return 0;
@@ -225,24 +227,24 @@ const std::optional<Candidate::AggregateKey>& ClaimScanner::aggregate_of_last(st
   return hinted_.at(hints.back());
 }
 
-ClaimScanner::Looked ClaimScanner::take_candidates(const Candidates& candidates, std::size_t most, std::size_t passed) {
+ClaimScanner::CandidateCounts ClaimScanner::take_candidates(const Candidates& candidates, std::size_t most, std::size_t passed) {
   most = fitting(most);
-  if (request_->ordering == Ordering::aggregate) order_.read_fronts(candidates);
+  if (request_->ordering == Ordering::aggregate) order_.read_prefixes(candidates);
   std::vector<const Candidate*> chosen;
-  Looked looked;
-  while (looked.seen < candidates.size() && chosen.size() < most && passed + looked.passed < kQuantum) {
-    const Candidate& one = candidates[looked.seen++];
+  CandidateCounts counts;
+  while (counts.seen < candidates.size() && chosen.size() < most && passed + counts.passed < kQuantum) {
+    const Candidate& one = candidates[counts.seen++];
     const bool open = one.ours && !is_passed(one.id) && accepts(request_->routes, one.publish_channel, one.topic) &&
                       quota_.allows(one.publish_channel, one.topic, one.event_type, one.routing_key);
-    if (request_->ordering == Ordering::none ? open : order_.may_go(one, open)) {
+    if (request_->ordering == Ordering::none ? open : order_.may_claim(one, open)) {
       chosen.push_back(&one);
       quota_.take();
     } else {
-      ++looked.passed;
+      ++counts.passed;
     }
   }
-  looked.taken = lock_and_take(chosen, chosen.size());
-  return looked;
+  counts.taken = lock_and_take(chosen, chosen.size());
+  return counts;
 }
 
 std::size_t ClaimScanner::lock_and_take(const std::vector<const Candidate*>& chosen, std::size_t most) {

@@ -1,6 +1,6 @@
 #pragma once
-// Finding claimable events under SKIP LOCKED, so that several relays all get work at once and none of them breaks an
-// aggregate's order.
+// Claims events on MySQL, MariaDB and PostgreSQL with SKIP LOCKED, so that several relays all get work at once and none
+// of them breaks an aggregate's order.
 
 #include <optional>
 #include <set>
@@ -14,35 +14,36 @@
 
 namespace waybill::remote {
 
-/// One relay's view of the claimable rows. Thread-confined; claim() runs within a transaction.
+/// Finds, locks and claims the events of one relay. Thread-confined; claim() runs within a transaction.
 ///
-/// CandidateReader reads candidates without locks, routes and OrderCheck choose among them, and only the chosen are
-/// locked, by their primary key.
+/// CandidateReader reads candidates without locks, the routes and OrderCheck choose among them, and only the chosen
+/// rows are locked, by their primary key.
 ///
-/// MariaDB implements SKIP LOCKED as a wait that is given up at once, and looks for deadlocks meanwhile: two relays
-/// that lock in different orders may be told of one. So nothing is locked by the claim index, and all relays lock
-/// retries and scheduled events first, then new ones by ascending id.
+/// MariaDB implements SKIP LOCKED as a wait that is given up at once, and looks for deadlocks meanwhile, so two relays
+/// that lock in different orders may get a deadlock error. Therefore nothing is locked through the claim index, and all
+/// relays lock retries and scheduled events first, then new ones by ascending id.
 ///
-/// Large claims with nothing to pass over take a short cut: they look only behind the last new event taken. Every so
-/// often, and whenever that brings too little, they look from the front again, for late commits with smaller ids and
-/// for what was given back. While an old snapshot is open, that look walks the entries of all settled events.
+/// While an old snapshot is open, a scan from the start of the index visits the entries of all events that were settled
+/// since. So large claims that have nothing to skip take a shortcut, and read only the ids after the last new event
+/// that they took. They scan from the start again at intervals, and whenever the shortcut finds too little, to find
+/// late commits with smaller ids and events that were released.
 ///
-/// With partitions the short cut reads as many more ids as are others', and keeps its own. When those are too few,
-/// others' rows are passed over as blocked ones are, so that a partition that lags costs the rest little.
+/// With partitions, the shortcut reads proportionally more ids and keeps its own. If those are too few, the rows of
+/// other partitions are skipped like blocked ones, so that a partition that lags costs the others little.
 class ClaimScanner final : public backends::ClaimPasses {
  public:
   ClaimScanner(Connection& connection, backends::Table& table, bool seed_index);
 
-  /// What `front` knows is not looked for again, so it must have been read for this claim.
+  /// Claims events. Queries whose answer `front` already has are skipped, so it must have been read for this claim.
   [[nodiscard]] ClaimResult claim(const ClaimRequest& request, IndexFront front);
   void start_over() noexcept override;
 
  private:
   using Kind = IndexFront::Kind;
-  /// How many of the candidates a claim got to.
-  struct Looked {
+  /// What take_candidates() did with a list of candidates.
+  struct CandidateCounts {
     std::size_t seen{0};
-    std::size_t passed{0};  ///< may not be taken
+    std::size_t passed{0};  ///< Those that were skipped because they are blocked.
     std::size_t taken{0};
   };
 
@@ -52,17 +53,17 @@ class ClaimScanner final : public backends::ClaimPasses {
   void take_listed(std::span<const std::int64_t> ids) override;
   void end_passes() override;
   void take_in_order();
-  [[nodiscard]] Candidates look_fresh();
-  std::size_t take_fresh(const Candidates& fresh);
+  [[nodiscard]] Candidates read_new_candidates();
+  std::size_t take_new_candidates(const Candidates& fresh);
   Walk walk(std::int64_t after, std::int64_t until, std::size_t most) override;
   std::size_t follow(std::span<const std::int64_t> hints, std::int64_t until, std::size_t most) override;
   /// Returns the aggregate of the last of these events, or nothing if its row is gone.
   [[nodiscard]] const std::optional<Candidate::AggregateKey>& aggregate_of_last(std::span<const std::int64_t> hints);
 
   [[nodiscard]] std::vector<Event> read_locked(Statement& scan);
-  /// Takes from the candidates' front, until kQuantum are passed over, those `passed` before included.
-  Looked take_candidates(const Candidates& candidates, std::size_t most, std::size_t passed);
-  /// Those of the chosen that nobody else holds, `most` at most.
+  /// Claims up to `most` candidates in order. Stops when kQuantum were skipped, counting the `passed` of earlier calls.
+  CandidateCounts take_candidates(const Candidates& candidates, std::size_t most, std::size_t passed);
+  /// Locks and claims up to `most` of the chosen events that no other transaction holds, and returns their number.
   std::size_t lock_and_take(const std::vector<const Candidate*>& chosen, std::size_t most);
   void take(std::vector<Event> events);
 
@@ -72,15 +73,15 @@ class ClaimScanner final : public backends::ClaimPasses {
   CandidateReader reader_;
   OrderCheck order_{statements_};
   bool (*id_before_)(std::int64_t, std::int64_t){statements_.driver().id_before};
-  // Of the running claim:
-  Candidates fresh_;                            ///< the new events to take, unless some have to be passed over
+  // These describe the running claim.
+  Candidates new_candidates_;  ///< The new events to take, if none has to be skipped.
   std::set<Candidate::AggregateKey> followed_;  ///< Aggregates in which a hint can find nothing more.
-  bool looking_{true};                          ///< from the front, and not only behind the last one taken
+  bool scans_from_start_{true};  ///< The claim scans from the start of the index.
   std::unordered_map<std::int64_t, std::optional<Candidate::AggregateKey>> hinted_;  ///< The aggregates of hints.
-  // Kept between claims:
+  // These are kept between claims.
   std::int64_t newest_taken_{0};
-  std::size_t spare_{0};  ///< new events that others held last time: so many more are looked at
-  Pacer looks_;           ///< Paces the looks from the front.
+  std::size_t extra_candidates_{0};  ///< How many new events others had locked last time. That many more are read.
+  Pacer full_scan_pacer_;  ///< Says when the next scan from the start of the index is due.
   bool timed_empty_{false};
 };
 

@@ -10,13 +10,15 @@
 namespace waybill::remote {
 namespace {
 
-/// One scan of the events in progress remembers up to so many expired leases for the following checks.
-constexpr std::size_t kMostNoted = 50'000;
+/// One scan of the events in progress remembers up to this many expired leases for the following checks.
+constexpr std::size_t kMaxRemembered = 50'000;
 /// Fewer remembered leases are not worth keeping: a new scan is then cheap, and has the current order.
-constexpr std::size_t kFewestNoted = 500;
+constexpr std::size_t kMinRemembered = 500;
 /// The time that a lease's holder gets to renew or settle it after its row is unlocked. Relays try twice a second.
 constexpr std::chrono::seconds kGraceAfterLock{2};
 
+/// Finds expired leases on a server. No index covers the end of a lease, so a search reads all events in progress. When
+/// many leases have expired, the result of one search is therefore kept and handed out over several calls.
 class Waits final : public backends::StoredWaits {
  public:
   explicit Waits(Store& store) : StoredWaits(store), store_(store) {}
@@ -42,29 +44,29 @@ class Waits final : public backends::StoredWaits {
 
   std::vector<ExpiredLease> run_out(std::size_t limit) override {
     std::vector<ExpiredLease> leases;
-    if (noted_.size() >= kFewestNoted) leases = first_noted(limit);
+    if (remembered_ids_.size() >= kMinRemembered) leases = first_remembered(limit);
     if (leases.size() == limit) return leases;
     const std::vector<std::int64_t> ids = store_.guarded(
-        "expired", [&] { return integers(store_.rows().named("expired").add(std::max(limit, kMostNoted))); });
-    noted_.assign(ids.begin(), ids.end());
-    if (!spared_.empty()) {
+        "expired", [&] { return integers(store_.rows().named("expired").add(std::max(limit, kMaxRemembered))); });
+    remembered_ids_.assign(ids.begin(), ids.end());
+    if (!grace_periods_.empty()) {
       const std::set<std::int64_t> over(ids.begin(), ids.end());
-      std::erase_if(spared_, [&](const auto& one) { return !over.contains(one.first); });
+      std::erase_if(grace_periods_, [&](const auto& one) { return !over.contains(one.first); });
     }
-    return first_noted(limit);
+    return first_remembered(limit);
   }
 
  private:
   /// Returns the first remembered leases that can be recovered, and keeps them. The next scan finds the skipped ones.
-  std::vector<ExpiredLease> first_noted(std::size_t limit) {
+  std::vector<ExpiredLease> first_remembered(std::size_t limit) {
     std::vector<ExpiredLease> leases;
-    while (leases.size() < limit && !noted_.empty()) {
-      const std::size_t count = std::min({noted_.size(), limit - leases.size(), backends::kMostPlaces});
-      const auto end = noted_.begin() + static_cast<std::ptrdiff_t>(count);
-      for (ExpiredLease& lease : recoverable({noted_.begin(), end})) leases.push_back(std::move(lease));
-      noted_.erase(noted_.begin(), end);
+    while (leases.size() < limit && !remembered_ids_.empty()) {
+      const std::size_t count = std::min({remembered_ids_.size(), limit - leases.size(), backends::kMostPlaces});
+      const auto end = remembered_ids_.begin() + static_cast<std::ptrdiff_t>(count);
+      for (ExpiredLease& lease : recoverable({remembered_ids_.begin(), end})) leases.push_back(std::move(lease));
+      remembered_ids_.erase(remembered_ids_.begin(), end);
     }
-    for (auto lease = leases.rbegin(); lease != leases.rend(); ++lease) noted_.push_front(lease->token.id);
+    for (auto lease = leases.rbegin(); lease != leases.rend(); ++lease) remembered_ids_.push_front(lease->token.id);
     return leases;
   }
 
@@ -77,19 +79,20 @@ class Waits final : public backends::StoredWaits {
     const std::set<std::int64_t> locked = store_.guarded("expired", [&] { return store_.table().try_lock_rows(ids); });
     const Timestamp time = store_.now();
     std::erase_if(leases,
-                  [&](const ExpiredLease& one) { return spares(one.token.id, locked.contains(one.token.id), time); });
+                  [&](const ExpiredLease& one) { return is_in_grace_period(one.token.id, locked.contains(one.token.id), time); });
     return leases;
   }
 
-  // The holder of a locked row can neither renew its lease nor record its outcome. Recovering the event as soon as the
-  // lock ends would repeat a delivery that succeeded.
-  bool spares(std::int64_t id, bool is_locked, Timestamp time) {
+  // Returns whether an expired lease is left alone for now. While another transaction locks the row, the lease's holder
+  // can neither renew it nor record its outcome. Recovering the event as soon as the lock ends would repeat a delivery
+  // that succeeded.
+  bool is_in_grace_period(std::int64_t id, bool is_locked, Timestamp time) {
     if (is_locked) {
-      spared_[id].reset();
+      grace_periods_[id].reset();
       return true;
     }
-    const auto found = spared_.find(id);
-    if (found == spared_.end()) return false;
+    const auto found = grace_periods_.find(id);
+    if (found == grace_periods_.end()) return false;
     if (!found->second) found->second = time;
     return std::chrono::abs(time - *found->second) < kGraceAfterLock;
   }
@@ -104,14 +107,14 @@ class Waits final : public backends::StoredWaits {
                               {"by_tries", seeds ? "retry_count DESC," : ""}});
   }
 
-  Statement& add_place(Statement& look, const backends::WaitPlace& below) override {
-    return look.add(below.end, below.end, below.tries, below.end, below.tries).add_id(below.id);
+  Statement& add_place(Statement& query, const backends::WaitPlace& below) override {
+    return query.add(below.end, below.end, below.tries, below.end, below.tries).add_id(below.id);
   }
 
   Store& store_;
-  std::deque<std::int64_t> noted_;  ///< The leases that the last scan found expired, the oldest first.
+  std::deque<std::int64_t> remembered_ids_;  ///< The leases that the last scan found expired, the oldest first.
   /// Expired leases whose rows were seen locked, and when they were first seen free again.
-  std::map<std::int64_t, std::optional<Timestamp>> spared_;
+  std::map<std::int64_t, std::optional<Timestamp>> grace_periods_;
 };
 
 }  // namespace

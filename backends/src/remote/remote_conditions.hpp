@@ -1,5 +1,5 @@
 #pragma once
-// The WHERE of statements that are made at run time.
+// Builds the WHERE clause of a query from a filter at run time, together with the values to bind to it.
 
 #include <cstdint>
 #include <optional>
@@ -14,7 +14,8 @@
 
 namespace waybill::remote {
 
-/// Conditions joined by "and", with their values in order. Their texts are constants, never from outside.
+/// A list of conditions joined by AND, with their values in order. The texts are constants, and all input goes into the
+/// values, so nothing can be injected.
 class Conditions {
  public:
   using Value = std::variant<std::int64_t, std::uint64_t, std::string, Timestamp>;
@@ -37,7 +38,7 @@ class Conditions {
   void add_if(std::string_view text, const std::optional<T>& value) {
     if (value) add(text, *value);
   }
-  /// The conditions so far still hold, but lead to no index.
+  /// Wraps the conditions so far, so that they still hold but the query planner uses no index for them.
   void hide_from_planner() { sql_ = "COALESCE(" + sql_ + ", FALSE)"; }
   [[nodiscard]] const std::string& sql() const { return sql_; }
   Statement& bind(Statement& statement) const {
@@ -53,7 +54,7 @@ class Conditions {
   std::vector<Value> values_;
 };
 
-/// `created_from` and `created_until` of a filter.
+/// Adds the conditions for a filter's `created_from` and `created_until`.
 template <class Filter>
 void add_time(Conditions& conditions, const Filter& filter) {
   conditions.add_if("create_time >= ?", filter.created_from);

@@ -8,7 +8,7 @@ Timestamp Connection::now() {
   const auto asked = steady_clock::now();
   if (measured_ == steady_clock::time_point{} || asked - measured_ > std::chrono::seconds{1}) {
     server_time_ = first_time(statements().named("server_time")).value_or(server_time_);
-    measured_ = asked + (steady_clock::now() - asked) / 2;  // The answer is from about the middle.
+    measured_ = asked + (steady_clock::now() - asked) / 2;  // Assume half a round trip.
   }
   return server_time_ + std::chrono::duration_cast<Duration>(steady_clock::now() - measured_);
 }
@@ -36,7 +36,7 @@ Transaction::~Transaction() {
   try {
     connection_.roll_back();
   } catch (const StorageError&) {
-    // The failure that brought us here is the one to tell; a broken connection is rolled back by the server.
+    // The original failure is the one to report. If the connection is broken, the server rolls back.
   }
 }
 

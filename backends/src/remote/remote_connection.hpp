@@ -1,5 +1,6 @@
 #pragma once
-// What a store needs of a connection to a database server, whichever that is.
+// The interface to one connection to a database server. The code in remote/ is written against it, and mysql/ and
+// postgres/ implement it.
 
 #include <algorithm>
 #include <chrono>
@@ -23,8 +24,8 @@ inline constexpr Timestamp kFirstTime = std::chrono::sys_days{std::chrono::year{
 class ServerError : public StorageError {
  public:
   struct Traits {
-    bool breaks_connection{false};    ///< Only another connection can do better.
-    bool leaves_outcome_open{false};  ///< A COMMIT that ends so may have been carried out.
+    bool breaks_connection{false};  ///< The connection is unusable, and must be replaced.
+    bool leaves_outcome_open{false};  ///< A COMMIT that fails with this error may have taken effect.
     bool lock_timeout{false};
     bool duplicate{false};    ///< A unique key has refused a row.
     bool refuses_row{false};  ///< A key, a constraint, a trigger or a column's type has refused a row.
@@ -38,15 +39,15 @@ class ServerError : public StorageError {
   Traits traits_;
 };
 
-/// COMMIT was sent and its answer lost.
+/// Thrown when a COMMIT was sent and no answer came, so that the transaction may or may not have taken effect.
 struct LostCommit {
   explicit LostCommit(const ServerError& cause)
       : error(ErrorCode::outcome_unknown, std::string("whether it was committed is not known: ") + cause.what()) {}
   StorageError error;
 };
 
-/// Work went on after a failed statement, but the server had aborted the whole transaction. The store runs it again,
-/// and then the connection undoes failed statements one by one.
+/// Thrown when work went on after a failed statement, although the server had aborted the whole transaction. The store
+/// runs the transaction again, and the connection then undoes failed statements one by one.
 struct RepeatTransaction {};
 
 /// Returns a store's options for a connection whose statements may take at least that long.
@@ -62,7 +63,7 @@ template <class Options>
   return options;
 }
 
-/// Thread-confined. Closing it drops its prepared statements with it.
+/// A connection to a server, with its prepared statements, which are dropped when it closes. Thread-confined.
 class Connection {
  public:
   /// Says how a store that waits for work is to sleep.
@@ -82,7 +83,7 @@ class Connection {
   virtual void begin() = 0;
   virtual void commit() = 0;
   virtual void roll_back() = 0;
-  /// Use ShortLockWait.
+  /// These shorten and restore the time for which a statement waits for a lock. Use ShortLockWait.
   virtual void shorten_lock_wait() = 0;
   virtual void restore_lock_wait() {}
   /// Has the server roll a transaction back when this process has neither sent nor read anything in it for so long, as
@@ -107,8 +108,8 @@ class Connection {
   void require_writable();
   /// Returns true if the server lets privileged accounts write although it is read-only, so that we have to ask.
   [[nodiscard]] virtual bool exempts_administrators() const noexcept { return false; }
-  /// Then other nodes take writes too, and their locks are not seen here: of two conflicting transactions one is rolled
-  /// back, at any statement or at its COMMIT.
+  /// Returns whether other nodes of a cluster take writes too. Their locks are not seen here, so of two conflicting
+  /// transactions one is rolled back, at any statement or at its COMMIT.
   [[nodiscard]] virtual bool has_other_primaries() const noexcept { return false; }
   /// Makes statements() suit biz_outbox_event or biz_message_event if the application made it. Throws StorageError
   /// `schema` if they can't.

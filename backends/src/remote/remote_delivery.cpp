@@ -1,5 +1,9 @@
-// Appends, claims and settlements on a server. Equal outcomes are recorded in one statement, by primary key and
-// version.
+// Appends, claims and settles events on a database server.
+//
+// Equal outcomes are recorded with one statement, by primary key and version. The hard case is a COMMIT that gets no
+// answer. Repeating it blindly could claim a second batch, or report a recorded outcome as fenced. So the rows are read
+// again: a claim took effect if they have our owner and version, and a settlement if they are as it would have left
+// them.
 
 #include <algorithm>
 #include <array>
@@ -18,7 +22,7 @@ namespace {
 
 using backends::Batching;
 
-/// More ids than this are left over from settlements that nobody tried again, and are forgotten.
+/// The bound of Memory::settled_apart. So many ids are leftovers of settlements that nobody retried, and are forgotten.
 constexpr std::size_t kMostApart = 100'000;
 
 /// Splits the tokens into runs with the same owner and version, of at most kMostPlaces each.
@@ -40,9 +44,9 @@ std::vector<std::span<const Token>> by_holder(std::span<const Token> tokens) {
 std::vector<Token> held(Store& store, std::span<const Token> tokens) {
   std::vector<Token> holding;
   for (const std::span<const Token> part : by_holder(tokens)) {
-    Statement& look = store.rows().named_list("held_rows", part.size());
-    look.add_list(part, [](const Token& token) { return token.id; });
-    const Query rows(look.add(part.front().version, part.front().owner));
+    Statement& query = store.rows().named_list("held_rows", part.size());
+    query.add_list(part, [](const Token& token) { return token.id; });
+    const Query rows(query.add(part.front().version, part.front().owner));
     while (rows->next())
       for (const Token& token : part)
         if (token.id == rows->integer(0) && token.version == rows->integer(1)) holding.push_back(token);
@@ -50,29 +54,31 @@ std::vector<Token> held(Store& store, std::span<const Token> tokens) {
   return holding;
 }
 
-// The signs are read before the scans, so that later arrivals count as new. Only a relay with a short claim waits.
-ClaimResult claim_watching(Store& store, const ClaimRequest& request) {
+// Claims events, and saves the change tokens with which the next wait compares. They are read before the scans, so that
+// events that arrive later count as a change. A relay waits only after a claim that was not full, so they are not read
+// otherwise.
+ClaimResult claim_and_save_tokens(Store& store, const ClaimRequest& request) {
   Store::Memory& memory = store.memory();
-  memory.signs.reset();
-  const std::int64_t table_sign = memory.short_claim ? store.table().sign() : 0;
+  memory.change_tokens.reset();
+  const std::int64_t table_token = memory.short_claim ? store.table().change_token() : 0;
   ClaimResult result = store.table().claim(request, [&] {
     if (!memory.short_claim) return store.scanner().claim(request, {});
     IndexFront front = store.watch().read_front();
-    memory.signs = store.watch().signs_at_claim(front, store.connection().now());
-    memory.signs->table = table_sign;
+    memory.change_tokens = store.watch().tokens_at_claim(front, store.connection().now());
+    memory.change_tokens->table = table_token;
     return store.scanner().claim(request, std::move(front));
   });
-  if (memory.signs && !result.events.empty()) memory.signs->due = 0;  // If one of them comes back, that is news.
-  if (!result.events.empty()) memory.late_sign = 0;
+  if (memory.change_tokens && !result.events.empty()) memory.change_tokens->due = 0;  // A released event must end the wait.
+  if (!result.events.empty()) memory.late_change_token = 0;
   memory.short_claim = result.events.size() < request.limit && !result.more;
   return result;
 }
 
 ClaimResult claim_within(Store& store, const ClaimRequest& request) {
   store.scanner().pass_over(store.passed_rows());
-  // A restricted claim leaves events alone, which must still end the next wait.
+  // A restricted claim leaves some due events untaken. They must still end the next wait, so it saves no tokens.
   ClaimResult result = scope_of(request) == ClaimRestriction::Scope::all
-                           ? claim_watching(store, request)
+                           ? claim_and_save_tokens(store, request)
                            : store.table().claim(request, [&] { return store.scanner().claim(request, {}); });
   backends::note_claimed(store.table(), result.events);
   follow_server_time(store, result);
@@ -259,7 +265,7 @@ SettleStatus settle_alone(Store& store, const Settlement& settlement) {
   return status;
 }
 
-void put_apart(Store& store, std::span<const Settlement> settlements) {
+void mark_for_separate_settling(Store& store, std::span<const Settlement> settlements) {
   std::set<std::int64_t>& apart = store.memory().settled_apart;
   if (apart.size() > kMostApart) apart.clear();
   for (const Settlement& one : settlements) apart.insert(one.token.id);
@@ -293,7 +299,7 @@ void follow_server_time(Store& store, const ClaimResult& result) {
 // The slow path, after a COMMIT without an answer or a lock timeout. Each settlement gets its own transaction, and may
 // have been recorded already. Those that are locked take this path again next time.
 std::vector<SettleStatus> settle_apart(Store& store, std::span<const Settlement> settlements) {
-  put_apart(store, settlements);  // A failure leaves them all in doubt.
+  mark_for_separate_settling(store, settlements);  // After an exception, all their outcomes are unknown.
   std::vector<SettleStatus> statuses;
   for (const Settlement& one : settlements) statuses.push_back(settle_alone(store, one));
   for (std::size_t at = 0; at < settlements.size(); ++at)
@@ -307,7 +313,7 @@ std::vector<AppendResult> append_events(Store& store, backends::Batch batch) {
     store.before_append(batch.events);
     return store.table().append(batch);
   });
-  store.memory().signs.reset();
+  store.memory().change_tokens.reset();
   return results;
 }
 
@@ -333,13 +339,14 @@ std::vector<SettleStatus> settle_events(Store& store, std::span<const Settlement
   std::vector<SettleStatus> statuses =
       must_settle_apart(store, settlements) ? settle_apart(store, settlements) : settle_together(store, settlements);
   for (const Settlement& one : settlements) store.scanner().hint(one.token.id);
-  // A success can only free events that are due already, which the next wait sees. Other outcomes bring due times.
-  std::optional<WorkSigns>& signs = store.memory().signs;
+  // A success can only unblock events that are already due, which the next wait sees. Other outcomes create new due
+  // times, so the next wait must end at once.
+  std::optional<ChangeTokens>& change_tokens = store.memory().change_tokens;
   const auto succeeds = [](const Settlement& one) { return one.command == Command::succeed; };
-  if (signs && std::all_of(settlements.begin(), settlements.end(), succeeds))
-    signs->due = 0;
+  if (change_tokens && std::all_of(settlements.begin(), settlements.end(), succeeds))
+    change_tokens->due = 0;
   else
-    signs.reset();
+    change_tokens.reset();
   trim_attempts(store);
   return statuses;
 }
@@ -353,11 +360,11 @@ ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlem
       result.settled = settle_within(store, settlements, rows);
       for (const Settlement& one : settlements) store.scanner().hint(one.token.id);
       // In a cluster claims often conflict but settlements hardly ever, so a repeated transaction leaves the claim out.
-      const bool outrun = std::exchange(claimed_before, true) && store.connection().has_other_primaries();
-      result.claimed = outrun ? lost_race() : claim_within(store, request);
+      const bool is_contended = std::exchange(claimed_before, true) && store.connection().has_other_primaries();
+      result.claimed = is_contended ? lost_race() : claim_within(store, request);
     });
   } catch (const LostCommit& lost) {
-    put_apart(store, settlements);
+    mark_for_separate_settling(store, settlements);
     store.look_up("exchange", lost, [&] {
       result.claimed = claim_after_lost_commit(store, result.claimed);
       result.settled = settle_apart(store, settlements);

@@ -1,5 +1,6 @@
 #pragma once
-// The backup of a store on a server is a text file: a title with its time, lines of SQL, and a checksum.
+// The file format of the backup of a store on a server, shared by MySQL and PostgreSQL. It is a text file with a title
+// line that has the backup's time, lines of SQL, and a last line with a checksum.
 
 #include "common/backups.hpp"
 #include "waybill/detail/hash.hpp"
@@ -12,6 +13,7 @@ inline constexpr std::chrono::hours kDumpTimeout{1};
 /// The checksum is FNV-1a, which detects accidental damage only.
 [[nodiscard]] inline std::string checksum_line(std::uint64_t sum) { return "-- end, checksum " + std::to_string(sum); }
 
+/// Writes a backup line by line, and keeps the checksum of all lines.
 class DumpWriter {
  public:
   DumpWriter(backends::DraftFile& draft, std::string_view title, const std::string& taken) : draft_(draft) {

@@ -90,7 +90,8 @@ std::vector<Event> list_events(Store& store, const EventFilter& filter, const Pa
   return read_listed(store, filter, page, listed_view(store, filter).texts().listed_columns(page.payloads));
 }
 
-// The client library holds a whole result, so it comes in parts: small ones first, as most searches end early.
+// The client library buffers a whole result, so the events are read in pages. The first pages are small, because most
+// searches end early.
 void scan_events(Store& store, const EventFilter& filter, Page& rest, const GlanceVisitor& visit) {
   constexpr std::size_t kFirstPart = 128;
   constexpr std::size_t kLargestPart = 8192;

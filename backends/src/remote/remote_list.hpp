@@ -1,5 +1,6 @@
 #pragma once
-// Reads pages of events by a filter.
+// Reads one page of the events that match a filter, on a database server. Where no single index serves a filter, the
+// page is merged from several queries.
 
 #include "remote/remote_conditions.hpp"
 
@@ -8,7 +9,7 @@ namespace waybill::remote {
 [[nodiscard]] Conditions conditions_of(const EventFilter& filter, const Page& page, bool signed_ids = false);
 [[nodiscard]] bool may_have(const EventFilter& filter, Status status);
 
-/// One way to events of the page.
+/// One of the queries whose results together make up a page.
 struct Part {
   Conditions conditions;
   std::string hint;               ///< The hint tells the server which index to use. If it is empty, the server chooses.

@@ -15,7 +15,8 @@ namespace waybill::remote {
 [[nodiscard]] std::vector<SettleStatus> settle_events(Store& store, std::span<const Settlement> settlements);
 /// If the server's clock was set since it was last read, makes the retry times of the claimed events use the new one.
 void follow_server_time(Store& store, const ClaimResult& result);
-/// Records settlements that a transaction whose outcome is unknown may have recorded already.
+/// Records each settlement in a transaction of its own. It is safe if an earlier transaction, whose outcome is unknown,
+/// has already recorded some of them.
 [[nodiscard]] std::vector<SettleStatus> settle_apart(Store& store, std::span<const Settlement> settlements);
 [[nodiscard]] ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlements,
                                              const ClaimRequest& request);

@@ -9,71 +9,72 @@ void OrderCheck::begin_claim(DeadHead dead_head) {
   taken_.clear();
 }
 
-// An aggregate that still waits for what it waited for before gets no front: thousands of followers may stand in it.
-void OrderCheck::read_fronts(const Candidates& candidates) {
-  const std::unordered_set<std::int64_t> standing = standing_blockers(candidates);
-  fronts_.clear();
-  std::map<std::string_view, std::vector<Fronts::value_type*>> by_type;
+// The prefix of an aggregate is not read while its known blocker remains, since thousands of events may wait behind it.
+void OrderCheck::read_prefixes(const Candidates& candidates) {
+  const std::unordered_set<std::int64_t> unresolved = unresolved_blockers(candidates);
+  prefixes_.clear();
+  std::map<std::string_view, std::vector<Prefixes::value_type*>> by_type;
   for (const Candidate& one : candidates) {
     if (!one.ours) continue;
     const auto known = blockers_.find(one.aggregate);
-    if (known != blockers_.end() && id_before_(known->second, one.id) && standing.contains(known->second)) continue;
-    const auto [entry, is_first] = fronts_.try_emplace(one.aggregate, Front{.last = one.id});
+    if (known != blockers_.end() && id_before_(known->second, one.id) && unresolved.contains(known->second)) continue;
+    const auto [entry, is_first] = prefixes_.try_emplace(one.aggregate, Prefix{.last = one.id});
     if (is_first) by_type[one.aggregate.first].push_back(&*entry);
   }
   for (const Candidate& one : candidates)
-    if (const auto found = fronts_.find(one.aggregate); found != fronts_.end()) {
+    if (const auto found = prefixes_.find(one.aggregate); found != prefixes_.end()) {
       ++found->second.length;
       found->second.last = std::max(found->second.last, one.id, id_before_);
     }
-  for (auto& [aggregate, front] : fronts_)
-    if (const auto taken = taken_.find(aggregate); taken != taken_.end()) front.length += taken->second.size();
-  for (const auto& [type, fronts] : by_type) read_together(fronts);
-  for (auto& [aggregate, front] : fronts_) {
-    std::sort(front.ids.begin(), front.ids.end(), id_before_);
+  for (auto& [aggregate, prefix] : prefixes_)
+    if (const auto taken = taken_.find(aggregate); taken != taken_.end()) prefix.length += taken->second.size();
+  for (const auto& [type, prefixes] : by_type) read_together(prefixes);
+  for (auto& [aggregate, prefix] : prefixes_) {
+    std::sort(prefix.ids.begin(), prefix.ids.end(), id_before_);
     if (const auto taken = taken_.find(aggregate); taken != taken_.end())
-      std::erase_if(front.ids, [&](std::int64_t id) { return taken->second.contains(id); });
+      std::erase_if(prefix.ids, [&](std::int64_t id) { return taken->second.contains(id); });
   }
 }
 
-// A statement has one limit for all its aggregates, and if it reaches that, any event may be missing.
-void OrderCheck::read_together(std::span<Fronts::value_type* const> fronts) {
+// Reads several prefixes with one statement. It has one LIMIT for all of them, and if it reaches that, any event may be
+// missing. The aggregates are then read again in two halves.
+void OrderCheck::read_together(std::span<Prefixes::value_type* const> prefixes) {
   constexpr std::size_t kRowsPerStatement = 250;  // Reading so many costs about as much as a statement.
   std::size_t most = kRowsPerStatement;
-  std::int64_t last = fronts.front()->second.last;
-  std::map<std::string_view, Front*> by_id;
-  for (Fronts::value_type* one : fronts) {
+  std::int64_t last = prefixes.front()->second.last;
+  std::map<std::string_view, Prefix*> by_id;
+  for (Prefixes::value_type* one : prefixes) {
     most += one->second.length;
     last = std::max(last, one->second.last, id_before_);
     one->second.ids.clear();
     by_id.emplace(one->first.second, &one->second);
   }
-  Statement& look = statements_.named_list("unsettled", by_id.size()).add(fronts.front()->first.first);
-  look.add_list(by_id, [](const auto& one) { return one.first; }).add_id(last).add(dead_blocks_, most);
+  Statement& query = statements_.named_list("unsettled", by_id.size()).add(prefixes.front()->first.first);
+  query.add_list(by_id, [](const auto& one) { return one.first; }).add_id(last).add(dead_blocks_, most);
   std::size_t count = 0;
-  for (const Query row(look); row->next(); ++count)
+  for (const Query row(query); row->next(); ++count)
     if (const auto found = by_id.find(row->text(0)); found != by_id.end())
       found->second->ids.push_back(row->integer(1));
   if (count < most) return;
-  if (fronts.size() == 1) return read_alone(fronts.front()->first, fronts.front()->second);
-  read_together(fronts.first(fronts.size() / 2));
-  read_together(fronts.subspan(fronts.size() / 2));
+  if (prefixes.size() == 1) return read_alone(prefixes.front()->first, prefixes.front()->second);
+  read_together(prefixes.first(prefixes.size() / 2));
+  read_together(prefixes.subspan(prefixes.size() / 2));
 }
 
-void OrderCheck::read_alone(const Candidate::AggregateKey& aggregate, Front& front) {
-  Statement& look = statements_.named("first_unsettled");
+void OrderCheck::read_alone(const Candidate::AggregateKey& aggregate, Prefix& prefix) {
+  Statement& query = statements_.named("first_unsettled");
   const auto add_part = [&](auto... more) {
-    look.add(aggregate.first, aggregate.second, aggregate.second).add_id(front.last).add(more..., front.length);
+    query.add(aggregate.first, aggregate.second, aggregate.second).add_id(prefix.last).add(more..., prefix.length);
   };
   add_part(dead_blocks_);  // Failed events, and then those in progress and the pending ones.
   add_part();
   add_part();
-  front.ids = integers(look);
-  std::sort(front.ids.begin(), front.ids.end(), id_before_);
-  if (front.ids.size() > front.length) front.ids.resize(front.length);  // Beyond that, a status may have gaps.
+  prefix.ids = integers(query);
+  std::sort(prefix.ids.begin(), prefix.ids.end(), id_before_);
+  if (prefix.ids.size() > prefix.length) prefix.ids.resize(prefix.length);  // Beyond that, a status may have gaps.
 }
 
-std::unordered_set<std::int64_t> OrderCheck::standing_blockers(const Candidates& candidates) {
+std::unordered_set<std::int64_t> OrderCheck::unresolved_blockers(const Candidates& candidates) {
   std::set<std::int64_t> ids;
   for (const Candidate& one : candidates) {
     const auto known = blockers_.find(one.aggregate);
@@ -81,25 +82,25 @@ std::unordered_set<std::int64_t> OrderCheck::standing_blockers(const Candidates&
     const auto taken = taken_.find(one.aggregate);
     if (taken == taken_.end() || !taken->second.contains(known->second)) ids.insert(known->second);
   }
-  std::unordered_set<std::int64_t> standing;
-  if (ids.empty()) return standing;
-  Statement& look = statements_.named_list("unsettled_rows", ids.size()).add_list(ids).add(dead_blocks_);
-  for (const Query row(look); row->next();) standing.insert(row->integer(0));
-  return standing;
+  std::unordered_set<std::int64_t> unresolved;
+  if (ids.empty()) return unresolved;
+  Statement& query = statements_.named_list("unsettled_rows", ids.size()).add_list(ids).add(dead_blocks_);
+  for (const Query row(query); row->next();) unresolved.insert(row->integer(0));
+  return unresolved;
 }
 
-bool OrderCheck::may_go(const Candidate& one, bool open) {
-  constexpr std::size_t kMostBlockers = 100'000;  // So many take about 20 MB. Beyond, all are found again.
-  const auto found = fronts_.find(one.aggregate);
-  if (found == fronts_.end()) return false;  // The aggregate waits as before.
-  Front& front = found->second;
-  if (front.at == front.ids.size()) return false;
-  if (open && front.ids[front.at] == one.id) {
-    ++front.at;
+bool OrderCheck::may_claim(const Candidate& one, bool open) {
+  constexpr std::size_t kMostBlockers = 100'000;  // They take about 20 MB. A forgotten one is found again.
+  const auto found = prefixes_.find(one.aggregate);
+  if (found == prefixes_.end()) return false;  // The aggregate waits as before.
+  Prefix& prefix = found->second;
+  if (prefix.at == prefix.ids.size()) return false;
+  if (open && prefix.ids[prefix.at] == one.id) {
+    ++prefix.at;
     return true;
   }
   if (blockers_.size() == kMostBlockers) blockers_.clear();
-  blockers_[one.aggregate] = front.ids[front.at];
+  blockers_[one.aggregate] = prefix.ids[prefix.at];
   return false;
 }
 

@@ -1,5 +1,5 @@
 #pragma once
-// Decides which candidates of an ordered claim on a server may go.
+// Keeps the events of each aggregate in order when several relays claim from one database server.
 
 #include <map>
 #include <set>
@@ -11,43 +11,52 @@
 
 namespace waybill::remote {
 
-/// What stands before an event is read before the lock is taken, and an event is kept only when everything before it
-/// was locked too. "The first row I could lock is the head" would be wrong: SKIP LOCKED hides a head that another relay
-/// holds. Of each aggregate only the front is needed: as many events as the claim could pass, and the one that stops
-/// it. That one is remembered and looked at first the next time. Thread-confined.
+/// Decides which candidates of an ordered claim may be delivered. Thread-confined.
+///
+/// An event may be claimed only together with all unfinished events before it in its aggregate. Treating the first row
+/// that can be locked as the aggregate's head would be wrong, because SKIP LOCKED hides a head that another relay
+/// holds. So the first unfinished events of each aggregate are read before any lock is taken, and an event is kept only
+/// if all of its predecessors were locked too.
+///
+/// Only a prefix of each aggregate is read: as many events as the claim could take, and one more that may block it. A
+/// blocking event is remembered, and the next claim first checks whether it is still there.
 class OrderCheck {
  public:
   explicit OrderCheck(Statements& statements) : statements_(statements) {}
 
   void begin_claim(DeadHead dead_head);
-  /// Reads what stands before the candidates. Call it before any of them is locked: that can only become less.
-  void read_fronts(const Candidates& candidates);
-  /// Call it for each candidate in turn. One that is not `open` holds back its followers.
-  [[nodiscard]] bool may_go(const Candidate& one, bool open);
-  /// Removes the events that stand behind a chosen one that somebody else has locked.
+  /// Reads the prefixes of the candidates' aggregates. Call it before any candidate is locked. That is safe, since the
+  /// unfinished events before a candidate can only become fewer.
+  void read_prefixes(const Candidates& candidates);
+  /// Returns whether the candidate is next in its aggregate and is `open`, which means that nothing else forbids it.
+  /// Call it for each candidate in turn. One that is not `open` holds back the later events of its aggregate.
+  [[nodiscard]] bool may_claim(const Candidate& one, bool open);
+  /// Removes from `locked` each event that comes after a chosen event of its aggregate which could not be locked.
   void drop_followers(const std::vector<const Candidate*>& chosen, std::vector<Event>& locked) const;
   void note_taken(const Event& event) { taken_[{event.aggregate_type, event.aggregate_id}].insert(event.id); }
 
  private:
-  struct Front {
-    std::size_t length{1};            ///< So many of the aggregate's first events decide about its candidates.
+  /// The first unfinished events of one aggregate.
+  struct Prefix {
+    std::size_t length{1};  ///< How many events must be read to decide about its candidates.
     std::int64_t last{0};             ///< The id of its last candidate.
     std::vector<std::int64_t> ids{};  ///< In order, and without those that this claim has taken.
-    std::size_t at{0};                ///< The first one that this claim has not passed.
+    std::size_t at{0};  ///< The index in `ids` of the next event that may be claimed.
   };
-  using Fronts = std::map<Candidate::AggregateKey, Front>;
+  using Prefixes = std::map<Candidate::AggregateKey, Prefix>;
 
-  [[nodiscard]] std::unordered_set<std::int64_t> standing_blockers(const Candidates& candidates);
+  [[nodiscard]] std::unordered_set<std::int64_t> unresolved_blockers(const Candidates& candidates);
   /// The aggregates must be of one type.
-  void read_together(std::span<Fronts::value_type* const> fronts);
-  void read_alone(const Candidate::AggregateKey& aggregate, Front& front);
+  void read_together(std::span<Prefixes::value_type* const> prefixes);
+  void read_alone(const Candidate::AggregateKey& aggregate, Prefix& prefix);
 
   Statements& statements_;
   bool (*id_before_)(std::int64_t, std::int64_t){statements_.driver().id_before};
   bool dead_blocks_{true};
   std::map<Candidate::AggregateKey, std::set<std::int64_t>> taken_;
-  Fronts fronts_;
-  std::map<Candidate::AggregateKey, std::int64_t> blockers_;  ///< What each was last seen waiting for, across claims.
+  Prefixes prefixes_;
+  /// The event for which each aggregate last had to wait. It is kept across claims.
+  std::map<Candidate::AggregateKey, std::int64_t> blockers_;
 };
 
 }  // namespace waybill::remote

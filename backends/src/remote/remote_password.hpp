@@ -1,5 +1,6 @@
 #pragma once
-// The password with which a store or a log's source opens a connection.
+// Fetches the password for a new connection to a server. It is fetched each time, because a password file or a password
+// command may give a different one after a rotation.
 
 #include <string>
 

@@ -1,3 +1,5 @@
+// The counts, statistics and replay of a store on a database server (see remote_operations.hpp).
+
 #include <algorithm>
 #include <utility>
 
@@ -13,11 +15,12 @@ namespace {
 using backends::Table;
 using backends::View;
 
-/// The user decides when a large table gets an index: without it each page reads the whole table.
+/// Returns whether the index for replays exists, and warns once if not. It is not created here, because the user
+/// decides when a large table gets an index. Without it, each page reads the whole table.
 bool has_published_index(Store& store) {
   const std::string_view remedy = store.missing_replay_index();
   if (remedy.empty()) return true;
-  if (const LogSink& log = store.settings().log; log && !std::exchange(store.memory().slow_replay_told, true))
+  if (const LogSink& log = store.settings().log; log && !std::exchange(store.memory().slow_replay_logged, true))
     log(LogLevel::warning, "replay reads the whole table for each page; it is quick with: " + std::string(remedy));
   return false;
 }

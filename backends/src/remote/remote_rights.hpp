@@ -5,12 +5,14 @@
 
 namespace waybill::remote {
 
+/// The privileges that are required on one table.
 struct NeededRights {
   std::string table;
   std::string column{};  ///< A column that a relay may update, for servers that can only be asked with a statement.
   std::string rights{"SELECT, INSERT, UPDATE, DELETE"};
 };
 
+/// Those of the required privileges that the account does not have.
 struct LackingRights {
   std::string rights;  ///< They are in the order in which they were asked for. Empty if the account has them all.
   std::string grant;   ///< The statements that give them.

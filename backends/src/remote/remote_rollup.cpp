@@ -1,4 +1,5 @@
-// The daily counts on a server.
+// Brings the daily counts of events up to date (a rollup) on a database server. common/rollup.hpp and
+// common/upkeep/block_rollup.hpp work out the changes. This file supplies the queries and the locking.
 
 #include <algorithm>
 
@@ -11,14 +12,15 @@ namespace waybill::remote {
 namespace {
 
 constexpr std::string_view kCursor = "rollup_cursor";
-constexpr Day kLastDay{std::chrono::year{9999} / 12 / 31};  ///< of a stored time
-constexpr std::int64_t kPart = 100000;                      ///< rows looked through by one statement: some 100 ms
+constexpr Day kLastDay{std::chrono::year{9999} / 12 / 31};  ///< The last day that can be stored.
+constexpr std::int64_t kRowsPerDayScan = 100000;  ///< The rows of one statement, which take some 100 ms.
 
-/// What comes after it may be no time that a server can store.
+/// Ranges end at a day's last microsecond, because the start of the next day may be a time that no server can store.
 Timestamp last_moment_of(Day day) { return day + std::chrono::days{1} - Duration{1}; }
 
-// A statement for each day, so that none grows with the table. The archive comes second: an event that moves meanwhile
-// is seen at least once, and a day that seems to have too many is merely counted again.
+// Counts the stored events of each day, with one statement per day so that none grows with the table. The archive is
+// read second, so an event that moves there meanwhile is seen at least once. A day that seems to have too many events
+// is merely counted again.
 backends::DayTotals present_totals(Statements& statements) {
   backends::DayTotals totals;
   for (const char* table : {backends::kMainTable, backends::kArchiveTable}) {
@@ -42,10 +44,10 @@ class Days final : public backends::DaySearch {
     const auto id_before = statements_.driver().id_before;
     std::int64_t highest = cursor;
     for (const char* table : {backends::kMainTable, backends::kArchiveTable}) {
-      std::int64_t seen = kPart;
-      for (std::int64_t after = cursor; seen == kPart;) {
+      std::int64_t seen = kRowsPerDayScan;
+      for (std::int64_t after = cursor; seen == kRowsPerDayScan;) {
         seen = 0;
-        const Query rows(statements_.get_on(statements_.text("new_days"), table).add_id(after).add(kPart));
+        const Query rows(statements_.get_on(statements_.text("new_days"), table).add_id(after).add(kRowsPerDayScan));
         while (rows->next()) {
           days.insert(day_at(*rows));
           after = std::max(after, rows->integer(1), id_before);
@@ -67,14 +69,15 @@ class Days final : public backends::DaySearch {
   Statements& statements_;
 };
 
-/// The counter has a sign, and the step across 2^63 may be more than one addition can hold.
+/// Sets the cursor by adding to its counter. The counter is signed and ids may be unsigned, so a step across 2^63 may
+/// overflow a single addition.
 void move_cursor(Statements& statements, std::int64_t from, std::int64_t to) {
   const bool across = from >= 0 && to < 0;
   if (across) add_to_counter(statements, kCursor, -from);
   add_to_counter(statements, kCursor, across ? to : to - from);
 }
 
-/// `plan_from` gets the cursor.
+/// Locks the cursor, calls `plan_from` with its value, and writes the resulting plan.
 template <class Plan>
 RollupResult run_rollup(Statements& statements, Plan plan_from) {
   const std::int64_t cursor = lock_rollup_cursor(statements);
@@ -86,7 +89,7 @@ RollupResult run_rollup(Statements& statements, Plan plan_from) {
 
 }  // namespace
 
-// To add nothing locks the counter, and makes it when it is not there.
+// Adding 0 locks the counter's row, and creates it if it is missing.
 std::int64_t lock_rollup_cursor(Statements& statements) {
   add_to_counter(statements, kCursor, 0);
   return counter(statements, kCursor);
@@ -101,8 +104,8 @@ RollupResult roll_up(Store& store, std::size_t limit, backends::Priority priorit
     };
     return store.write_repeatable("rollup", [&] { return run_rollup(table(), by_blocks); });
   }
-  // Before the transaction, for which purges wait. The events are read first: a purge meanwhile then adds a day at
-  // most.
+  // The audit runs before the transaction, so that purges need not wait for it. It reads the events before the counts,
+  // so a concurrent purge can at worst cause a day to be recounted needlessly.
   const auto audit = [&] {
     backends::DayTotals present = present_totals(table());
     return backends::undercounted_days(std::move(present), backends::counted_totals(table()));

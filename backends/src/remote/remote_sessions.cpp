@@ -11,9 +11,9 @@ std::string sessions_by(Connection& connection, std::string_view name, const Val
   const std::string_view text = connection.statements().driver().text(name);
   if (text.empty()) return {};
   try {
-    const std::unique_ptr<Statement> look = connection.statements().prepare(text);
-    (look->add(values), ...);
-    return backends::list_of(texts_of(*look));
+    const std::unique_ptr<Statement> query = connection.statements().prepare(text);
+    (query->add(values), ...);
+    return backends::list_of(texts_of(*query));
   } catch (const ServerError& error) {
     if (error.traits().leaves_outcome_open) throw;  // The connection is lost.
     return {};
@@ -21,11 +21,11 @@ std::string sessions_by(Connection& connection, std::string_view name, const Val
 }
 
 std::string lock_holders(Connection& connection, std::string_view user_table) {
-  constexpr const char* kCure = "; run `waybill init` again when that has ended";
+  constexpr const char* kAdvice = "; run `waybill init` again when that has ended";
   if (const std::string holders = sessions_by(connection, "lock_holders", user_table); !holders.empty())
-    return "; the tables are in use by " + holders + kCure;
+    return "; the tables are in use by " + holders + kAdvice;
   if (const std::string oldest = sessions_by(connection, "open_transactions"); !oldest.empty())
-    return "; the oldest open transactions are those of " + oldest + kCure;
+    return "; the oldest open transactions are those of " + oldest + kAdvice;
   return "; the holder has ended since, or this user may not see other users' sessions";
 }
 

@@ -1,5 +1,6 @@
 #pragma once
-// Asks a server about other sessions that are in the way. The statements are in sql/DIALECT/queries/sessions.sql.
+// Asks a server about other sessions that block ours, so that an error message can name them. The statements are in
+// sql/DIALECT/queries/sessions.sql.
 
 #include <functional>
 

@@ -20,7 +20,7 @@ constexpr int kMostAttempts = 12;
 constexpr std::chrono::seconds kLongestBusy{10};  ///< Retries end after so long, or after the timeout.
 constexpr std::chrono::seconds kAskRoleEvery{1};
 constexpr std::chrono::seconds kAskRoleWhileIdle{10};
-constexpr const char* kDozing = "idle wait";
+constexpr const char* kIdleWait = "idle wait";
 
 void pause_before(int attempt) {
   thread_local std::minstd_rand random{std::random_device{}()};
@@ -71,7 +71,7 @@ void Store::open() {
 
 void Store::renew_cursors() {
   cursors_.emplace(*shared_);
-  memory_.signs.reset();
+  memory_.change_tokens.reset();
 }
 
 // Servers count this limit in whole seconds.
@@ -140,7 +140,7 @@ void Store::run_guarded(const char* doing, const Task& task) {
       const backends::WorkLevel level(depth_);
       // A task that is already running must keep its connection.
       if (depth_ == 1)
-        follow_primary(std::string_view{doing} == kDozing && !shared_->is_read_only ? kAskRoleWhileIdle
+        follow_primary(std::string_view{doing} == kIdleWait && !shared_->is_read_only ? kAskRoleWhileIdle
                                                                                     : kAskRoleEvery);
       if (depth_ == 1) check_access(doing);
       connection().follow_clock();
@@ -221,10 +221,11 @@ Timestamp Store::now() {
 
 void Store::start_over() {
   scanner().start_over();
-  memory_.signs.reset();
+  memory_.change_tokens.reset();
 }
 
-// Another store that shares the connection may read the server's announcement first. Then the next look finds the work.
+// Another store that shares the connection may consume the server's notification first. The next poll then finds the
+// work.
 bool Store::sleep_until(std::chrono::steady_clock::time_point until) {
   using std::chrono::nanoseconds;
   Connection::Listening listening;
@@ -240,11 +241,11 @@ bool Store::sleep_until(std::chrono::steady_clock::time_point until) {
   return ::eventfd_read(wake_file_.get(), &count) == 0;
 }
 
-bool Store::read_signs() {
-  WorkSigns seen = watch().signs();
-  seen.table = table().sign();
-  const std::optional<WorkSigns> before = std::exchange(memory_.signs, seen);
-  return !before || seen.is_news_after(*before);
+bool Store::refresh_change_tokens() {
+  ChangeTokens seen = watch().change_tokens();
+  seen.table = table().change_token();
+  const std::optional<ChangeTokens> before = std::exchange(memory_.change_tokens, seen);
+  return !before || seen.indicates_work_since(*before);
 }
 
 bool Store::wait_for_work(Duration timeout) {
@@ -252,8 +253,8 @@ bool Store::wait_for_work(Duration timeout) {
   for (;;) {
     require_primary("wait");
     const bool changed = read("wait", [&] {
-      if (timeout > Duration{0} && memory_.signs) connection().listen();
-      return read_signs();
+      if (timeout > Duration{0} && memory_.change_tokens) connection().listen();
+      return refresh_change_tokens();
     });
     const auto now = std::chrono::steady_clock::now();
     if (sleep_until(changed ? now : std::min(until, now + settings_.look_every)) || changed) return true;
@@ -269,24 +270,26 @@ void Store::wait_for_commit(Duration timeout) {
 
 void Store::doze(Duration timeout) {
   const auto until = std::chrono::steady_clock::now() + timeout;
-  require_primary(kDozing);
-  guarded(kDozing, [&] { connection().listen(); });
+  require_primary(kIdleWait);
+  guarded(kIdleWait, [&] { connection().listen(); });
   (void)sleep_until(until);
 }
 
-// A deep look takes the place of the sweeps and searches of claims. Like those, it pauses when it is costly.
+// While a relay is idle, it makes no claims, whose sweeps would find late commits. A deep check from the very start of
+// the indexes replaces them. Like them, it runs less often when it is slow.
 bool Store::has_news() {
-  return read(kDozing, [&] {
-    // No sign shows when a due event stops waiting for a lock, or for an event that another relay delivers.
-    const auto look = [&] { return read_signs() || memory_.signs->due != 0 || watch().has_other_news(); };
-    if (!deep_looks_.is_due()) return look();
-    deep_looks_.begin();
+  return read(kIdleWait, [&] {
+    // No token changes when a due event stops waiting for a lock, or for an event that another relay delivers. So any
+    // due event counts as a change.
+    const auto check = [&] { return refresh_change_tokens() || memory_.change_tokens->due != 0 || watch().has_other_changes(); };
+    if (!deep_check_pacer_.is_due()) return check();
+    deep_check_pacer_.begin();
     scan_from_front(true);
-    const bool is_news = look();
+    const bool has_changed = check();
     scan_from_front(false);
-    const std::int64_t late = table().late_sign();
-    deep_looks_.end();
-    return (std::exchange(memory_.late_sign, late) != late && late != 0) || is_news;
+    const std::int64_t late = table().late_change_token();
+    deep_check_pacer_.end();
+    return (std::exchange(memory_.late_change_token, late) != late && late != 0) || has_changed;
   });
 }
 

@@ -1,5 +1,5 @@
 #pragma once
-// An open database on a server, with its retries and its handling of a lost COMMIT.
+// The part of a store that MySQL, MariaDB and PostgreSQL share: retries, reconnecting, failover and waiting for work.
 
 #include <mutex>
 
@@ -40,16 +40,18 @@ struct Settings {
 /// Opens the table that the settings name. Throws StorageError `schema` if waybill can't work on it.
 [[nodiscard]] std::unique_ptr<backends::Table> open_table(Connection& connection, const Settings& settings);
 
-/// One connection to a server. In read(), each statement sees its own snapshot.
+/// A store on a database server, with one connection. In read(), each statement sees its own snapshot.
 ///
-/// Every write is one short transaction at READ COMMITTED. A deadlock or a lock wait time-out is repeated here with
-/// jitter; a connection that breaks is opened again at once, and by the next call when that fails or the server kept
-/// silent for the whole time-out. A COMMIT whose answer was lost is looked up: append by its ids, claim and settle by
-/// their tokens. A store that may write leaves a read-only server as soon as its address leads to a writable one.
+/// Every write is one short transaction at READ COMMITTED. After a deadlock or a lock timeout, the work is repeated
+/// following a random pause. A broken connection is reopened at once. If that fails, or the server was silent for the
+/// whole timeout, the next call tries again. When a COMMIT gets no answer, its outcome is looked up: an append by its
+/// ids, and a claim or a settlement by its tokens. A store that may write leaves a read-only server as soon as its
+/// address leads to a writable one.
 ///
 /// Stores on different threads may share their connection, so that a relay with many workers does not use up the
-/// server's. They take turns for each piece of work, and each keeps its own cursors. So connection() and table() may
-/// be used only within such work, or after take_turn(): at any other time another thread may use or replace them.
+/// server's connections. They take turns for each piece of work, and each keeps its own cursors. So connection() and
+/// table() may be used only within such work, or after take_turn(): at any other time another thread may use or replace
+/// them.
 class Store : public backends::OpenStore {
  public:
   /// State that the store's operations keep between calls, even across a reconnect.
@@ -59,9 +61,9 @@ class Store : public backends::OpenStore {
     std::int64_t newest_attempt{0};
     std::int64_t trimmed_at{0};        ///< The value of newest_attempt at the last trim.
     bool short_claim{false};           ///< The last claim saw everything and got fewer events than its limit.
-    std::optional<WorkSigns> signs{};  ///< From the last claim or wait. If empty, the next wait ends at once.
-    bool slow_replay_told{false};
-    std::int64_t late_sign{0};  ///< Table::late_sign() at the last has_news(); 0 after a claim that brought events.
+    std::optional<ChangeTokens> change_tokens{};  ///< From the last claim or wait. If empty, the next wait ends at once.
+    bool slow_replay_logged{false};
+    std::int64_t late_change_token{0};  ///< Table::late_change_token() at the last has_news(); 0 after a claim that brought events.
   };
 
   [[nodiscard]] const Settings& settings() const noexcept { return settings_; }
@@ -85,7 +87,8 @@ class Store : public backends::OpenStore {
   bool wait_for_work(Duration timeout);
   /// Implements ISubscriptionTables::wait() by sleeping, unless the server announces a commit.
   void wait_for_commit(Duration timeout);
-  /// These two implement those of IStoreCare.
+  /// These two implement the methods of IStoreCare with the same names. doze() sleeps until the server announces a
+  /// commit or the timeout ends, and has_news() returns whether anything has changed that calls for a claim.
   void doze(Duration timeout);
   [[nodiscard]] bool has_news();
   /// Like now(), but it never reopens the connection.
@@ -138,7 +141,7 @@ class Store : public backends::OpenStore {
   explicit Store(Settings settings);
   /// Opens the store. The constructor of the derived class calls it last. Throws StorageError.
   void start();
-  /// Returns false after a reconnect has failed. The caller has the turn.
+  /// Returns false after a reconnect has failed. The caller must hold the lock of take_turn().
   [[nodiscard]] bool is_connected() const noexcept { return shared_->session != nullptr; }
 
  private:
@@ -154,7 +157,7 @@ class Store : public backends::OpenStore {
   struct Shared {
     std::recursive_mutex turn;
     std::unique_ptr<Session> session;
-    std::uint64_t sessions{0};                  ///< So many have been opened.
+    std::uint64_t sessions{0};  ///< How many sessions have been opened so far.
     std::optional<std::chrono::seconds> limit;  ///< See Connection::limit_transactions().
     bool is_read_only{false};                   ///< The server was read-only when it was last asked.
     std::chrono::steady_clock::time_point role_asked_at{std::chrono::steady_clock::now()};
@@ -187,8 +190,8 @@ class Store : public backends::OpenStore {
   [[nodiscard]] bool needs_new_connection(const ServerError& error);
   void follow_primary(Duration every);
   void require_primary(const char* doing);
-  /// Reads the signs, and returns whether they are news.
-  bool read_signs();
+  /// Reads the change tokens, and returns whether they indicate new work.
+  bool refresh_change_tokens();
   /// Sleeps until then, or until the server sends something. Returns true if wake() was called.
   bool sleep_until(std::chrono::steady_clock::time_point until);
   [[noreturn]] void rethrow_with(const char* doing, const StorageError& error) const;
@@ -198,8 +201,8 @@ class Store : public backends::OpenStore {
   std::optional<Cursors> cursors_;
   int depth_{0};  ///< The number of tasks that are running. A task may call the store again.
   Memory memory_;
-  Pacer deep_looks_{Pacing{10, Duration{0}, std::chrono::seconds{5}}, steady_time};
-  // The server's time at its last answer.
+  Pacer deep_check_pacer_{Pacing{10, Duration{0}, std::chrono::seconds{5}}, steady_time};
+  // The server's time at its last answer, from which now() extrapolates while the server is unreachable.
   std::optional<Timestamp> known_time_;
   std::chrono::steady_clock::time_point known_time_at_{};
   std::chrono::steady_clock::time_point ask_time_again_{};

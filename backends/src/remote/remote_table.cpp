@@ -1,4 +1,5 @@
-// Waybill's own table and an adopted table on a server.
+// The two implementations of Table (common/table.hpp) on a database server: Waybill's own outbox, and an existing
+// (adopted) table of the application's.
 
 #include "common/adopted/adopted_columns.hpp"
 #include "common/adopted/adopted_store.hpp"
@@ -10,9 +11,9 @@
 namespace waybill::remote {
 namespace {
 
-class Own final : public backends::OwnTable {
+class ServerOwnTable final : public backends::OwnTable {
  public:
-  explicit Own(Connection& connection) : OwnTable(connection.statements()), connection_(connection) {}
+  explicit ServerOwnTable(Connection& connection) : OwnTable(connection.statements()), connection_(connection) {}
 
   Statements& require(Use use) override {
     if (use == Use::replay && !connection_.has_exact_times())
@@ -32,9 +33,9 @@ class Own final : public backends::OwnTable {
   Connection& connection_;
 };
 
-class Adopted final : public backends::AdoptedStore {
+class ServerAdoptedTable final : public backends::AdoptedStore {
  public:
-  Adopted(Connection& connection, const TableModel& model, const Settings& settings)
+  ServerAdoptedTable(Connection& connection, const TableModel& model, const Settings& settings)
       : AdoptedStore(
             connection.statements().driver(), read_served_table(connection.statements(), model),
             {.writable = settings.mode != OpenMode::read_only, .log = settings.log, .clock = settings.clock.get()}),
@@ -50,11 +51,11 @@ class Adopted final : public backends::AdoptedStore {
   }
   bool shows_claims() const override { return table().shows_claims(); }
 
-  std::int64_t sign() override {
+  std::int64_t change_token() override {
     return table().key_is_id() ? newest_key() : rows().integer(text("adopted_pending_sign"));
   }
   // A row may be committed after one with a higher key, or be set back to pending.
-  std::int64_t late_sign() override { return table().key_is_id() ? rows().integer(text("adopted_pending_sign")) : 0; }
+  std::int64_t late_change_token() override { return table().key_is_id() ? rows().integer(text("adopted_pending_sign")) : 0; }
 
   // The rows are counted without a lock first, so that the locking search stops at the last of them.
   std::size_t remove_finished(const backends::KeyBounds& range, Timestamp before, std::size_t limit) override {
@@ -104,8 +105,8 @@ std::unique_ptr<backends::Table> open_table(Connection& connection, const Settin
   require_current(connection.statements(), "'" + settings.database + "'");
   if (!settings.table || backends::is_message_table(*settings.table))
     connection.fit_to(settings.table ? backends::kJobsName : backends::kOutboxName);
-  if (!settings.table) return std::make_unique<Own>(connection);
-  return std::make_unique<Adopted>(connection, *settings.table, settings);
+  if (!settings.table) return std::make_unique<ServerOwnTable>(connection);
+  return std::make_unique<ServerAdoptedTable>(connection, *settings.table, settings);
 }
 
 }  // namespace waybill::remote

@@ -1,3 +1,5 @@
+// An operator's changes to events (retry, cancel, reschedule), and archiving and purging, on a database server.
+
 #include "common/claim/repetitions.hpp"
 #include "common/counters.hpp"
 #include "common/rollup.hpp"
@@ -10,13 +12,13 @@
 namespace waybill::remote {
 namespace {
 
-/// The first finished events that may leave the table, locked.
+/// Locks and returns the first finished events that may leave the table.
 std::vector<std::int64_t> removable(backends::Table& events, const backends::KeyBounds& keys, Timestamp before,
                                     std::size_t limit) {
   return still_unowed(events, integers(finished_within(events, "finished", keys, before, limit)));
 }
 
-/// Row by row only where the archive has one's id or number already.
+/// Copies the rows with one statement. If the archive already has one of their ids or numbers, copies them one by one.
 void copy_to_archive(Statements& statements, std::span<const std::int64_t> ids) {
   try {
     statements.named_list("archive_copy", ids.size()).add_list(ids).run();
@@ -27,8 +29,8 @@ void copy_to_archive(Statements& statements, std::span<const std::int64_t> ids) 
   }
 }
 
-/// Of a table with an archive and daily counts.
-std::size_t purge_booked(backends::Table& events, const backends::RemovalScope& scope, Timestamp before,
+/// Purges from a table that has an archive, beginning with the archive, and records the events in the daily counts.
+std::size_t purge_with_daily_counts(backends::Table& events, const backends::RemovalScope& scope, Timestamp before,
                          std::size_t limit) {
   Statements& statements = events.upkeep();
   const std::int64_t cursor = lock_rollup_cursor(statements);
@@ -88,7 +90,7 @@ std::size_t purge_events(Store& store, const backends::RemovalScope& scope, Time
     backends::Table& table = store.table();
     std::size_t count = 0;
     if (table.traits().archive)
-      count = purge_booked(table, scope, before, limit);
+      count = purge_with_daily_counts(table, scope, before, limit);
     else if (scope.keys)
       count = table.remove_finished(*scope.keys, before, limit);
     if (count != 0) add_to_counter(table.upkeep(), "purged", static_cast<std::int64_t>(count));

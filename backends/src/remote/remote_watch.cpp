@@ -35,10 +35,10 @@ bool IndexFront::lacks(Kind kind) const noexcept {
 }
 
 IndexFront WorkWatch::read_front() {
-  backends::Statement& look =
+  backends::Statement& query =
       statements_.get(statements_.text("index_front"), nullptr, {{"tries", seed_index_ ? "retry_count" : "0"}});
   IndexFront front;
-  front.entries = rows_of(look.add(kFrontEntries, kFrontEntries), [](const backends::Statement& row) {
+  front.entries = rows_of(query.add(kFrontEntries, kFrontEntries), [](const backends::Statement& row) {
     return IndexFront::Entry{row.integer(2), kind_in_front(row), row.integer(3)};
   });
   std::stable_sort(front.entries.begin(), front.entries.end(),
@@ -48,29 +48,29 @@ IndexFront WorkWatch::read_front() {
   return front;
 }
 
-WorkSigns WorkWatch::signs_at_claim(const IndexFront& front, Timestamp now) {
+ChangeTokens WorkWatch::tokens_at_claim(const IndexFront& front, Timestamp now) {
   claimed_at_ = now;
-  const WorkSigns signs = signs_of(front);
+  const ChangeTokens change_tokens = tokens_of(front);
   known_waiting_ = waiting_;
   known_due_ = 0;
-  return signs;
+  return change_tokens;
 }
 
-WorkSigns WorkWatch::signs() {
-  return std::chrono::steady_clock::now() < count_again_ ? crowded_signs() : signs_of(read_front());
+ChangeTokens WorkWatch::change_tokens() {
+  return std::chrono::steady_clock::now() < count_again_ ? tokens_for_full_front() : tokens_of(read_front());
 }
 
-bool WorkWatch::has_other_news() {
+bool WorkWatch::has_other_changes() {
   std::uint64_t expired = 0;
   for (const std::int64_t id : integers(statements_.named("expired").add(kFrontEntries)))
     expired = hashed_with(expired, id);
   const bool has_expired = std::exchange(known_expired_, expired) != expired && expired != 0;
   const bool has_new_time = std::exchange(known_waiting_, waiting_) != waiting_ && waiting_ != 0;
-  return (is_cut_ && has_news_behind_front()) || has_expired || has_new_time;
+  return (is_cut_ && has_changes_beyond_front()) || has_expired || has_new_time;
 }
 
 // The first count is that of the new events, and the last that of the dead ones.
-bool WorkWatch::has_news_behind_front() {
+bool WorkWatch::has_changes_beyond_front() {
   const backends::Query row(statements_.named("claimable_counts").add(claimed_at_, claimed_at_));
   if (!row->next()) return false;
   const int last = row->columns() - 1;
@@ -81,7 +81,7 @@ bool WorkWatch::has_news_behind_front() {
   return std::exchange(known_dead_, dead).value_or(dead) > dead || has_due;
 }
 
-WorkSigns WorkWatch::signs_of(const IndexFront& front) {
+ChangeTokens WorkWatch::tokens_of(const IndexFront& front) {
   using enum IndexFront::Kind;
   count_again_ = {};
   waiting_ = 0;
@@ -91,23 +91,23 @@ WorkSigns WorkWatch::signs_of(const IndexFront& front) {
     for (const backends::Query row(statements_.named("claimable_counts").add(claimed_at_, claimed_at_)); row->next();)
       for (int column = 0; column < row->columns(); ++column) counts_ = hashed_with(counts_, row->integer(column));
     count_again_ = std::chrono::steady_clock::now() + kCountEvery;
-    return crowded_signs();
+    return tokens_for_full_front();
   }
-  WorkSigns signs;
+  ChangeTokens change_tokens;
   for (const IndexFront::Entry& one : front.entries) {
     const bool waits = one.kind == scheduled_later || one.kind == retry_later;
-    std::uint64_t& hash = waits ? waiting_ : one.kind == dead ? signs.dead : signs.due;
+    std::uint64_t& hash = waits ? waiting_ : one.kind == dead ? change_tokens.dead : change_tokens.due;
     hash = hashed_with(hashed_with(hash, one.id), static_cast<std::int64_t>(one.kind));
   }
-  return signs;
+  return change_tokens;
 }
 
-WorkSigns WorkWatch::crowded_signs() {
-  backends::Statement& look =
+ChangeTokens WorkWatch::tokens_for_full_front() {
+  backends::Statement& query =
       statements_.get(statements_.text("last_due"), nullptr, {{"by_tries", seed_index_ ? "retry_count DESC," : ""}});
-  WorkSigns signs{.due = counts_};
-  for (const std::int64_t id : integers(look.add(kFrontEntries))) signs.due = hashed_with(signs.due, id);
-  return signs;
+  ChangeTokens change_tokens{.due = counts_};
+  for (const std::int64_t id : integers(query.add(kFrontEntries))) change_tokens.due = hashed_with(change_tokens.due, id);
+  return change_tokens;
 }
 
 }  // namespace waybill::remote

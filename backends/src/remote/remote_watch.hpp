@@ -1,5 +1,6 @@
 #pragma once
-// No server announces every change, so a relay asks for work many times a second. These questions are kept cheap.
+// Tells an idle relay cheaply whether there may be something to claim. No server announces every change, so a relay
+// polls many times a second, and a full claim each time would load the server.
 
 #include <chrono>
 #include <cstdint>
@@ -10,10 +11,10 @@
 
 namespace waybill::remote {
 
-/// The first few pending and failed events of the claim index. In a quiet store these are all there are, and this one
-/// read replaces the scans of a claim. A value that was not read knows nothing.
+/// The first few pending and failed events in the claim index. In a quiet store these are all there are, and this one
+/// read replaces the scans of a claim. A default-constructed value stands for "not read", and rules nothing out.
 struct IndexFront {
-  /// The kinds are in the order of the index.
+  /// The kinds are in the order of the index. `fresh` is a new event, and `_later` means that it is not due yet.
   enum class Kind { fresh, scheduled, scheduled_later, dead, retry, retry_later, end };
   struct Entry {
     std::int64_t id;
@@ -27,41 +28,43 @@ struct IndexFront {
   [[nodiscard]] bool lacks(Kind kind) const noexcept;
 
   std::vector<Entry> entries{};
-  Kind cut_at{Kind::fresh};
+  Kind cut_at{Kind::fresh};  ///< The first kind of which events may be missing from `entries`.
 };
 
 /// Hashes that change when there may be something to claim.
-struct WorkSigns {
-  std::uint64_t due{0};   ///< The hash is 0 if no event is due. Set it to 0 to make any due event count as news.
-  std::uint64_t dead{0};  ///< With one dead event less, an ordered aggregate may move.
-  std::int64_t table{0};  ///< See Table::sign().
+struct ChangeTokens {
+  std::uint64_t due{0};  ///< 0 if no event is due. Set it to 0 to make any due event count as a change.
+  std::uint64_t dead{0};  ///< When a dead event goes, its aggregate may move on.
+  std::int64_t table{0};  ///< See Table::change_token().
 
-  /// Events that others have taken are no news, unless some are left, which may have been waiting for them.
-  [[nodiscard]] bool is_news_after(const WorkSigns& before) const noexcept {
+  /// Returns whether a claim is worthwhile. It is not if other relays have taken all due events. If some are left, it
+  /// is, because they may have been waiting for the ones that were taken.
+  [[nodiscard]] bool indicates_work_since(const ChangeTokens& before) const noexcept {
     return (due != 0 && due != before.due) || dead != before.dead || table != before.table;
   }
 };
 
-/// Reads the signs of work, mostly with one short read of the claim index. It is thread-confined.
+/// Computes ChangeTokens, usually with one short read of the claim index. Thread-confined.
 ///
-/// Retries and flow control that lie behind the front go unnoticed until the next claim. While due events that nobody
-/// takes fill the front, it looks at the newest of them instead, and counts all kinds ten times a second.
+/// Changes beyond the IndexFront, such as a retry that becomes due, do not show in the tokens until the next claim. If
+/// due events that nobody takes fill the whole IndexFront, new events would never appear in it. The tokens then hash
+/// the newest due events instead, and the counts of all kinds, which are refreshed ten times a second.
 class WorkWatch {
  public:
   WorkWatch(backends::Statements& statements, bool seed_index) : statements_(statements), seed_index_(seed_index) {}
 
   [[nodiscard]] IndexFront read_front();
-  /// Returns the signs for a claim that begins at `now` with this front.
-  [[nodiscard]] WorkSigns signs_at_claim(const IndexFront& front, Timestamp now);
-  [[nodiscard]] WorkSigns signs();
-  /// Returns whether something has happened that the last signs don't show: there is a new due time, a lease has run
-  /// out, or an event behind the front has become due or is no longer dead.
-  [[nodiscard]] bool has_other_news();
+  /// Returns the tokens for a claim that begins at `now` with this front.
+  [[nodiscard]] ChangeTokens tokens_at_claim(const IndexFront& front, Timestamp now);
+  [[nodiscard]] ChangeTokens change_tokens();
+  /// Returns whether something has happened that the last tokens don't show: there is a new due time, a lease has
+  /// expired, or an event beyond the front has become due or is no longer dead.
+  [[nodiscard]] bool has_other_changes();
 
  private:
-  WorkSigns signs_of(const IndexFront& front);
-  WorkSigns crowded_signs();
-  bool has_news_behind_front();
+  ChangeTokens tokens_of(const IndexFront& front);
+  ChangeTokens tokens_for_full_front();
+  bool has_changes_beyond_front();
 
   backends::Statements& statements_;
   bool seed_index_;
@@ -69,8 +72,8 @@ class WorkWatch {
   std::uint64_t counts_{0};  ///< A hash of the last counts.
   std::chrono::steady_clock::time_point count_again_{};
   bool is_cut_{false};        ///< There were more events than the last front had.
-  std::uint64_t waiting_{0};  ///< A hash of those in it that wait for a time.
-  // These are as has_other_news() has last told of them, or a claim has seen them.
+  std::uint64_t waiting_{0};  ///< A hash of the front's events that are not due yet.
+  // The state that has_other_changes() last reported or that a claim has seen, so that each change is reported once.
   std::uint64_t known_waiting_{0};
   std::uint64_t known_expired_{0};
   std::int64_t known_due_{0};

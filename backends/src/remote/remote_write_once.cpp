@@ -1,4 +1,4 @@
-// Write-once delivery from a server: see common/write_once_rows.hpp.
+// Write-once delivery from a database server. common/claim/write_once_rows.hpp explains it.
 
 #include <limits>
 
@@ -32,7 +32,7 @@ UnclaimedEvents read_unclaimed_events(Store& store, std::span<const std::int64_t
 
 std::vector<SettleStatus> complete_events(Store& store, std::span<const Completion> events, bool purge) {
   const backends::RollupCursor cursor = [&] { return lock_rollup_cursor(store.rows()); };
-  store.memory().signs.reset();
+  store.memory().change_tokens.reset();
   return store.write_repeatable("settle", [&] {
     return backends::complete_rows(store.table(), store.rows().text("complete_rows"), events, purge ? cursor : nullptr);
   });

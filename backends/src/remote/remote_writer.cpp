@@ -10,8 +10,9 @@
 namespace waybill::remote {
 namespace {
 
-constexpr std::size_t kMostRows = 128;      // of one INSERT
-constexpr std::size_t kRowOverhead = 4096;  // all columns but payload and headers, at their widest in practice
+constexpr std::size_t kMostRows = 128;  // The most rows of one INSERT.
+// The bytes of all columns but payload and headers, at their widest in practice.
+constexpr std::size_t kRowOverhead = 4096;
 constexpr int kMostRounds = 16;
 constexpr std::string_view kRow =
     "(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, COALESCE(?, {now}), {now}, 0, 0, 0, 0)";
@@ -46,28 +47,29 @@ std::vector<AppendResult> BatchWriter::run(Statements& statements) {
   written_.clear();
   most_rows_ = kMostRows;
   Rows missing = firsts_;
-  int in_vain = 0;
+  int rounds_without_progress = 0;
   for (bool is_first = true; !insert(statements, missing); is_first = false) {
     const std::size_t before = missing.size();
     missing = compare(statements, missing, is_first ? "find_numbers" : "find_numbers_now");
-    withdraw_overtakers(statements, missing);
-    // Somebody may take a number away again (archive, purge) between our two looks, but not so often.
-    in_vain = missing.size() < before ? 0 : in_vain + 1;
-    if (in_vain > kMostRounds && events_[missing.front()].id) backends::refuse_taken_id(events_[missing.front()]);
-    if (in_vain > kMostRounds)
+    delete_out_of_order_rows(statements, missing);
+    // An archive or a purge may remove the colliding row between the INSERT and the look-up, but not many times in a
+    // row.
+    rounds_without_progress = missing.size() < before ? 0 : rounds_without_progress + 1;
+    if (rounds_without_progress > kMostRounds && events_[missing.front()].id) backends::refuse_taken_id(events_[missing.front()]);
+    if (rounds_without_progress > kMostRounds)
       throw StorageError(ErrorCode::schema,
                          events_[missing.front()].event_no +
                              " collides with a row that has another number: the sequence of the ids is behind the "
                              "table, or another unique index refuses it; `waybill doctor` checks the sequence");
   }
-  if (archive_in_use_) withdraw_archived(statements, earlier_ids);
-  judge_repeated(statements);
+  if (archive_in_use_) delete_archived_duplicates(statements, earlier_ids);
+  set_results_of_repeated(statements);
   return results_;
 }
 
 /// Deletes the rows that went in behind the first missing one, and adds them to `missing`. From then on each row has an
 /// INSERT of its own, so that none is deleted twice.
-void BatchWriter::withdraw_overtakers(Statements& statements, Rows& missing) {
+void BatchWriter::delete_out_of_order_rows(Statements& statements, Rows& missing) {
   if (missing.empty() || events_[missing.front()].id) return;  // An id that is given decides the order by itself.
   const auto overtakers =
       std::partition(written_.begin(), written_.end(), [&](std::size_t index) { return index < missing.front(); });
@@ -89,9 +91,10 @@ void BatchWriter::withdraw_overtakers(Statements& statements, Rows& missing) {
   most_rows_ = 1;
 }
 
-/// Takes out again what turns out to be in the archive. Before the INSERT nobody could say: an event may move there
-/// until its number can be inserted, and only then the move is seen for certain.
-void BatchWriter::withdraw_archived(Statements& statements, const std::vector<std::int64_t>& earlier_ids) {
+/// Deletes the inserted rows whose numbers turn out to be in the archive. This can't be checked before the INSERT: an
+/// event may move to the archive at any time until its number can be inserted, and only then is the move certain to be
+/// visible.
+void BatchWriter::delete_archived_duplicates(Statements& statements, const std::vector<std::int64_t>& earlier_ids) {
   Rows inserted;
   for (const std::size_t index : firsts_)
     if (results_[index].status == AppendStatus::inserted) inserted.push_back(index);
@@ -107,9 +110,9 @@ BatchWriter::Stored BatchWriter::look_up(Statements& statements, const Rows& row
   Stored stored;
   for (std::size_t begin = 0; begin < rows.size(); begin += kMostRows) {
     const auto part = std::span(rows).subspan(begin, std::min(kMostRows, rows.size() - begin));
-    Statement& look = statements.named_list(find, part.size());
-    look.add_list(part, [&](std::size_t index) { return std::string_view(events_[index].event_no); });
-    for (const Query found(look); found->next();) {
+    Statement& query = statements.named_list(find, part.size());
+    query.add_list(part, [&](std::size_t index) { return std::string_view(events_[index].event_no); });
+    for (const Query found(query); found->next();) {
       Event event = backends::read_event(*found);
       stored.insert_or_assign(event.event_no, std::move(event));
     }
@@ -117,7 +120,7 @@ BatchWriter::Stored BatchWriter::look_up(Statements& statements, const Rows& row
   return stored;
 }
 
-/// Judges those that are there; returns the others.
+/// Sets the results of the rows whose numbers are stored already, and returns the other rows.
 BatchWriter::Rows BatchWriter::compare(Statements& statements, const Rows& rows, std::string_view find) {
   const Stored stored = look_up(statements, rows, find);
   Rows missing;
@@ -126,19 +129,19 @@ BatchWriter::Rows BatchWriter::compare(Statements& statements, const Rows& rows,
     if (found == stored.end())
       missing.push_back(index);
     else
-      judge(found->second, index);
+      set_result_from_stored(found->second, index);
   }
   return missing;
 }
 
-void BatchWriter::judge(const Event& stored, std::size_t index) {
+void BatchWriter::set_result_from_stored(const Event& stored, std::size_t index) {
   const bool ours = given_ids_[index] != 0 && stored.id == given_ids_[index];
   results_[index] =
       ours ? AppendResult{AppendStatus::inserted, stored.id, {}} : backends::repetition_of(stored, events_[index]);
 }
 
-/// A number that the batch gives again is compared with what its first became.
-void BatchWriter::judge_repeated(Statements& statements) {
+/// Sets the results of the events whose number occurs earlier in the batch, by comparing them with the stored event.
+void BatchWriter::set_results_of_repeated(Statements& statements) {
   for (const std::size_t index : repeated_) {
     const Rows one{index};
     if (compare(statements, one, "find_numbers").empty()) continue;
@@ -147,7 +150,8 @@ void BatchWriter::judge_repeated(Statements& statements) {
   }
 }
 
-/// False: a number was there. What went in before it stays; its rows are compared with themselves later.
+/// Inserts the rows, and returns false as soon as one collides. The rows inserted until then stay, and a later
+/// compare() recognises them by their ids.
 bool BatchWriter::insert(Statements& statements, const Rows& rows) {
   for (std::size_t begin = 0; begin < rows.size();) {
     std::size_t count = 0;
@@ -175,7 +179,7 @@ bool BatchWriter::insert_rows(Statements& statements, std::span<const std::size_
     if (error.code() != ErrorCode::invalid) throw;
     if (rows.size() == 1)
       throw InvalidEvent("event_payload", events_[rows.front()].event_no + ": the server refused it: " + error.what());
-    // Which row was it?
+    // Insert the rows one by one, to find out which one the server refused.
     for (std::size_t at = 0; at < rows.size(); ++at)
       if (!insert_rows(statements, rows.subspan(at, 1))) return false;
     return true;

@@ -1,5 +1,6 @@
 #pragma once
-// Inserting events once, whoever else inserts them too.
+// Appends events to the outbox on a database server, so that each event number is stored once even if several writers
+// insert it at the same time.
 
 #include <cstddef>
 #include <cstdint>
@@ -15,11 +16,13 @@ namespace waybill::remote {
 
 /// Appends one batch within a transaction.
 ///
-/// The server gives the missing ids, in the order of the batch: so they follow the order in which transactions that
-/// touch one aggregate come one after the other, on whichever machine. (Ids from clocks would not: two transactions fit
-/// into one millisecond.) If an INSERT meets a number that is there, the batch is compared with what is there, and what
-/// is missing goes in. A server may also leave out a row whose id is taken, and insert those behind it. They are then
-/// deleted, so that they get their ids after that row.
+/// The server assigns the missing ids, in the order of the batch. So ids follow the order of the transactions that
+/// touch one aggregate, on whichever machine they run. Ids made from clocks would not, since two transactions fit into
+/// one millisecond.
+///
+/// The batch is inserted optimistically. If the INSERT meets an event number that exists, the batch is compared with
+/// the stored events, and the missing ones are inserted. A server may also skip a row whose id is taken, and insert the
+/// rows after it. Those are deleted and inserted again, so that their ids come after that row's.
 class BatchWriter {
  public:
   /// No INSERT of several rows has more than `statement_bytes`.
@@ -35,14 +38,14 @@ class BatchWriter {
   [[nodiscard]] std::vector<AppendResult> run(Statements& statements);
 
  protected:
-  using Rows = std::vector<std::size_t>;                  ///< places in the batch
-  using Stored = std::unordered_map<std::string, Event>;  ///< by number
-  /// `find` is the name of a query.
+  using Rows = std::vector<std::size_t>;  ///< Indexes into the batch.
+  using Stored = std::unordered_map<std::string, Event>;  ///< Stored events by their event numbers.
+  /// Reads the stored events that have the numbers of these rows. `find` is the name of the query to use.
   [[nodiscard]] Stored look_up(Statements& statements, const Rows& rows, std::string_view find) const;
   void note_inserted(std::size_t index, std::int64_t id);
 
   std::span<const NewEvent> events_;
-  bool archive_in_use_{false};  ///< as of the last INSERT
+  bool archive_in_use_{false};  ///< Whether the archive had rows at the last INSERT.
 
  private:
   /// Runs the INSERT of these rows, notes those that went in, and sets archive_in_use_. Returns whether all went in.
@@ -52,18 +55,18 @@ class BatchWriter {
   [[nodiscard]] Rows compare(Statements& statements, const Rows& rows, std::string_view find);
   [[nodiscard]] bool insert(Statements& statements, const Rows& rows);
   [[nodiscard]] bool insert_rows(Statements& statements, std::span<const std::size_t> rows);
-  void judge(const Event& stored, std::size_t index);
-  void judge_repeated(Statements& statements);
-  void withdraw_overtakers(Statements& statements, Rows& missing);
-  void withdraw_archived(Statements& statements, const std::vector<std::int64_t>& earlier_ids);
+  void set_result_from_stored(const Event& stored, std::size_t index);
+  void set_results_of_repeated(Statements& statements);
+  void delete_out_of_order_rows(Statements& statements, Rows& missing);
+  void delete_archived_duplicates(Statements& statements, const std::vector<std::int64_t>& earlier_ids);
 
   std::size_t statement_bytes_;
-  Rows firsts_;               ///< of each number the first that carries it
-  Rows repeated_;             ///< the others
+  Rows firsts_;  ///< For each event number, the first event of the batch that has it.
+  Rows repeated_;  ///< The events whose number occurs earlier in the batch.
   Rows written_;              ///< The rows that this run has inserted.
   std::size_t most_rows_{0};  ///< The size of one INSERT.
   std::vector<AppendResult> results_;
-  std::vector<std::int64_t>& given_ids_;  ///< the batch's
+  std::vector<std::int64_t>& given_ids_;  ///< Refers to Batch::given_ids.
 };
 
 }  // namespace waybill::remote

@@ -9,7 +9,7 @@
 
 namespace waybill::sqlite {
 
-/// A database or its WAL. The file of the VFS below follows it in the same memory.
+/// An open database file or WAL. The underlying VFS's own file object follows it in the same allocation.
 struct alignas(8) BatchedIo::File : sqlite3_file {
   /// For larger pages, copying them again costs about as much as the calls that it saves.
   static constexpr int kLargestPageAhead = 1024;
@@ -29,35 +29,35 @@ struct alignas(8) BatchedIo::File : sqlite3_file {
   sqlite3_file* below() { return reinterpret_cast<sqlite3_file*>(this + 1); }
   int flush() { return io.target_ == below() ? io.flush() : SQLITE_OK; }
 
-  // A snapshot begins with a lock or a look at the WAL's index, and what it reads does not change while it lasts. So
-  // any call but a read or a write voids what was read ahead in both files.
+  // Forwards a call to the underlying file. A snapshot begins with a lock or with a read of the WAL's index, and its
+  // data does not change while it lasts. So any call but a read or a write discards what was read ahead in both files.
   template <auto kMethod, class Result, class... Arguments>
-  static Result pass(sqlite3_file* file, Arguments... arguments) {
+  static Result forward(sqlite3_file* file, Arguments... arguments) {
     sqlite3_file* below = of(file).below();
     ++of(file).io.epoch_;
     return (below->pMethods->*kMethod)(below, arguments...);
   }
 
   template <auto kMethod, class... Arguments>
-  static int flush_and_pass(sqlite3_file* file, Arguments... arguments) {
+  static int flush_and_forward(sqlite3_file* file, Arguments... arguments) {
     const int code = of(file).flush();
-    return code != SQLITE_OK ? code : pass<kMethod, int>(file, arguments...);
+    return code != SQLITE_OK ? code : forward<kMethod, int>(file, arguments...);
   }
 
   template <auto kMethod, class Result, class... Arguments>
-  static Result pass_vfs(sqlite3_vfs* vfs, Arguments... arguments) {
+  static Result forward_vfs(sqlite3_vfs* vfs, Arguments... arguments) {
     sqlite3_vfs* below = static_cast<BatchedIo*>(vfs->pAppData)->below_;
     return (below->*kMethod)(below, arguments...);
   }
 
   template <auto... kMethods>
-  void pass_all() {
-    ((below()->pMethods->*kMethods != nullptr ? void(methods.*kMethods = &pass<kMethods>) : void()), ...);
+  void forward_all() {
+    ((below()->pMethods->*kMethods != nullptr ? void(methods.*kMethods = &forward<kMethods>) : void()), ...);
   }
 
   template <auto... kMethods>
-  static void pass_all_of(BatchedIo& io) {
-    ((io.below_->*kMethods != nullptr ? void(io.vfs_.*kMethods = &pass_vfs<kMethods>) : void()), ...);
+  static void forward_all_of(BatchedIo& io) {
+    ((io.below_->*kMethods != nullptr ? void(io.vfs_.*kMethods = &forward_vfs<kMethods>) : void()), ...);
   }
 
   /// Returns whether `ahead` has these bytes. If more can't be read, as at the end or near a bad sector, it has not.
@@ -85,9 +85,10 @@ struct alignas(8) BatchedIo::File : sqlite3_file {
     return SQLITE_OK;
   }
 
-  /// A write may wait only if SQLite is certain to make another call, and to heed its error, before it publishes it.
-  /// A commit ends with its commit frame. Only a checkpoint that moves all frames ends by truncating the database.
-  bool may_wait() {
+  /// A write may be buffered only if SQLite is certain to make another call, and to heed its error, before it publishes
+  /// the data. A commit ends with its commit frame. Only a checkpoint that moves all frames ends by truncating the
+  /// database.
+  bool may_buffer_write() {
     if (is_wal) return io.work_ == Work::commit;
     return io.work_ == Work::checkpoint && (io.unwritten_ != 0 || is_checkpoint_whole(below()));
   }
@@ -96,15 +97,15 @@ struct alignas(8) BatchedIo::File : sqlite3_file {
     File& self = of(file);
     BatchedIo& io = self.io;
     self.ahead_epoch = 0;
-    const bool waits = size <= kLongestWrite && self.may_wait();
-    if (!waits || offset != io.offset_ + io.unwritten_ || io.unwritten_ + size > kLongestWrite)
+    const bool is_buffered = size <= kLongestWrite && self.may_buffer_write();
+    if (!is_buffered || offset != io.offset_ + io.unwritten_ || io.unwritten_ + size > kLongestWrite)
       if (const int code = io.flush(); code != SQLITE_OK) return code;
-    if (waits && io.bytes_ == nullptr) io.bytes_.reset(new (std::nothrow) char[kLongestWrite]);
+    if (is_buffered && io.bytes_ == nullptr) io.bytes_.reset(new (std::nothrow) char[kLongestWrite]);
     // The second word of a frame's header is 0 unless the frame commits. All that follows it is written at once.
     const bool commits =
         self.is_wal && size == kFrameHead && std::memcmp(static_cast<const char*>(bytes) + 4, "\0\0\0", 4) != 0;
     if (commits) io.work_ = Work::other;
-    if (!waits || io.bytes_ == nullptr) return self.below()->pMethods->xWrite(self.below(), bytes, size, offset);
+    if (!is_buffered || io.bytes_ == nullptr) return self.below()->pMethods->xWrite(self.below(), bytes, size, offset);
     if (io.unwritten_ == 0) io.offset_ = offset;
     io.target_ = self.below();
     std::memcpy(io.bytes_.get() + io.unwritten_, bytes, static_cast<std::size_t>(size));
@@ -112,15 +113,16 @@ struct alignas(8) BatchedIo::File : sqlite3_file {
     return commits ? io.flush() : SQLITE_OK;
   }
 
-  // Work that fails releases its lock, and from then on the place of its bytes may be another writer's.
+  // A failed commit releases the write lock, and another writer may then use the same offsets. So its buffer is
+  // discarded.
   static int lock(sqlite3_file* file, int first, int count, int flags) {
     if (BatchedIo& io = of(file).io; first == kWalWriteLock && io.work_ == Work::commit) io.unwritten_ = 0;
-    return pass<&sqlite3_io_methods::xShmLock, int>(file, first, count, flags);
+    return forward<&sqlite3_io_methods::xShmLock, int>(file, first, count, flags);
   }
 
   static int close(sqlite3_file* file) {
     of(file).ahead.reset();
-    return pass<&sqlite3_io_methods::xClose, int>(file);
+    return forward<&sqlite3_io_methods::xClose, int>(file);
   }
 
   static int open(sqlite3_vfs* vfs, const char* name, sqlite3_file* file, int flags, int* got) {
@@ -137,12 +139,12 @@ struct alignas(8) BatchedIo::File : sqlite3_file {
     methods.xClose = &close;
     methods.xRead = &read;
     methods.xWrite = &write;
-    methods.xTruncate = &flush_and_pass<&M::xTruncate>;
-    methods.xSync = &flush_and_pass<&M::xSync>;
-    methods.xFileSize = &flush_and_pass<&M::xFileSize>;
-    self.pass_all<&M::xLock, &M::xUnlock, &M::xCheckReservedLock, &M::xFileControl, &M::xSectorSize,
+    methods.xTruncate = &flush_and_forward<&M::xTruncate>;
+    methods.xSync = &flush_and_forward<&M::xSync>;
+    methods.xFileSize = &flush_and_forward<&M::xFileSize>;
+    self.forward_all<&M::xLock, &M::xUnlock, &M::xCheckReservedLock, &M::xFileControl, &M::xSectorSize,
                   &M::xDeviceCharacteristics>();
-    if (methods.iVersion == 2) self.pass_all<&M::xShmMap, &M::xShmBarrier, &M::xShmUnmap>();
+    if (methods.iVersion == 2) self.forward_all<&M::xShmMap, &M::xShmBarrier, &M::xShmUnmap>();
     if (methods.xShmMap != nullptr) methods.xShmLock = &lock;
     self.pMethods = &methods;
     return code;
@@ -166,9 +168,9 @@ std::unique_ptr<SQLite::Database> BatchedIo::open(const std::string& path, int f
   vfs_.zName = name.c_str();
   vfs_.pAppData = this;
   vfs_.xOpen = &File::open;
-  File::pass_all_of<&V::xDelete, &V::xAccess, &V::xFullPathname, &V::xDlOpen, &V::xDlError, &V::xDlSym, &V::xDlClose,
+  File::forward_all_of<&V::xDelete, &V::xAccess, &V::xFullPathname, &V::xDlOpen, &V::xDlError, &V::xDlSym, &V::xDlClose,
                     &V::xRandomness, &V::xSleep, &V::xCurrentTime, &V::xGetLastError>(*this);
-  if (vfs_.iVersion == 2) File::pass_all_of<&V::xCurrentTimeInt64>(*this);
+  if (vfs_.iVersion == 2) File::forward_all_of<&V::xCurrentTimeInt64>(*this);
   // If it stayed in SQLite's list, it could become the application's default when that removes a VFS of its own.
   const auto unlist = [this](V* vfs) {
     sqlite3_vfs_unregister(vfs);

@@ -1,5 +1,7 @@
 #pragma once
-// SQLite makes a system call for each page, and two for each frame of the WAL. This layer makes fewer and larger ones.
+// A VFS (SQLite's interface to the file system) that reduces the number of system calls. SQLite makes one call for each
+// page, and two for each frame of the WAL. This layer joins adjacent writes, and reads ahead when small pages are read
+// in sequence.
 
 #include <SQLiteCpp/Database.h>
 #include <sqlite3.h>
@@ -16,13 +18,15 @@ class BatchedIo {
   /// Call it once. Throws SQLite::Exception.
   [[nodiscard]] std::unique_ptr<SQLite::Database> open(const std::string& path, int flags);
 
-  /// Adjacent writes are joined only within these two, where any error ends the whole work before others can see it.
+  /// What the connection is doing. Writes are joined only during a commit or a checkpoint, because there a delayed
+  /// error still fails the whole work before others can see it.
   enum class Work {
     other,
     commit,
     checkpoint,  ///< Another connection must hold the write lock meanwhile.
   };
 
+  /// Tells the VFS, for its lifetime, which work is running.
   class Scope {
    public:
     Scope(BatchedIo& io, Work work) : io_(io) { io_.work_ = work; }
@@ -50,7 +54,7 @@ class BatchedIo {
   int unwritten_{0};
   sqlite3_int64 offset_{0};
   sqlite3_file* target_{nullptr};
-  std::uint64_t epoch_{1};  ///< What was read ahead is void when this changes.
+  std::uint64_t epoch_{1};  ///< Data that was read ahead is stale once this has changed.
 };
 
 }  // namespace waybill::sqlite

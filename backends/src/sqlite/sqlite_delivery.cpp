@@ -1,3 +1,9 @@
+// Appends, claims and settles events in a SQLite file (see sqlite_operations.hpp).
+//
+// Two concerns shape it. On a nearly full disk a batch may not fit, so writes are repeated with fewer events. And under
+// the profile `device`, which spares flash memory, some commits are not synced and a probe's claim is not written at
+// all.
+
 #include <sqlite3.h>
 
 #include <algorithm>
@@ -47,9 +53,9 @@ std::vector<AppendResult> append_within_bounds(Store& store, backends::Batch& ba
                        "append on '" + store.options().path + "': " + std::to_string(batch.events.size()) +
                            " events at once are too many for max_bytes=" + std::to_string(store.options().max_bytes) +
                            "; append fewer, or raise it; nothing was written");
-  const auto give_up = std::chrono::steady_clock::now() + std::min(store.options().busy_timeout, kLongest);
+  const auto deadline = std::chrono::steady_clock::now() + std::min(store.options().busy_timeout, kLongest);
   int restarts_left = 6;
-  Duration nap = std::chrono::milliseconds{1};
+  Duration pause = std::chrono::milliseconds{1};
   for (int attempt = 1;; ++attempt) {
     make_wal_room(store, wal_need, restarts_left);
     auto appended = store.write_for(Purpose::append, "append", [&]() -> std::optional<std::vector<AppendResult>> {
@@ -57,9 +63,9 @@ std::vector<AppendResult> append_within_bounds(Store& store, backends::Batch& ba
       return store.table().append(batch);
     });
     if (appended) return std::move(*appended);
-    if (attempt >= kFewest && std::chrono::steady_clock::now() >= give_up) break;
-    std::this_thread::sleep_for(nap);
-    nap = std::min<Duration>(nap * 2, std::chrono::milliseconds{50});
+    if (attempt >= kFewest && std::chrono::steady_clock::now() >= deadline) break;
+    std::this_thread::sleep_for(pause);
+    pause = std::min<Duration>(pause * 2, std::chrono::milliseconds{50});
   }
   throw StorageError(
       ErrorCode::full,
@@ -68,7 +74,7 @@ std::vector<AppendResult> append_within_bounds(Store& store, backends::Batch& ba
           " leaves no room behind it; end long reads and try again; nothing was written");
 }
 
-/// Without a reserve to fall back on, the WAL must never get to the end of the disk.
+/// Checkpoints early in a store without reserved disk space, whose WAL must never fill the disk.
 void checkpoint_for_disk(Store& store) {
   if (store.options().reserve != 0) return;
   store.guarded("append", [&] {
@@ -78,8 +84,9 @@ void checkpoint_for_disk(Store& store) {
   });
 }
 
-/// A batch that is larger than those before it may find room in the file, but none for its WAL. Finished events then go
-/// back to the disk, provided that the file can shrink, and by enough. Returns false if the append stays refused.
+/// Tries to make room for an append that the disk has refused, and returns false if it can't. An unusually large batch
+/// may fit into the file but not into the WAL. Finished events are then purged and the file is shrunk, provided that
+/// this can free enough.
 bool free_disk_for(Store& store, std::span<const NewEvent> events) {
   const auto can_help = [&] {
     const auto largest = DiskShare(store.connection().real_path()).largest_file();
@@ -108,14 +115,15 @@ bool may_lose_claims(Store& store) {
 /// Returns true if producers write the very rows that are claimed, so that no search has to register them.
 bool is_written_directly(Store& store) { return store.table().traits().other_writers; }
 
-/// A single success is synced by the next commit if the previous one is on disk, so a power cut repeats one event.
+/// Decides whether a commit is synced at once. A single success may wait for the next commit's sync, provided that the
+/// previous success is on disk. A power cut then repeats at most one event.
 Sync sync_for(Store& store, std::span<const Settlement> settlements) {
   if (settlements.size() > 1 || !may_lose_claims(store)) return Sync::now;
   if (settlements.empty()) return Sync::later;
   const Settlement& lone = settlements.front();
-  const bool rides = lone.command == Command::succeed && is_written_directly(store) &&
+  const bool may_defer_sync = lone.command == Command::succeed && is_written_directly(store) &&
                      lone.token.id > store.session().deferred.unsynced_behind;
-  return rides ? Sync::later : Sync::now;
+  return may_defer_sync ? Sync::later : Sync::now;
 }
 
 /// Runs `work`, which records these settlements, in one write transaction.
@@ -131,7 +139,7 @@ auto write_delivery(Store& store, Purpose purpose, const char* doing, std::span<
 
 /// Handles the settlement of a probe whose claim was never written. Returns true if the event is released unchanged, so
 /// that nothing needs writing. Otherwise it writes the claim now, unless another owner had the event meanwhile.
-bool ends_unwritten(Store& store, const Settlement& settlement) {
+bool settle_unwritten_probe(Store& store, const Settlement& settlement) {
   const std::optional<DeferredWrites::Probe>& probe = store.session().deferred.probe;
   if (!probe || probe->token != settlement.token) return false;
   const Token& token = probe->token;
@@ -146,7 +154,7 @@ bool ends_unwritten(Store& store, const Settlement& settlement) {
 }
 
 SettleStatus settle_one(Store& store, const Settlement& settlement, Timestamp now) {
-  if (ends_unwritten(store, settlement)) return SettleStatus::applied;
+  if (settle_unwritten_probe(store, settlement)) return SettleStatus::applied;
   const Token& token = settlement.token;
   Statement& row = store.rows().get(backends::settle_text(store.rows(), settlement));
   const std::string reason = store.reserve().reason_to_keep(settlement.reason, token.owner);
@@ -154,7 +162,8 @@ SettleStatus settle_one(Store& store, const Settlement& settlement, Timestamp no
   if (settlement.command != Command::succeed) row.add(settlement.next_retry_time);
   if (settlement.command != Command::succeed && settlement.command != Command::release) row.add(reason);
   if (const auto charge = backends::charge_of(settlement)) row.add(charge->attempts, charge->limit);
-  if (settlement.command == Command::expire) repair_token_columns(store.rows(), token.id);  // Or no token would match.
+  // Otherwise no token could match.
+  if (settlement.command == Command::expire) repair_token_columns(store.rows(), token.id);
   if (row.run() == 0) return SettleStatus::fenced;
   if (is_failure(settlement.command) && store.keeps_attempts()) record_attempt(store, settlement, now);
   if (settlement.cancel_if_dead) store.rows().get(queries::cancel_dead).add(token.id, now).run();
@@ -185,8 +194,9 @@ std::vector<SettleStatus> settle_within(Store& store, std::span<const Settlement
   return statuses;
 }
 
-// Treats a number that exists both as text and as BLOB like append(): a duplicate is cancelled, a conflict is dead.
-void set_twins_aside(Store& store, ClaimResult& claimed) {
+// SQLite's unique index treats a text and a BLOB with the same bytes as different event numbers. This handles the later
+// of two such events as append() would: a duplicate is cancelled, and a conflict becomes dead.
+void resolve_text_blob_duplicates(Store& store, ClaimResult& claimed) {
   if (claimed.events.empty() || !has_byte_numbers(store.rows())) return;
   const auto set_aside = [&](const Event& event) {
     const std::optional<Event> twin =
@@ -214,20 +224,20 @@ ClaimResult claim_within(Store& store, const ClaimRequest& request) {
   const bool writes = !(request.probe && request.limit == 1 && is_written_directly(store) && may_lose_claims(store));
   // Nobody else can commit while we hold the write lock: what comes after this is new.
   const std::int64_t version = store.connection().data_version();
-  const bool has_news = version != store.session().seen_version;
-  if (has_news) store.table().note_commit();
-  if (has_news) store.scanner().note_commit();
+  const bool has_foreign_commit = version != store.session().seen_version;
+  if (has_foreign_commit) store.table().note_commit();
+  if (has_foreign_commit) store.scanner().note_commit();
   ClaimResult result = store.table().claim(request, [&] {
     // The changes are counted only here, to include the rows that an adopted table has just registered.
     const int changes = sqlite3_total_changes(store.connection().handle());
-    if (std::exchange(store.session().seen_changes, changes) != changes || has_news) store.scanner().note_change();
+    if (std::exchange(store.session().seen_changes, changes) != changes || has_foreign_commit) store.scanner().note_change();
     return store.scanner().claim(request, store.now(), writes);
   });
   if (!writes && !result.events.empty()) {
     store.session().deferred.probe = DeferredWrites::Probe{token_of(result.events.front()), result.events.front()};
     store.scanner().hint(result.events.front().id);
   }
-  if (is_written_directly(store)) set_twins_aside(store, result);
+  if (is_written_directly(store)) resolve_text_blob_duplicates(store, result);
   backends::note_claimed(store.table(), result.events);
   result.at_rest = is_at_rest(store, result);
   store.session().seen_version = version;

@@ -1,21 +1,22 @@
 #pragma once
-// Which index tells an ordered claim what stands before an event.
+// Chooses the index in which an ordered claim on SQLite finds the earlier events of an aggregate.
 //
-// idx_outbox_order has all unfinished events by aggregate, so in a long backlog each event changes a page of its own
-// there, twice. Write-once delivery reads new events from the front, and seldom needs it. Its claims make do with
-// idx_outbox_held, which lacks new events, and read the few new events before a candidate from the table.
+// The whole index, idx_outbox_order, has all unfinished events by aggregate. In a long backlog each event changes a
+// different page of it, twice, which is expensive. Write-once delivery reads new events in the order of their ids and
+// seldom needs it. So its claims use the smaller idx_outbox_held, which leaves out new events, and read the few new
+// events before a candidate from the table. Creating the whole index is "deferred" until it is needed.
 
 #include "sqlite/schema/sqlite_schema.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::sqlite {
 
-/// What one connection knows of the two indexes. Thread-confined.
+/// Tracks, for one connection, which of the two indexes exists and which is needed. Thread-confined.
 class OrderIndex {
  public:
   explicit OrderIndex(Statements& statements) : statements_(statements) {}
 
-  /// Returns whether a claim must be preceded by create(). `may_defer` says that it is of a write-once relay.
+  /// Returns whether create() must be called before a claim. `may_defer` says that the claim is a write-once relay's.
   [[nodiscard]] bool is_missing(Ordering ordering, bool may_defer) {
     if (ordering == Ordering::aggregate && known_ != Known::whole && (!may_defer || is_file_large())) ask_for_whole();
     return wants_whole_ || (ordering == Ordering::aggregate && known_ == Known::none);
@@ -39,7 +40,8 @@ class OrderIndex {
     return true;
   }
   [[nodiscard]] bool is_deferred() { return has_index(statements_, kHeld) && !has_index(statements_, kWhole); }
-  /// Returns true, and has the next claim create the whole index, if that must not be put off any longer.
+  /// If the file has grown too large to defer the whole index any longer, makes the next claim create it and returns
+  /// true.
   [[nodiscard]] bool ask_if_overdue() {
     if (known_ != Known::whole && is_file_large() && is_deferred()) ask_for_whole();
     return wants_whole_;

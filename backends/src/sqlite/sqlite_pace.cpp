@@ -10,40 +10,40 @@ namespace {
 
 using Millis = std::chrono::milliseconds;
 
-constexpr int kRestPerWork = 2;       // Others need over a third of the time, as they sleep through a pause's start.
-constexpr Millis kSharedStretch{25};  // The work between pauses, beside a program that commits.
-constexpr Millis kQuietStretch{100};  // The same beside one that only has the file open.
+constexpr int kPausePerWork = 2;       // Others need over a third of the time, as they sleep through a pause's start.
+constexpr Millis kSharedStretch{25};  // The work between pauses while another program commits.
+constexpr Millis kQuietStretch{100};  // The same if it only has the file open.
 constexpr Millis kSharingLasts{300};
-constexpr Millis kTimeToWake{10};  // A sleeper needs so long to wake on a busy machine.
+constexpr Millis kTimeToWake{10};  // The time that a sleeping process needs to wake on a busy machine.
 
 /// Returns the longest sleep of sqliteDefaultBusyCallback after it has waited so long.
-Pace::Time nap_after(Pace::Time waited) {
+Pace::Time busy_handler_sleep_after(Pace::Time waited) {
   if (waited < Millis{128}) return Millis{25};
   return Millis{waited < Millis{228} ? 50 : 100};
 }
 
 }  // namespace
 
-Pace::Time Pace::take(Time now, std::uint32_t commits, const std::function<bool()>& has_company) {
+Pace::Time Pace::take(Time now, std::uint32_t commits, const std::function<bool()>& is_shared) {
   const Time free_from = released_ >= taken_ ? released_ : now;  // The holder may not have reported yet, or died.
-  owed_ += free_from - taken_ - (now - free_from) / kRestPerWork;
+  uncompensated_ += free_from - taken_ - (now - free_from) / kPausePerWork;
   if (has_missed(commits)) sharing_until_ = std::max(now, since_) + kSharingLasts;
   commits_ = std::uint64_t{commits} + 1;
   taken_ = now;
-  if (now < since_ || owed_ <= Time{0}) {
-    owed_ = Time{0};
+  if (now < since_ || uncompensated_ <= Time{0}) {
+    uncompensated_ = Time{0};
     since_ = std::max(since_, now);
     return since_ - now;
   }
   const bool sharing = since_ < sharing_until_;
-  const bool due = sharing ? owed_ >= kSharedStretch : owed_ >= kQuietStretch / 2 && now - since_ >= kQuietStretch;
+  const bool due = sharing ? uncompensated_ >= kSharedStretch : uncompensated_ >= kQuietStretch / 2 && now - since_ >= kQuietStretch;
   if (!due) return Time{0};
-  Time rest{0};
-  if (sharing || has_company())
-    rest = std::clamp(sharing ? owed_ * kRestPerWork : Time{0}, nap_after(now - since_) + kTimeToWake, kLongestRest);
-  owed_ = Time{0};
-  since_ = now + rest;
-  return rest;
+  Time pause{0};
+  if (sharing || is_shared())
+    pause = std::clamp(sharing ? uncompensated_ * kPausePerWork : Time{0}, busy_handler_sleep_after(now - since_) + kTimeToWake, kLongestPause);
+  uncompensated_ = Time{0};
+  since_ = now + pause;
+  return pause;
 }
 
 void Pace::release(Time now, std::uint64_t committed) {
@@ -51,7 +51,7 @@ void Pace::release(Time now, std::uint64_t committed) {
   commits_ = commits_ - 1 + committed;  // take() has counted one in advance.
 }
 
-bool Pace::is_busy() const { return owed_ >= kSharedStretch / 2 || since_ > taken_; }
+bool Pace::is_busy() const { return uncompensated_ >= kSharedStretch / 2 || since_ > taken_; }
 
 bool Pace::has_missed(std::uint32_t commits) const {
   return taken_ != Time{0} && static_cast<std::int32_t>(commits - static_cast<std::uint32_t>(commits_)) > 0;
@@ -59,8 +59,8 @@ bool Pace::has_missed(std::uint32_t commits) const {
 
 bool Pace::supersedes(const Pace& own, Time now) const {
   const auto within = [](Time time, Time latest) { return time >= Time{0} && time <= latest; };
-  return taken_ > own.taken_ && within(taken_, now) && within(released_, now) && within(owed_, now) &&
-         within(since_, now + kLongestRest) && within(sharing_until_, now + kLongestRest + kSharingLasts);
+  return taken_ > own.taken_ && within(taken_, now) && within(released_, now) && within(uncompensated_, now) &&
+         within(since_, now + kLongestPause) && within(sharing_until_, now + kLongestPause + kSharingLasts);
 }
 
 // Each connection in WAL mode holds a shared lock on the file. The test uses SQLite's own descriptor, because closing

@@ -17,11 +17,12 @@ namespace waybill::sqlite {
 class Pace {
  public:
   using Time = std::chrono::microseconds;  ///< A duration, or a reading of the machine's steady clock.
-  static constexpr Time kLongestRest = std::chrono::milliseconds{600};
+  static constexpr Time kLongestPause = std::chrono::milliseconds{600};
 
-  /// Records that the lock was taken at `now`, after `commits` commits to the file. Returns how long to release it
-  /// first, or 0 to go on. `has_company` is called at most about ten times a second.
-  [[nodiscard]] Time take(Time now, std::uint32_t commits, const std::function<bool()>& has_company);
+  /// Records that the lock was taken at `now`, after `commits` commits to the file. Returns for how long the caller
+  /// must release it again before working, or 0. `is_shared` tells whether another program has the file open, and is
+  /// called at most about ten times a second.
+  [[nodiscard]] Time take(Time now, std::uint32_t commits, const std::function<bool()>& is_shared);
   void release(Time now, std::uint64_t committed);
 
   /// Returns whether the lock was recently held so long that a pause may follow.
@@ -35,7 +36,7 @@ class Pace {
   Time since_{0};  ///< The start of the current stretch of work, or during a pause of the next one.
   Time taken_{0};
   Time released_{0};
-  Time owed_{0};              ///< The time with the lock that no pause has made up for yet.
+  Time uncompensated_{0};  ///< The time holding the lock that no pause has made up for yet.
   Time sharing_until_{0};     ///< Until then, another program counts as an active writer.
   std::uint64_t commits_{0};  ///< The file's commit count once the last holder is done.
 };

@@ -1,5 +1,5 @@
 #pragma once
-// The rules of a SQLite file as options of a store or an outbox.
+// Converts between the rules that a SQLite file keeps and SqliteOptions (see common/rules/option_rules.hpp).
 
 #include "common/rules/option_rules.hpp"
 #include "waybill/backends/sqlite.hpp"
@@ -10,8 +10,8 @@ namespace waybill::sqlite {
 /// Returns the options with the values of OptionRules::values_by().
 [[nodiscard]] SqliteOptions with_values(SqliteOptions options, const RuleValues& values);
 
-// The rule `recover` is needed when the file can't be read, and a salvage may lose any note. So a store with that rule
-// has a copy of its rules in `PATH-rules`. The note counts wherever there is one.
+// The rule `recover` is needed exactly when the file can't be read, and a salvage may lose any metadata entry. So a
+// store with that rule keeps a copy of its rules in the file `PATH-rules`. The entry in the store takes precedence.
 
 /// Returns no rules if there is no copy, or no store to which it could belong.
 [[nodiscard]] StoreRules read_copy_of_rules(const SqliteOptions& options);

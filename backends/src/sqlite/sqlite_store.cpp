@@ -49,8 +49,8 @@ Pace::Time thread_time() {
                                                 std::chrono::nanoseconds{time.tv_nsec});
 }
 
-/// Accounts its lifetime as time with the write lock, so create it once the lock is held. It tells other processes only
-/// when that matters to them, so that an idle relay's checks write nothing.
+/// Reports its lifetime to the Pace as time holding the write lock, so create it once the lock is held. It writes the
+/// Pace to `PATH-mark` only when other processes need it, so that an idle relay's checks write nothing.
 class PacedHold {
  public:
   PacedHold(WriterQueue& writers, Connection& connection, HighMark& mark)
@@ -66,22 +66,22 @@ class PacedHold {
     if (theirs.supersedes(writers.pace, now)) writers.pace = theirs;
     rest_ = writers.pace.take(now, commits, [&] {
       // The check takes longer the more files are open: with a hundred stores, longer than the work itself.
-      constexpr int kKnownPerLook = 100;
+      constexpr int kCacheTimePerCheck = 100;
       if (now < writers.company_known_until) return writers.shares_pace;
       const Pace::Time begun = thread_time();
       writers.shares_pace = is_open_elsewhere(connection.real_path(), writers.descriptors());
-      writers.company_known_until = now + kKnownPerLook * (thread_time() - begun);
+      writers.company_known_until = now + kCacheTimePerCheck * (thread_time() - begun);
       return writers.shares_pace;
     });
     if (writers.pace.is_busy()) share();
   }
   ~PacedHold() {
-    const bool tells = writers_.shares_pace && (shared_ || connection_.own_commits() != own_commits_);
-    const Pace theirs = tells ? mark_.pace() : Pace{};
+    const bool publishes = writers_.shares_pace && (shared_ || connection_.own_commits() != own_commits_);
+    const Pace theirs = publishes ? mark_.pace() : Pace{};
     const Pace::Time now = pace_now();
     writers_.pace.release(now, connection_.own_commits() - own_commits_);
     // After the commit, the next writer may have the lock already.
-    if (tells && !theirs.supersedes(writers_.pace, now)) mark_.set_pace(writers_.pace);
+    if (publishes && !theirs.supersedes(writers_.pace, now)) mark_.set_pace(writers_.pace);
   }
   PacedHold(const PacedHold&) = delete;
   PacedHold& operator=(const PacedHold&) = delete;
@@ -184,11 +184,11 @@ bool Store::open_once(bool damage_seen) {
   make_room_to_open(path);
   Recovery recovery;
   if (recovers()) {
-    const Doubt doubt = damage_seen || is_damage_suspected(path) ? Doubt::damage
-                        : cut_off                                ? Doubt::left_open
-                                                                 : Doubt::none;
-    recovery = recover_if_damaged(options_, doubt, [&] { create_tables(options_); });
-    if (doubt == Doubt::damage) clear_suspected_damage(path);
+    const Suspicion suspicion = damage_seen || is_damage_suspected(path) ? Suspicion::damage
+                        : cut_off                                ? Suspicion::left_open
+                                                                 : Suspicion::none;
+    recovery = recover_if_damaged(options_, suspicion, [&] { create_tables(options_); });
+    if (suspicion == Suspicion::damage) clear_suspected_damage(path);
   }
   // Without a salvage, nobody would ever take the record back.
   if (!options_.salvage && options_.mode == OpenMode::create) set_known_damage(path, {});
@@ -212,9 +212,10 @@ bool Store::open_once(bool damage_seen) {
   return true;
 }
 
-// A damaged file is dealt with at once, since the next program to open it would have no reason to check it. A caller
-// that has appended to a quarantined file must learn that its events are gone; others go on as if the opening had found
-// the damage. So they do after a salvage, which may have been another program's.
+// Runs the task. If it finds the file damaged, recovers at once, since the next program to open the file would have no
+// reason to check it. The task then runs again, unless the caller had appended events to a file that is now
+// quarantined: that caller gets the error, to learn that its events are gone. After a salvage, which may have been
+// another program's, the task always runs again.
 void Store::run_recovering(const Task& task) {
   const backends::WorkLevel level(depth_);
   if (broken_) open(options_.verify);
@@ -265,8 +266,8 @@ void Store::run_read(const char* doing, const Task& task) {
   });
 }
 
-// SQLite reads some damage as part of an event, so a process reads all events before it can hand one on. A
-// program that only appends, perhaps once for each reading, is spared that.
+// With recover=salvage, checks the file once before this process can hand on any event, because SQLite returns some
+// damage as part of an event. A program that only appends, and may start anew for each event, is spared the check.
 void Store::verify_once() {
   if (!options_.salvage || !recovers() || depth_ > 1 || is_trusted_ || writers_->is_verified) return;
   if (const std::optional<Damage> damage = find_damage(connection().handle(), Check::routine))

@@ -33,7 +33,12 @@ struct DeferredWrites {
   std::int64_t unsynced_behind{0};
 };
 
-/// One connection to a SQLite file. Any number of them may share the file, within and across processes.
+/// A store on one connection to a SQLite file. Any number of them may share the file, within and across processes.
+///
+/// SQLite has one write lock, and a full disk or a damaged file fails every statement. So all writes go through
+/// transact(), which takes turns with other writers (sqlite_pace.hpp) and keeps enough disk space for delivery to go on
+/// (space/sqlite_reserve.hpp). After an I/O error the file is reopened, and after damage it is recovered if the options
+/// ask for that.
 class Store final : public backends::OpenStore {
  public:
   using Options = SqliteOptions;
@@ -53,7 +58,7 @@ class Store final : public backends::OpenStore {
     bool changed{true};                       ///< This connection has changed something since its last claim.
     bool cut_off{false};                      ///< The file had a WAL when it was opened, so it had not been closed.
     std::int64_t id_at_last_part{INT64_MAX};  ///< The newest id when maintenance last removed events.
-    std::size_t removals_owed{0};             ///< So many more must be removed to stay ahead of the writers.
+    std::size_t removals_owed{0};  ///< How many more to remove to stay ahead of the writers.
     DeferredWrites deferred{};
     DropRisk drop_risk{};
   };
@@ -63,7 +68,8 @@ class Store final : public backends::OpenStore {
   [[nodiscard]] const SqliteOptions& options() const noexcept { return options_; }
   /// Returns the options before the store's rules were applied to them.
   [[nodiscard]] const SqliteOptions& asked_options() const noexcept { return asked_; }
-  /// Applies the rules of now if the store has limits, by which it may delete events. Call it outside of other work.
+  /// Rereads and applies the rules if the store has limits, since those make it delete events. Call it outside of other
+  /// work.
   void follow_rules();
   [[nodiscard]] StoreTraits traits() const;
   [[nodiscard]] Session& session() { return *session_; }
@@ -92,7 +98,7 @@ class Store final : public backends::OpenStore {
   }
   /// Runs one write transaction, and then a checkpoint if one is due. Call it within guarded().
   void transact(Purpose purpose, const Task& work, Sync sync = Sync::now);
-  /// Returns true if the last write did not fit, even with the reserve and an empty WAL. It says so once.
+  /// Returns true, and clears that state, if the last write did not fit even with the reserve and an empty WAL.
   [[nodiscard]] bool take_out_of_room() noexcept { return std::exchange(out_of_room_, false); }
   /// Frees space when not even one event can be changed, and returns false if it can't. It may be nullptr.
   using LastResort = bool (*)(Store&);
@@ -116,8 +122,8 @@ class Store final : public backends::OpenStore {
   void transact_once(Purpose purpose, bool draw, const Task& work);
 
   SqliteOptions asked_;
-  RuleValues values_;                      ///< What the rules make of those options.
-  std::optional<std::string> rules_note_;  ///< As follow_rules() last read it.
+  RuleValues values_;  ///< The option values after the rules were applied.
+  std::optional<std::string> rules_note_;  ///< The rules' metadata entry as follow_rules() last read it.
   SqliteOptions options_;
   bool is_trusted_{false};  ///< See SqliteOptions::trusts_clean_stop.
   std::unique_ptr<Session> session_;

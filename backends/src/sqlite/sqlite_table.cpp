@@ -1,4 +1,5 @@
-// Waybill's own table and an adopted table in a SQLite file.
+// The two implementations of Table (common/table.hpp) in a SQLite file: Waybill's own outbox, and an existing (adopted)
+// table of the application's. It also has the SQL functions that their statements call.
 
 #include <new>
 
@@ -80,23 +81,23 @@ std::vector<Finding> with_disk_finding(std::vector<Finding> findings, const Conn
   return findings;
 }
 
-class Own final : public backends::OwnTable {
+class SqliteOwnTable final : public backends::OwnTable {
  public:
-  Own(Connection& connection, const SqliteOptions& options)
+  SqliteOwnTable(Connection& connection, const SqliteOptions& options)
       : OwnTable(connection.statements()),
         connection_(connection),
         options_(options),
         drop_order_(DropOrder::of(options)) {}
 
   std::vector<AppendResult> append(backends::Batch& batch) override {
-    if (held_ && held_at_ != changes()) held_.reset();
+    if (unfinished_count_ && counted_at_ != changes()) unfinished_count_.reset();
     std::vector<AppendResult> results =
         insert_events(rows(), batch, bounds_of(options_, connection_, drop_order_.get()), options_.clock->now(),
-                      ConnectionOwner::store, held_);
-    if (held_) held_at_ = changes();
+                      ConnectionOwner::store, unfinished_count_);
+    if (unfinished_count_) counted_at_ = changes();
     return results;
   }
-  void rolled_back() noexcept override { held_.reset(); }
+  void rolled_back() noexcept override { unfinished_count_.reset(); }
   std::vector<Finding> findings() override { return outbox_findings(rows()); }
   std::vector<Finding> writer_findings() override {
     return with_disk_finding(own_writer_findings(rows(), shape_rules()), connection_);
@@ -114,13 +115,13 @@ class Own final : public backends::OwnTable {
   Connection& connection_;
   const SqliteOptions& options_;
   std::unique_ptr<const DropOrder> drop_order_;
-  std::optional<std::uint64_t> held_;  ///< So many events were unfinished after the last append, with max_events.
-  Changes held_at_{};
+  std::optional<std::uint64_t> unfinished_count_;  ///< With max_events, the number of unfinished events after the last append.
+  Changes counted_at_{};
 };
 
-class Adopted final : public backends::AdoptedStore {
+class SqliteAdoptedTable final : public backends::AdoptedStore {
  public:
-  Adopted(Connection& connection, const TableModel& model, const SqliteOptions& options)
+  SqliteAdoptedTable(Connection& connection, const TableModel& model, const SqliteOptions& options)
       : AdoptedStore(connection.statements().driver(), read_served_table(connection.statements(), model),
                      {.writable = options.mode != OpenMode::read_only,
                       .has_bounds = options.max_events != 0 || options.max_bytes != 0,
@@ -161,12 +162,12 @@ class Adopted final : public backends::AdoptedStore {
 
 std::unique_ptr<backends::Table> open_table(Connection& connection, const SqliteOptions& options) {
   add_byte_functions(connection.handle());
-  if (!options.table) return std::make_unique<Own>(connection, options);
+  if (!options.table) return std::make_unique<SqliteOwnTable>(connection, options);
   // The CHECK constraints of the application's table hold for Waybill too, unless they need one of its functions.
   const auto open_checking = [&](bool checks) -> std::unique_ptr<backends::Table> {
     connection.statements().driver().execute(
         checks ? "PRAGMA ignore_check_constraints = 0" : "PRAGMA ignore_check_constraints = 1", "open");
-    return std::make_unique<Adopted>(connection, *options.table, options);
+    return std::make_unique<SqliteAdoptedTable>(connection, *options.table, options);
   };
   if (options.mode != OpenMode::read_only &&
       !own_tables(connection.statements().driver()).contains(options.table->table))

@@ -29,7 +29,7 @@ UPDATE biz_outbox_event SET publish_status = ?, retry_count = ?, max_retry_count
   locked_by = ?, lock_until = ?, last_publish_time = ?, published_time = ?, fail_reason = ?, update_time = ?
 WHERE id = ?)";
 
-/// Keeps a database in memory equal to a connection's outbox. Where both have changed an event, the row counts. It
+/// Keeps an in-memory store equal to a connection's outbox. If both have changed an event, the outbox's row wins. It
 /// holds no prepared statement between its calls, since that would keep the connection from closing.
 class OutboxMirror {
  public:
@@ -43,7 +43,7 @@ class OutboxMirror {
   void sync() {
     if (sqlite3_get_autocommit(connection_) == 0) return;
     const std::lock_guard lock(copy_->mutex);
-    at_once([&] {
+    in_transaction([&] {
       sqlite::Statements statements(sqlite::driver_of(connection_));
       sync_rules(statements);
       read_rows(statements);
@@ -70,7 +70,7 @@ class OutboxMirror {
   std::vector<AppendResult> append(std::span<const NewEvent> events) {
     sync();
     std::vector<AppendResult> results;
-    at_once([&] { results = SqliteOutbox(connection_, {.clock = copy_->options.clock}).append(events); });
+    in_transaction([&] { results = SqliteOutbox(connection_, {.clock = copy_->options.clock}).append(events); });
     for (std::size_t at = 0; at < events.size(); ++at)
       if (events[at].create_time && results[at].status == AppendStatus::inserted) dated_.insert(results[at].id);
     sync();
@@ -78,7 +78,7 @@ class OutboxMirror {
   }
 
  private:
-  void at_once(const std::function<void()>& work) {
+  void in_transaction(const std::function<void()>& work) {
     const backends::Driver driver = sqlite::driver_of(connection_);
     if (sqlite3_get_autocommit(connection_) == 0) return work();
     driver.execute("BEGIN", "begin");

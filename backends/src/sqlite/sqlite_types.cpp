@@ -1,3 +1,5 @@
+// Detects and repairs values of the wrong type in the outbox. sqlite_types.hpp explains why they occur.
+
 #include "sqlite/sqlite_types.hpp"
 
 #include <limits>

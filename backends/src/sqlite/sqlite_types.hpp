@@ -1,6 +1,7 @@
 #pragma once
-// Handles values of another type than their columns, which SQLite stores as plain SQL gives them. Only delivery's own
-// columns are rewritten. What the producer wrote stays, since its own queries compare by type, too.
+// Handles values whose type differs from their column's, such as a text in `version`. SQLite stores whatever an
+// application's INSERT gives it. Only the columns of the delivery state are repaired. The producer's own values stay as
+// they are, since its queries compare by type too.
 
 #include <cstdint>
 

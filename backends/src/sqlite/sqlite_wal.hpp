@@ -1,5 +1,6 @@
 #pragma once
-// What SQLite's interface does not tell about a WAL and its index: sqlite.org/walformat.html.
+// Reads facts about a WAL and its shared-memory index that SQLite's interface does not expose, and runs the checkpoints
+// of an application's connection. The formats are described at sqlite.org/walformat.html.
 
 #include <cstdint>
 #include <string>
@@ -14,7 +15,7 @@ inline constexpr std::int64_t kWalHead = 32;
 inline constexpr std::int64_t kFrameHead = 24;
 inline constexpr int kWalWriteLock = 0;  ///< Its number for xShmLock.
 
-/// The first frame is 0.
+/// Returns the offset of a frame in the WAL file. The first frame is 0.
 [[nodiscard]] constexpr std::int64_t wal_frame_offset(std::int64_t frame, std::int64_t page_size) noexcept {
   return kWalHead + frame * (kFrameHead + page_size);
 }
@@ -31,7 +32,7 @@ struct WalIndex {
   std::uint32_t commits{0};  ///< Counts the commits of all connections, and wraps around.
   std::uint32_t frames{0};   ///< The frames up to the last commit.
   std::uint32_t pages{0};    ///< The size of the database after that commit.
-  std::uint32_t moved{0};    ///< So many of the frames are in the database file too.
+  std::uint32_t moved{0};  ///< How many frames a checkpoint has copied to the database file.
   bool operator==(const WalIndex&) const = default;
 };
 /// Call it on a database in WAL mode. Without the write lock, its figures may be of different moments.
@@ -44,8 +45,9 @@ struct WalIndex {
 [[nodiscard]] std::vector<std::uint32_t> pages_of_frames(sqlite3_file* database, std::uint32_t first,
                                                          std::uint32_t end);
 
-/// After a failed sync Linux takes the pages for written. The next sync would succeed without them, and a power cut
-/// behind it would leave a WAL older than the file: damage. Written again, they are synced with the others.
+/// Rewrites the WAL up to the offset `end` (0: all of it). Call it after a failed sync, when Linux marks the pages as
+/// written although they are not. The next sync would succeed without them, and a power cut would then leave a WAL that
+/// is older than the database file, which corrupts it. Rewritten pages are included in the next sync.
 void write_wal_again(sqlite3* db, std::int64_t end);
 
 inline constexpr std::int64_t kUsualLongWal = std::int64_t{1000} * 4096;

@@ -1,4 +1,5 @@
-// Write-once delivery from SQLite: see common/claim/write_once_rows.hpp. sqlite_delivery.cpp has its write.
+// The reads of write-once delivery from SQLite, which common/claim/write_once_rows.hpp explains. Its write,
+// complete_events(), is in sqlite_delivery.cpp.
 
 #include "common/claim/write_once_rows.hpp"
 #include "sqlite/sqlite_operations.hpp"
@@ -9,7 +10,7 @@
 namespace waybill::sqlite {
 
 NewEvents list_new_events(Store& store, const NewEventsRequest& request) {
-  // The version is read before the snapshot begins, so that a commit in between counts as news.
+  // The version is read before the snapshot begins, so that a commit in between still ends the next wait.
   const std::int64_t version = store.guarded("claim", [&] { return store.connection().data_version(); });
   return store.read("claim", [&] {
     const bool has_all = request.partitions.all();

@@ -6,8 +6,8 @@ namespace waybill::backends {
 namespace {
 
 constexpr std::size_t kMostCaughtUp = 50'000;
-/// What a writer is told whose row can't be copied. MySQL takes 128 characters, and no quote is escaped.
-constexpr const char* kWritersCure =
+/// The error that a writer gets if its row can't be copied. MySQL allows 128 characters, and quotes are not escaped.
+constexpr const char* kCopyFailedMessage =
     "Waybill cannot keep this event, because a column that it maps has changed: correct the mapping, and run waybill "
     "init";
 
@@ -96,7 +96,7 @@ void RowCopies::describe_trigger() {
   parts_["copying"] = render(statement, names);
   parts_["variables"] = each_of(copied_, "waybill_row.{name}");
   parts_["lacks_replicated_rows"] = render("copy_lacks_replicated_rows");
-  parts_["cure"] = kWritersCure;
+  parts_["cure"] = kCopyFailedMessage;
 }
 
 // The result is empty if the dialect has no such text.

@@ -1,6 +1,9 @@
 #pragma once
-// A table without a status column can't record which rows were delivered, and its writers may delete a row in the
-// transaction that inserts it. So a trigger copies each new row to a second table, and waybill adopts that one.
+// Delivers from an existing table that has no status column.
+//
+// Such a table can't record which rows were delivered, and its writers may even delete a row in the transaction that
+// inserts it. So a trigger copies each new row to a second table, the table of copies, and Waybill delivers from that
+// one.
 
 #include <set>
 
@@ -11,7 +14,8 @@
 
 namespace waybill::backends {
 
-/// Manages that table and its trigger on one connection. Without the trigger, it finds new rows by comparing tables.
+/// Manages the table of copies and its trigger on one connection. If the trigger is missing, it finds new rows by
+/// comparing the two tables.
 class RowCopies {
  public:
   [[nodiscard]] static bool are_needed(const TableModel& model) {

@@ -7,7 +7,7 @@
 namespace waybill::backends {
 namespace {
 
-void tell(const LogSink& log, LogLevel level, const std::string& text) {
+void log_if_set(const LogSink& log, LogLevel level, const std::string& text) {
   if (log) log(level, text);
 }
 
@@ -37,7 +37,7 @@ void RowCopies::create(bool is_first, const LogSink& log) {
     changed = add_or_rename_columns(moves, log);
     for (std::string& name : widen_columns(log)) changed.push_back(std::move(name));
     if (model_.skip_existing && !is_first && first_integer(*statements_.prepare(render("copy_any_pending"))))
-      tell(log, LogLevel::warning,
+      log_if_set(log, LogLevel::warning,
            "existing=skip holds only at the first `init`, so the pending events of table '" + original_.name +
                "' will be delivered; if they were sent already, `waybill cancel --status pending` gives them up");
   }
@@ -80,9 +80,9 @@ std::vector<std::string> RowCopies::lacking_columns() const {
 }
 
 bool RowCopies::has_unfinished_values(const std::string& column) {
-  const std::string look = "SELECT 1 FROM " + table_ + " WHERE waybill_status IN (0, 3) AND " +
+  const std::string select = "SELECT 1 FROM " + table_ + " WHERE waybill_status IN (0, 3) AND " +
                            dialect_.quoted(column) + " IS NOT NULL LIMIT 1";
-  return first_integer(*statements_.driver().prepare(look)).has_value();
+  return first_integer(*statements_.driver().prepare(select)).has_value();
 }
 
 // The originals of unfinished copies may be gone, so a field must keep its values when its column changes.
@@ -149,7 +149,7 @@ std::vector<std::string> RowCopies::add_or_rename_columns(const std::vector<Move
     execute(
         "ALTER TABLE " + table_ + " RENAME COLUMN " + dialect_.quoted(renamed->from) + " TO " + dialect_.quoted(name),
         "rename a column of " + table_);
-    tell(log, LogLevel::info, "renamed the column " + renamed->from + " of " + table_ + " to " + name);
+    log_if_set(log, LogLevel::info, "renamed the column " + renamed->from + " of " + table_ + " to " + name);
   }
   if (!lacking.empty()) describe();
   return lacking;
@@ -195,7 +195,7 @@ std::vector<std::string> RowCopies::widen_columns(const LogSink& log) {
                     {"changed_number_index",
                      is_indexed_number ? render("copy_number_index_changed", {{"number", indexed(name)}}) : ""}}),
             doing);
-    tell(log, LogLevel::info, "changed the column " + name + " of " + table_ + " to " + wanted.type);
+    log_if_set(log, LogLevel::info, "changed the column " + name + " of " + table_ + " to " + wanted.type);
     describe();
   }
   return outgrown;
@@ -215,21 +215,21 @@ bool RowCopies::renew_trigger(bool columns_changed, const LogSink& log) {
       execute(render("drop_stray_trigger"), "create a trigger");
       execute(render("create_copy_trigger", explained.empty() ? Names{} : Names{{"copying", explained}}),
               "create a trigger");
-      tell(log, LogLevel::info,
+      log_if_set(log, LogLevel::info,
            "table '" + original_.name + "' has no status, so the new trigger " + name +
                " copies each row that is inserted to " + table_);
     }
   } catch (const StorageError& error) {
     if (!dialect_.traits().triggers_need_privilege || error.code() != ErrorCode::denied) throw;
     const Finding missing = missing_trigger();
-    tell(log, LogLevel::warning,
+    log_if_set(log, LogLevel::warning,
          is_missing ? missing.detail + "; " + error.what() + "; " + missing.advice
                     : std::string(error.what()) + "; run `waybill init` as the owner of the function " + name);
   }
   for (const Trigger& other : old) {
     if (other.name == name) continue;
     execute(dialect_.drop_trigger(other.name), "drop a trigger");
-    tell(log, LogLevel::info,
+    log_if_set(log, LogLevel::info,
          "dropped the trigger " + other.name + " of table '" + original_.name + "', which was for another mapping");
   }
   return is_missing;

@@ -1,13 +1,16 @@
 #pragma once
-// Unless the key of an adopted table is the events' id, the delivery table has it too, in columns of the same types.
-// A migration that changes the key leaves those behind.
+// Keeps the delivery table's copy of an existing table's key in step with that key.
+//
+// The delivery table holds the delivery state of the existing table's rows. Unless the table's key serves as the event
+// id, each delivery row stores that key in columns of the same types. If the application later changes the key's type,
+// those columns must change too, or delivery stops at the first key that does not fit.
 
 #include "common/adopted/adopted_table.hpp"
 
 namespace waybill::backends {
 
-/// Returns a warning for each such column whose type differs. Throws StorageError `schema` if the columns themselves
-/// are others, so that the events' ids would mean something else.
+/// Returns a warning for each stored key column whose type differs from the key's. Throws StorageError `schema` if the
+/// number of columns differs, because the events' ids would then mean something else.
 [[nodiscard]] std::vector<Finding> delivery_key_findings(Statements& statements, const AdoptedTable& table);
 /// Gives those columns the types of the key. Throws as above.
 void fit_delivery_key(Statements& statements, const AdoptedTable& table, const LogSink& log);

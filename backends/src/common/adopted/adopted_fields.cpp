@@ -9,7 +9,8 @@
 namespace waybill::backends {
 namespace {
 
-/// Returns an item whose text is known now. It has no quote, and no word that a later step could take for a name.
+/// Returns an item of a raw value (common/raw_value.hpp) for a constant text. The text is in hexadecimal, so it has no
+/// quote, and no word that a later step could mistake for a name.
 std::string fixed_item(RawItem item, std::string_view text) {
   return static_cast<char>(item) + hex_digits_of(text) + ",";
 }

@@ -1,5 +1,6 @@
 #pragma once
-// What the mapping in SQL and that of a log's rows must agree on.
+// The part of an existing table's mapping that two readers must agree on: the SQL that polls the table, and the code
+// that builds events from the rows in a database's log.
 
 #include <set>
 #include <string>

@@ -1,5 +1,9 @@
 #pragma once
-// Decides where an adopted table's delivery state is kept when several filters divide its rows.
+// Decides where an existing table's delivery state is kept when relays select its rows with different filters.
+//
+// Two filters that select different rows, such as one for each tenant, need separate delivery tables, pauses and
+// subscriptions. But a filter that was merely edited must keep its state. `init` tells the cases apart by whether the
+// filters have a row in common.
 
 #include "common/schema/table_facts.hpp"
 #include "waybill/detail/notes.hpp"
@@ -8,6 +12,7 @@
 
 namespace waybill::backends {
 
+/// Where the state for one filter is kept, and what `init` has to record and report about it.
 struct FilterState {
   std::string delivery_table;
   std::string scope;                ///< The name under which notes, attempts, counters and subscriptions are kept.

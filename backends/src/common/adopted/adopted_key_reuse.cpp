@@ -50,9 +50,9 @@ void KeyReuse::after_restore(Statements& statements, Timestamp now) {
   for (auto& [name, note] : rows_of(statements.named("adopted_key_notes"), read)) {
     if (!note || read_facts(statements, note->table).column(note->key) == nullptr) continue;
     const Dialect& dialect = *statements.driver().dialect;
-    const auto look = statements.driver().prepare("SELECT MAX(" + dialect.quoted(note->key) + ") FROM " +
+    const auto query = statements.driver().prepare("SELECT MAX(" + dialect.quoted(note->key) + ") FROM " +
                                                   dialect.quoted_table(note->table));
-    const std::int64_t highest = first_integer(*look).value_or(0);
+    const std::int64_t highest = first_integer(*query).value_or(0);
     note->used = kHighestKey;
     if (highest < kHighestKey) add_range(statements, *note, highest + 1, now);
     statements.set_note(name, note->text());

@@ -7,12 +7,15 @@
 
 namespace waybill::backends {
 
-/// A database reuses a key only when all rows with higher keys are gone: after a TRUNCATE, a restore, or in SQLite
-/// after a DELETE of the newest row. So one note remembers the highest registered row. If that row has changed and an
-/// unknown row has a key that was used before, the used keys from there on get a new generation, and their numbers read
-/// `TABLE:KEY@GENERATION`.
+/// Detects reused keys, so that a receiver does not discard a new event as a duplicate of an old one with the same
+/// number.
 ///
-/// A second note has those ranges of keys, the newest first, each as three fields: its first key, its last key and its
+/// A database reuses a key only when all rows with higher keys are gone: after a TRUNCATE, a restore, or in SQLite
+/// after a DELETE of the newest row. So one metadata entry remembers the highest registered row. If that row has
+/// changed and an unknown row has a key that was used before, the used keys from there on get a new generation, and
+/// their numbers read `TABLE:KEY@GENERATION`.
+///
+/// A second entry has those ranges of keys, the newest first, each as three fields: its first key, its last key and its
 /// generation. A generation is a time in milliseconds, so that a restore does not repeat one.
 ///
 /// One instance serves one registration of rows, within its transaction. Nobody else may register meanwhile.

@@ -1,4 +1,9 @@
-// Registers the rows of an adopted table in its delivery table, and removes them from there again.
+// Registers the rows of an existing (adopted) table, and removes them from the delivery table when they are done.
+//
+// An existing table lacks the columns for leases and retries. So before a row can be claimed, it is "registered": it
+// gets a row in Waybill's delivery table, which holds that state. A full search for unregistered rows reads all pending
+// rows, so it is paced. Between full searches, a table whose key is the event id is searched only above the highest
+// known key.
 
 #include <limits>
 
@@ -20,6 +25,7 @@ constexpr std::size_t kMostTidied = 5000;
 
 }  // namespace
 
+// Registers new rows before a claim. Returns true if unregistered rows may remain.
 bool AdoptedStore::bring_in(const ClaimRequest& request, bool waits) {
   was_locked_out_ = false;
   const bool is_resting = !searches_.is_due();
@@ -57,6 +63,7 @@ bool AdoptedStore::lock_registration(bool waits) {
   return !was_locked_out_;
 }
 
+// Does a full search, and registers one chunk of rows. Returns true if unregistered rows may remain.
 bool AdoptedStore::look_at_all(const ClaimRequest& request) {
   searches_.begin();
   const std::size_t usual_chunk = std::max(kFewest, 4 * request.limit);
@@ -123,6 +130,7 @@ void AdoptedStore::forget_replaced(const KeyRange& range) {
   if (ids.size() != kMost) comparisons_.end();
 }
 
+// Marks the newly registered rows that are not valid events as dead, and returns them.
 std::vector<Event> AdoptedStore::give_up_flawed() {
   if (!table_.may_have_flaws()) return {};
   std::vector<Event> dead = rows_of(named("adopted_flawed"), read_dead);

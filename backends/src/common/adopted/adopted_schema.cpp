@@ -1,4 +1,5 @@
-// Works out which tables serve a model, and creates them for `init`.
+// Works out which tables Waybill needs in order to deliver from an existing table (its delivery table, and perhaps a
+// table of copies), and creates them for `init`. A TableModel is the user's mapping of that table.
 
 #include "common/adopted/adopted_delivery_key.hpp"
 #include "common/adopted/adopted_filters.hpp"
@@ -24,7 +25,8 @@ std::optional<std::string> served_table(Statements& statements, const TableModel
   return statements.note(served_note(statements.driver(), model.delivery_table));
 }
 
-/// It names `init` only where that helps, since the command turns such a mention into its advice.
+/// Throws because the delivery table belongs to another table. The message names `init` only where that helps, since
+/// the command turns such a mention into its advice.
 [[noreturn]] void refuse_taken(const TableModel& model, const std::string& owner, bool may_be_renamed = false) {
   refuse_table(model, model.delivery_table + " belongs to table '" + owner +
                           "'; give this one a delivery_table of another name in the [table] section of a file" +

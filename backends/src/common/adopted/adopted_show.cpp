@@ -1,4 +1,9 @@
-// Writes the state of events back to the rows of an adopted table, and handles a table that refuses the UPDATE.
+// Writes the delivery state of events back to the rows of an existing (adopted) table, which the code calls "showing"
+// it.
+//
+// The table's constraints or triggers may refuse that UPDATE, or silently ignore it. A row that stayed pending would be
+// delivered again and again. So after a refusal the rows are updated one by one, and the event of a refused row is
+// recorded as dead in the delivery table.
 
 #include "common/adopted/adopted_store.hpp"
 

@@ -14,16 +14,17 @@ void ClaimPasses::start_over() noexcept {
   cursor_.start_over();
 }
 
-void ClaimPasses::follow_terms(const ClaimRequest& request) {
-  // Limits of endpoints change with each probe: a cursor that started over each time would never get past a backlog.
+void ClaimPasses::reset_cursors_if_changed(const ClaimRequest& request) {
+  // The limits of endpoints are left out of the comparison. They change with each probe, and a cursor that was reset
+  // each time would never get past a backlog.
   const auto alike = [](const RouteRule& a, const RouteRule& b) {
     return a.pattern == b.pattern && a.take == b.take && !a.endpoints == !b.endpoints;
   };
-  const bool scans_all = std::exchange(terms_.full_scan, request.full_scan) != request.full_scan;
-  if (!std::equal(terms_.routes.begin(), terms_.routes.end(), request.routes.begin(), request.routes.end(), alike) ||
-      request.ordering != terms_.ordering || request.dead_head != terms_.dead_head ||
-      request.partitions != terms_.partitions) {
-    terms_ = request;
+  const bool scans_all = std::exchange(last_request_.full_scan, request.full_scan) != request.full_scan;
+  if (!std::equal(last_request_.routes.begin(), last_request_.routes.end(), request.routes.begin(), request.routes.end(), alike) ||
+      request.ordering != last_request_.ordering || request.dead_head != last_request_.dead_head ||
+      request.partitions != last_request_.partitions) {
+    last_request_ = request;
     start_over();
   }
   std::uint64_t recoveries = 0;
@@ -47,7 +48,7 @@ ClaimResult ClaimPasses::run_passes(const ClaimRequest& request, Timestamp now) 
     take_listed(request.restriction->ids);
     return std::move(result_);
   }
-  follow_terms(request);
+  reset_cursors_if_changed(request);
   quota_ = EndpointQuota(request.routes);
   budget_ = ClaimBudget(request);
   constrained_ = request.ordering != Ordering::none || !accepts_all(request.routes) || !passed_->ids.empty();
@@ -77,8 +78,8 @@ void ClaimPasses::take_timed(Source source, std::size_t most) {
   quota_.ask_for_retries(source == Source::retries);
   const TimedWalk walk = walk_timed(source, timed.place, most);
   quota_.ask_for_retries(false);
-  if (follows && is_walk_wasteful(walk.passed, result_.events.size() - before)) note_leaders(before);
-  // A walk that found enough without passing many leaves its place, so the next claim looks there again.
+  if (follows && is_walk_wasteful(walk.passed, result_.events.size() - before)) remember_leaders(before);
+  // The cursor moves only if the walk skipped many rows. Otherwise the next claim starts from the same place.
   if (walk.at_end)
     timed = {{}, false, timed.place.id != 0 || walk.passed == 0};
   else if (walk.passed >= kQuantum)
@@ -91,14 +92,14 @@ std::size_t ClaimPasses::follow_leaders(std::size_t most) {
     const std::size_t before = result_.events.size();
     used += follow(settled_leaders_, kNoEnd, most - used);
     if (used < most) settled_leaders_.pop_back();  // Otherwise the next pass may have room for more of it.
-    if (result_.events.size() > before) note_leaders(result_.events.size() - 1);
+    if (result_.events.size() > before) remember_leaders(result_.events.size() - 1);
   }
   return used;
 }
 
-void ClaimPasses::note_leaders(std::size_t first) {
+void ClaimPasses::remember_leaders(std::size_t first) {
   constexpr std::size_t kMostLeaders =
-      10'000;  // Some are settled by other connections. A walk finds what is forgotten.
+      10'000;  // Bounds the sets, since other connections settle some leaders.
   if (leaders_.size() > kMostLeaders) leaders_.clear();
   if (settled_leaders_.size() > kMostLeaders) settled_leaders_.clear();
   for (const Event& event : std::span(result_.events).subspan(first)) leaders_.insert(event.id);

@@ -1,5 +1,5 @@
 #pragma once
-// The passes of a claim, which are the same in every SQL store.
+// The order in which a claim looks for due events, which is the same in every SQL store.
 
 #include <cstdint>
 #include <limits>
@@ -15,22 +15,31 @@
 
 namespace waybill::backends {
 
-/// Divides a claim among retries, scheduled events and new ones (see ClaimShares), and remembers where its walks go on
-/// when many rows in front may not be taken. A dialect derives from it, and reads, locks and writes the rows. It is
-/// thread-confined, and a claim runs within a write transaction.
+/// Fills one claim from three kinds of due events: retries, scheduled events and new events.
+///
+/// Taking the oldest due events first would let one kind starve the others. So retries and scheduled events each get a
+/// share of the batch (see ClaimShares), new events get the remainder, and room that is still free is then lent to the
+/// first two kinds.
+///
+/// A due event may be blocked, for example by an earlier event of its aggregate or because its endpoint is down.
+/// Scanning from the start each time would read all blocked rows in every claim. So a scan (a "walk") skips a bounded
+/// number of rows, and the next claim resumes where it stopped.
+///
+/// Each database derives from this class, and reads, locks and writes the rows. The class is thread-confined, and a
+/// claim runs within a write transaction.
 class ClaimPasses : protected NewEventCursor::Rows {
  public:
   /// Reports that the event was settled, so that its aggregate may move.
   void hint(std::int64_t event_id) {
-    if (cursor_.engaged() && terms_.ordering == Ordering::aggregate) cursor_.hint(event_id);
+    if (cursor_.engaged() && last_request_.ordering == Ordering::aggregate) cursor_.hint(event_id);
     if (leaders_.erase(event_id) != 0) settled_leaders_.push_back(event_id);
   }
-  /// Forgets all cursors, because something in front of them may have changed.
+  /// Resets all cursors, because an event that they have already passed may have become claimable.
   virtual void start_over() noexcept;
   /// Counts a claim that the store has done without the passes, since small claims take turns (see ClaimShares).
   void count_turn() noexcept { ++turn_; }
   [[nodiscard]] NewEventCursor& cursor() noexcept { return cursor_; }
-  /// Must be called before a claim.
+  /// Sets the rows that claims must skip because the database refuses to change them. Call it before the first claim.
   void pass_over(PassedRows& rows) noexcept { passed_ = &rows; }
 
  protected:
@@ -38,19 +47,19 @@ class ClaimPasses : protected NewEventCursor::Rows {
   static constexpr std::size_t kQuantum = NewEventCursor::kQuantum;
   static constexpr std::int64_t kNoEnd = std::numeric_limits<std::int64_t>::max();
   enum class Source { retries, scheduled };
-  /// A walk over retries or scheduled events goes on behind this due time and id.
+  /// The due time and id after which a walk over retries or scheduled events resumes.
   struct Place {
     Timestamp time{Timestamp::min()};
     std::int64_t id{0};
   };
   struct TimedWalk {
-    Place last;             ///< The last place matters only if kQuantum rows were passed over.
-    std::size_t passed{0};  ///< The rows that may not be taken.
+    Place last;  ///< The last row that was read. It matters only if kQuantum rows were skipped.
+    std::size_t passed{0};  ///< How many blocked rows were skipped.
     bool at_end{false};
   };
 
   [[nodiscard]] ClaimResult run_passes(const ClaimRequest& request, Timestamp now);
-  /// Takes retries and scheduled events beyond their shares, but leaves `kept` places and the bytes for them.
+  /// Gives unused room to retries and scheduled events beyond their shares, but reserves room for `kept` other events.
   void lend(std::size_t kept);
   /// Call it before the rows are changed, so that RefusedRows knows them if the database refuses that.
   void note_written(const std::vector<Event>& events);
@@ -72,7 +81,7 @@ class ClaimPasses : protected NewEventCursor::Rows {
   ClaimResult result_;
   EndpointQuota quota_;
   ClaimBudget budget_;
-  bool constrained_{false};  ///< Order or routes may forbid an event, so that it has to be passed over.
+  bool constrained_{false};  ///< Ordering, routes or refused rows may block an event, so that it has to be skipped.
   bool takes_new_{true};
   // These are kept between claims.
   NewEventCursor cursor_;
@@ -87,9 +96,9 @@ class ClaimPasses : protected NewEventCursor::Rows {
 
   /// Prepares the passes. Returns false to leave out the shares of retries and scheduled events.
   virtual bool begin_passes() = 0;
-  /// Takes at most `most` due events behind `from`, and passes over kQuantum at most.
+  /// Claims at most `most` due events after `from`, and skips at most kQuantum blocked ones.
   virtual TimedWalk walk_timed(Source source, Place from, std::size_t most) = 0;
-  /// Takes new events for the places that are left. Returns false if no other event may be locked after them.
+  /// Fills the rest of the batch with new events. Returns false if no other event may be locked after them.
   virtual bool take_new() = 0;
   /// Takes the new events among these, and does none of the other passes.
   virtual void take_listed(std::span<const std::int64_t> ids) = 0;
@@ -98,21 +107,22 @@ class ClaimPasses : protected NewEventCursor::Rows {
   /// Reports that an endpoint may now be probed, with an event that may have been passed over.
   virtual void note_change() noexcept {}
 
-  void follow_terms(const ClaimRequest& request);
+  void reset_cursors_if_changed(const ClaimRequest& request);
   void take_timed(Source source, std::size_t most);
-  /// Returns how many of `most` places it has used.
+  /// Continues with the aggregates whose leaders were settled. Returns how much of the room `most` it has used.
   std::size_t follow_leaders(std::size_t most);
-  /// Notes the events of the result from this place on.
-  void note_leaders(std::size_t first);
+  /// Remembers the result's events from index `first` on as leaders.
+  void remember_leaders(std::size_t first);
 
   PassedRows* passed_{nullptr};
   std::uint64_t turn_{0};
-  ClaimRequest terms_;  ///< The cursors hold as long as claims have these routes, order and partitions.
+  ClaimRequest last_request_;  ///< The cursors hold as long as claims have these routes, order and partitions.
   std::uint64_t recoveries_{0};
   std::size_t open_endpoints_{0};
   Timed retries_;
   Timed scheduled_;
-  /// A leader is a delayed event that was costly to find. When it is settled, its aggregate is read in order of id.
+  /// A leader is a scheduled event that was found only after skipping many others. Once it is settled, the next events
+  /// of its aggregate are read by id, which avoids another such walk.
   std::unordered_set<std::int64_t> leaders_;
   std::vector<std::int64_t> settled_leaders_;
 };

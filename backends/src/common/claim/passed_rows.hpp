@@ -1,5 +1,6 @@
 #pragma once
-// What a store and its claims share with RefusedRows (refused_rows.hpp).
+// The types through which a store's claims and RefusedRows (refused_rows.hpp) tell each other about rows that the
+// database refuses to update, for example because of a constraint or trigger that the application has added.
 
 #include <cstdint>
 #include <unordered_set>
@@ -15,9 +16,11 @@ class Refusal : public StorageError {
   using StorageError::StorageError;
 };
 
+/// The state that RefusedRows shares with the claims of one store.
 struct PassedRows {
-  std::unordered_set<std::int64_t> ids;  ///< Claims pass over these events, as over those of a route that is down.
-  std::vector<std::int64_t> written;     ///< The last claim has changed these rows, or tried to.
+  std::unordered_set<std::int64_t> ids;  ///< The events that claims must skip, because updating their rows has failed.
+  /// The rows that the last claim updated or tried to update: the suspects if it fails.
+  std::vector<std::int64_t> written;
 };
 
 }  // namespace waybill::backends

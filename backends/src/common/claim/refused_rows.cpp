@@ -13,11 +13,11 @@ namespace waybill::backends {
 namespace {
 
 /// More refused rows than this are a fault of the table, and the error is passed on.
-constexpr std::size_t kMostPassed = 10'000;
+constexpr std::size_t kMaxSkippedRows = 10'000;
 constexpr std::chrono::seconds kReleaseEvery{1};
 constexpr std::size_t kMostLogged = 10;
 constexpr std::chrono::minutes kLogAgainAfter{10};
-constexpr const char* kCure =
+constexpr const char* kRefusalAdvice =
     "correct the row, or the constraint or trigger that refuses it; a relay then goes on with it by itself";
 
 std::optional<Event> row_of(OpenStore& store, std::int64_t id) {
@@ -25,7 +25,7 @@ std::optional<Event> row_of(OpenStore& store, std::int64_t id) {
                     [&] { return first_event(store.rows().named_list("read_unclaimed", 1).add_list(std::array{id})); });
 }
 
-/// The note has this in front of the database's reason.
+/// Returns the row's id, status and version, which precede the database's reason in the metadata entry.
 std::string state_of(const Event& row) {
   return std::to_string(row.id) + " " + std::string(to_string(row.publish_status)) + " " + std::to_string(row.version) +
          ": ";
@@ -45,13 +45,13 @@ std::optional<std::string> RefusedRows::refusal_of(const std::function<void()>& 
     // After SQLite's RAISE(ROLLBACK), an adopted table needs the same call again, and then deals with the row itself.
     const bool is_refusal =
         dynamic_cast<const Refusal*>(&error) != nullptr || (error.code() == ErrorCode::invalid && !is_adopted_);
-    if (!is_refusal || queue_.size() >= kMostPassed) throw;
+    if (!is_refusal || retry_queue_.size() >= kMaxSkippedRows) throw;
     return error.what();
   }
 }
 
 template <class Item, class Refused>
-std::vector<SettleStatus> RefusedRows::in_halves(std::span<const Item> items, const Write<Item>& write,
+std::vector<SettleStatus> RefusedRows::write_bisecting(std::span<const Item> items, const Write<Item>& write,
                                                  Refused refused) {
   std::vector<SettleStatus> statuses;
   for (std::size_t most = items.size(); statuses.size() < items.size();) {
@@ -67,17 +67,17 @@ std::vector<SettleStatus> RefusedRows::in_halves(std::span<const Item> items, co
 }
 
 ClaimRequest RefusedRows::begin_claim(ClaimRequest request) {
-  release_some();
+  release_for_retry();
   store_.passed_rows().written.clear();
-  request.limit = std::min(request.limit, most_);
+  request.limit = std::min(request.limit, claim_limit_);
   return request;
 }
 
 void RefusedRows::end_claim(const ClaimRequest& request, ClaimResult& result) {
-  const bool was_cut = most_ < request.limit && result.events.size() == most_;
+  const bool was_cut = claim_limit_ < request.limit && result.events.size() == claim_limit_;
   result.more = result.more || was_cut;
-  most_ = was_cut ? 2 * most_ : SIZE_MAX;
-  if (queue_.empty()) return;
+  claim_limit_ = was_cut ? 2 * claim_limit_ : SIZE_MAX;
+  if (retry_queue_.empty()) return;
   result.at_rest = false;
   result.rescan_in = std::min<Duration>(result.rescan_in.value_or(kReleaseEvery), kReleaseEvery);
 }
@@ -97,15 +97,15 @@ ClaimResult RefusedRows::claim(const ClaimRequest& request) {
   std::vector<std::int64_t> suspects = written;
   if (suspects.size() > 1) std::erase_if(suspects, [&](std::int64_t id) { return !released_.contains(id); });
   if (suspects.size() == 1)
-    pass_over(suspects.front(), *why);
+    skip_row(suspects.front(), *why);
   else
-    most_ = written.size() / 2;
+    claim_limit_ = written.size() / 2;
   result.more = true;
   return result;
 }
 
 ClaimResult RefusedRows::claim_listed(const ClaimRequest& request) {
-  release_some();
+  release_for_retry();
   std::vector<std::int64_t> ids = request.restriction->ids;
   std::erase_if(ids, [&](std::int64_t id) { return store_.passed_rows().ids.contains(id); });
   ClaimRestriction some = *request.restriction;
@@ -120,8 +120,8 @@ ClaimResult RefusedRows::claim_listed(const ClaimRequest& request) {
     all.more = all.more || result.more;
     return std::vector(listed.size(), SettleStatus::applied);
   };
-  (void)in_halves<std::int64_t>(ids, claim_some, [&](std::int64_t id, const std::string& why) {
-    pass_over(id, why);
+  (void)write_bisecting<std::int64_t>(ids, claim_some, [&](std::int64_t id, const std::string& why) {
+    skip_row(id, why);
     return SettleStatus::locked;
   });
   return all;
@@ -151,11 +151,11 @@ ExchangeResult RefusedRows::exchange(std::span<const Settlement> settlements, co
 }
 
 std::vector<SettleStatus> RefusedRows::settle(std::span<const Settlement> settlements) {
-  return in_halves(settlements, writes_.settle,
-                   [&](const Settlement& one, const std::string& why) { return give_up(one, why); });
+  return write_bisecting(settlements, writes_.settle,
+                   [&](const Settlement& one, const std::string& why) { return handle_refused_settlement(one, why); });
 }
 
-SettleStatus RefusedRows::give_up(const Settlement& settlement, const std::string& why) {
+SettleStatus RefusedRows::handle_refused_settlement(const Settlement& settlement, const std::string& why) {
   if (settlement.command == Command::succeed) {
     Settlement dead = settlement;
     dead.command = Command::reject;
@@ -167,21 +167,21 @@ SettleStatus RefusedRows::give_up(const Settlement& settlement, const std::strin
       return status;
     }
   }
-  pass_over(settlement.token.id, why);
+  skip_row(settlement.token.id, why);
   return SettleStatus::fenced;
 }
 
 std::vector<SettleStatus> RefusedRows::extend(std::span<const Token> tokens, const Write<Token>& write) {
-  return in_halves(tokens, write, [](const Token&, const std::string&) { return SettleStatus::locked; });
+  return write_bisecting(tokens, write, [](const Token&, const std::string&) { return SettleStatus::locked; });
 }
 
 std::vector<SettleStatus> RefusedRows::complete(std::span<const Completion> events, const Write<Completion>& write) {
-  release_some();
+  release_for_retry();
   const auto refused = [&](const Completion& event, const std::string& why) {
-    pass_over(event.id, why);
+    skip_row(event.id, why);
     return SettleStatus::locked;
   };
-  if (queue_.empty()) return in_halves(events, write, refused);
+  if (retry_queue_.empty()) return write_bisecting(events, write, refused);
   std::vector<Completion> tried;
   std::vector<std::size_t> places;
   for (std::size_t at = 0; at < events.size(); ++at) {
@@ -191,60 +191,60 @@ std::vector<SettleStatus> RefusedRows::complete(std::span<const Completion> even
   }
   std::vector<SettleStatus> statuses(events.size(), SettleStatus::locked);
   auto place = places.begin();
-  for (const SettleStatus status : in_halves<Completion>(tried, write, refused)) statuses[*place++] = status;
+  for (const SettleStatus status : write_bisecting<Completion>(tried, write, refused)) statuses[*place++] = status;
   return statuses;
 }
 
 std::vector<ExpiredLease> RefusedRows::expired(std::size_t limit,
-                                               const std::function<std::vector<ExpiredLease>(std::size_t)>& look) {
-  release_some();
-  std::vector<ExpiredLease> leases = look(std::max(limit, limit + queue_.size()));  // The sum may overflow.
+                                               const std::function<std::vector<ExpiredLease>(std::size_t)>& find_expired) {
+  release_for_retry();
+  std::vector<ExpiredLease> leases = find_expired(std::max(limit, limit + retry_queue_.size()));  // The sum may overflow.
   std::erase_if(leases, [&](const ExpiredLease& one) { return store_.passed_rows().ids.contains(one.token.id); });
   if (leases.size() > limit) leases.resize(limit);
   return leases;
 }
 
 // Each refusal is an error in the server's log, so only one row is tried at a time until one gets through.
-void RefusedRows::release_some() {
-  if (queue_.empty() && released_.empty()) return;
+void RefusedRows::release_for_retry() {
+  if (retry_queue_.empty() && released_.empty()) return;
   const Moment now = std::chrono::steady_clock::now();
   if (now < release_at_) return;
   release_at_ = now + kReleaseEvery;
-  if (noted_ && released_.contains(*noted_)) noted_.reset();
+  if (recorded_id_ && released_.contains(*recorded_id_)) recorded_id_.reset();
   released_.clear();
-  for (; !queue_.empty() && released_.size() < next_release_; queue_.pop_front()) {
-    store_.passed_rows().ids.erase(queue_.front());
-    released_.insert(queue_.front());
+  for (; !retry_queue_.empty() && released_.size() < next_release_; retry_queue_.pop_front()) {
+    store_.passed_rows().ids.erase(retry_queue_.front());
+    released_.insert(retry_queue_.front());
   }
-  next_release_ = std::min(2 * next_release_, kMostPassed);
+  next_release_ = std::min(2 * next_release_, kMaxSkippedRows);
 }
 
-void RefusedRows::pass_over(std::int64_t id, const std::string& why) {
+void RefusedRows::skip_row(std::int64_t id, const std::string& why) {
   released_.erase(id);
   next_release_ = 1;
   release_at_ = std::chrono::steady_clock::now() + kReleaseEvery;
-  if (store_.passed_rows().ids.insert(id).second) queue_.push_back(id);
+  if (store_.passed_rows().ids.insert(id).second) retry_queue_.push_back(id);
   try {
-    tell(id, why);
+    report_refusal(id, why);
   } catch (const StorageError&) {
-    // The caller must learn what was written of the other rows. The next refusal is told instead.
+    // The caller must still learn the statuses of the other rows. The next refusal is reported instead.
   }
 }
 
-void RefusedRows::tell(std::int64_t id, const std::string& why) {
+void RefusedRows::report_refusal(std::int64_t id, const std::string& why) {
   if (const Moment now = std::chrono::steady_clock::now(); now >= log_again_at_) {
     logged_.clear();
     log_again_at_ = now + kLogAgainAfter;
   }
   const bool logs = log_ && logged_.size() < kMostLogged && logged_.insert(id).second;
-  if (!logs && noted_ && noted_ != id) return;
+  if (!logs && recorded_id_ && recorded_id_ != id) return;
   const std::optional<Event> row = row_of(store_, id);
   if (!row) return;
-  if (logs) log_(LogLevel::error, refusal_text(*row, why) + "; other events go on -> " + kCure);
-  if (noted_ && noted_ != id) return;
+  if (logs) log_(LogLevel::error, refusal_text(*row, why) + "; other events go on -> " + kRefusalAdvice);
+  if (recorded_id_ && recorded_id_ != id) return;
   const std::string note = state_of(*row) + clip_reason(why);
   if (read_note(store_, notes::kRefusedRow) != note) write_note(store_, notes::kRefusedRow, note);
-  noted_ = id;
+  recorded_id_ = id;
 }
 
 std::vector<Finding> RefusedRows::findings() {
@@ -254,7 +254,7 @@ std::vector<Finding> RefusedRows::findings() {
     const std::optional<Event> row = row_of(store_, std::strtoll(note->c_str(), nullptr, 10));
     if (!row || !note->starts_with(state_of(*row))) return {};
     const std::string_view why = std::string_view(*note).substr(state_of(*row).size());
-    return {{Finding::Level::error, "refused-row", refusal_text(*row, why) + ", and perhaps others", kCure}};
+    return {{Finding::Level::error, "refused-row", refusal_text(*row, why) + ", and perhaps others", kRefusalAdvice}};
   } catch (const StorageError& error) {
     // A database user may have privileges on the events alone, and other findings report a damaged table.
     if (waiting_helps(error.code())) throw;

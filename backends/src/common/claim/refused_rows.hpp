@@ -10,11 +10,15 @@
 
 namespace waybill::backends {
 
-/// Runs a store's writes, and finds the row to blame when one is refused. Thread-confined.
+/// Runs a store's writes, and isolates the row to blame when the database refuses one. Thread-confined.
 ///
-/// A refusal may come at the COMMIT, or roll back more than its statement, so the search repeats whole transactions
-/// with fewer rows. The row stays as it is, because the cause may concern every row and must then not end all events.
-/// With order, its aggregate waits. A few such rows are tried again each second.
+/// A relay updates many rows in one transaction. If a constraint or a trigger refuses one of them, the whole batch
+/// fails, and repeating it would stop delivery for good. The error may come only at the COMMIT, or roll back more than
+/// its statement, so this class repeats whole transactions with half as many rows until one row is left.
+///
+/// Claims then skip that row, and with ordering its aggregate waits. The row is not marked as dead, because the cause
+/// may apply to every row and must not end all events; settle() has the one exception. Each second, some skipped rows
+/// are tried again, so delivery resumes by itself once the cause is removed.
 class RefusedRows {
  public:
   template <class Item>
@@ -26,8 +30,8 @@ class RefusedRows {
     Write<Settlement> settle;
   };
 
-  /// An adopted table records a refusal in its delivery table (adopted_show.cpp). Of its refusals, only those at the
-  /// COMMIT of a settlement are dealt with here.
+  /// An existing (adopted) table records a refusal in its delivery table instead (adopted_show.cpp). For such a table,
+  /// this class handles only the refusals that come at the COMMIT of a settlement.
   RefusedRows(OpenStore& store, bool is_adopted, LogSink log, Writes writes)
       : store_(store), is_adopted_(is_adopted), log_(std::move(log)), writes_(std::move(writes)) {}
 
@@ -39,9 +43,9 @@ class RefusedRows {
   /// extend() and complete() answer `locked` for a refused row, so that the caller tries again later.
   [[nodiscard]] std::vector<SettleStatus> extend(std::span<const Token> tokens, const Write<Token>& write);
   [[nodiscard]] std::vector<SettleStatus> complete(std::span<const Completion> events, const Write<Completion>& write);
-  /// Returns up to `limit` of the leases that `look` finds, without those whose rows are passed over.
+  /// Returns up to `limit` of the expired leases that `find_expired` returns, leaving out those of skipped rows.
   [[nodiscard]] std::vector<ExpiredLease> expired(std::size_t limit,
-                                                  const std::function<std::vector<ExpiredLease>(std::size_t)>& look);
+                                                  const std::function<std::vector<ExpiredLease>(std::size_t)>& find_expired);
   /// Reports a row that was refused to any relay, as long as its status and version stay the same.
   [[nodiscard]] std::vector<Finding> findings();
 
@@ -50,26 +54,28 @@ class RefusedRows {
 
   /// Returns the database's reason if it refuses the work. Other errors are passed on.
   [[nodiscard]] std::optional<std::string> refusal_of(const std::function<void()>& work);
+  /// Writes all items, halving the batch after a refusal and doubling it after a success. `refused` supplies the status
+  /// of an item that is refused on its own.
   template <class Item, class Refused>
-  std::vector<SettleStatus> in_halves(std::span<const Item> items, const Write<Item>& write, Refused refused);
+  std::vector<SettleStatus> write_bisecting(std::span<const Item> items, const Write<Item>& write, Refused refused);
   [[nodiscard]] ClaimResult claim_listed(const ClaimRequest& request);
   [[nodiscard]] ClaimRequest begin_claim(ClaimRequest request);
   void end_claim(const ClaimRequest& request, ClaimResult& result);
-  [[nodiscard]] SettleStatus give_up(const Settlement& settlement, const std::string& why);
-  void release_some();
-  void pass_over(std::int64_t id, const std::string& why);
-  void tell(std::int64_t id, const std::string& why);
+  [[nodiscard]] SettleStatus handle_refused_settlement(const Settlement& settlement, const std::string& why);
+  void release_for_retry();
+  void skip_row(std::int64_t id, const std::string& why);
+  void report_refusal(std::int64_t id, const std::string& why);
 
   OpenStore& store_;
   bool is_adopted_;
   LogSink log_;
   Writes writes_;
-  std::size_t most_{SIZE_MAX};       ///< The size of a claim, which is halved while the row to blame is unknown.
-  std::deque<std::int64_t> queue_;   ///< The rows that are passed over, in the order of their next tries.
+  std::size_t claim_limit_{SIZE_MAX};       ///< The size of a claim, which is halved while the row to blame is unknown.
+  std::deque<std::int64_t> retry_queue_;  ///< The skipped rows, in the order in which they will be tried again.
   std::set<std::int64_t> released_;  ///< The rows that are being tried again.
   std::size_t next_release_{1};      ///< How many rows are tried next: twice as many while none is refused.
   Moment release_at_{};
-  std::optional<std::int64_t> noted_;  ///< The row that findings() knows of.
+  std::optional<std::int64_t> recorded_id_;  ///< The row that is recorded in the metadata entry for findings().
   std::set<std::int64_t> logged_;
   Moment log_again_at_{};
 };

@@ -7,7 +7,7 @@
 namespace waybill::backends {
 namespace {
 
-bool finds_a_row(Statement& look) { return Query(look)->next(); }
+bool finds_a_row(Statement& query) { return Query(query)->next(); }
 
 /// Returns the events' numbers that are in the archive, or none if this user may not read it.
 std::set<std::string> archived_among(Table& table, std::span<const Event> events) {
@@ -17,9 +17,9 @@ std::set<std::string> archived_among(Table& table, std::span<const Event> events
   tolerating({ErrorCode::denied, ErrorCode::schema}, [&] {
     if (upkeep.integer(upkeep.text("archive_in_use")) == 0) return;
     in_parts(events, [&](std::span<const Event> part) {
-      Statement& look = upkeep.named_list("archived_numbers", part.size());
-      look.add_list(part, [](const Event& event) { return std::string_view(event.event_no); });
-      for (const Query row(look); row->next();) numbers.emplace(row->text(0));
+      Statement& query = upkeep.named_list("archived_numbers", part.size());
+      query.add_list(part, [](const Event& event) { return std::string_view(event.event_no); });
+      for (const Query row(query); row->next();) numbers.emplace(row->text(0));
     });
   });
   return numbers;
@@ -28,8 +28,8 @@ std::set<std::string> archived_among(Table& table, std::span<const Event> events
 /// Returns `NUMBER#ID`, counting the ID up until neither the table nor the archive has that number.
 std::string free_number(Statements& upkeep, std::string_view number, std::int64_t id) {
   constexpr std::size_t kLongest = 64;
-  for (auto figure = static_cast<std::uint64_t>(id);; ++figure) {
-    const std::string end = "#" + std::to_string(figure);
+  for (auto suffix = static_cast<std::uint64_t>(id);; ++suffix) {
+    const std::string end = "#" + std::to_string(suffix);
     std::size_t bytes = 0;
     // The number is cut at a character boundary.
     for (std::size_t room = kLongest - end.size(); bytes < number.size(); ++bytes)
@@ -40,7 +40,7 @@ std::string free_number(Statements& upkeep, std::string_view number, std::int64_
   }
 }
 
-void set_one_aside(Table& table, Event event, ClaimResult& claimed) {
+void resolve_repetition(Table& table, Event event, ClaimResult& claimed) {
   const std::string number = free_number(table.upkeep(), event.event_no, event.id);
   table.upkeep().named("renumber").add(number).add_id(event.id).run();
   // After the renumbering, the old number finds the archived event.
@@ -68,7 +68,7 @@ void set_repetitions_aside(Table& table, ClaimResult& claimed) {
   std::vector<Event> kept;
   for (Event& event : claimed.events) {
     if (archived.contains(event.event_no))
-      set_one_aside(table, std::move(event), claimed);
+      resolve_repetition(table, std::move(event), claimed);
     else
       kept.push_back(std::move(event));
   }
@@ -90,18 +90,18 @@ void archive_apart(Statements& upkeep, std::int64_t id) {
   constexpr std::string_view kRenamed = "id, event_no, ";
   std::string number = first_text(upkeep.named("number_of_row").add_id(id)).value_or("");
   if (finds_a_row(upkeep.named("find_archived").add(number))) number = free_number(upkeep, number, id);
-  auto place = static_cast<std::uint64_t>(id);
+  auto archive_id = static_cast<std::uint64_t>(id);
   const auto is_taken = [&] {
-    return finds_a_row(upkeep.named("archived_id").add_id(static_cast<std::int64_t>(place)));
+    return finds_a_row(upkeep.named("archived_id").add_id(static_cast<std::int64_t>(archive_id)));
   };
   if (is_taken()) {
     queue_days_of(upkeep, {&id, 1});  // The rollup must not count it under both ids.
     Statement& highest = upkeep.get(upkeep.text("highest_id"), nullptr, {{"table", "biz_outbox_event_archive"}});
-    for (place = static_cast<std::uint64_t>(first_integer(highest).value_or(0)); is_taken();) ++place;
+    for (archive_id = static_cast<std::uint64_t>(first_integer(highest).value_or(0)); is_taken();) ++archive_id;
   }
   const std::string_view others = std::string_view(upkeep.texts().columns).substr(kRenamed.size());
   Statement& copy = upkeep.get(upkeep.text("archive_copy_as"), nullptr, {{"others", others}});
-  copy.add_id(static_cast<std::int64_t>(place)).add(number).add_now().add_id(id).run();
+  copy.add_id(static_cast<std::int64_t>(archive_id)).add(number).add_now().add_id(id).run();
 }
 
 }  // namespace waybill::backends

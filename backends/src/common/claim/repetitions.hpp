@@ -1,13 +1,16 @@
 #pragma once
-// Handles rows that repeat a number or an id of the archive. No key can keep plain SQL from inserting them, and a
-// trigger needs privileges that `init` may lack. Such a row is renumbered to `NUMBER#ID`.
+// Handles a "repetition": a row of the outbox whose event number or id is already in the archive.
+//
+// A unique key covers only one table, so it can't keep an application's plain INSERT from reusing an archived number,
+// and a trigger needs privileges that `init` may lack. So the repetition is detected when it is claimed or archived,
+// and its number is changed to `NUMBER#ID`.
 
 #include "common/table.hpp"
 
 namespace waybill::backends {
 
-/// Removes such rows from a claim, in its transaction, and treats them as append() would: a duplicate is cancelled, and
-/// a conflict becomes dead. While the archive is empty, this costs one query.
+/// Removes repetitions from a claim, in the claim's transaction. One with the same content as the archived event is
+/// cancelled as a duplicate, and one with other content becomes dead. While the archive is empty, this costs one query.
 void set_repetitions_aside(Table& table, ClaimResult& claimed);
 
 /// Returns whether set_repetitions_aside() would remove one of these.

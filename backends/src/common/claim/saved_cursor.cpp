@@ -8,37 +8,37 @@
 namespace waybill::backends {
 namespace {
 
-std::string terms_in_words(const ClaimRequest& request) {
+std::string describe_claim_kind(const ClaimRequest& request) {
   if (request.ordering != Ordering::aggregate) return {};
-  std::string terms = request.dead_head == DeadHead::skip ? "skip" : "block";
-  for (const RouteRule& rule : request.routes) terms.append(rule.take ? "+" : "-").append(rule.pattern.to_string());
-  return terms;
+  std::string kind = request.dead_head == DeadHead::skip ? "skip" : "block";
+  for (const RouteRule& rule : request.routes) kind.append(rule.take ? "+" : "-").append(rule.pattern.to_string());
+  return kind;
 }
 
 }  // namespace
 
 void SavedCursor::before_claim(const ClaimRequest& request) {
-  std::string terms = terms_in_words(request);
-  if (terms == terms_) return;
-  if (!terms.empty()) {
-    note_ = notes::named(notes::kCursor, std::to_string(Partitions::hash_of(terms)));
-    const std::string text = read_note(store_, note_).value_or("");
+  std::string kind = describe_claim_kind(request);
+  if (kind == claim_kind_) return;
+  if (!kind.empty()) {
+    entry_name_ = notes::named(notes::kCursor, std::to_string(Partitions::hash_of(kind)));
+    const std::string text = read_note(store_, entry_name_).value_or("");
     saved_ = 0;
     (void)std::from_chars(text.data(), text.data() + text.size(), saved_);
   }
-  store_.guarded("claim", [&] { cursor_().resume_at(terms.empty() ? 0 : saved_); });
-  terms_ = std::move(terms);
+  store_.guarded("claim", [&] { cursor_().resume_at(kind.empty() ? 0 : saved_); });
+  claim_kind_ = std::move(kind);
 }
 
 void SavedCursor::after_claim(const ClaimResult& result) noexcept {
-  if (terms_.empty()) return;
+  if (claim_kind_.empty()) return;
   try {
     const std::int64_t place = store_.guarded("claim", [&] { return cursor_().place(); });
     const auto now = std::chrono::steady_clock::now();
     const bool is_walking = result.more && result.events.empty();
     if (place == saved_ || (is_walking && now - saved_at_ < std::chrono::seconds{1})) return;
     saved_at_ = now;
-    write_note(store_, note_, std::to_string(saved_ = place));
+    write_note(store_, entry_name_, std::to_string(saved_ = place));
   } catch (const std::exception&) {
     // The claim itself has succeeded. The next start only has to scan further.
   }

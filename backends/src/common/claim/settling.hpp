@@ -1,5 +1,9 @@
 #pragma once
-// The parts of recording outcomes that all SQL stores share.
+// The code that all SQL stores share to record how deliveries ended (to "settle" or acknowledge them).
+//
+// Settlements with the same outcome are written with one UPDATE. An event whose lease was lost must be reported as
+// fenced, but the UPDATE only returns a count of rows. So if the count is short, the transaction is rolled back and
+// repeated with one statement for each event.
 
 #include <algorithm>
 #include <cstdint>
@@ -37,6 +41,7 @@ auto settle_with_fallback(Transaction transaction) {
   return outcome != Command::succeed && outcome != Command::reject;
 }
 
+/// Returns what a failure costs the event in attempts, if the settlement specifies that.
 [[nodiscard]] inline std::optional<AttemptCharge> charge_of(const Settlement& one) noexcept {
   return one.command == Command::fail ? one.charge : std::nullopt;
 }

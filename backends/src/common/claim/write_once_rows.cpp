@@ -14,7 +14,7 @@
 namespace waybill::backends {
 namespace {
 
-/// So many consecutive ids are worth a statement of their own.
+/// A run of at least this many consecutive ids gets its own statement, with BETWEEN in place of a list.
 constexpr std::size_t kShortestRange = 64;
 
 std::size_t run_length(std::span<const std::int64_t> ids) {
@@ -25,7 +25,7 @@ std::size_t run_length(std::span<const std::int64_t> ids) {
 
 /// Calls `run` with the query `text` bound to ascending `ids`, part by part. `add_first` binds what comes before them.
 template <class AddFirst, class Run>
-void for_ids(Statements& statements, std::string_view text, std::span<const std::int64_t> ids, AddFirst add_first,
+void for_each_id_batch(Statements& statements, std::string_view text, std::span<const std::int64_t> ids, AddFirst add_first,
              Run run) {
   while (!ids.empty()) {
     std::size_t count = run_length(ids);
@@ -44,14 +44,16 @@ void for_ids(Statements& statements, std::string_view text, std::span<const std:
 
 template <class Visit>
 void visit_rows(Statements& statements, std::string_view name, std::span<const std::int64_t> ids, Visit visit) {
-  for_ids(
+  for_each_id_batch(
       statements, statements.text(name), ids, [](Statement&) {},
       [&](Statement& statement) {
         for (const Query rows(statement.streamed()); rows->next();) visit(*rows);
       });
 }
 
-/// Locks the rows, sets the statuses, and returns the events that are to be completed, by their times and then by id.
+/// Locks the events' rows and sets `statuses`: `applied` if the row is still the same new event or has already
+/// succeeded, `locked` if another transaction holds it, and `fenced` if it has changed or is gone. Returns the events
+/// whose rows still have to be written, sorted by their times and then by id.
 std::vector<const Completion*> lock_new_rows(Table& table, std::span<const Completion> events,
                                              std::vector<SettleStatus>& statuses) {
   std::vector<std::size_t> by_id(events.size());
@@ -62,7 +64,7 @@ std::vector<const Completion*> lock_new_rows(Table& table, std::span<const Compl
   ids.reserve(events.size());
   for (const std::size_t at : by_id) ids.push_back(events[at].id);
 
-  std::vector<const Completion*> open;
+  std::vector<const Completion*> to_write;
   statuses.assign(events.size(), SettleStatus::locked);
   const auto set_status = [&](std::int64_t id, const auto& status_of) {
     const auto [first, last] = std::equal_range(ids.begin(), ids.end(), id);
@@ -76,7 +78,7 @@ std::vector<const Completion*> lock_new_rows(Table& table, std::span<const Compl
     bool has_succeeded = row.integer(2) == static_cast<std::int64_t>(Status::succeeded);
     set_status(row.integer(0), [&](const Completion& event) {
       if (is_new && event.fingerprint == fingerprint_of_number(row.text(1), row.integer(4))) {
-        open.push_back(&event);
+        to_write.push_back(&event);
         is_new = false;
         has_succeeded = true;
       }
@@ -92,10 +94,10 @@ std::vector<const Completion*> lock_new_rows(Table& table, std::span<const Compl
   for (const std::int64_t id : missing)
     if (!present.contains(id)) set_status(id, [](const Completion&) { return SettleStatus::fenced; });
 
-  std::sort(open.begin(), open.end(), [](const Completion* a, const Completion* b) {
+  std::sort(to_write.begin(), to_write.end(), [](const Completion* a, const Completion* b) {
     return std::tie(a->sent, a->delivered, a->id) < std::tie(b->sent, b->delivered, b->id);
   });
-  return open;
+  return to_write;
 }
 
 std::vector<std::int64_t> ascending_ids(std::span<const Completion* const> events) {
@@ -106,7 +108,7 @@ std::vector<std::int64_t> ascending_ids(std::span<const Completion* const> event
   return ids;
 }
 
-/// Does for subscriptions what a claim does. They need no payload to tell whether they know an event.
+/// Tells the subscriptions about these events, as a claim would. It reads only the columns that identify an event.
 void note_completed(Table& table, std::span<const std::int64_t> ids) {
   std::vector<Event> events;
   visit_rows(table.rows(), "offered_keys", ids, [&](const Statement& row) {
@@ -176,21 +178,21 @@ std::vector<SettleStatus> complete_rows(Table& table, std::string_view update, s
   Statements& statements = table.rows();
   const std::int64_t cursor = rollup_cursor ? rollup_cursor() : 0;  // A purge takes that lock before any row's, too.
   std::vector<SettleStatus> statuses;
-  const std::vector<const Completion*> open = lock_new_rows(table, events, statuses);
-  if (open.empty()) return statuses;
+  const std::vector<const Completion*> to_write = lock_new_rows(table, events, statuses);
+  if (to_write.empty()) return statuses;
   if (has_subscriptions(statements, {})) {
-    note_completed(table, ascending_ids(open));
+    note_completed(table, ascending_ids(to_write));
   } else if (rollup_cursor) {
-    purge_delivered_rows(statements, cursor, ascending_ids(open), {open.back()->sent, open.back()->id});
-    add_to_counter(statements, "purged", std::ssize(open));
+    purge_delivered_rows(statements, cursor, ascending_ids(to_write), {to_write.back()->sent, to_write.back()->id});
+    add_to_counter(statements, "purged", std::ssize(to_write));
     return statuses;
   }
-  for (auto next = open.begin(); next != open.end();) {
+  for (auto next = to_write.begin(); next != to_write.end();) {
     const Completion& first = **next;
-    const auto end = std::find_if(next, open.end(), [&](const Completion* one) {
+    const auto end = std::find_if(next, to_write.end(), [&](const Completion* one) {
       return one->sent != first.sent || one->delivered != first.delivered;
     });
-    for_ids(
+    for_each_id_batch(
         statements, update, ascending_ids({next, end}),
         [&](Statement& rows) { rows.add(first.sent, first.delivered).add_now(); }, [](Statement& rows) { rows.run(); });
     next = end;

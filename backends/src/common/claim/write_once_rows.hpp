@@ -1,5 +1,9 @@
 #pragma once
-// The SQL side of write-once delivery, for Waybill's own table. The statements are in
+// The SQL side of write-once delivery, for Waybill's own table.
+//
+// In write-once mode a relay reads new events without claiming them, delivers them, and only then updates their rows,
+// which saves one write for each event. Since no claim protects a row in between, complete_rows() locks each row and
+// checks that it is still the same new event before it marks the row as delivered. The statements are in
 // sql/DIALECT/queries/write_once.sql.
 
 #include "common/open_store.hpp"
@@ -7,25 +11,27 @@
 
 namespace waybill::backends {
 
-/// Returns false if the claim depends on a note that refuses it. Call it in the claim's transaction.
+/// Returns false if the request's ClaimRestriction names a metadata entry whose value forbids the claim. Call it in the
+/// claim's transaction.
 [[nodiscard]] bool is_allowed(Statements& statements, const ClaimRequest& request);
 
-/// Reads the rows of a dialect's `new_events`, whose parameters are bound.
+/// Runs a database's query `new_events`, whose parameters the caller has bound, and collects the ids that it lists.
 [[nodiscard]] NewEvents read_new_events(Statement& list, const NewEventsRequest& request);
 
-/// `needs_repair` says whether the dialect's claim would change more in that row than its state.
+/// Reads the events with these ascending ids, without claiming them, until `max_bytes` is used up. `needs_repair`
+/// returns whether a claim would change more in a row than its state, in which case the result has `needs_claim` set.
 [[nodiscard]] UnclaimedEvents read_rows(Table& table, std::span<const std::int64_t> ids, std::size_t max_bytes,
                                         const std::function<bool(const Statement&, Event&)>& needs_repair);
 
 /// Keeps rollups out until the transaction ends, and returns their cursor.
 using RollupCursor = std::function<std::int64_t()>;
-/// Implements IWriteOnceTable::complete() within a transaction. It purges if `rollup_cursor` is not empty.
-/// `update` is the dialect's `complete_rows`.
+/// Implements IWriteOnceTable::complete() within a transaction. `update` is the database's statement `complete_rows`.
+/// If `rollup_cursor` is given and the store has no subscriptions, the delivered rows are purged instead of updated.
 [[nodiscard]] std::vector<SettleStatus> complete_rows(Table& table, std::string_view update,
                                                       std::span<const Completion> events,
                                                       const RollupCursor& rollup_cursor);
 
-/// Has the methods that are the same in all dialects.
+/// Implements the methods of IWriteOnceTable that are the same in all databases.
 class SqlWriteOnceTable : public IWriteOnceTable {
  public:
   explicit SqlWriteOnceTable(OpenStore& store) : open_store_(store) {}

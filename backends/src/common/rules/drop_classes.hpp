@@ -1,5 +1,6 @@
 #pragma once
-// The classes of a `drop_order`. The rank of a class is its position, and the rank 0 is dropped first.
+// The priority classes of the option `drop_order`, which says which events a full buffer drops first. Each class is a
+// pattern. Its rank is its position in the list, and the class of rank 0 is dropped first.
 
 #include <algorithm>
 #include <vector>

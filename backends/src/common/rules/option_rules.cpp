@@ -16,9 +16,9 @@ constexpr std::array<std::string_view, 3> kLimitRules{"max_events", "max_bytes",
 
 bool is_first_time(const std::string& message) {
   static std::mutex mutex;
-  static auto& told = *new std::set<std::string>;
+  static auto& logged = *new std::set<std::string>;
   const std::lock_guard lock(mutex);
-  return told.insert(message).second;
+  return logged.insert(message).second;
 }
 
 /// The options of a program can hold values that no URL could, such as a limit of 2^64 - 1.
@@ -30,21 +30,21 @@ bool fits_rule(const RuleSpec& spec, const std::string& value) try {
 
 }  // namespace
 
-void OptionRules::find_wishes(const RuleValues& usual, const std::vector<std::string>& named) {
+void OptionRules::find_requested(const RuleValues& defaults, const std::vector<std::string>& named) {
   for (const auto& [name, value] : own_)
-    if (!value.empty() && (value != usual.at(name) || std::find(named.begin(), named.end(), name) != named.end()))
-      wishes_.emplace(name, value);
+    if (!value.empty() && (value != defaults.at(name) || std::find(named.begin(), named.end(), name) != named.end()))
+      requested_.emplace(name, value);
 }
 
-// Without a preset, a URL that has a limit means what it says and no more. Otherwise one that refuses events at its
-// limit would begin to drop them.
-RuleValues OptionRules::wishes_beside(const StoreRules& rules) const {
-  RuleValues wishes = wishes_;
-  if (!wishes.contains("max_events") && !wishes.contains("max_bytes")) return wishes;
+// A URL that sets one limit replaces all the limit rules that came from an earlier URL, including `on_full`. Otherwise
+// a URL that means to refuse events at its limit could inherit a rule that drops them.
+RuleValues OptionRules::requested_under(const StoreRules& rules) const {
+  RuleValues requested = requested_;
+  if (!requested.contains("max_events") && !requested.contains("max_bytes")) return requested;
   for (const std::string_view name : kLimitRules)
     if (const Rule* rule = rules.find(name); rule != nullptr && rule->origin == Rule::Origin::url)
-      wishes.insert(*own_.find(name));
-  return wishes;
+      requested.insert(*own_.find(name));
+  return requested;
 }
 
 StoreRules OptionRules::after_opening(StoreRules rules, const StoreTraits& traits, Timestamp now) const {
@@ -52,7 +52,7 @@ StoreRules OptionRules::after_opening(StoreRules rules, const StoreTraits& trait
   const bool has_preset = !preset_.empty() || rules.find("preset") != nullptr;
   RuleValues changes;
   if (!preset_.empty()) changes.emplace("preset", preset_);
-  for (const auto& [name, value] : wishes_beside(rules)) {
+  for (const auto& [name, value] : requested_under(rules)) {
     const RuleSpec& spec = *detail::find_rule_spec(name);
     const Rule* known = rules.find(name);
     const bool may_replace = known == nullptr || known->origin == Rule::Origin::url ||
@@ -71,7 +71,7 @@ std::optional<StoreRules> OptionRules::read(OpenStore& store, StoreTraits traits
                                             const std::function<Timestamp()>& now) const {
   if (is_init_ && !preset_.empty() && read_note(store, notes::kApplicationsOutbox)) traits.has_existing_table = true;
   for (;;) {
-    // This is no read(), before which SQLite may check the whole file.
+    // This uses guarded() and not read(), before which SQLite may check the whole file.
     const std::optional<std::string> note = tolerating({ErrorCode::denied, ErrorCode::schema, ErrorCode::corrupt}, [&] {
       return std::optional(store.guarded(
           "note", [&] { return store.rows().note(note_name(store.table(), notes::kRules)).value_or(""); }));
@@ -81,7 +81,7 @@ std::optional<StoreRules> OptionRules::read(OpenStore& store, StoreTraits traits
     const StoreRules rules = after_opening(stored, traits, is_init_ ? now() : Timestamp{});
     if (rules == stored) return rules;
     if (!exchange_note(store, notes::kRules, note.value_or(""), rules.to_note())) continue;
-    // A store's first rules are what the caller has just asked for, and no news.
+    // A store's first rules are what the caller has just asked for, so they are not logged as changes.
     for (const std::string& change : rule_changes(stored, rules))
       if (log_ && !stored.all().empty()) log_(LogLevel::warning, "changed the store's rule " + change);
     return rules;
@@ -89,10 +89,10 @@ std::optional<StoreRules> OptionRules::read(OpenStore& store, StoreTraits traits
 }
 
 RuleValues OptionRules::resolve(const StoreRules& rules, const LogSink& log) const {
-  RuleValues wishes = wishes_beside(rules);
+  RuleValues requested = requested_under(rules);
   RuleValues values = own_;
   for (auto& [name, value] : values)
-    if (std::string resolved = rules.resolve(name, wishes[name], log); !resolved.empty()) value = std::move(resolved);
+    if (std::string resolved = rules.resolve(name, requested[name], log); !resolved.empty()) value = std::move(resolved);
   return values;
 }
 

@@ -1,5 +1,7 @@
 #pragma once
-// The rules that stand for options of a store: `init` records them, and each opening applies them.
+// Reconciles the options in a store's URL with the rules that are kept in the store. Some settings, such as
+// `max_events` and `time_zone`, can be given in both places. `init` records them as rules, and every later opening
+// applies the rules, so that all processes agree on them.
 
 #include "common/open_store.hpp"
 #include "waybill/registry.hpp"
@@ -7,19 +9,19 @@
 
 namespace waybill::backends {
 
-/// Weighs what one opening of a store asks for against the store's rules.
+/// Compares the options that one opening of a store requests with the store's rules, and decides which values apply.
 class OptionRules {
  public:
-  /// `own` has the value of each of the store's options that a rule can set, and `usual` the value by default. `place`
-  /// tells the store from others, so that a process logs a difference once and not for each connection.
+  /// `own` has this opening's value for each option that a rule can set, and `defaults` has the default values. `place`
+  /// identifies the store, so that a process logs a difference once and not for each connection.
   template <class Options>
-  OptionRules(const Options& options, RuleValues own, const RuleValues& usual, std::string place)
+  OptionRules(const Options& options, RuleValues own, const RuleValues& defaults, std::string place)
       : own_(std::move(own)),
         preset_(options.preset),
         is_init_(options.mode == OpenMode::create),
         log_(options.log),
         place_(std::move(place)) {
-    find_wishes(usual, options.named);
+    find_requested(defaults, options.named);
   }
 
   /// Returns the stored rules, after recording what an `init` was given. Returns nullopt if they can't be read.
@@ -33,12 +35,12 @@ class OptionRules {
   void log_differences(const StoreRules& rules) const;
 
  private:
-  void find_wishes(const RuleValues& usual, const std::vector<std::string>& named);
-  [[nodiscard]] RuleValues wishes_beside(const StoreRules& rules) const;
+  void find_requested(const RuleValues& defaults, const std::vector<std::string>& named);
+  [[nodiscard]] RuleValues requested_under(const StoreRules& rules) const;
   [[nodiscard]] RuleValues resolve(const StoreRules& rules, const LogSink& log) const;
 
   RuleValues own_;
-  RuleValues wishes_{};  ///< Those of `own_` that were asked for.
+  RuleValues requested_{};  ///< The options of `own_` that were given explicitly or differ from their defaults.
   std::string preset_;
   bool is_init_;
   LogSink log_;

@@ -9,19 +9,20 @@
 namespace waybill::backends {
 namespace {
 
-/// Ids that are so far ahead of the table's are the writers' own, such as Snowflake ids, and it never reaches them.
+/// Archived ids that are this far ahead of the table's counter were assigned by the writers, such as Snowflake ids. The
+/// counter will never reach them.
 constexpr std::int64_t kOwnIdsAhead = std::int64_t{1} << 40U;
 
 bool is_status(std::string_view column) { return column == "publish_status" || column == "event_status"; }
 /// In these columns, any value other than the default hides a new row from the relays.
 bool hides_rows(std::string_view column) { return is_status(column) || column == "deleted"; }
-bool steers_delivery(std::string_view column) {
+bool affects_delivery(std::string_view column) {
   return hides_rows(column) || column == "retry_count" || column == "max_retry_count" || column == "version";
 }
 
 SomeRows some_rows(Statements& statements, std::string_view text, const std::string& table, const std::string& column) {
-  const auto look = statements.prepare(statements.text(text), {{"table", table}, {"column", column}});
-  const Query row(*look);
+  const auto query = statements.prepare(statements.text(text), {{"table", table}, {"column", column}});
+  const Query row(*query);
   return row->next() ? SomeRows{row->count(0), row->optional_text(1).value_or("NULL")} : SomeRows{};
 }
 
@@ -45,7 +46,7 @@ void compare_values(const ShapeRules& rules, const ColumnShape& wanted, ColumnDr
 void compare_defaults(const ColumnShape& wanted, ColumnDrift& drift) {
   const ColumnShape& real = *drift.real;
   ColumnShape& mended = drift.mended;
-  const bool vital = steers_delivery(real.name);
+  const bool vital = affects_delivery(real.name);
   if (wanted.not_null && !real.not_null) {
     mended.not_null = true;
     add_problem(drift, "NULL allowed", vital);
@@ -140,13 +141,13 @@ TableDrift compare_table(Statements& statements, const ShapeRules& rules, TableS
 }  // namespace
 
 bool says_the_same(std::string_view one, std::string_view other) {
-  const auto essence = [](std::string_view text) {
+  const auto normalized = [](std::string_view text) {
     std::string kept = in_small_letters(text);
     std::erase_if(kept, [](char c) { return std::string_view(" \t\r\n()'\"").find(c) != std::string_view::npos; });
     // A store with a time zone adds its offset, which mysql_times.cpp checks.
     return kept.starts_with("utc_timestamp6+interval") ? std::string("utc_timestamp6") : kept;
   };
-  return essence(one) == essence(other);
+  return normalized(one) == normalized(other);
 }
 
 std::vector<TableDrift> drift_of(Statements& statements, const ShapeRules& rules, const std::string& table) {

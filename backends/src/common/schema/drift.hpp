@@ -20,7 +20,7 @@ struct TypeMeasure {
   std::uint64_t size;
 };
 
-/// The parts of the comparison that depend on the dialect.
+/// The parts of the comparison that depend on the database.
 struct ShapeRules {
   std::string script;  ///< All migrations, concatenated.
   bool escapes;        ///< See shape_in().
@@ -35,10 +35,10 @@ struct ShapeRules {
   bool keeps_outbox{false};  ///< A biz_outbox_event that the application made is delivered from as it is.
 };
 
-/// Returns an empty result where the user lacks the privileges for `look`, or the table is missing.
-template <class Look>
-auto if_visible(Look look) {
-  return tolerating({ErrorCode::denied, ErrorCode::schema}, look);
+/// Returns the result of `read`, or an empty result if the user lacks the privileges for it or the table is missing.
+template <class Read>
+auto if_visible(Read read) {
+  return tolerating({ErrorCode::denied, ErrorCode::schema}, read);
 }
 
 /// Compares two expressions, ignoring the quotes, brackets and letter case that databases change.
@@ -50,6 +50,7 @@ struct SomeRows {
   std::string example;
 };
 
+/// How one column differs from its definition in the migrations.
 struct ColumnDrift {
   std::optional<ColumnShape> real;    ///< Empty if the column is missing.
   ColumnShape mended;                 ///< The repaired definition, which is never narrower than `real`.
@@ -59,6 +60,7 @@ struct ColumnDrift {
   bool by_hand{false};                ///< `init` can't repair it without guessing.
 };
 
+/// An index that is missing, or differs from its definition in the migrations.
 struct KeyDrift {
   KeyShape wanted;
   bool missing{false};  ///< If false, a different key has its name.
@@ -67,6 +69,7 @@ struct KeyDrift {
   bool by_hand{false};
 };
 
+/// All differences of one table. `real` is the table as the database has it.
 struct TableDrift {
   TableShape real;
   std::vector<ColumnDrift> columns;

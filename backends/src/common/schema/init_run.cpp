@@ -90,7 +90,7 @@ void InitRun::plan(std::string line) {
 }
 
 // Changes are logged as warnings, so that --quiet does not hide them.
-void InitRun::say(std::string_view verb, const std::string& what) {
+void InitRun::report(std::string_view verb, const std::string& what) {
   if (plan_ != nullptr)
     plan(std::string(verb) + " " + what);
   else if (log_)
@@ -99,7 +99,7 @@ void InitRun::say(std::string_view verb, const std::string& what) {
 
 void InitRun::change(std::string_view verb, const std::string& what, const std::function<void()>& work) {
   if (plan_ == nullptr) work();
-  say(verb, what);
+  report(verb, what);
 }
 
 void InitRun::mend(TableDrift drift, const Steps& steps) {
@@ -121,17 +121,17 @@ void InitRun::mend(TableDrift drift, const Steps& steps) {
   for (const ColumnDrift& column : drift.columns) {
     const std::string name = column.mended.name + " of " + table;
     if (column.nulls.count != 0)
-      say("change", name + " from NULL to its default in " + counted(column.nulls.count, "row") + ", such as event " +
+      report("change", name + " from NULL to its default in " + counted(column.nulls.count, "row") + ", such as event " +
                         column.nulls.example);
     if (column.real)
-      say("change",
+      report("change",
           "column " + name + " to " + definition_text(column.mended) + " (it had: " + problems_of(column) + ")");
     else
-      say("create", "column " + name);
+      report("create", "column " + name);
   }
-  for (const KeyDrift& key : drift.keys) say("replace", "index " + key.wanted.name + " of " + table);
+  for (const KeyDrift& key : drift.keys) report("replace", "index " + key.wanted.name + " of " + table);
   if (drift.archived_id != 0)
-    say("raise", "the next id of " + table + " above " + std::to_string(drift.archived_id) + ", its archive's highest");
+    report("raise", "the next id of " + table + " above " + std::to_string(drift.archived_id) + ", its archive's highest");
 }
 
 // Repairs an existing table first, as the migrations need its columns. An unrelated table is left alone.

@@ -6,7 +6,9 @@
 
 namespace waybill::backends {
 
-/// Thread-confined. A dry run takes the same path with statements that write nothing, and lists what it would do.
+/// Carries out `waybill init`: runs the migrations, repairs schema drift (drift.hpp), creates missing tables and
+/// indexes, and logs each change. A dry run takes the same path with statements that write nothing, so its list of
+/// changes comes from the code that would make them. Thread-confined.
 class InitRun {
  public:
   /// The steps that each dialect implements.
@@ -33,7 +35,7 @@ class InitRun {
   void change(std::string_view verb, const std::string& what, const std::function<void()>& work);
 
  private:
-  void say(std::string_view verb, const std::string& what);
+  void report(std::string_view verb, const std::string& what);
   void plan(std::string line);
   void adopt(const Steps& steps);
   void mend(TableDrift drift, const Steps& steps);

@@ -18,8 +18,8 @@ struct MissingPart {
     const std::string what(!kind.empty() ? kind : index.empty() ? "table" : "index");
     return what + " " + (index.empty() ? table : index + " of " + table);
   }
-  /// Returns whether the store works without it, only more slowly beside many subscriptions. Released versions did not
-  /// make these indexes, and a store of theirs is not broken.
+  /// Returns whether the store works without this part, only more slowly when it has many subscriptions. Earlier
+  /// releases did not create these indexes, and their stores must not count as broken.
   [[nodiscard]] bool is_optional() const {
     return index == "idx_queue_age" || index == "idx_queue_event" || index == "idx_held_age" ||
            index == "idx_held_by_event";

@@ -1,5 +1,6 @@
 #pragma once
-// Who made a table that has one of waybill's names. Waybill repairs its own tables, and never alters the application's.
+// Decides whether a table with one of Waybill's names was created by Waybill or by the application. It matters because
+// `init` repairs Waybill's own tables, but does not alter the application's.
 
 #include "common/schema/drift.hpp"
 #include "common/schema/schema.hpp"
@@ -10,7 +11,7 @@ namespace waybill::backends {
 [[nodiscard]] bool is_applications(Statements& statements, const ShapeRules& rules, const TableShape& table);
 /// Does the same by name. It is false for any other table, and for one that is missing or hidden from this user.
 [[nodiscard]] bool is_applications(Statements& statements, const ShapeRules& rules, const std::string& table);
-/// Returns the parts that are not of a table of the application's.
+/// Returns the missing parts without the indexes of tables that the application created.
 [[nodiscard]] std::vector<MissingPart> own_parts(Statements& statements, const ShapeRules& rules,
                                                  std::vector<MissingPart> parts);
 

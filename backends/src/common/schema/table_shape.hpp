@@ -8,7 +8,7 @@
 
 namespace waybill::backends {
 
-/// Names, types and collations are in lower case.
+/// A column as a CREATE TABLE defines it. Names, types and collations are in lower case.
 struct ColumnShape {
   std::string name;
   std::string type;           ///< For example `varchar(64)` or `bigint unsigned`.

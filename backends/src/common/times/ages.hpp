@@ -18,8 +18,14 @@ struct WrongTimes {
   bool operator==(const WrongTimes&) const = default;
 };
 
-/// Maintains the note that lists the wrong times at which events were finished. A right clock costs one read, and a
-/// wrong one costs one write a day. Thread-confined; no transaction may be open.
+/// Remembers the periods in which the clock was behind, so that retention does not remove events too early.
+///
+/// A device that starts with its clock in 1970 stamps its finished events with that time. Once the clock is set, they
+/// would all look decades old and be purged at once. So whenever the clock is behind a time that the store has already
+/// seen, its readings are recorded in a metadata entry. Before the next purge, the events that were finished in those
+/// ranges get the current time.
+///
+/// A correct clock costs one read, and a wrong one costs one write a day. Thread-confined; no transaction may be open.
 class WrongTimesLog {
  public:
   /// Sets the last change of all events that were finished within the range to the given time.

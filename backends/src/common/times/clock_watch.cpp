@@ -9,6 +9,7 @@
 namespace waybill::backends {
 namespace {
 
+/// Returns the length of a wait that began in the future, or nullopt. An untrustworthy time of change is ignored.
 std::optional<Duration> believed_length(WaitRows& rows, StoredWait row, Timestamp now) {
   if (!length_if_ahead(row.wait, now)) return std::nullopt;
   if (!rows.believes(row, now)) row.wait.changed.reset();
@@ -63,7 +64,7 @@ std::vector<ExpiredLease> ClockWatch::expired(WaitRows& rows, std::size_t limit)
   try {
     if (clock.has_stepped_forward() && keep_leases(rows, clock)) leases = rows.run_out(limit);
     steps_.accept();
-    // While many leases are recovered, checks follow each other closely, and each patrol could read all of them.
+    // While many leases are being recovered, checks follow each other closely, and each sample could read all of them.
     const bool is_full = leases.size() == limit;
     const bool recovers_many = std::exchange(was_full_, is_full) && is_full && real_time_;
     restart_waits(rows, now, !recovers_many);
@@ -91,28 +92,28 @@ bool ClockWatch::keep_leases(WaitRows& rows, const ClockReading& clock) {
   return any;
 }
 
-void ClockWatch::restart_waits(WaitRows& rows, Timestamp now, bool patrols) {
+void ClockWatch::restart_waits(WaitRows& rows, Timestamp now, bool checks_samples) {
   std::size_t restarted = 0;
   for (Round& round : rounds_)
-    if (patrols && round.passes == 0) restarted += patrol(rows, round, now);
+    if (checks_samples && round.passes == 0) restarted += check_sample(rows, round, now);
   // One wait from the future suggests that there are more, so all of them are read.
   for (Round& round : rounds_)
     if (restarted > 0 && round.passes == 0) round = {round.status, {}, 1};
   for (Round& round : rounds_)
-    if (round.passes > 0) restarted += pass(rows, round, now);
+    if (round.passes > 0) restarted += check_all(rows, round, now);
   if (restarted > 0 && log_)
     log_(LogLevel::warning, "the clock was set back: the lease or retry time of " + std::to_string(restarted) +
                                 (restarted == 1 ? " event" : " events") + " began in the future, and begins again now");
 }
 
-std::size_t ClockWatch::pass(WaitRows& rows, Round& round, Timestamp now) {
+std::size_t ClockWatch::check_all(WaitRows& rows, Round& round, Timestamp now) {
   std::size_t restarted = 0;
   const auto use = [&](std::span<const StoredWait> page) { restarted += restart_those_ahead(rows, page, now); };
   if (each_page_of_waits(rows, round.status, now, round.place, use)) round = {round.status, {}, round.passes - 1};
   return restarted;
 }
 
-std::size_t ClockWatch::patrol(WaitRows& rows, Round& round, Timestamp now) {
+std::size_t ClockWatch::check_sample(WaitRows& rows, Round& round, Timestamp now) {
   const std::vector<StoredWait> farthest = rows.read(round.status, now, {}, kFew);
   const std::size_t restarted = restart_those_ahead(rows, farthest, now);
   if (restarted > 0 || farthest.size() < kFew) return restarted;

@@ -1,6 +1,9 @@
 #pragma once
-// Restarts stored leases and retry times when the clock is set, so that none outlasts its length
-// (docs/concepts/clocks.md).
+// Restarts stored leases and retry times when the clock is set (docs/concepts/clocks.md). Both are called "waits" here.
+//
+// A wait is stored as the time at which it ends. If the clock is set back by a day, a lease of 30 seconds would last a
+// day. If it is set forward, all leases would end while their relays are still delivering. A wait that began in the
+// future reveals a step back, and is started again with its original length.
 
 #include <array>
 #include <chrono>
@@ -63,16 +66,17 @@ class ClockWatch {
   [[nodiscard]] static std::size_t count_ahead(WaitRows& rows, bool lifted = false);
 
  private:
+  /// The progress of the scans through the waits of one status.
   struct Round {
     Status status;
     WaitPlace place{};
-    int passes{1};  ///< The number of full passes that are still due.
+    int passes{1};  ///< How many scans of all waits are still to be done.
   };
 
   static bool keep_leases(WaitRows& rows, const ClockReading& clock);
-  void restart_waits(WaitRows& rows, Timestamp now, bool patrols);
-  static std::size_t pass(WaitRows& rows, Round& round, Timestamp now);
-  static std::size_t patrol(WaitRows& rows, Round& round, Timestamp now);
+  void restart_waits(WaitRows& rows, Timestamp now, bool checks_samples);
+  static std::size_t check_all(WaitRows& rows, Round& round, Timestamp now);
+  static std::size_t check_sample(WaitRows& rows, Round& round, Timestamp now);
 
   bool real_time_;  ///< False for a clock supplied by the caller, which may run at any speed.
   LogSink log_;

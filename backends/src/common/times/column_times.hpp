@@ -25,8 +25,10 @@ namespace waybill::backends {
 /// of any type, one that the user created may have times of any format.
 [[nodiscard]] bool has_own_times(const Dialect& dialect, const TableModel& model, const TableFacts& facts);
 
-/// Immutable; each dialect derives from it. Each `name` is a time column of biz_outbox_event that the model maps. All
-/// SQL refers to the table as `t`, and no expression may fail, whatever a row contains.
+/// Generates the SQL for the time columns of one existing table. It is immutable, and each database derives from it.
+///
+/// Each `name` is a time column of biz_outbox_event that the model maps to a column of the table. All SQL refers to the
+/// table as `t`, and no expression may fail, whatever a row contains.
 class ColumnTimes {
  public:
   virtual ~ColumnTimes() = default;

@@ -11,7 +11,8 @@
 
 namespace waybill::backends {
 
-/// Thread-confined. Unless noted otherwise, methods that use the database must be called within work on the store.
+/// Tells the shared code in which zone and unit a table's times are stored. Thread-confined. Unless noted otherwise,
+/// methods that use the database must be called within OpenStore::guarded(), read() or write().
 class StoreTimes {
  public:
   /// The current UTC offsets that matter for a table.

@@ -28,8 +28,8 @@ std::optional<Timestamp> latest_change_of(Table& table) {
 void redate_in(OpenStore& store, const char* table, const WrongTimes& wrong, Timestamp time) {
   for (std::int64_t behind = 0;; std::this_thread::sleep_for(kBetweenRedatings)) {
     const std::vector<std::int64_t> ids = store.read("start ages", [&] {
-      Statement& look = store.table().upkeep().get_on(store.rows().text("finished_between"), table);
-      return integers(look.add_id(behind).add(wrong.from, wrong.until, kRedatedAtOnce));
+      Statement& select = store.table().upkeep().get_on(store.rows().text("finished_between"), table);
+      return integers(select.add_id(behind).add(wrong.from, wrong.until, kRedatedAtOnce));
     });
     if (ids.empty()) return;
     store.write("start ages", [&] {
@@ -70,16 +70,16 @@ void StoredAges::before_settling(const char* doing, std::span<const Settlement> 
     log_.learn(
         store_.guarded(doing, [&] { return latest_change_up_to(store_.table(), settlements.front().token.id); }));
   knows_delivered_ = true;
-  log_.note(front_.now());
+  log_.note(repository_.now());
 }
 
 void StoredAges::before_cancel() {
   before_claim("cancel");
-  log_.note(front_.now());
+  log_.note(repository_.now());
 }
 
 void StoredAges::start_ages() {
-  log_.start_ages(front_.now(), [&](const WrongTimes& wrong, Timestamp time) {
+  log_.start_ages(repository_.now(), [&](const WrongTimes& wrong, Timestamp time) {
     if (store_.guarded("start ages", [&] { return store_.table().traits().archive; })) {
       for (const char* table : {kMainTable, kArchiveTable}) redate_in(store_, table, wrong, time);
       return;
@@ -90,7 +90,7 @@ void StoredAges::start_ages() {
 }
 
 std::size_t StoredAges::count_due(Removal removal, Timestamp before, std::size_t most) {
-  const Timestamp now = front_.now();
+  const Timestamp now = repository_.now();
   const bool spares = most != 0 && before <= WrongTimesLog::start_at(now);
   const std::vector<WrongTimes> spared = spares ? log_.past(now) : std::vector<WrongTimes>{};
   return store_.read(removal == Removal::purge ? "purge" : "archive", [&] {

@@ -12,10 +12,12 @@ namespace waybill::backends {
 [[nodiscard]] std::size_t count_finished(Table& table, Removal removal, Timestamp before, std::size_t most,
                                          const RemovalScope& scope = {});
 
-/// Thread-confined; no transaction may be open. `doing` goes into error messages.
+/// Connects WrongTimesLog to an SQL store. The before_ methods run ahead of the writes that finish events, so that a
+/// wrong clock is on record before any row gets its time. Thread-confined; no transaction may be open. `doing` goes
+/// into error messages.
 class StoredAges {
  public:
-  StoredAges(OpenStore& store, IEventRepository& front) : store_(store), front_(front), log_(front) {}
+  StoredAges(OpenStore& store, IEventRepository& repository) : store_(store), repository_(repository), log_(repository) {}
 
   /// Learns the latest time in the store, before a claim overwrites it.
   void before_claim(const char* doing);
@@ -23,12 +25,14 @@ class StoredAges {
   void before_cancel();
   /// Redates events that were finished under a wrong clock. Call it before an archive or a purge.
   void start_ages();
-  [[nodiscard]] bool has_undated() { return !log_.past(front_.now()).empty(); }
+  /// Returns whether events that were finished under a wrong clock may still await start_ages().
+  [[nodiscard]] bool has_undated() { return !log_.past(repository_.now()).empty(); }
+  /// Like count_finished(), but leaves out the events that start_ages() would make too young to be removed.
   [[nodiscard]] std::size_t count_due(Removal removal, Timestamp before, std::size_t most);
 
  private:
   OpenStore& store_;
-  IEventRepository& front_;
+  IEventRepository& repository_;
   WrongTimesLog log_;
   bool knows_newest_{false};
   bool knows_delivered_{false};

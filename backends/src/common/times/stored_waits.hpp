@@ -1,19 +1,20 @@
 #pragma once
-// The part of WaitRows (clock_watch.hpp) that all SQL stores share.
+// Reads and restarts the leases and retry times of an SQL store, for ClockWatch (clock_watch.hpp).
 
 #include "common/open_store.hpp"
 #include "common/times/clock_watch.hpp"
 
 namespace waybill::backends {
 
+/// The part of WaitRows that all SQL stores share. Each database adds the statements and the search for expired leases.
 class StoredWaits : public WaitRows {
  public:
   explicit StoredWaits(OpenStore& store) : open_(store) {}
 
   std::vector<StoredWait> read(Status status, Timestamp after, const WaitPlace& below, std::size_t most) final {
     return open_.guarded("read waits", [&] {
-      Statement& look = add_place(statement(open_.rows().text("waits"), status).add(after), below);
-      return rows_of(look.add(most), [&](const Statement& row) {
+      Statement& query = add_place(statement(open_.rows().text("waits"), status).add(after), below);
+      return rows_of(query.add(most), [&](const Statement& row) {
         return StoredWait{{row.time(0), row.integer(1), row.integer(2)},
                           {status, row.time(0), row.optional_time(3), row.optional_time(4), row.integer(5) != 0}};
       });
@@ -24,7 +25,7 @@ class StoredWaits : public WaitRows {
     return open_.write("restart waits", [&] {
       std::vector<std::int64_t> ids;
       for (const StoredWait& one : restarts) ids.push_back(one.place.id);
-      const std::set<std::int64_t> locked = open_.table().try_lock_rows(ids);  // A later look meets these again.
+      const std::set<std::int64_t> locked = open_.table().try_lock_rows(ids);  // A later check retries these.
       ids.clear();
       for (const auto& [place, wait] : restarts) {
         if (locked.contains(place.id)) continue;
@@ -49,7 +50,7 @@ class StoredWaits : public WaitRows {
   /// Prepares the query `waits` or `restart_wait` for the events of that status.
   virtual Statement& statement(std::string_view text, Status status) = 0;
   /// Adds the parameters that tell the query `waits` where to continue.
-  virtual Statement& add_place(Statement& look, const WaitPlace& below) = 0;
+  virtual Statement& add_place(Statement& query, const WaitPlace& below) = 0;
 
   OpenStore& open_;
 };

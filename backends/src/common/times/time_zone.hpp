@@ -10,8 +10,9 @@
 
 namespace waybill::backends {
 
-/// Immutable. It has the offsets from 1970 to 2100; outside that range the nearest one applies. A local time is the
-/// Timestamp with the same digits. Times at the ends of the calendar mean "always" and "never", and stay unchanged.
+/// The UTC offsets of one time zone. It is immutable, and has the offsets from 1970 to 2100; outside that range the
+/// nearest one applies. A local time is represented by the Timestamp with the same digits. Times at the ends of the
+/// calendar mean "always" and "never", and are not converted.
 class TimeZone {
  public:
   struct Change {

@@ -20,7 +20,7 @@ constexpr std::size_t kNewestLookedAt = 32;
 constexpr std::chrono::seconds kPatrolEvery{3};
 constexpr Duration kWritersSkew = Minutes{1};   ///< A writer's clock may be ahead by so much.
 constexpr Duration kPromptly = Minutes{2};      ///< A prompt relay sees or claims an event within this time.
-constexpr Duration kWorthTelling = Minutes{5};  ///< A larger error in the ages is reported.
+constexpr Duration kReportedAgeError = Minutes{5};  ///< A larger error in the ages is reported.
 constexpr Duration kLeastZoneShift = Minutes{15};
 constexpr Duration kSameStatement = std::chrono::seconds{2};
 constexpr Duration kMostZoneShift = std::chrono::hours{26};
@@ -42,14 +42,15 @@ bool was_claimed_by_us(const Event& event) {
 }
 
 /// Returns a time at which the event is known to have existed.
-Timestamp witnessed(const Event& event, Timestamp now) {
+Timestamp known_to_exist_at(const Event& event, Timestamp now) {
   return was_claimed_by_us(event) ? *event.last_publish_time : now;
 }
 
-/// Returns how far create_time is ahead of witnessed(): the writer's shift, less the time that the event waited.
+/// Returns how far create_time is ahead of known_to_exist_at(): the writer's shift, less the time that the event
+/// waited.
 Duration lead_of(const Event& event, Timestamp now) {
   return std::clamp(event.create_time, Timestamp{}, TimeZone::kEndOfMoved) -
-         std::clamp(witnessed(event, now), Timestamp{}, TimeZone::kEndOfMoved);
+         std::clamp(known_to_exist_at(event, now), Timestamp{}, TimeZone::kEndOfMoved);
 }
 
 bool fits_shift(Duration lead, Duration shift) { return lead <= shift + kWritersSkew && lead >= shift - kPromptly; }
@@ -57,7 +58,7 @@ bool fits_shift(Duration lead, Duration shift) { return lead <= shift + kWriters
 /// Returns true if neither a retry nor a schedule can explain a late claim.
 bool had_no_wait(const Event& event, Timestamp now) {
   return event.retry_count == 0 &&
-         (!event.next_retry_time || *event.next_retry_time < witnessed(event, now) - kLeastZoneShift);
+         (!event.next_retry_time || *event.next_retry_time < known_to_exist_at(event, now) - kLeastZoneShift);
 }
 
 /// Returns the westward shift that explains the event's times, assuming that it was seen promptly.
@@ -109,19 +110,19 @@ std::string in_hours_and_minutes(Duration duration) {
 
 }  // namespace
 
-ZoneWatch::ZoneWatch(OpenStore& store, IEventRepository& front, StoreTimes& times, const IClock* clock, LogSink log)
+ZoneWatch::ZoneWatch(OpenStore& store, IEventRepository& repository, StoreTimes& times, const IClock* clock, LogSink log)
     : store_(store),
-      front_(front),
+      repository_(repository),
       times_(times),
       real_time_(clock == nullptr || dynamic_cast<const SystemClock*>(clock) != nullptr),
       log_(std::move(log)) {}
 
-ZoneWatch::Sample ZoneWatch::look() {
+ZoneWatch::Sample ZoneWatch::take_sample() {
   Sample sample;
-  sample.newest = front_.query({}, {.limit = kNewestLookedAt, .newest_first = true, .after_id = {}, .payloads = false});
+  sample.newest = repository_.query({}, {.limit = kNewestLookedAt, .newest_first = true, .after_id = {}, .payloads = false});
   sample.offsets = store_.guarded("time zone", [&] { return times_.offsets(); });
   sample.counts_only = times_.counts_only();
-  sample.now = front_.now();
+  sample.now = repository_.now();
   return sample;
 }
 
@@ -141,7 +142,7 @@ std::optional<ZoneWatch::Shift> ZoneWatch::shift_in(const Sample& sample, std::o
     const std::optional<Duration> zone = by_server ? offsets.server : zone_from(offsets.assumed + ahead - kWritersSkew);
     return Shift{zone ? *zone - offsets.assumed : ahead, zone};
   }
-  if (ahead > kWorthTelling) return Shift{ahead, std::nullopt};
+  if (ahead > kReportedAgeError) return Shift{ahead, std::nullopt};
   if (sample.counts_only) return std::nullopt;
   if (const std::optional<Duration> shift = steady_western_shift(events, now, offsets.assumed))
     return Shift{*shift, offsets.assumed + *shift};
@@ -149,8 +150,8 @@ std::optional<ZoneWatch::Shift> ZoneWatch::shift_in(const Sample& sample, std::o
   for (const Duration shift : {to_server, -offsets.assumed}) {
     if (shift < -kLeastZoneShift && shows_western_shift(events, now, shift))
       return Shift{shift, offsets.assumed + shift};
-    const auto is_sign = [&](const Event& event) { return is_due_after_shift(event, shift); };
-    if (std::chrono::abs(shift) > kLeastZoneShift && std::any_of(events.begin(), events.end(), is_sign))
+    const auto shows_shift = [&](const Event& event) { return is_due_after_shift(event, shift); };
+    if (std::chrono::abs(shift) > kLeastZoneShift && std::any_of(events.begin(), events.end(), shows_shift))
       return Shift{shift, offsets.assumed + shift, true};
   }
   return std::nullopt;
@@ -199,9 +200,9 @@ bool ZoneWatch::is_first_report(const Shift& shift) const {
 std::vector<Finding> ZoneWatch::findings() {
   std::vector<Finding> findings = store_.guarded("time zone", [&] { return times_.findings(); });
   if (!real_time_) return findings;
-  std::vector<Event> first = front_.sample_backlog(kNewestLookedAt);
+  std::vector<Event> first = repository_.sample_backlog(kNewestLookedAt);
   std::erase_if(first, [](const Event& event) { return event.publish_status != Status::pending; });
-  const Sample sample = look();
+  const Sample sample = take_sample();
   if (const auto shift = shift_in(sample, first.empty() ? std::nullopt : std::optional(first.front().create_time))) {
     (void)is_first_report(*shift);
     findings.push_back(finding_of(*shift, sample));
@@ -216,7 +217,7 @@ void ZoneWatch::patrol() {
   tolerating({ErrorCode::denied}, [&] {
     times_.follow_zone();
     if (!log_) return;
-    const Sample sample = look();
+    const Sample sample = take_sample();
     std::optional<Shift> shift = shift_in(sample, std::nullopt);
     if (!shift) shift = shift_of_arrivals(sample);
     patrolled_ = sample.now;
@@ -229,13 +230,13 @@ void ZoneWatch::patrol() {
 
 std::optional<Timestamp> ZoneWatch::true_time(std::optional<Timestamp> created) {
   if (!real_time_ || !created) return created;
-  const Timestamp now = front_.now();
+  const Timestamp now = repository_.now();
   // Right and wrong writers may share a table. One to the east is ahead, or has the whole seconds of NOW().
   const bool ahead = *created > now + kLeastZoneShift;
   const bool may_be_east = ahead || (!times_.counts_only() && is_whole_second(*created));
   const bool may_be_west = !times_.counts_only() && *created < now - kLeastZoneShift;
   if (!may_be_east && !may_be_west) return created;
-  const std::optional<Shift> shift = shift_in(look(), created);
+  const std::optional<Shift> shift = shift_in(take_sample(), created);
   if (!shift || !shift->zone || shift->due_times_only || !(shift->size > Duration{0} ? may_be_east : may_be_west))
     return created;
   // If the correction would put it in the future, its writer was right, or wrong by much more.

@@ -9,12 +9,18 @@
 
 namespace waybill::backends {
 
-/// A ZoneWatch reads a few events by their ids, so it is quick at any size. Thread-confined; no transaction may be
-/// open.
+/// Warns when an application writes its times in another zone than Waybill assumes, which makes scheduled events hours
+/// early or late.
+///
+/// A stored time does not name its zone, so the zone is inferred from the newest events. A writer to the east is easy
+/// to see, because its events were created in the future. The events of a writer to the west merely look old, as in a
+/// backlog, so that takes more evidence, such as several events that are all late by the same zone offset.
+///
+/// It reads a few events by their ids, so it is quick at any size. Thread-confined; no transaction may be open.
 class ZoneWatch {
  public:
   /// With a `clock` other than the system's it detects nothing, since no real writer agrees with a simulated clock.
-  ZoneWatch(OpenStore& store, IEventRepository& front, StoreTimes& times, const IClock* clock, LogSink log);
+  ZoneWatch(OpenStore& store, IEventRepository& repository, StoreTimes& times, const IClock* clock, LogSink log);
 
   [[nodiscard]] std::vector<Finding> findings();
   /// Checks new events every few seconds and logs each finding once. A relay may call it as often as it likes.
@@ -36,7 +42,7 @@ class ZoneWatch {
     bool counts_only{false};
   };
 
-  [[nodiscard]] Sample look();
+  [[nodiscard]] Sample take_sample();
   /// `waiting` is the create_time of one more event, which is unfinished.
   [[nodiscard]] static std::optional<Shift> shift_in(const Sample& sample, std::optional<Timestamp> waiting);
   [[nodiscard]] std::optional<Shift> shift_of_arrivals(const Sample& sample) const;
@@ -45,12 +51,12 @@ class ZoneWatch {
   [[nodiscard]] bool is_first_report(const Shift& shift) const;
 
   OpenStore& store_;
-  IEventRepository& front_;
+  IEventRepository& repository_;
   StoreTimes& times_;
   bool real_time_;
   LogSink log_;
   std::chrono::steady_clock::time_point next_patrol_{};
-  // The time and the events of the last patrol.
+  // The time of the last patrol(), and the ids of the events that it saw.
   std::optional<Timestamp> patrolled_;
   std::vector<std::int64_t> seen_;
 };

@@ -11,9 +11,9 @@
 namespace waybill::backends {
 namespace {
 
-/// After so many rows, a call leaves further new events and the rest of an audit to the next one.
-constexpr std::int64_t kRowsOfOneRollup = 500'000;
-constexpr std::int64_t kBetweenAudits = Duration{std::chrono::days{1}}.count();
+/// After reading this many rows, a rollup leaves further new events and the rest of an audit to the next call.
+constexpr std::int64_t kMaxRowsPerRollup = 500'000;
+constexpr std::int64_t kAuditIntervalMicros = Duration{std::chrono::days{1}}.count();
 
 /// This is the finaliser of SplitMix64, whose results can be added up without cancelling each other.
 std::uint64_t hash_with_status(std::int64_t number, std::int64_t status) {
@@ -33,38 +33,47 @@ std::uint64_t hash_of_counts(const KeyCounts& counts) {
 
 Day day_of_key(const CountKey& key) { return Day{std::chrono::days{key.day}}; }
 
+// Returns whether new events were recently found among old ids. A deadline too far ahead comes from a wrong clock.
 bool has_scattered_ids(const CountBlocks& all, std::int64_t now) {
-  return now < all.scattered_until && all.scattered_until <= now + 2 * kBetweenAudits;
+  return now < all.scattered_until && all.scattered_until <= now + 2 * kAuditIntervalMicros;
 }
 
+/// Plans one rollup from the counts that the previous rollup saved for each block of ids.
+///
+/// Recounting every day that has changed would read all of today's events in each pass. Counters that writers keep up
+/// are no option, because any program may write the table. So each step of plan() detects one kind of change from the
+/// table itself, and recounts only the blocks that the change can affect. The sums over all blocks are then compared
+/// with the stored daily counts. A change that no step detects is found by the audit, which reads all blocks once a
+/// day.
 class BlockRollup {
  public:
   BlockRollup(Table& table, Timestamp now, std::int64_t cursor)
       : table_(table),
         statements_(table.upkeep()),
         now_(now.time_since_epoch().count()),
-        sign_(table.traits().signed_ids || statements_.driver().id_before(-1, 0) ? 0 : INT64_MIN),
+        rank_mask_(table.traits().signed_ids || statements_.driver().id_before(-1, 0) ? 0 : INT64_MIN),
         plan_{.cursor = cursor, .counted = {}, .left = {}, .queued = {}} {}
 
   RollupPlan plan(std::size_t limit) && {
     plan_.queued = days_of(statements_.named("queued_days"));
     read_daily_counts();
     const std::string noted = statements_.note(note_name(table_, notes::kCountBlocks)).value_or("");
-    all_ = CountBlocks::from_note(noted);
-    // Another kind of rollup may have counted a change and taken its day from the queue.
-    if (all_.blocks.size() == 1 || all_.written_hash != hash_of_counts(stored_))
-      all_ = {.audit_begun = now_, .scattered_until = all_.scattered_until};
-    read_the_end();
-    read_block(0);  // A second source of ids may count from below all others.
+    state_ = CountBlocks::from_note(noted);
+    // If the daily counts are not as the last rollup by blocks left them, another kind of rollup has run. It may have
+    // taken a changed day from the queue, so the saved blocks can't be trusted and all rows are counted again.
+    if (state_.blocks.size() == 1 || state_.written_hash != hash_of_counts(stored_))
+      state_ = {.audit_begun = now_, .scattered_until = state_.scattered_until};
+    read_newest_blocks();
+    read_block(0);  // A second id generator may insert rows below all existing ids.
     read_where_unfinished_differ();
     read_queued_and_purged();
     audit();
-    if (has_all_) compare_days(limit);
-    plan_.more = plan_.more || !has_all_ || all_.audited != kLastRank;
-    merge_blocks(all_.blocks);
-    all_.purged = purged_;
-    all_.written_hash = hash_of_counts(stored_);
-    if (std::string note = all_.to_note(); note != noted) plan_.blocks = std::move(note);
+    if (reached_end_) compare_days(limit);
+    plan_.more = plan_.more || !reached_end_ || state_.audited != kLastRank;
+    merge_blocks(state_.blocks);
+    state_.purged = purged_;
+    state_.written_hash = hash_of_counts(stored_);
+    if (std::string note = state_.to_note(); note != noted) plan_.blocks = std::move(note);
     return std::move(plan_);
   }
 
@@ -90,10 +99,10 @@ class BlockRollup {
     std::array<std::int64_t, 2> seen{};
     std::array<IdRank, 2> highest{first, first};
     for (int table = 0; table < 2; ++table)
-      table_.add_key(table_.add_key(query, first ^ sign_), last ^ sign_).add(kUpkeepPage);
+      table_.add_key(table_.add_key(query, first ^ rank_mask_), last ^ rank_mask_).add(kUpkeepPage);
     CountBlock page{.last = last, .is_fresh = true};
     const std::vector<Row> rows = rows_of(query, [&](const Statement& row) {
-      const IdRank rank = row.integer(0) ^ sign_;
+      const IdRank rank = row.integer(0) ^ rank_mask_;
       const std::size_t table = row.integer(4) == 0 ? 0 : 1;
       highest[table] = std::max(highest[table], rank);
       if (++seen[table] == kUpkeepPage) page.last = std::min(page.last, highest[table]);
@@ -106,7 +115,7 @@ class BlockRollup {
   }
 
   void count(const Row& row, CountBlock& page) {
-    const std::int64_t id = row.rank ^ sign_;
+    const std::int64_t id = row.rank ^ rank_mask_;
     ++page.rows;
     plan_.cursor = std::max(plan_.cursor, id, statements_.driver().id_before);
     if (row.key.status < 0 || row.key.status >= std::ssize(kAllStatuses)) return;
@@ -116,30 +125,32 @@ class BlockRollup {
     page.unfinished_hash += hash_with_status(id, row.key.status);
   }
 
-  /// Replaces a block by what its ids have now, in one block or more. Returns how many rows it has gained.
+  /// Recounts a block, and splits it if it has more than a page of rows. Returns how many rows it has gained.
   std::int64_t read_block(std::size_t at) {
-    std::vector<CountBlock>& blocks = all_.blocks;
+    std::vector<CountBlock>& blocks = state_.blocks;
     if (blocks[at].is_fresh) return 0;
     const CountBlock old = std::move(blocks[at]);
     const std::int64_t read_before = rows_read_;
     std::vector<CountBlock> parts;
     for (IdRank first = at == 0 ? kFirstRank : blocks[at - 1].last + 1;; first = parts.back().last + 1) {
-      const bool stops = old.last == kLastRank && rows_read_ >= kRowsOfOneRollup;
-      has_all_ = has_all_ && !stops;
+      const bool stops = old.last == kLastRank && rows_read_ >= kMaxRowsPerRollup;
+      reached_end_ = reached_end_ && !stops;
       parts.push_back(stops ? CountBlock{.is_fresh = true} : read_page(first, old.last));
       merge_blocks(parts);
       if (parts.back().last == old.last) break;
     }
-    note_purged(old, parts);
+    record_purged(old, parts);
     const std::int64_t gained = rows_read_ - read_before - old.rows;
-    if (gained > 0 && old.last < recent_) all_.scattered_until = now_ + kBetweenAudits;
+    if (gained > 0 && old.last < recent_) state_.scattered_until = now_ + kAuditIntervalMicros;
     auto place = blocks.erase(blocks.begin() + static_cast<std::ptrdiff_t>(at));
     for (CountBlock& part : parts) place = blocks.insert(place, std::move(part)) + 1;
     return gained;
   }
 
-  /// An event that was sent again, or dropped before it finished, must not pass for a purged one.
-  void note_purged(const CountBlock& old, const std::vector<CountBlock>& parts) {
+  /// Adds the finished events that have vanished from a block to the purged events of their day. An event that was sent
+  /// again, or dropped before it finished, must not count as purged, so both the day's finished events and its total
+  /// must have fallen.
+  void record_purged(const CountBlock& old, const std::vector<CountBlock>& parts) {
     CountsByDay gone, finished_gone;
     const auto add = [&](const CountBlock& block, std::int64_t factor) {
       for (const auto& [key, count] : block.counts) {
@@ -150,29 +161,31 @@ class BlockRollup {
     add(old, 1);
     for (const CountBlock& part : parts) add(part, -1);
     for (const auto& [day, count] : finished_gone)
-      all_.purged[day] += std::max<std::int64_t>(std::min(count, gone[day]), 0);
+      state_.purged[day] += std::max<std::int64_t>(std::min(count, gone[day]), 0);
   }
 
-  /// Reads the new events, and goes back from there for as long as rows have been committed late, or deleted.
-  void read_the_end() {
-    const std::size_t end = all_.blocks.size() - 1;
+  /// Recounts the last block, which has the new events. Then recounts earlier blocks for as long as their sizes have
+  /// changed, which happens when a transaction with lower ids commits late, or when rows are deleted.
+  void read_newest_blocks() {
+    const std::size_t end = state_.blocks.size() - 1;
     const std::int64_t added = read_block(end);
     std::int64_t behind = 0;
-    for (std::size_t at = end; at-- > 0 && behind < std::max(added, kLeastRowsNoted); behind += all_.blocks[at].rows)
-      recent_ = all_.blocks[at].last;
+    for (std::size_t at = end; at-- > 0 && behind < std::max(added, kMinRowsForMetadata); behind += state_.blocks[at].rows)
+      recent_ = state_.blocks[at].last;
     std::int64_t unchanged = 0;
     for (std::size_t at = end; at-- > 0 && unchanged < std::max(added / 4, kUpkeepPage);) {
-      unchanged += all_.blocks[at].rows;
+      unchanged += state_.blocks[at].rows;
       if (read_block(at) != 0) unchanged = 0;
     }
   }
 
+  /// Recounts the blocks in which an unfinished event has appeared, vanished or changed its status.
   void read_where_unfinished_differ() {
-    const std::vector<CountBlock>& blocks = all_.blocks;
+    const std::vector<CountBlock>& blocks = state_.blocks;
     std::vector<std::uint64_t> hashes(blocks.size());
     for (const Query row(statements_.named("unfinished_ids").streamed()); row->next();) {
       const std::int64_t id = row->integer(0);
-      const auto is_before = [&](const CountBlock& block) { return block.last < (id ^ sign_); };
+      const auto is_before = [&](const CountBlock& block) { return block.last < (id ^ rank_mask_); };
       const auto at = std::partition_point(blocks.begin(), blocks.end(), is_before) - blocks.begin();
       hashes[static_cast<std::size_t>(at)] += hash_with_status(id, row->integer(1));
     }
@@ -180,34 +193,37 @@ class BlockRollup {
       if (hashes[at] != blocks[at].unfinished_hash) read_block(at);
   }
 
-  /// Purges take from the front, so the search for a day's purged events soon has them all.
+  /// Recounts the blocks with finished events of a day that is queued for recounting, or whose purged events are not
+  /// all accounted for. Purges remove the lowest ids first, so the first few blocks usually account for all of them.
   void read_queued_and_purged() {
-    const auto is_in_doubt = [&](const KeyCounts::value_type& one) {
+    const auto needs_recount = [&](const KeyCounts::value_type& one) {
       const CountKey& key = one.first;
       return key.is_finished() &&
-             (all_.purged[key.day] != purged_[key.day] || (has_all_ && plan_.queued.contains(day_of_key(key))));
+             (state_.purged[key.day] != purged_[key.day] || (reached_end_ && plan_.queued.contains(day_of_key(key))));
     };
-    for (std::size_t at = 0; at < all_.blocks.size(); ++at)
-      if (std::any_of(all_.blocks[at].counts.begin(), all_.blocks[at].counts.end(), is_in_doubt)) read_block(at);
+    for (std::size_t at = 0; at < state_.blocks.size(); ++at)
+      if (std::any_of(state_.blocks[at].counts.begin(), state_.blocks[at].counts.end(), needs_recount)) read_block(at);
   }
 
-  /// Reads all blocks, which alone finds an event with an old id that was written and finished between two rollups.
+  /// Recounts all blocks, over several calls if they are large. Only this finds an event with an old id that was
+  /// inserted and finished between two rollups.
   void audit() {
-    const bool is_due = std::abs(now_ - all_.audit_begun) >= kBetweenAudits;
-    if (all_.audited == kLastRank && (is_due || has_scattered_ids(all_, now_))) {
-      all_.audited = kFirstRank;
-      if (is_due) all_.audit_begun = now_;
+    const bool is_due = std::abs(now_ - state_.audit_begun) >= kAuditIntervalMicros;
+    if (state_.audited == kLastRank && (is_due || has_scattered_ids(state_, now_))) {
+      state_.audited = kFirstRank;
+      if (is_due) state_.audit_begun = now_;
     }
-    const std::int64_t most = rows_read_ + kRowsOfOneRollup;
-    for (std::size_t at = 0; at < all_.blocks.size() && rows_read_ < most; ++at) {
-      if (all_.blocks[at].last <= all_.audited) continue;
-      all_.audited = all_.blocks[at].last;
+    const std::int64_t most = rows_read_ + kMaxRowsPerRollup;
+    for (std::size_t at = 0; at < state_.blocks.size() && rows_read_ < most; ++at) {
+      if (state_.blocks[at].last <= state_.audited) continue;
+      state_.audited = state_.blocks[at].last;
       read_block(at);
     }
   }
 
+  /// Adds the differences between the blocks' sums and the stored daily counts to the plan, for at most `limit` days.
   void compare_days(std::size_t limit) {
-    for (const CountBlock& block : all_.blocks)
+    for (const CountBlock& block : state_.blocks)
       for (const auto& [key, count] : block.counts) found_[key] += count;
     std::map<Day, std::map<StatKey, Recount>> days;
     for (const Day day : plan_.queued) days[day] = {};
@@ -229,14 +245,14 @@ class BlockRollup {
   Table& table_;
   Statements& statements_;
   const std::int64_t now_;
-  const std::int64_t sign_;  ///< An exclusive or with it turns an id into its rank, and back.
-  KeyCounts stored_;         ///< The daily counts, in the end with the plan's changes.
-  KeyCounts found_;          ///< The purged events, in the end with those of the blocks.
+  const std::int64_t rank_mask_;  ///< An exclusive or with it turns an id into its rank, and back.
+  KeyCounts stored_;  ///< The stored daily counts. compare_days() applies the plan's changes to them.
+  KeyCounts found_;  ///< The counts of purged events, to which compare_days() adds those of the blocks.
   CountsByDay purged_;
-  CountBlocks all_;
-  IdRank recent_{kFirstRank};  ///< A new row in a block that ends before this is more than a late commit.
+  CountBlocks state_;
+  IdRank recent_{kFirstRank};  ///< A new row in a block that ends before this rank is too far back to be a late commit.
   std::int64_t rows_read_{0};
-  bool has_all_{true};  ///< The blocks reach to the table's end.
+  bool reached_end_{true};  ///< False if the rollup stopped before the end of the table.
   RollupPlan plan_;
 };
 

@@ -44,22 +44,22 @@ std::size_t cheapest_merge(const std::vector<CountBlock>& blocks) {
 
 bool CountKey::is_finished() const { return is_final(static_cast<Status>(status)); }
 
-// The numbers go into the daily counts unseen, so the note ends in a checksum.
+// The entry's numbers go into the daily counts without being checked against the table, so it ends in a checksum.
 CountBlocks CountBlocks::from_note(std::string_view note) {
   const std::string_view text = note.substr(0, note.size() - std::min(note.size(), kChecksumDigits));
   if (note.substr(text.size()) != checksum_of_blocks(text)) return {};
-  NoteWords words(text);
+  MetadataReader words(text);
   CountBlocks all{static_cast<std::uint64_t>(words.number()), words.number(), words.number(), words.number(), {}, {}};
   while (words.has_more()) {
     CountBlock block{words.number(), words.number(), words.number(), static_cast<std::uint64_t>(words.number())};
-    for (std::int64_t left = words.number(); left > 0 && words.is_sound(); --left) {
+    for (std::int64_t left = words.number(); left > 0 && words.is_valid(); --left) {
       const CountKey key{words.number(), words.number(), words.bytes()};
       block.counts[key] = words.number();
       all.purged[key.day] = words.number();
     }
     all.blocks.push_back(std::move(block));
   }
-  if (!words.is_sound() || all.blocks.empty() || all.blocks.back().last != kLastRank) return {};
+  if (!words.is_valid() || all.blocks.empty() || all.blocks.back().last != kLastRank) return {};
   return all;
 }
 
@@ -80,7 +80,7 @@ std::string CountBlocks::to_note() const {
       put({count, purged.contains(key.day) ? purged.at(key.day) : 0});
     }
   }
-  return rows < kLeastRowsNoted ? "" : note + checksum_of_blocks(note);
+  return rows < kMinRowsForMetadata ? "" : note + checksum_of_blocks(note);
 }
 
 void merge_blocks(std::vector<CountBlock>& blocks) {

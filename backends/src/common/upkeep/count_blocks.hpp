@@ -1,5 +1,6 @@
 #pragma once
-// The counts of a table and its archive by blocks of ids, as a note keeps them between two rollups.
+// The state that the background rollup (block_rollup.hpp) saves in a metadata entry between two passes: the counts of
+// the events in a table and its archive, for each block of consecutive ids.
 
 #include <cstdint>
 #include <map>
@@ -26,32 +27,33 @@ using IdRank = std::int64_t;
 inline constexpr IdRank kFirstRank = INT64_MIN;
 inline constexpr IdRank kLastRank = INT64_MAX;
 
-/// It begins behind the block before it.
+/// The counts for the ids after the previous block's `last`, up to and including this one's.
 struct CountBlock {
   IdRank last{kLastRank};
   std::int64_t rows{0};
   std::int64_t unfinished{0};
   std::uint64_t unfinished_hash{0};  ///< The sum of a hash of each unfinished event's id and status.
   KeyCounts counts{};
-  bool is_fresh{false};  ///< This rollup has read it.
+  bool is_fresh{false};  ///< The running rollup has already recounted this block. It is not saved.
 };
 
+/// The whole metadata entry. Its blocks are in the order of their ids, and together cover every possible id.
 struct CountBlocks {
   std::uint64_t written_hash{0};    ///< A hash of the daily counts as the last rollup by blocks left them.
-  std::int64_t audit_begun{0};      ///< Times are in microseconds.
-  IdRank audited{kLastRank};        ///< The audit has come so far.
+  std::int64_t audit_begun{0};  ///< When the last daily audit began. All times here are in microseconds.
+  IdRank audited{kLastRank};  ///< The audit has recounted the blocks up to this rank.
   std::int64_t scattered_until{0};  ///< Until then, new events are expected to have any id.
-  CountsByDay purged{};             ///< So many purged events of each day are missing from the blocks.
+  CountsByDay purged{};  ///< For each day, how many events were purged and so are in no block.
   std::vector<CountBlock> blocks{1};
 
   /// Returns one empty block for a note that is empty or malformed.
   [[nodiscard]] static CountBlocks from_note(std::string_view note);
-  /// Returns nothing for a small table.
+  /// Returns an empty string for a table so small that counting it whole is cheaper.
   [[nodiscard]] std::string to_note() const;
 };
 
-/// Merges neighbours until few enough are left. Blocks stay small where changes are expected: at the end, at the first
-/// finished events, and at the first unfinished ones.
+/// Merges neighbouring blocks until at most 64 are left. Blocks stay small, and so cheap to recount, where changes are
+/// expected: at the table's end, at the first finished events, and at the first unfinished ones.
 void merge_blocks(std::vector<CountBlock>& blocks);
 
 }  // namespace waybill::backends

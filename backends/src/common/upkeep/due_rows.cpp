@@ -10,10 +10,10 @@ namespace waybill::backends {
 namespace {
 
 constexpr std::size_t kMostDueRanges = 64;
-/// Where due rows are far apart, one transaction searches so many pages for them at most.
-constexpr std::size_t kMostPagesOfStretch = 20;
-/// To read so many rows for each one that is due calls for no rest.
-constexpr std::int64_t kRowsWorthOneDue = 10;
+/// Where due rows are sparse, a window grows to at most this many pages. That bounds what one transaction searches.
+constexpr std::size_t kMaxPagesPerWindow = 20;
+/// A walk may reread this many rows for each due row that it finds without being throttled.
+constexpr std::int64_t kFreeRereadsPerDueRow = 10;
 
 Statement& finish_times_of(Table& table, const KeyBounds& keys, std::size_t limit) {
   if (Statement* theirs = table.finish_times(keys, limit)) return *theirs;
@@ -38,41 +38,42 @@ std::string DueRows::note() const { return notes::named(notes::kDueRanges, doing
 
 bool DueRows::has_any(Removal removal, Timestamp before) {
   begin(removal, before);
-  return is_walking_ = columns_ != 0 ? find_stretch() || can_remove({std::nullopt}) : can_remove({});
+  return is_walking_ = key_columns_ != 0 ? find_due_window() || can_remove({std::nullopt}) : can_remove({});
 }
 
 std::size_t DueRows::step(Removal removal, Timestamp before, std::size_t limit, const Remove& remove) {
-  // An error ends the walk too.
+  // The flag is cleared first, so that the call after an exception begins a new walk.
   if (!std::exchange(is_walking_, false) || removal != removal_ || before != before_) begin(removal, before);
-  if (columns_ == 0) return remove({}, limit);
+  if (key_columns_ == 0) return remove({}, limit);
   std::size_t removed = 0;
-  while (removed == 0 && (in_batch_ != 0 || !due_.empty() || find_stretch())) {
-    if (in_batch_ == 0) {
-      in_batch_ = std::min(limit, due_.size());
-      batch_.after = std::exchange(batch_.last, due_[in_batch_ - 1]);
-      due_.erase(due_.begin(), due_.begin() + static_cast<std::ptrdiff_t>(in_batch_));
+  while (removed == 0 && (left_in_batch_ != 0 || !due_.empty() || find_due_window())) {
+    if (left_in_batch_ == 0) {
+      left_in_batch_ = std::min(limit, due_.size());
+      batch_.after = std::exchange(batch_.last, due_[left_in_batch_ - 1]);
+      due_.erase(due_.begin(), due_.begin() + static_cast<std::ptrdiff_t>(left_in_batch_));
     }
-    removed = remove({batch_, false}, std::min(limit, in_batch_));
-    in_batch_ -= removed;
-    if (removed == 0) put_off_stretch(std::exchange(in_batch_, 0));
+    removed = remove({batch_, false}, std::min(limit, left_in_batch_));
+    left_in_batch_ -= removed;
+    if (removed == 0) postpone_window(std::exchange(left_in_batch_, 0));
   }
   if (removed == 0 && removal == Removal::purge) removed = remove({std::nullopt}, limit);
   is_walking_ = removed != 0;
   return removed;
 }
 
-// The oldest rows are at the table's front, unless events that wait or are owed fill that. Then the note knows where.
-// The table and the archive are asked apart, since a missing archive is itself a reason why rows stay in the table.
+// The oldest rows usually have the lowest keys, so the sample begins there. If that part is filled with events that are
+// unfinished or that a subscription still needs, the saved ranges say where else to look. The table and the archive are
+// queried separately, since a missing archive is itself a reason why rows stay in the table.
 std::size_t DueRows::sample(Removal removal, Timestamp before, std::size_t rows) {
   removal_ = removal;
   before_ = before;
-  begun_ = front_.now();
+  walk_started_at_ = repository_.now();
   const auto if_readable = [](const auto& count) {
     return tolerating({ErrorCode::denied, ErrorCode::schema, ErrorCode::invalid}, count);
   };
   const std::size_t in_table = if_readable([&]() -> std::size_t {
-    columns_ = store_.guarded(doing(), [&] { return store_.table().bound_columns(); });
-    if (columns_ == 0) return 0;
+    key_columns_ = store_.guarded(doing(), [&] { return store_.table().bound_columns(); });
+    if (key_columns_ == 0) return 0;
     if (const std::size_t at_front = count_due_after({}, rows); at_front != 0) return at_front;
     load();
     std::size_t due = 0;
@@ -96,19 +97,21 @@ void DueRows::begin(Removal removal, Timestamp before) {
   is_walking_ = false;
   removal_ = removal;
   before_ = before;
-  begun_ = front_.now();
-  next_ = in_batch_ = 0;
+  walk_started_at_ = repository_.now();
+  next_ = left_in_batch_ = 0;
   due_.clear();
-  reread_ = 0;
-  columns_ = store_.guarded(doing(), [&] {
+  reread_rows_ = 0;
+  key_columns_ = store_.guarded(doing(), [&] {
     if (removal == Removal::archive) store_.table().require(Table::Use::archive);
     return store_.table().bound_columns();
   });
-  if (columns_ == 0 || rest().lasts_at(before_)) return;
+  if (key_columns_ == 0 || throttle().is_paused_at(before_)) return;
   load();
   if (ranges_.size() == 1) return;
-  // The first page is a sample. If it contradicts the note, then times were set back by hand, or a subscription has
-  // let go of old events. If it can't be read, the key may have another type by now; any other error will come again.
+  // Check the saved ranges against the table's first page, and discard them if that page has removable rows which they
+  // rule out. That happens when times were set back by hand, or when a subscription no longer needs old events. They
+  // are also discarded if the page can't be read, since the key's type may have changed. An error with another cause
+  // will be thrown by the next read.
   try {
     const Page first = read_page({{}, ranges_.front().last});
     if (ranges_.front().oldest < before_ || first.due.empty() || !can_remove({KeyBounds{{}, first.due.back()}, false}))
@@ -120,10 +123,10 @@ void DueRows::begin(Removal removal, Timestamp before) {
 }
 
 void DueRows::load() {
-  noted_ = front_.note(note()).value_or("");
+  saved_text_ = repository_.note(note()).value_or("");
   ranges_.clear();
-  for (NoteWords words(noted_); words.has_more();) {
-    Range range{KeyBound(columns_)};
+  for (MetadataReader words(saved_text_); words.has_more();) {
+    Range range{KeyBound(key_columns_)};
     bool has_null = false;
     for (KeyValue& value : range.last) {
       value = {static_cast<Statement::Type>(words.number()), words.bytes()};
@@ -131,8 +134,8 @@ void DueRows::load() {
     }
     range.rows = std::clamp<std::int64_t>(words.number(), 0, std::numeric_limits<std::int32_t>::max());
     range.oldest = Timestamp{Duration{words.number()}};
-    if (!words.is_sound() || has_null) break;
-    if (is_ahead(range.oldest, begun_)) range.oldest = Timestamp::min();  // The clock was wrong.
+    if (!words.is_valid() || has_null) break;
+    if (is_ahead(range.oldest, walk_started_at_)) range.oldest = Timestamp::min();  // The clock was wrong.
     ranges_.push_back(std::move(range));
   }
   ranges_.emplace_back();  // New rows go to the end, so that is always read.
@@ -151,23 +154,23 @@ void DueRows::save() {
     put_number(text, range.rows);
     put_number(text, range.oldest.time_since_epoch().count());
   }
-  if (rows < kLeastRowsNoted) text.clear();
-  if (text != noted_) tolerating({ErrorCode::full, ErrorCode::denied}, [&] { front_.set_note(note(), text); });
-  noted_ = std::move(text);
+  if (rows < kMinRowsForMetadata) text.clear();
+  if (text != saved_text_) tolerating({ErrorCode::full, ErrorCode::denied}, [&] { repository_.set_note(note(), text); });
+  saved_text_ = std::move(text);
 }
 
 DueRows::Page DueRows::read_page(const KeyBounds& keys, std::int64_t size) {
   Page page;
   store_.read(doing(), [&] {
-    page = {{keys.last, 0, begun_}};
+    page = {{keys.last, 0, walk_started_at_}};
     std::int64_t rows = 0;
     for (const Query row(finish_times_of(store_.table(), keys, static_cast<std::size_t>(size))); row->next();) {
-      const Timestamp finished = row->optional_time(static_cast<int>(columns_)).value_or(Timestamp::max());
+      const Timestamp finished = row->optional_time(static_cast<int>(key_columns_)).value_or(Timestamp::max());
       Timestamp& oldest = finished < before_ ? page.oldest_due : page.kept.oldest;
       oldest = std::min(oldest, finished);
-      if (finished < before_) page.due.push_back(key_of_row(*row, columns_));
+      if (finished < before_) page.due.push_back(key_of_row(*row, key_columns_));
       if (++rows < size) continue;
-      KeyBound last = key_of_row(*row, columns_);
+      KeyBound last = key_of_row(*row, key_columns_);
       page.is_full = last != keys.last && last != keys.after;
       if (page.is_full) page.kept.last = std::move(last);
     }
@@ -180,51 +183,56 @@ bool DueRows::can_remove(const RemovalScope& scope) {
   return store_.read(doing(), [&] { return count_finished(store_.table(), removal_, before_, 1, scope); }) != 0;
 }
 
-bool DueRows::find_stretch() {
-  if (rest().lasts_at(before_)) return false;
-  for (merge_passed(); next_ < ranges_.size(); merge_passed()) {
+// Advances to the next window that has a removable row. At the end of the table, saves the ranges and returns false.
+bool DueRows::find_due_window() {
+  if (throttle().is_paused_at(before_)) return false;
+  for (merge_visited_ranges(); next_ < ranges_.size(); merge_visited_ranges()) {
     if (ranges_[next_].oldest >= before_) {
       ++next_;
       continue;
     }
-    read_stretch();
+    read_window();
     if (due_.empty()) continue;
     if (can_remove({KeyBounds{batch_.last, due_.back()}, false})) return true;
-    put_off_stretch(due_.size());
+    postpone_window(due_.size());
     due_.clear();
   }
   save();
-  rest().begin(before_, reread_, longest_delay());
+  throttle().begin(before_, reread_rows_, longest_delay());
   return false;
 }
 
-void DueRows::read_stretch() {
+// Reads pages from ranges_[next_] on, and replaces the ranges by what it finds. A full page splits its range in two.
+void DueRows::read_window() {
   const auto passed = [&] { return next_ == 0 ? KeyBound{} : ranges_[next_ - 1].last; };
-  stretch_ = next_;
+  window_begin_ = next_;
   batch_.last = passed();
   oldest_due_ = Timestamp::max();
   do {
     Page page = read_page({passed(), ranges_[next_].last});
-    if (ranges_[next_].oldest != Timestamp::min()) reread_ += page.kept.rows;
-    reread_ -= kRowsWorthOneDue * std::ssize(page.due);
+    if (ranges_[next_].oldest != Timestamp::min()) reread_rows_ += page.kept.rows;
+    reread_rows_ -= kFreeRereadsPerDueRow * std::ssize(page.due);
     for (KeyBound& key : page.due) due_.push_back(std::move(key));
     oldest_due_ = std::min(oldest_due_, page.oldest_due);
     if (page.is_full) ranges_.emplace(ranges_.begin() + static_cast<std::ptrdiff_t>(next_));
     ranges_[next_++] = std::move(page.kept);
-  } while (!due_.empty() && std::ssize(due_) < kUpkeepPage / 2 && next_ - stretch_ < kMostPagesOfStretch &&
+  } while (!due_.empty() && std::ssize(due_) < kUpkeepPage / 2 && next_ - window_begin_ < kMaxPagesPerWindow &&
            next_ < ranges_.size() && ranges_[next_].oldest < before_);
 }
 
-// Rows that are due but owed to a subscription, or locked, may stay for long. They are tried again after as long as
-// they are overdue, and after a tenth of the retention at the latest.
-void DueRows::put_off_stretch(std::size_t rows) {
+// Due rows may stay for a long time, because a subscription still needs them or because they are locked. To avoid
+// reading them in every pass, their ranges are tried again after as long as the rows are already overdue, and after a
+// tenth of the retention at the latest.
+void DueRows::postpone_window(std::size_t rows) {
   const Timestamp again = before_ + (before_ - std::max(oldest_due_, before_ - longest_delay()));
-  for (std::size_t at = stretch_; at < next_; ++at) ranges_[at].oldest = std::min(ranges_[at].oldest, again);
-  ranges_[stretch_].rows += static_cast<std::int64_t>(rows);
+  for (std::size_t at = window_begin_; at < next_; ++at) ranges_[at].oldest = std::min(ranges_[at].oldest, again);
+  ranges_[window_begin_].rows += static_cast<std::int64_t>(rows);
 }
 
-// Ranges may be the larger the later they are due. A large one is divided again when it is read.
-void DueRows::merge_passed() {
+// Keeps the metadata entry small by merging neighbouring ranges that the walk has visited. It picks the pair with the
+// fewest rows in relation to the time until it is due, so only ranges that are read late become large. A large range is
+// split again when it is read.
+void DueRows::merge_visited_ranges() {
   const auto micros = [](Timestamp time) { return static_cast<double>(time.time_since_epoch().count()); };
   const auto loss_at = [&](std::size_t at) {
     const Range &first = ranges_[at], &second = ranges_[at + 1];

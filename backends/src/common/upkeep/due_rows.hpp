@@ -1,10 +1,6 @@
 #pragma once
-// Finds the events that background maintenance may remove, in a table without an index of the time they finished.
-//
-// A note divides the table's keys into ranges, and has for each the earliest time at which one of its rows can have
-// finished. That is the oldest time that was seen there, or else the time of the reading: whatever is inserted or
-// finished afterwards, by any program and with any key, is younger. So a range is not read again until that time is
-// due. The note only says where to look. The statement that removes a row still tests all of its conditions.
+// Finds the finished events that are old enough for background maintenance to archive or purge. Such rows are called
+// due here.
 
 #include <array>
 
@@ -16,28 +12,42 @@
 
 namespace waybill::backends {
 
-/// Walks once through the due ranges, in the order of their keys. Thread-confined; no transaction may be open.
+/// Finds due rows without reading the whole table in each pass of maintenance.
+///
+/// No index has the time at which an event finished, because every delivery would pay for keeping it up. A single
+/// cursor over the ids would not do either: events finish out of order, and an existing table may have random keys.
+///
+/// So a metadata entry divides the table's keys into ranges, and records for each range the earliest time at which one
+/// of its rows can have finished. That is the oldest finish time that was seen there, or else the time at which the
+/// range was read: a row that any program inserts or finishes there afterwards is younger. A range is read again only
+/// when that time is due. The entry only says where to look. The statement that removes a row tests all of its
+/// conditions again, so a wrong entry can delay a removal, but cannot remove an event too early.
+///
+/// A walk visits the due ranges once, in the order of their keys, and then saves the entry. The class is
+/// thread-confined. Call it only while no transaction is open.
 class DueRows {
  public:
-  /// Removes up to so many events, and returns their number.
+  /// Removes at most the given number of events within the scope, and returns how many it removed.
   using Remove = std::function<std::size_t(const RemovalScope&, std::size_t)>;
 
-  DueRows(OpenStore& store, IEventRepository& front) : store_(store), front_(front) {}
+  DueRows(OpenStore& store, IEventRepository& repository) : store_(store), repository_(repository) {}
 
-  /// Begins a walk, and returns whether it has anything to remove.
+  /// Begins a walk, and returns whether any event that finished before `before` can be removed.
   [[nodiscard]] bool has_any(Removal removal, Timestamp before);
-  /// Takes the walk's next step, or begins a walk if the arguments are new. Returns 0 at its end.
+  /// Calls `remove` for the next batch of at most `limit` due rows, and returns how many were removed, or 0 at the end
+  /// of the walk. Begins a new walk if `removal` or `before` differs from the last call.
   [[nodiscard]] std::size_t step(Removal removal, Timestamp before, std::size_t limit, const Remove& remove);
-  /// Implements IOverdueRows::sample_overdue(). Use it in place of a walk.
+  /// Implements IOverdueRows::sample_overdue(). It overwrites the state of a walk, so use a separate object for it.
   [[nodiscard]] std::size_t sample(Removal removal, Timestamp before, std::size_t rows);
 
  private:
-  /// It begins behind the range before it. The last one has no end.
+  /// The keys after the previous range's `last`, up to and including this one's. The last range has no upper bound.
   struct Range {
     KeyBound last{};
     std::int64_t rows{0};
-    Timestamp oldest{Timestamp::min()};
+    Timestamp oldest{Timestamp::min()};  ///< No row here finished earlier. Timestamp::min() means unknown.
   };
+  /// The result of reading the keys and finish times of consecutive rows with one statement.
   struct Page {
     Range kept{};  ///< The page as it will be without its due rows.
     std::vector<KeyBound> due{};
@@ -47,39 +57,42 @@ class DueRows {
 
   [[nodiscard]] const char* doing() const { return removal_ == Removal::purge ? "purge" : "archive"; }
   [[nodiscard]] std::string note() const;
-  [[nodiscard]] RereadRest& rest() { return rests_[removal_ == Removal::purge ? 0 : 1]; }
-  [[nodiscard]] Duration longest_delay() const { return (std::max(begun_, before_) - before_) / 10; }
+  [[nodiscard]] RereadThrottle& throttle() { return throttles_[removal_ == Removal::purge ? 0 : 1]; }
+  [[nodiscard]] Duration longest_delay() const { return (std::max(walk_started_at_, before_) - before_) / 10; }
   void begin(Removal removal, Timestamp before);
   void load();
   void save();
   [[nodiscard]] Page read_page(const KeyBounds& keys, std::int64_t size = kUpkeepPage);
   [[nodiscard]] std::size_t count_due_after(const KeyBound& after, std::size_t rows);
   [[nodiscard]] bool can_remove(const RemovalScope& scope);
-  [[nodiscard]] bool find_stretch();
-  void read_stretch();
-  void put_off_stretch(std::size_t rows);
-  void merge_passed();
+  [[nodiscard]] bool find_due_window();
+  void read_window();
+  void postpone_window(std::size_t rows);
+  void merge_visited_ranges();
 
   OpenStore& store_;
-  IEventRepository& front_;
+  IEventRepository& repository_;
   Removal removal_{Removal::purge};
   Timestamp before_{};
-  Timestamp begun_{};
+  Timestamp walk_started_at_{};
   bool is_walking_{false};
-  std::size_t columns_{1};  ///< See Table::bound_columns().
-  /// With random keys, every range soon has a row that is due. These rests, one for each Removal, go by `before`.
-  std::array<RereadRest, 2> rests_{};
-  std::int64_t reread_{0};  ///< The walk has read so many rows again, less those that its due rows were worth.
-  std::string noted_{};
+  std::size_t key_columns_{1};  ///< See Table::bound_columns().
+  /// With random keys, every range soon has a due row, and each walk would read the whole table. These throttles, one
+  /// for each Removal, then space the walks out. They use `before_` as their clock.
+  std::array<RereadThrottle, 2> throttles_{};
+  /// The rows that this walk has read again without finding them due, less an allowance for each row that was due.
+  std::int64_t reread_rows_{0};
+  std::string saved_text_{};  ///< The metadata entry as it was last read or written.
   std::vector<Range> ranges_{};
   std::size_t next_{0};  ///< The ranges before this one have been passed.
 
-  // A stretch is the pages that were read last, which are ranges_[stretch_] up to ranges_[next_ - 1].
-  std::size_t stretch_{0};
+  // The window is the run of pages that was read last, from ranges_[window_begin_] to ranges_[next_ - 1]. Its due rows are
+  // removed in batches.
+  std::size_t window_begin_{0};
   Timestamp oldest_due_{};
-  std::vector<KeyBound> due_{};  ///< These keys of the stretch are in no batch yet.
+  std::vector<KeyBound> due_{};  ///< The due keys of the window that are not in a batch yet.
   KeyBounds batch_{};
-  std::size_t in_batch_{0};  ///< So many due rows of the batch are left.
+  std::size_t left_in_batch_{0};  ///< How many due rows of the current batch are still to be removed.
 };
 
 }  // namespace waybill::backends

@@ -1,5 +1,6 @@
 #pragma once
-// The format of maintenance's notes: numbers, and byte strings in hexadecimal, each followed by a blank.
+// Writes and reads the metadata entries in which maintenance keeps its state between passes. An entry is a sequence of
+// words, each followed by a space. A word is a decimal number, or a byte string in hexadecimal.
 
 #include <charconv>
 #include <cstdint>
@@ -8,10 +9,10 @@
 
 namespace waybill::backends {
 
-/// Maintenance reads so many rows with one statement.
+/// The number of rows that maintenance reads with one statement.
 inline constexpr std::int64_t kUpkeepPage = 1000;
-/// A table with fewer rows is read whole in each pass, which is cheaper than to keep a note about it.
-inline constexpr std::int64_t kLeastRowsNoted = 5000;
+/// A table with fewer rows is read whole in each pass, which is cheaper than keeping a metadata entry about it.
+inline constexpr std::int64_t kMinRowsForMetadata = 5000;
 
 inline void put_number(std::string& note, std::int64_t number) { note.append(std::to_string(number)).push_back(' '); }
 
@@ -21,13 +22,14 @@ inline void put_bytes(std::string& note, std::string_view bytes) {
   note += ' ';
 }
 
-/// Reads a note, which must outlive it. After the first malformed word, it is at its end and not sound.
-class NoteWords {
+/// Reads the words of an entry in order. The entry's text must outlive the reader. After a malformed word, has_more()
+/// and is_valid() return false, so a caller can read a whole record and check once.
+class MetadataReader {
  public:
-  explicit NoteWords(std::string_view note) : rest_(note) {}
+  explicit MetadataReader(std::string_view note) : rest_(note) {}
 
-  [[nodiscard]] bool has_more() const { return is_sound_ && !rest_.empty(); }
-  [[nodiscard]] bool is_sound() const { return is_sound_; }
+  [[nodiscard]] bool has_more() const { return is_valid_ && !rest_.empty(); }
+  [[nodiscard]] bool is_valid() const { return is_valid_; }
   [[nodiscard]] std::int64_t number() { return parsed(word(), 10); }
   [[nodiscard]] std::string bytes() {
     std::string bytes;
@@ -39,19 +41,19 @@ class NoteWords {
  private:
   std::string_view word() {
     const std::string_view word = rest_.substr(0, rest_.find(' '));
-    is_sound_ = is_sound_ && word.size() < rest_.size();
-    if (is_sound_) rest_.remove_prefix(word.size() + 1);
+    is_valid_ = is_valid_ && word.size() < rest_.size();
+    if (is_valid_) rest_.remove_prefix(word.size() + 1);
     return word;
   }
   std::int64_t parsed(std::string_view digits, int base) {
     std::int64_t number = 0;
     const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), number, base);
-    is_sound_ = is_sound_ && error == std::errc{} && end == digits.data() + digits.size();
+    is_valid_ = is_valid_ && error == std::errc{} && end == digits.data() + digits.size();
     return number;
   }
 
   std::string_view rest_;
-  bool is_sound_{true};
+  bool is_valid_{true};
 };
 
 }  // namespace waybill::backends

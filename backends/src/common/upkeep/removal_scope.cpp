@@ -37,21 +37,21 @@ class RangeConditions {
   [[nodiscard]] std::size_t equal_columns() const { return equal_; }
 
  private:
-  void add_place(const KeyValue& value) {
+  void add_placeholder(const KeyValue& value) {
     text_ += '?';
     if (is_numbered_) text_ += std::to_string(3 + values_.size());
     values_.push_back(&value);
   }
-  void compare(const char* before, std::size_t column, const char* sign, const KeyBound& bound) {
-    text_.append(before).append(key_[column]).append(sign);
-    add_place(bound[column]);
+  void compare(const char* before, std::size_t column, const char* comparison, const KeyBound& bound) {
+    text_.append(before).append(key_[column]).append(comparison);
+    add_placeholder(bound[column]);
   }
   /// Adds `(a, b) > (?, ?)`.
   void add_row(const KeyBound& bound, bool is_last) {
     for (std::size_t at = equal_; at < key_.size(); ++at) text_.append(at == equal_ ? " AND (" : ", ").append(key_[at]);
     text_ += is_last ? ") <= (" : ") > (";
     for (std::size_t at = equal_; at < key_.size(); ++at) {
-      add_place(bound[at]);
+      add_placeholder(bound[at]);
       text_ += at + 1 < key_.size() ? ", " : ")";
     }
   }

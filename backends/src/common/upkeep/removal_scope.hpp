@@ -1,11 +1,12 @@
 #pragma once
-// Narrows the searches of a purge or an archive to a range of keys.
+// Narrows the queries of a purge or an archive to a range of primary keys, so that they read only the part of the table
+// in which DueRows (due_rows.hpp) has found old events.
 
 #include "common/table.hpp"
 
 namespace waybill::backends {
 
-/// A value of a key's column, with its type: SQLite finds no bytes by a text.
+/// The value of one column of a key. The type is kept because in SQLite a text never equals a blob.
 struct KeyValue {
   Statement::Type type{Statement::Type::null};
   std::string text{};
@@ -14,10 +15,10 @@ struct KeyValue {
   bool operator==(const KeyValue&) const = default;
 };
 
-/// A value for each column of the key. An empty one is no bound.
+/// One end of a range of keys, with a value for each column of the key. An empty vector leaves that end open.
 using KeyBound = std::vector<KeyValue>;
 
-/// The keys behind `after`, up to and including `last`. By default these are all.
+/// The keys greater than `after`, up to and including `last`. The default covers all keys.
 struct KeyBounds {
   KeyBound after{};
   KeyBound last{};
@@ -25,15 +26,16 @@ struct KeyBounds {
 
 /// Where one call looks for finished events. By default that is everywhere.
 struct RemovalScope {
-  std::optional<KeyBounds> keys{KeyBounds{}};  ///< The part of the table of events, if any.
-  bool rest{true};                             ///< A purge also takes from the archive, and forgets old attempts.
+  std::optional<KeyBounds> keys{KeyBounds{}};  ///< The range of the event table to search; nullopt skips that table.
+  bool rest{true};  ///< Whether a purge also deletes from the archive and from the history of attempts.
 };
 
-/// A query whose WHERE ends in {unowed}. Its parameters are `before` if that is given, and then a limit.
+/// A query whose WHERE clause ends in the placeholder {unowed}, where search_within() puts the conditions for the
+/// range. Its parameters are the time `before`, if one is given, and then a limit.
 struct KeySearch {
   Statements& statements;
   std::string_view text;
-  std::string unowed{};                ///< See unless_owed().
+  std::string unowed{};  ///< The condition that no subscription still needs the event, or empty. See unless_owed().
   std::vector<std::string> key{"id"};  ///< The key's columns, as the query must name them.
 };
 

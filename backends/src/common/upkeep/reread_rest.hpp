@@ -8,19 +8,24 @@
 
 namespace waybill::backends {
 
-/// The time for which passes leave out a search. It goes by rows, so that a wait for a lock does not lengthen it.
-class RereadRest {
+/// Spaces out a search of maintenance that has to read many unchanged rows to find the few that matter.
+///
+/// Running such a search in every pass would load the database in proportion to the table's size. After a search, the
+/// throttle pauses it for one second per 2,000 unchanged rows beyond the first 20,000. The pause depends on the number
+/// of rows and not on the search's duration, so that a wait for a lock does not lengthen it.
+class RereadThrottle {
  public:
+  /// Starts the pause after a search that has read `unchanged_rows`. The pause lasts at most `longest`.
   void begin(Timestamp now, std::int64_t unchanged_rows, Duration longest) {
     since_ = now;
-    until_ = now + std::min(kRestPerRow * std::max<std::int64_t>(unchanged_rows - kFreeRows, 0), longest);
+    until_ = now + std::min(kPausePerRow * std::max<std::int64_t>(unchanged_rows - kFreeRows, 0), longest);
   }
-  /// A clock that is set back beyond its beginning ends it.
-  [[nodiscard]] bool lasts_at(Timestamp now) const { return since_ <= now && now < until_; }
+  /// The pause also ends if the clock is set back to before its start.
+  [[nodiscard]] bool is_paused_at(Timestamp now) const { return since_ <= now && now < until_; }
 
  private:
   static constexpr std::int64_t kFreeRows = 20'000;
-  static constexpr Duration kRestPerRow = std::chrono::microseconds{500};
+  static constexpr Duration kPausePerRow = std::chrono::microseconds{500};
 
   Timestamp since_{};
   Timestamp until_{};

@@ -1,3 +1,5 @@
+// Backs up and restores a SQLite store, with SQLite's online backup interface.
+
 #include "sqlite/recovery/sqlite_backup.hpp"
 
 #include <sys/stat.h>
@@ -15,6 +17,7 @@
 namespace waybill::sqlite {
 namespace {
 
+/// Throws `invalid` if `file` is the store itself, or one of the files that belong to it.
 void require_apart(const std::string& store, const std::string& file) {
   std::error_code ignored;
   for (const char* suffix : {"", "-wal", "-shm", "-journal", "-mark", "-reserve", "-rules", "-damage", "-copies"})

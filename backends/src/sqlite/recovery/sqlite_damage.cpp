@@ -43,13 +43,13 @@ Damage damage_of_refused_file(sqlite3* db, int code) {
   return {"the header is broken"};
 }
 
-// A page that the disk has put back to an older version is whole. The pragma also reports values that break a
-// constraint, which are no damage to the file.
+// Returns how an index disagrees with its table, or nothing. That finds a page which the disk has reverted to an older
+// version, and which is valid in itself. The pragma also reports violated constraints, which are ignored here.
 std::string differing_index(Statements& statements, const std::string& table) {
   const auto check = statements.prepare_rendered("PRAGMA integrity_check(" + backends::enclosed(table, '\'') + ")");
   for (const Query found(*check); found->next();)
-    for (const char* sign : {" from index ", " in index "})
-      if (found->text(0).find(sign) != std::string_view::npos) return std::string(found->text(0));
+    for (const char* phrase : {" from index ", " in index "})
+      if (found->text(0).find(phrase) != std::string_view::npos) return std::string(found->text(0));
   return {};
 }
 

@@ -1,5 +1,7 @@
 #pragma once
-// What counts as damage to a file. No definition of the application is run to find it.
+// Checks a SQLite file for damage. The check reads the pages itself (salvage/sqlite_page_check.hpp), and runs none of
+// the application's functions or collations, which this process may not have. "Definitions" are the rows of
+// sqlite_schema.
 
 #include "sqlite/schema/sqlite_own_tables.hpp"
 
@@ -7,7 +9,7 @@ namespace waybill::sqlite {
 
 inline constexpr std::int64_t kLargestCheck = 512 << 20;  ///< A full check of a bigger file would take too long.
 
-/// Each includes the one before.
+/// How much of the file to check. Each level includes the one before.
 enum class Check {
   definitions,  ///< The header, the file's length and the definitions.
   routine,      ///< Waybill's own tables and the free pages, unless the file is above kLargestCheck.
@@ -17,8 +19,8 @@ enum class Check {
 
 struct Damage {
   std::string words;         ///< The first damage that was found.
-  TableNames broken{};       ///< The tables that are known to have some.
-  bool can_be_mended{true};  ///< A salvage would mend some of it.
+  TableNames broken{};  ///< The tables that are known to be damaged.
+  bool can_be_mended{true};  ///< A salvage would repair at least some of the damage.
   TableNames left_broken{};  ///< A salvage would not mend these.
 };
 

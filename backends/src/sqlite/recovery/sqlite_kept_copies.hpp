@@ -1,9 +1,10 @@
 #pragma once
-// The copies of damaged files and WALs that salvages keep. `PATH-copies` lists them, each with its size and time, and
-// only a file that still matches its line is ever deleted. What a quarantine has set aside is not among them, because
-// that is the only place where its rows are.
+// Limits the disk space taken by the copies of damaged files and WALs that salvages keep.
 //
-// Call these with the store's real path, under the lock of its folder.
+// The file `PATH-copies` lists them, each with its size and time, and only a file that still matches its line is ever
+// deleted. A quarantined file is not listed, because it is the only place where its rows still exist.
+//
+// Call these functions with the store's real path, while holding the lock on its folder.
 
 #include <cstdint>
 #include <string>

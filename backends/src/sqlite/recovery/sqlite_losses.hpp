@@ -1,5 +1,6 @@
 #pragma once
-// Detects lost commits, which leave no trace in the file: SQLite considers such a file intact.
+// Detects lost commits, for example after a power cut. They leave no trace in the file, which SQLite considers intact,
+// so the file's highest event id is compared with the high-water mark that is kept in `PATH-mark`.
 
 #include "sqlite/recovery/sqlite_recovery.hpp"
 #include "sqlite/sqlite_store.hpp"

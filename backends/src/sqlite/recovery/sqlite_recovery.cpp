@@ -23,8 +23,8 @@ namespace {
 
 namespace fs = std::filesystem;
 
-/// The folder's lock: two processes must not both replace the file, or the second would replace the sound one. The lock
-/// lasts until `opened` is closed.
+/// Locks the folder until `opened` is closed. Without the lock two processes could both replace the damaged file, and
+/// the second would replace the sound one.
 void lock_folder(const backends::FileDescriptor& opened, const fs::path& folder) {
   if (opened.is_open() && ::flock(opened.get(), LOCK_EX) == 0) return;
   const std::string why = std::strerror(errno);
@@ -37,14 +37,14 @@ struct Verdict {
   TableNames own{};      ///< Only set with damage.
 };
 
-Verdict look_at(const SqliteOptions& options, Doubt doubt) {
+Verdict check_for_damage(const SqliteOptions& options, Suspicion suspicion) {
   const std::string path = real_path_of(options.path);
   BusyHandler busy(options.busy_timeout);
   const BareHandle handle = open_bare(path);
   sqlite3* db = handle.get();
   busy.install(db);
-  Check check = doubt == Doubt::left_open && !is_open_elsewhere(path, 1) ? Check::routine : Check::definitions;
-  if (doubt == Doubt::damage) check = options.salvage ? Check::thorough : Check::whole;
+  Check check = suspicion == Suspicion::left_open && !is_open_elsewhere(path, 1) ? Check::routine : Check::definitions;
+  if (suspicion == Suspicion::damage) check = options.salvage ? Check::thorough : Check::whole;
   std::optional<Damage> damage = find_damage(db, check);
   if (!damage) {
     const auto is_empty = [&] { return Statements(driver_of(db)).integer("SELECT count(*) FROM sqlite_schema") == 0; };
@@ -58,9 +58,10 @@ Verdict look_at(const SqliteOptions& options, Doubt doubt) {
   return {std::move(damage), false, own_or_standard_tables(db)};
 }
 
-std::string aside_name(const std::string& path, int number) { return path + ".corrupt-" + std::to_string(number); }
+std::string corrupt_file_name(const std::string& path, int number) { return path + ".corrupt-" + std::to_string(number); }
 
-/// Earlier copies may have been deleted. A draft counts, since its salvage may not have come to its copy.
+/// Returns the highest N among the files `PATH.corrupt-N`, where earlier ones may have been deleted. A draft counts
+/// too, since an interrupted salvage may not have made its copy yet.
 int last_number(const std::string& path) {
   const std::string prefix = fs::path(path).filename().string() + ".corrupt-";
   int last = 0;
@@ -82,7 +83,7 @@ void set_aside(const std::string& path, const std::string& name) {
 }
 
 /// Records damage that stays, and throws it unless Waybill's own tables and the free pages are whole.
-void go_on_beside(const SqliteOptions& options, const std::string& path, const StorageError& damage) {
+void record_remaining_damage(const SqliteOptions& options, const std::string& path, const StorageError& damage) {
   BusyHandler busy(options.busy_timeout);
   const BareHandle handle = open_bare(path);
   busy.install(handle.get());
@@ -94,15 +95,15 @@ void go_on_beside(const SqliteOptions& options, const std::string& path, const S
 }
 
 /// Returns true if the file has no tables, and never had events.
-bool salvage_if_damaged(const SqliteOptions& options, const std::string& path, int last, Doubt doubt) {
-  const bool was_interrupted = is_on_disk(salvage::draft_of(aside_name(path, last)));
-  const std::string kept = aside_name(path, was_interrupted ? last : last + 1);
-  if (was_interrupted) doubt = Doubt::damage;
-  Verdict verdict = look_at(options, doubt);
+bool salvage_if_damaged(const SqliteOptions& options, const std::string& path, int last, Suspicion suspicion) {
+  const bool was_interrupted = is_on_disk(salvage::draft_of(corrupt_file_name(path, last)));
+  const std::string kept = corrupt_file_name(path, was_interrupted ? last : last + 1);
+  if (was_interrupted) suspicion = Suspicion::damage;
+  Verdict verdict = check_for_damage(options, suspicion);
   if (verdict.is_empty && marked_id(path) != 0) verdict = {Damage{"the file is empty"}, false, standard_tables()};
   if (was_interrupted && (!verdict.damage || !verdict.damage->can_be_mended)) salvage::finish_salvage(path, kept);
   if (!verdict.damage) {
-    if (doubt == Doubt::damage) set_known_damage(path, {});
+    if (suspicion == Suspicion::damage) set_known_damage(path, {});
     return verdict.is_empty;
   }
   std::optional<StorageError> remaining;
@@ -118,7 +119,7 @@ bool salvage_if_damaged(const SqliteOptions& options, const std::string& path, i
     remaining.emplace(error.code(), error.what());
   }
   if (remaining)
-    go_on_beside(options, path, *remaining);
+    record_remaining_damage(options, path, *remaining);
   else
     set_known_damage(path, {});
   return false;
@@ -126,7 +127,7 @@ bool salvage_if_damaged(const SqliteOptions& options, const std::string& path, i
 
 }  // namespace
 
-Recovery recover_if_damaged(const SqliteOptions& options, Doubt doubt, const std::function<void()>& start_fresh) {
+Recovery recover_if_damaged(const SqliteOptions& options, Suspicion suspicion, const std::function<void()>& start_fresh) {
   const std::string path = real_path_of(options.path);
   const fs::path folder = fs::absolute(path).parent_path();
   if (!fs::is_directory(folder)) return {};
@@ -136,19 +137,19 @@ Recovery recover_if_damaged(const SqliteOptions& options, Doubt doubt, const std
   Recovery recovery;
   if (options.salvage) {
     recovery.wal_loss = keep_damaged_wal(path);
-    if (fs::exists(path) && salvage_if_damaged(options, path, last, doubt)) start_fresh();
+    if (fs::exists(path) && salvage_if_damaged(options, path, last, suspicion)) start_fresh();
     return recovery;
   }
   recovery.last_id = marked_id(path);
   if (!fs::exists(path)) {
-    if (last == 0) return {};  // there never was one
-    recovery.set_aside = aside_name(path, last);
+    if (last == 0) return {};  // There never was a store.
+    recovery.set_aside = corrupt_file_name(path, last);
     if (recovery.last_id == 0) recovery.last_id = marked_id(recovery.set_aside);
   } else {
-    const Verdict verdict = look_at(options, doubt);
+    const Verdict verdict = check_for_damage(options, suspicion);
     if (!verdict.damage && !verdict.is_empty) return {};
     if (verdict.damage) {
-      recovery.set_aside = aside_name(path, last + 1);
+      recovery.set_aside = corrupt_file_name(path, last + 1);
       set_aside(path, recovery.set_aside);
     }
   }

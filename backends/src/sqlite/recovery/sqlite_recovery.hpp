@@ -1,5 +1,6 @@
 #pragma once
-// The option `recover`: going on when the file is damaged.
+// Implements the option `recover`, with which a store goes on when its file is damaged. A salvage rebuilds the file
+// from what can be read. A quarantine moves the file away and starts a fresh store.
 
 #include <cstdint>
 #include <functional>
@@ -9,26 +10,29 @@
 
 namespace waybill::sqlite {
 
+/// What recover_if_damaged() has done.
 struct Recovery {
-  bool fresh{false};        ///< a fresh store was started
-  std::string set_aside;    ///< the damaged file's new name; empty when there was nothing worth keeping
-  std::int64_t last_id{0};  ///< of the events that the file had, as far as its mark knew
+  bool fresh{false};  ///< A fresh store was started.
+  std::string set_aside;  ///< The damaged file's new name, or empty if nothing was worth keeping.
+  std::int64_t last_id{0};  ///< The highest event id of the old file, according to its high-water mark.
   std::string wal_loss;     ///< What damage to the WAL has cost, in words.
 };
 
-/// Why more of the file may be worth reading than its head and its list of tables.
-enum class Doubt {
+/// The reason, if any, to check more of the file than its header and its list of tables.
+enum class Suspicion {
   none,
-  left_open,  ///< there is a WAL: a reason to read Waybill's tables, unless somebody still has the file open
-  damage,     ///< a reason to read all
+  left_open,  ///< A WAL exists. Waybill's tables are checked, unless the file is still open elsewhere.
+  damage,  ///< Damage was seen or reported. The whole file is checked.
 };
 
-/// Looks at the file. A damaged one is salvaged if the options say so. Otherwise it is moved (with its WAL) to
-/// `PATH.corrupt-N` and `start_fresh` is called, as it is for a file without any table, and for one that is missing
-/// because a power cut came after the move. All under one lock, so that of several processes one does it and the others
-/// find a sound store. Damage that stays in the application's tables is recorded (known_damage()), and is no error.
-/// Throws StorageError when the file can't be looked at or made usable.
-[[nodiscard]] Recovery recover_if_damaged(const SqliteOptions& options, Doubt doubt,
+/// Checks the file, and recovers if it is damaged.
+///
+/// A damaged file is salvaged if the options say so. Otherwise it is moved with its WAL to `PATH.corrupt-N`, and
+/// `start_fresh` is called. That is also called for a file without any table, and for one that is missing because a
+/// power cut came after the move. All this happens under one lock, so that one process recovers and the others find a
+/// sound store. Damage that remains in the application's tables is recorded (known_damage()), and is not an error.
+/// Throws StorageError if the file can't be checked or made usable.
+[[nodiscard]] Recovery recover_if_damaged(const SqliteOptions& options, Suspicion suspicion,
                                           const std::function<void()>& start_fresh);
 
 }  // namespace waybill::sqlite

@@ -38,9 +38,12 @@ struct WalChecksum {
   }
 };
 
-/// Frames of an earlier use of the WAL have another salt. If the header is lost, the first sound frame tells the salt.
-/// A frame's checksum also fails if only the frame before it is bad. So a commit counts if the next frame is sound.
-std::uint64_t commits_behind_damage(const std::string& path, std::size_t page_size) {
+/// Returns how many commits follow the first bad frame.
+///
+/// Frames from an earlier use of the WAL have another salt, and are ignored. If the header is lost, the first valid
+/// frame supplies the salt. A frame's checksum also fails if only the frame before it is bad, so such a commit still
+/// counts if the next frame is valid.
+std::uint64_t commits_after_damage(const std::string& path, std::size_t page_size) {
   std::ifstream wal(path, std::ios::binary);
   std::string head(kWalHead, '\0');
   if (!wal.read(head.data(), kWalHead)) return 0;
@@ -50,23 +53,23 @@ std::uint64_t commits_behind_damage(const std::string& path, std::size_t page_si
   bool is_broken = !has_magic || WalChecksum{}.after(head.substr(0, 24), is_big_endian) != sum;
   std::string salt = is_broken ? "" : head.substr(16, 8);
   std::uint64_t commits = 0;
-  std::string doubtful_salt;  // That of the frame before, if it is a commit whose checksum fails.
+  std::string unverified_commit_salt;  // The previous frame's salt, if that is a commit whose checksum fails.
   std::string bytes(kFrameHead + page_size, '\0');
   for (std::int64_t at = kWalHead; wal.read(bytes.data(), std::ssize(bytes)); at += std::ssize(bytes)) {
     const std::string_view frame = bytes;
     const WalChecksum wanted =
         sum.after(frame.substr(0, 8), is_big_endian).after(frame.substr(kFrameHead), is_big_endian);
     sum = WalChecksum::stored_in(frame, 16);
-    const bool is_sound = sum == wanted && salvage::page_number_at(frame, 0) != 0;
-    if (is_sound && salt.empty()) salt = frame.substr(8, 8);
+    const bool is_valid = sum == wanted && salvage::page_number_at(frame, 0) != 0;
+    if (is_valid && salt.empty()) salt = frame.substr(8, 8);
     const bool is_commit = salvage::page_number_at(frame, 4) != 0;
-    if (!is_sound || frame.substr(8, 8) != salt)
+    if (!is_valid || frame.substr(8, 8) != salt)
       is_broken = true;
     else if (is_broken)
-      commits += (is_commit ? 1U : 0U) + (doubtful_salt == salt ? 1U : 0U);
+      commits += (is_commit ? 1U : 0U) + (unverified_commit_salt == salt ? 1U : 0U);
     // Where a sector ends just before the salt, a power cut can leave an old commit mark beside a new salt.
     const bool may_be_torn = (at + 8) % 512 == 0;
-    doubtful_salt = is_commit && !is_sound && !may_be_torn ? frame.substr(8, 8) : "";
+    unverified_commit_salt = is_commit && !is_valid && !may_be_torn ? frame.substr(8, 8) : "";
   }
   return commits;
 }
@@ -81,7 +84,7 @@ std::string keep_damaged_wal(const std::string& real_path) {
   const BareHandle unread = open_bare(real_path);
   if (is_open_elsewhere(real_path, 1)) return {};
   const std::uint32_t page_size = salvage::page_size_of(open_file_of(unread.get(), SQLITE_FCNTL_FILE_POINTER), wal);
-  const std::uint64_t commits = page_size == 0 ? 0 : commits_behind_damage(wal, page_size);
+  const std::uint64_t commits = page_size == 0 ? 0 : commits_after_damage(wal, page_size);
   if (commits < 2) return {};
   std::filesystem::path kept;
   for (int number = 1; kept.empty() || is_on_disk(kept); ++number) kept = wal + ".corrupt-" + std::to_string(number);

@@ -1,5 +1,6 @@
 #pragma once
-// Damage within a WAL. SQLite takes the first bad frame for its end, and silently drops all commits behind it.
+// Detects damage within a WAL. SQLite treats the first bad frame as the end of the WAL, and silently drops all later
+// commits. They can't be recovered safely, but the user must be told.
 
 #include <string>
 

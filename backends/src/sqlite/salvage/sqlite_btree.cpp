@@ -236,7 +236,7 @@ Holes TreeReader::walk(PageNumber root, const PageTest& belongs, const RecordVis
   return std::move(state.holes);
 }
 
-bool TreeReader::pass_over(PageNumber root) {
+bool TreeReader::skip_tree(PageNumber root) {
   return walk(root, [](PageNumber, const TreePage&) { return true; }, {}).pages.empty();
 }
 

@@ -1,5 +1,6 @@
 #pragma once
-// SQLite's b-tree pages and records, read without trust: any byte may be wrong. See sqlite.org/fileformat.html.
+// Parses the b-tree pages and records of a SQLite file that may be damaged, so any byte may be wrong. The format is
+// described at sqlite.org/fileformat.html.
 
 #include <functional>
 #include <set>
@@ -12,12 +13,13 @@ namespace waybill::sqlite::salvage {
 inline constexpr std::size_t kFileHeaderSize = 100;
 inline constexpr int kDeepestTree = 20;  ///< SQLite's own limit.
 
-/// The bytes must be there.
+/// Reads an unsigned big-endian number of `size` bytes at the offset `at`, which must be within `bytes`.
 [[nodiscard]] std::uint64_t big_endian(std::string_view bytes, std::size_t at, std::size_t size);
 [[nodiscard]] inline PageNumber page_number_at(std::string_view bytes, std::size_t at) {
   return static_cast<PageNumber>(big_endian(bytes, at, 4));
 }
 
+/// One entry of a b-tree page.
 struct Cell {
   bool is_intact{false};
   PageNumber child{0};
@@ -29,7 +31,7 @@ struct Cell {
   std::size_t end{0};
 };
 
-/// Refers to the bytes that it was parsed from.
+/// A parsed b-tree page. Its cells point into the bytes that it was parsed from.
 struct TreePage {
   bool is_leaf{false};
   bool has_rowids{false};  ///< Otherwise the page belongs to an index or to a table WITHOUT ROWID.
@@ -76,7 +78,8 @@ struct Holes {
   [[nodiscard]] bool contain(std::int64_t rowid) const;
 };
 
-/// Reads trees, and then the pages that no tree has led to. Its memory is one record and about a byte for each page.
+/// Reads the records of b-trees, and afterwards the "orphans": pages that no tree has led to, because their parent is
+/// lost. It keeps one record and about a byte for each page in memory.
 class TreeReader {
  public:
   using PageTest = std::function<bool(PageNumber, const TreePage&)>;
@@ -86,9 +89,10 @@ class TreeReader {
   /// Visits all records that can be reached from `root`. A page that fails `belongs` counts as lost, and stays free for
   /// the tree whose page it is: a disk that has dropped a write leaves pointers to pages that were used again.
   Holes walk(PageNumber root, const PageTest& belongs, const RecordVisitor& visit);
-  /// Takes the tree's pages without reading its records, and returns whether it has lost none.
-  bool pass_over(PageNumber root);
-  /// Offers each page with records that is not free and in no tree so far. `take` returns whether the page is settled.
+  /// Marks the tree's pages as used without reading its records. Returns true if none of them is lost.
+  bool skip_tree(PageNumber root);
+  /// Calls `take` for each page with records that is neither free nor in a tree so far. If that returns true, the page
+  /// counts as used.
   void offer_orphans(const PageTest& take);
   /// Returns whether an orphan is proven not to be a free page. Call it from within offer_orphans().
   [[nodiscard]] bool is_in_use(PageNumber number) const { return uses_[number] == PageUse::in_use; }

@@ -1,5 +1,6 @@
 #pragma once
-// The rows of sqlite_schema as the file has them, and what their texts tell without being run on the file.
+// Reads the definitions of tables, indexes, views and triggers (the rows of sqlite_schema) from a damaged file. Their
+// SQL is examined on an empty database in memory, and never run on the file.
 
 #include <map>
 #include <span>

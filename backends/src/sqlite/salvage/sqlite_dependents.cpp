@@ -41,9 +41,9 @@ std::string recreation_of(Statements& draft, const std::string& table, const std
   return before + definition + "; " + after;
 }
 
-/// Without their definition these are in the way of an application that creates its table again. They are known by the
-/// very texts with which FTS5 creates them.
-std::string put_aside_parts(sqlite3* draft, Statements& statements) {
+/// Renames the shadow tables of a full-text index whose own definition is lost, because they would keep the application
+/// from creating it again. They are recognised by the exact SQL with which FTS5 creates them.
+std::string rename_orphaned_shadow_tables(sqlite3* draft, Statements& statements) {
   constexpr std::string_view kWithoutDefinition =
       "WITH fts5 (suffix, columns) AS (VALUES ('_content', 'id INTEGER PRIMARY KEY, c0*'), "
       "('_config', 'k PRIMARY KEY, v) *'), ('_data', 'id INTEGER PRIMARY KEY, block BLOB)'), "
@@ -52,10 +52,10 @@ std::string put_aside_parts(sqlite3* draft, Statements& statements) {
       "AND name GLOB '*' || suffix AND NOT EXISTS (SELECT 1 FROM sqlite_schema WHERE name || suffix = part.name)";
   std::string words;
   for (const std::string& name : backends::texts_of(statements.get(kWithoutDefinition))) {
-    std::string aside = "waybill_lost_and_found_" + name;
-    while (first_integer(statements.get("SELECT 1 FROM sqlite_schema WHERE name = ?1").add(aside))) aside += "_";
-    if (try_script(draft, "ALTER TABLE " + quoted_name(name) + " RENAME TO " + quoted_name(aside)))
-      words += "; " + printable_line(name) + " has lost its virtual table, and is now " + printable_line(aside);
+    std::string new_name = "waybill_lost_and_found_" + name;
+    while (first_integer(statements.get("SELECT 1 FROM sqlite_schema WHERE name = ?1").add(new_name))) new_name += "_";
+    if (try_script(draft, "ALTER TABLE " + quoted_name(name) + " RENAME TO " + quoted_name(new_name)))
+      words += "; " + printable_line(name) + " has lost its virtual table, and is now " + printable_line(new_name);
   }
   return words;
 }
@@ -91,7 +91,7 @@ std::string mend_dependents(sqlite3* draft, const TableNames& lacking_rows, bool
   Statements statements(driver_of(draft));
   statements.driver().execute("PRAGMA legacy_alter_table = ON; PRAGMA writable_schema = RESET", "rebuild");
   if (lacking_rows.empty() && !may_lack_definitions) return {};
-  std::string words = may_lack_definitions ? put_aside_parts(draft, statements) : "";
+  std::string words = may_lack_definitions ? rename_orphaned_shadow_tables(draft, statements) : "";
   const auto read_pair = [](const Statement& row) {
     return std::pair{std::string(row.text(0)), std::string(row.text(1))};
   };

@@ -1,13 +1,13 @@
 #pragma once
-// What depends on the rows that the application has lost: its full-text indexes and foreign keys.
+// After a salvage, deals with what depended on the application's lost rows: its full-text indexes and foreign keys.
 
 #include "sqlite/schema/sqlite_own_tables.hpp"
 
 namespace waybill::sqlite::salvage {
 
-/// Rebuilds those full-text indexes of a filled draft that have lost rows of their own and that need nothing of the
-/// application's, and names what else may be broken. Returns words, each part after a semicolon. Call it outside of a
-/// transaction. Throws StorageError.
+/// Rebuilds the draft's full-text indexes that have lost rows, if they need nothing of the application's. Returns text
+/// for the salvage's report, in which each part begins with a semicolon and names something that was rebuilt or may be
+/// broken. Call it outside of a transaction. Throws StorageError.
 [[nodiscard]] std::string mend_dependents(sqlite3* draft, const TableNames& lacking_rows, bool may_lack_definitions);
 
 }  // namespace waybill::sqlite::salvage

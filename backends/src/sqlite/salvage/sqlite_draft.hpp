@@ -1,5 +1,5 @@
 #pragma once
-// The new file that a salvage fills: its tables and indexes, and which records can be rows of each.
+// The draft is the new database file that a salvage fills with the readable rows of a damaged one.
 
 #include <memory>
 
@@ -36,6 +36,8 @@ struct Tree {
   [[nodiscard]] Fit fit(const Record& record) const;
 };
 
+/// Inserts records from the damaged file into the draft's tables. Records that belong to no known table go to
+/// lost-and-found tables.
 class Draft {
  public:
   Draft(sqlite3* db, int encoding);

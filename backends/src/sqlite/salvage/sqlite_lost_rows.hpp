@@ -9,6 +9,8 @@
 
 namespace waybill::sqlite::salvage {
 
+/// Collects the losses of one salvage, and puts them into words for its report. Where an index of a table is intact,
+/// the lost rows are known exactly. Otherwise only ranges of ids are known, in which rows may have been.
 class LostRows {
  public:
   LostRows(Statements& draft, Timestamp now, const TableNames& own) : draft_(draft), time_(now), own_(own) {}

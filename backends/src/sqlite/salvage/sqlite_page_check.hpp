@@ -7,11 +7,12 @@
 
 namespace waybill::sqlite::salvage {
 
+/// The result of checking a file's pages.
 struct Inspection {
   Definitions definitions;
   std::string first_damage;    ///< In words. Empty if there is none.
   TableNames broken;           ///< The tables that have a broken page, or whose indexes have one.
-  bool is_file_broken{false};  ///< The header, the definitions, the free list or the pointer map is.
+  bool is_file_broken{false};  ///< The header, the definitions, the free list or the pointer map is broken.
   std::int64_t tree_pages{0};  ///< How many pages the inspected tables have with their indexes, if they are whole.
 };
 

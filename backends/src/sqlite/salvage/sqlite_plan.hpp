@@ -1,11 +1,12 @@
 #pragma once
-// What a salvage does with each table of a damaged file.
+// Decides what a salvage does with each table of a damaged file: copy its pages, or rebuild it from its readable rows.
 
 #include "sqlite/salvage/sqlite_page_check.hpp"
 
 namespace waybill::sqlite::salvage {
 
-/// A table goes with its indexes. Those that are in neither set are rebuilt from their readable rows.
+/// The decision for a table also applies to its indexes. A table that is neither in `copied` nor in `left_broken` is
+/// rebuilt from its readable rows.
 struct SalvagePlan {
   Definitions definitions;
   TableNames own;

@@ -47,9 +47,11 @@ inline constexpr std::uint32_t kMapEntrySize = 5;
 /// one of another kind, have neither.
 [[nodiscard]] bool resembles_a_database(sqlite3_file* file);
 
-/// Reads through SQLite's own files, because closing a descriptor of ours would drop all locks that the process has on
-/// the file. Their connection must stay in a transaction while it lives. One that only reads is enough: it keeps others
-/// from overwriting the frames and pages of its snapshot, and of all later commits.
+/// Reads the committed pages of a database from its file and its WAL.
+///
+/// It reads through SQLite's own file handles, because closing a descriptor of ours would drop all locks that the
+/// process has on the file. Their connection must stay in a transaction while this object lives. A read transaction is
+/// enough: it keeps others from overwriting the frames and pages of its snapshot, and of all later commits.
 class RawFile {
  public:
   /// The committed frames of `wal`, which may be nullptr, take precedence over `file`.

@@ -22,6 +22,12 @@ constexpr std::string_view kSequences = "sqlite_sequence";
 // The versions are recorded anew if they are lost.
 constexpr std::string_view kVersions = "waybill_schema";
 
+/// Rebuilds tables from the records of a damaged file.
+///
+/// Each table's b-tree is read first, which leaves "holes" where pages are lost. Intact pages below a lost page are
+/// then found by scanning the file. Their rows are inserted only if a single table can own the page and the page is
+/// proven to be in use, because a free page may hold rows that were deleted. Otherwise they go to a lost-and-found
+/// table. Finally the intact indexes tell which rows are missing.
 class Rebuild {
  public:
   Rebuild(const RawFile& damaged, TreeReader& reader, const SalvagePlan& plan, Draft& draft, LostRows& lost)
@@ -30,10 +36,10 @@ class Rebuild {
   void run(std::int64_t marked_id) {
     lost_.may_lack_definitions = !plan_.definitions.is_whole;
     create_trees();
-    pass_over(plan_.copied);
+    skip_tree(plan_.copied);
     for (Tree& tree : trees_)
       if (!tree.is_index()) copy_table(tree);
-    pass_over(plan_.left_broken);
+    skip_tree(plan_.left_broken);
     adopt_orphans(true);
     remove_zeroed_events();
     lost_.begin();
@@ -49,9 +55,9 @@ class Rebuild {
     return !plan_.copied.contains(table) && !plan_.left_broken.contains(table);
   }
 
-  void pass_over(const TableNames& tables) {
+  void skip_tree(const TableNames& tables) {
     for (const Definition& tree : plan_.definitions.all)
-      if (tree.root != 0 && tables.contains(tree.table)) knows_all_trees_ &= reader_.pass_over(tree.root);
+      if (tree.root != 0 && tables.contains(tree.table)) knows_all_trees_ &= reader_.skip_tree(tree.root);
   }
 
   void lose(const Definition& definition) {
@@ -67,7 +73,7 @@ class Rebuild {
   }
 
   void create(const Definition& definition) {
-    // Nothing else creates these two.
+    // SQLite creates these two tables only as a side effect.
     if (definition.name == "sqlite_stat1") draft_.try_run("ANALYZE sqlite_schema");
     if (definition.name == kSequences &&
         draft_.try_run("CREATE TABLE waybill_former (id INTEGER PRIMARY KEY AUTOINCREMENT)"))
@@ -93,7 +99,7 @@ class Rebuild {
       if (Tree* tree = find(definition.name))
         tree->root = definition.root;
       else if (definition.type == "index" || definition.name.starts_with("sqlite_"))
-        knows_all_trees_ &= reader_.pass_over(definition.root);
+        knows_all_trees_ &= reader_.skip_tree(definition.root);
     }
   }
 

@@ -1,5 +1,6 @@
 #pragma once
-// Inserts the readable rows of the tables that a salvage rebuilds into the draft, and adds views and triggers.
+// The step of a salvage (sqlite_salvage.hpp) that inserts the readable rows of the rebuilt tables into the draft, and
+// adds the views and triggers.
 
 #include "sqlite/salvage/sqlite_draft.hpp"
 #include "sqlite/salvage/sqlite_lost_rows.hpp"

@@ -29,9 +29,9 @@ constexpr int kBlock = 4096;                 // The kernel reads a file, or fail
 constexpr std::int64_t kSmallestEvent = 50;  // The bytes of an event's row, at least.
 
 /// A new file with the store's owner and mode.
-class FileBeside {
+class SiblingFile {
  public:
-  FileBeside(const std::string& store, std::string path)
+  SiblingFile(const std::string& store, std::string path)
       : path_(std::move(path)), file_(open_beside(store, path_.c_str() + store.size())) {
     if (!file_.is_open()) backends::throw_file_error("create", path_);
   }
@@ -48,7 +48,7 @@ class FileBeside {
 };
 
 /// Returns where the blocks begin that the disk can't read. The copy has zeros there.
-std::vector<std::int64_t> copy_file(sqlite3_file* from, FileBeside to) {
+std::vector<std::int64_t> copy_file(sqlite3_file* from, SiblingFile to) {
   std::vector<std::int64_t> unreadable;
   const std::int64_t size = size_of(from);
   for (std::int64_t at = 0; at < size; at += kBlock) {
@@ -65,8 +65,9 @@ std::vector<std::int64_t> copy_file(sqlite3_file* from, FileBeside to) {
   return unreadable;
 }
 
-// To swap files would leave the application's open connections writing to the old one. SQLite's backup interface writes
-// through the WAL or the journal instead, so that they follow, and a power cut leaves the old content or the new.
+// Replaces the content of the damaged file by the draft. Swapping the files would leave the application's open
+// connections writing to the old one. SQLite's backup interface writes through the WAL or the journal instead, so those
+// connections see the new content, and a power cut leaves either the old content or the new.
 class Replacement {
  public:
   Replacement(std::string path, Duration busy_timeout)
@@ -173,7 +174,7 @@ LostRows::Summary fill_draft(sqlite3* handle, const RawFile& damaged, TreeReader
   return summary;
 }
 
-// The report is part of the new content, so that no power cut can part the two.
+// Writes the report into the draft, so that a power cut can't separate the new content from its report.
 void record(sqlite3* draft, const LostRows::Summary& summary, Timestamp now) {
   Statements statements(driver_of(draft));
   const std::string note = format_time(now) + ": " + summary.words;
@@ -207,7 +208,8 @@ std::int64_t room_needed(const std::string& path) {
   return size + (std::max(size, kEmptyStore) * 9 / 4);
 }
 
-/// The first look took no lock, so only what this one finds counts, and the wrong rows of Waybill's own tables.
+/// Plans the salvage from a new inspection, because the first one ran without the lock. Of the first one's results,
+/// only the damage in Waybill's own tables is kept, since a check of the pages can't see wrong rows.
 SalvagePlan plan_under_lock(const RawFile& file, TreeReader& reader, const Damage& damage, const TableNames& own) {
   Inspection found = inspect(file, reader, nullptr);
   for (const std::string& table : damage.broken)
@@ -219,7 +221,7 @@ SalvagePlan plan_under_lock(const RawFile& file, TreeReader& reader, const Damag
 Salvaged salvage_in_room(const SqliteOptions& options, const std::string& kept, const Damage& damage,
                          const TableNames& own, bool& may_be_replaced) {
   const std::string path = real_path_of(options.path);
-  FileBeside(path, draft_of(kept)).sync();
+  SiblingFile(path, draft_of(kept)).sync();
   const BareHandle draft = open_bare(draft_of(kept));
   Replacement replacement(path, options.busy_timeout);
   std::uint32_t page_size = replacement.page_size();

@@ -1,5 +1,8 @@
 #pragma once
-// `recover=salvage`: rebuilding a damaged file in its place.
+// Implements `recover=salvage`, which rebuilds a damaged SQLite file in place.
+//
+// A salvage takes the write lock, reads the file's pages itself, and builds a new database (the draft) from everything
+// that is readable. It keeps a copy of the damaged file, and then writes the draft over the file in one transaction.
 
 #include <string>
 
@@ -18,7 +21,7 @@ struct Salvaged {
   TableNames left_broken;  ///< As in SalvagePlan.
 };
 
-/// The file is certain to have the content that it had.
+/// Thrown when a salvage has failed and the file is certain to be unchanged.
 struct NotSalvaged : StorageError {
   using StorageError::StorageError;
 };

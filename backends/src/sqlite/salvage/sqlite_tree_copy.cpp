@@ -13,7 +13,8 @@ void put_number(std::string& bytes, std::size_t at, std::uint32_t value) {
   for (std::size_t i = 0; i < 4; ++i) bytes[at + i] = static_cast<char>(value >> (24 - 8 * i));
 }
 
-/// Appends pages to the draft's file, behind SQLite's back, and gives their pointers the new numbers.
+/// Copies b-trees by appending their pages directly to the draft's file, bypassing SQLite, and renumbers their
+/// pointers.
 class TreeCopy {
  public:
   TreeCopy(const RawFile& from, sqlite3_file* to, PageNumber pages)

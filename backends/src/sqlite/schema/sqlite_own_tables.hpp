@@ -1,5 +1,6 @@
 #pragma once
-// Which tables of a file are Waybill's. An application's table may have a name like theirs.
+// Tells Waybill's tables in a SQLite file from the application's. The name alone does not decide it, because an
+// application's table may have a name like one of Waybill's.
 
 #include <set>
 
@@ -19,7 +20,7 @@ using TableNames = std::set<std::string, std::less<>>;
 /// Returns the standard tables that are there before the first migration, and so are the application's. Throws
 /// StorageError `schema` for one that Waybill would write to.
 [[nodiscard]] TableNames applications_tables(Statements& statements);
-/// Records them, once the migrations have made the table of notes.
+/// Records the result of applications_tables(). Call it after the migrations have created the table waybill_note.
 void record_applications_tables(Statements& statements, const TableNames& tables);
 
 }  // namespace waybill::sqlite

@@ -49,7 +49,7 @@ std::string file_definition(const ColumnShape& column) {
 }
 
 /// Rebuilds a table, as SQLite can't alter a column. Views, triggers and foreign keys then refer to the new one.
-void make_anew(Statements& statements, const std::string& table, const std::string& create, const std::string& columns,
+void rebuild_table(Statements& statements, const std::string& table, const std::string& create, const std::string& columns,
                const std::string& values) {
   std::string script = "PRAGMA legacy_alter_table = ON; ALTER TABLE " + table + " RENAME TO waybill_former; " +
                        "PRAGMA legacy_alter_table = OFF; " + create + "; INSERT INTO " + table + " (" + columns +
@@ -91,7 +91,7 @@ void mend_columns(Statements& statements, const backends::TableDrift& drift) {
   for (const backends::ColumnDrift& column : drift.columns)
     if (!column.real) add(definitions, file_definition(column.mended));
   for (const std::string& constraint : table.constraints) add(definitions, constraint);
-  make_anew(statements, table.name, "CREATE TABLE " + table.name + " (\n    " + definitions + "\n)", columns, values);
+  rebuild_table(statements, table.name, "CREATE TABLE " + table.name + " (\n    " + definitions + "\n)", columns, values);
 }
 
 }  // namespace
@@ -111,7 +111,7 @@ bool lacks_inbox_default(Statements& statements) {
 
 void add_inbox_default(Statements& statements) {
   const std::string columns = "consumer, event_no, consume_time";
-  make_anew(statements, kInboxName, with_inbox_default(parts_of(statements, kInboxName).front()), columns, columns);
+  rebuild_table(statements, kInboxName, with_inbox_default(parts_of(statements, kInboxName).front()), columns, columns);
 }
 
 std::string current_schema() {

@@ -1,5 +1,6 @@
 #pragma once
-// The classes of a bounded buffer's events, and the index that finds the next to go without reading the others.
+// Decides which events a full buffer drops first. The option `drop_order` divides events into classes by their topic
+// and channel. An index on each event's class finds the next events to drop without reading the others.
 
 #include "sqlite/sqlite_statement.hpp"
 #include "waybill/backends/sqlite.hpp"
@@ -9,7 +10,7 @@ namespace waybill::sqlite {
 /// The values are those of the SQL text `drop_stage`. Events in progress are in neither.
 enum class Stage { waiting = 1, finished = 2 };
 
-/// Holds the oldest events of one class.
+/// The oldest events of one class, which are the next to be removed.
 struct Candidates {
   std::vector<std::int64_t> ids{};
   std::size_t rank{0};  ///< The class with the rank 0 is dropped first.

@@ -1,4 +1,9 @@
-// Looks after a file that the application writes while the relay has nothing to write, as when its link is down.
+// Maintains a SQLite file that the application keeps writing while the relay writes nothing, as when its network is
+// down.
+//
+// Checkpoints and size limits are normally enforced in Waybill's own transactions. An application that inserts with
+// plain SQL triggers neither, so its WAL and its file could fill the disk. A thread therefore waits for writes to the
+// file, and then checkpoints, makes room and checks for damage.
 
 #include <algorithm>
 #include <thread>
@@ -19,16 +24,18 @@ std::int64_t longest_wal(const SqliteOptions& options, const std::string& path) 
   return std::min(usual_wal(options), DiskShare(path).longest_wal());
 }
 
-/// Thread-confined. It remembers what has not helped, so that it is not tried again at each write.
-class FileCare {
+/// Keeps the file and its WAL within their limits. It remembers which attempts did not help, so that it does not repeat
+/// them after each write. Thread-confined.
+class FileMaintenance {
  public:
-  /// Without `may_drop`, it only purges. Room is made first, since a checkpoint on a full disk lets writers go on.
+  /// Makes room and checkpoints. Without `may_drop`, it only purges finished events. Room is made first, because a
+  /// checkpoint on a full disk lets the writers go on.
   void tend(Store& store, bool may_drop) {
     try {
       make_room(store, may_drop);
       undo_growth(store);
     } catch (const StorageError& error) {
-      // The WAL must not grow without end for that.
+      // Even if no room can be made, the WAL must not grow without bound.
       if (error.code() == ErrorCode::busy || error.code() == ErrorCode::full) checkpoint(store);
       throw;
     }
@@ -41,7 +48,7 @@ class FileCare {
                ? std::min(checkpoint, std::max<Duration>(room_at_ - steady_time(), std::chrono::milliseconds{50}))
                : checkpoint;
   }
-  void give_up() {
+  void cancel_retries() {
     retry_in_ = Duration{0};
     is_room_put_off_ = false;
   }
@@ -94,12 +101,12 @@ class FileCare {
     if (is_room_put_off_) return;
     const auto is_short = [&] { return is_short_of_room(store.table().upkeep(), store.bounds()); };
     if (!store.bounds().any() || !store.read("make room", is_short)) return;
-    // Finished events pay for the headroom that is missing, whoever has taken it.
-    const auto may_pay = [&] {
+    // If the disk lacks headroom, finished events are purged to restore it, whichever file has taken the space.
+    const auto can_purge_for_headroom = [&] {
       return file_bytes(store.rows()).size > DiskShare(store.connection().real_path()).largest_file() &&
              can_shrink(store) && has_unneeded(store.table().upkeep());
     };
-    while (store.read("make room", may_pay) && purge_for_room(store)) continue;
+    while (store.read("make room", can_purge_for_headroom) && purge_for_room(store)) continue;
     const std::unique_ptr<const DropOrder> order = store.options().table ? nullptr : DropOrder::of(store.options());
     const auto shrink = [&](std::size_t most) {
       const Duration begun = steady_time();
@@ -117,8 +124,8 @@ class FileCare {
       });
   }
 
-  /// Plain INSERTs may outrun make_room(), and grow the file until the disk has no room for their WAL. Only that growth
-  /// is given back. If another file has taken the headroom, it would also take whatever was dropped to restore it.
+  /// Plain INSERTs may outrun make_room(), and grow the file until the disk has no room for their WAL. This shrinks the
+  /// file by that growth and no more. If another file has taken the headroom, it would also take whatever was freed.
   void undo_growth(Store& store) {
     if (!store.bounds().any() || !can_shrink(store)) return;
     const FileBytes file = file_bytes(store.rows());
@@ -150,11 +157,13 @@ void check_file(Store& store, Check check) {
   });
 }
 
-/// A quarantine is not set off by more than its own check would find.
+/// Returns how to check a file that is suspected of damage. A store that quarantines uses the same check as at its
+/// opening.
 Check check_for_suspicion(const SqliteOptions& options) {
   return options.quarantine && !options.salvage ? Check::whole : Check::thorough;
 }
 
+/// Runs the thread that waits for writes to the file, for as long as this object lives.
 class FileWatch {
  public:
   explicit FileWatch(const Store& relays)
@@ -178,19 +187,19 @@ class FileWatch {
 
   void run() {
     const auto timeout = [&] {
-      return std::min(care_.retry_in(), is_damage_suspected(path_) ? kCheckAgain : kCheckEvery);
+      return std::min(maintenance_.retry_in(), is_damage_suspected(path_) ? kCheckAgain : kCheckEvery);
     };
     for (Duration rest{0}; wakeup_.wait_for_write(rest, timeout()); rest = kRest) {
-      care_.attempt(options_, [&] { look_for_damage(); });
-      care_.attempt(options_, [&] { look_at_sizes(); });
+      maintenance_.attempt(options_, [&] { check_damage_if_due(); });
+      maintenance_.attempt(options_, [&] { enforce_size_limits(); });
     }
   }
 
-  /// Most relays never need this connection.
+  /// Opens the thread's own connection at its first use, since most relays never need it.
   Store& store() { return store_ ? *store_ : store_.emplace(asked_); }
 
   // Plain SQL reports no damage, and neither do the application's own statements.
-  void look_for_damage() {
+  void check_damage_if_due() {
     const Duration now = steady_time();
     const bool is_suspected = now >= not_before_ && is_damage_suspected(path_);
     if (!is_suspected && (now < next_check_ || !options_.salvage)) return;
@@ -201,27 +210,28 @@ class FileWatch {
     not_before_ = now;
   }
 
-  void look_at_sizes() {
+  void enforce_size_limits() {
     const std::int64_t wal = length_of(path_ + "-wal");
     const bool is_large =
         options_.max_bytes != 0 && static_cast<std::uint64_t>(length_of(path_) + wal) > options_.max_bytes / 2;
     const bool is_disk_low = longest_wal(options_, path_) < usual_wal(options_);
-    if (wal <= usual_wal(options_) && !is_large && !is_disk_low) return care_.give_up();
+    if (wal <= usual_wal(options_) && !is_large && !is_disk_low) return maintenance_.cancel_retries();
     Store& open = store();
     open.follow_rules();
     open.guarded("checkpoint", [&] {
-      // What lies beyond the bound at the start gets its chance to be delivered, until the file grows further.
+      // Events that were already over the limit at the start are not dropped until the file grows further, so that they
+      // get a chance to be delivered.
       const std::int64_t pages = open.connection().statements().integer("PRAGMA page_count");
       has_grown_ = has_grown_ || (last_pages_ != 0 && pages > last_pages_);
       last_pages_ = pages;
-      care_.tend(open, has_grown_);
+      maintenance_.tend(open, has_grown_);
     });
   }
 
   SqliteOptions options_;
   SqliteOptions asked_;
   std::string path_;
-  FileCare care_;
+  FileMaintenance maintenance_;
   std::optional<Store> store_;
   std::int64_t last_pages_{0};
   bool has_grown_{false};
@@ -235,12 +245,12 @@ class FileWatch {
 
 void tend_shared_file(Store& store) noexcept {
   if (store.options().mode == OpenMode::read_only) return;
-  FileCare care;
-  care.attempt(store.options(), [&] {
+  FileMaintenance maintenance;
+  maintenance.attempt(store.options(), [&] {
     if (is_damage_suspected(real_path_of(store.options().path)))
       check_file(store, check_for_suspicion(store.options()));
     store.follow_rules();
-    store.guarded("checkpoint", [&] { care.tend(store, true); });
+    store.guarded("checkpoint", [&] { maintenance.tend(store, true); });
   });
 }
 

@@ -124,11 +124,11 @@ Reserve::Reserve(Connection& connection, const SqliteOptions& options)
       options_(options),
       outbox_(connection.statements()),
       path_(connection.real_path()),
-      most_(most_reserved(options)) {}
+      max_reserve_(most_reserved(options)) {}
 
 std::int64_t Reserve::held() const { return length_of(path_ + kReserveSuffix); }
 
-bool Reserve::is_low() { return low_ = most_ != 0 && disk_of(path_).free < 4 * most_; }
+bool Reserve::is_low() { return low_ = max_reserve_ != 0 && disk_of(path_).free < 4 * max_reserve_; }
 
 Reserve::Sizes Reserve::measure() {
   const DiskSpace disk = disk_of(path_);
@@ -144,23 +144,23 @@ Reserve::Sizes Reserve::measure() {
   if (options_.max_bytes != 0 || (options_.max_events != 0 && !options_.table)) return sizes;
   const std::int64_t rows = std::min(outbox_.integer(sql::sqlite::room_to_deliver), 3 * sizes.file);
   const std::int64_t unused = outbox_.integer("PRAGMA freelist_count") * sizes.page;
-  sizes.to_deliver += std::clamp<std::int64_t>(rows + sizes.file / 8 - unused, 0, most_);  // 1/8 is for page splits.
+  sizes.to_deliver += std::clamp<std::int64_t>(rows + sizes.file / 8 - unused, 0, max_reserve_);  // 1/8 is for page splits.
   return sizes;
 }
 
 void Reserve::begin(bool draw) {
   drawn_ = false;
   if (!is_low()) return;
-  begun_ = measure();
+  at_begin_ = measure();
   drawn_ = draw;
-  if (draw) lend(begun_.wal_fits() ? begun_.growth : 0);
+  if (draw) release_space(at_begin_.wal_fits() ? at_begin_.growth : 0);
 }
 
 std::string Reserve::reason_to_keep(std::string_view reason, std::string_view owner) const {
   constexpr std::size_t kBrief = 40;  // bytes
   std::string kept = clip_reason(reason);
   // A reason no longer than the owner's name, which it replaces, does not lengthen the row.
-  std::size_t end = begun_.room() < begun_.to_work ? owner.size() : kBrief;
+  std::size_t end = at_begin_.room() < at_begin_.to_work ? owner.size() : kBrief;
   if (kept.size() <= end || !is_scarce()) return kept;
   while (end > 0 && (kept[end] & 0xc0) == 0x80) --end;  // Do not cut within a character.
   return kept.substr(0, end);
@@ -172,32 +172,32 @@ void Reserve::admit(Purpose purpose) {
   // The commit releases the lock, so all but its last pages are written before it.
   if (const int code = sqlite3_db_cacheflush(connection_.handle()); code != SQLITE_OK)
     throw_error(code, "sqlite", sqlite3_errstr(code));
-  take_back(4 * std::max(begun_.page, 4 * kKiB));  // A disk allocates whole blocks.
+  reclaim_space(4 * std::max(at_begin_.page, 4 * kKiB));  // A disk allocates whole blocks.
 }
 
 void Reserve::give_up() {
   if (!drawn_) return;
   if (sqlite3_txn_state(connection_.handle(), "main") == SQLITE_TXN_WRITE) connection_.trim_wal();
-  take_back();
+  reclaim_space();
 }
 
-void Reserve::lend(std::int64_t but) {
-  lent_from_ = held();
-  resize_reserve(path_, but);
+void Reserve::release_space(std::int64_t except) {
+  size_before_release_ = held();
+  resize_reserve(path_, except);
 }
 
-void Reserve::take_back(std::int64_t but) {
+void Reserve::reclaim_space(std::int64_t except) {
   // The only way to learn how much a disk has left is to allocate it.
   const DiskSpace disk = disk_of(path_);
   const std::int64_t before = held();
-  grow_reserve(path_, std::min(before + disk.free + disk.for_root, lent_from_ + but));
-  resize_reserve(path_, std::max(before, held() - but));
+  grow_reserve(path_, std::min(before + disk.free + disk.for_root, size_before_release_ + except));
+  resize_reserve(path_, std::max(before, held() - except));
 }
 
 void Reserve::require_room(Purpose purpose) {
   const Sizes sizes = measure();
   // Once the WAL no longer fits, there is nothing to protect, and delivery goes as far as it gets.
-  if (sizes.file <= begun_.file || (purpose != Purpose::append && !begun_.wal_fits())) return;
+  if (sizes.file <= at_begin_.file || (purpose != Purpose::append && !at_begin_.wal_fits())) return;
   std::int64_t needed = sizes.growth;
   if (purpose == Purpose::append) needed += sizes.to_deliver;
   if (purpose == Purpose::change) needed += sizes.to_work / 2;
@@ -209,7 +209,7 @@ void Reserve::require_room(Purpose purpose) {
 
 void Reserve::tend() noexcept {
   const bool outgrown = connection_.wal_pages() > covered_wal_pages_;
-  if (most_ == 0 || (tended_++ % kTendEvery != 0 && !low_ && !outgrown)) return;
+  if (max_reserve_ == 0 || (tended_++ % kTendEvery != 0 && !low_ && !outgrown)) return;
   if (outgrown) covered_wal_pages_ = 2 * connection_.wal_pages();
   try {
     // Other programs on the file may run no checkpoint, and the disk may be full before ours is due.
@@ -226,7 +226,7 @@ void Reserve::refill() {
   if (::geteuid() == 0) sizes.usable += disk_of(path_).for_root;  // The other writers may be root as well.
   const std::int64_t share = low_ ? sizes.room() / 2 + kSmallWal : kSmallestReserve + sizes.file / 2 + 2 * sizes.wal;
   const std::int64_t wanted =
-      (low_ && sizes.wal_fits() ? sizes.growth : 0) + std::min(most_ - most_ / 32, std::max(share, sizes.to_deliver));
+      (low_ && sizes.wal_fits() ? sizes.growth : 0) + std::min(max_reserve_ - max_reserve_ / 32, std::max(share, sizes.to_deliver));
   const std::int64_t now = held();
   const std::int64_t ample = wanted + wanted / 32;  // The margin saves a resize in each transaction.
   if (now < wanted) grow_reserve(path_, std::min(ample, sizes.usable));
@@ -236,9 +236,9 @@ void Reserve::refill() {
 bool Reserve::try_empty_wal(Duration wait_for_lock) {
   bool emptied = false;
   connection_.empty_wal(
-      wait_for_lock, [&] { lend(0); },
+      wait_for_lock, [&] { release_space(0); },
       [&] {
-        take_back();
+        reclaim_space();
         emptied = length_of(path_ + "-wal") < kKiB;
       });
   refill();

@@ -1,9 +1,10 @@
 #pragma once
-// Disk space that is reserved for delivery and upkeep.
+// Reserves disk space, so that events can still be delivered and purged when the disk is full.
 //
-// A WAL frees its space only once all of it is in the file, which has to grow for that. If the disk fills up before,
-// nothing in the store can be changed or even removed. So on a disk that is low, `PATH-reserve` holds what the next
-// checkpoint needs, and half of the rest, so that a WAL that another program writes into the other half still fits.
+// A WAL frees its space only after a checkpoint has copied all of it into the database file, which has to grow for
+// that. If the disk fills up first, nothing in the store can be changed or even deleted. So a file named `PATH-reserve`
+// occupies space that Waybill gives back when it needs it. On a disk that is low, it holds what the next checkpoint
+// needs and half of the remaining space, so that a WAL that another program writes into the other half still fits.
 
 #include <cstdint>
 #include <limits>
@@ -23,7 +24,7 @@ void release_reserve(const std::string& store, std::int64_t wanted);
 /// Frees space on a full disk for the WAL index, which even a reader needs. Call it with the real path before opening.
 void make_room_to_open(const std::string& store);
 
-/// How a bounded store divides what it can have of its disk. Sizes are in bytes.
+/// Divides the disk space that a bounded store can have between its file, its WAL and its reserve. Sizes are in bytes.
 class DiskShare {
  public:
   /// Looks at the disk of the store with this real path.
@@ -48,7 +49,9 @@ class DiskShare {
   std::int64_t to_work_{0};
 };
 
-/// Thread-confined. All its state is on the disk, so any number of processes may have one. Sizes are in bytes.
+/// Manages `PATH-reserve` around the write transactions of one connection: call begin(), then admit() before the commit
+/// or give_up() before a rollback, and tend() afterwards. Thread-confined. The reserve's state is on the disk, so any
+/// number of processes may have one of these. Sizes are in bytes.
 class Reserve {
  public:
   Reserve(Connection& connection, const SqliteOptions& options);
@@ -68,14 +71,14 @@ class Reserve {
   bool empty_wal();
 
   /// Returns whether, at begin(), there may have been too little space to deliver all pending events.
-  [[nodiscard]] bool is_scarce() const noexcept { return low_ && begun_.room() < begun_.to_deliver; }
+  [[nodiscard]] bool is_scarce() const noexcept { return low_ && at_begin_.room() < at_begin_.to_deliver; }
   /// Truncates a reason to the space there was at begin(). In its row, the reason takes the place of `owner`.
   [[nodiscard]] std::string reason_to_keep(std::string_view reason, std::string_view owner = {}) const;
   /// Announces that the transaction will lengthen so many rows, each of which may split its page.
-  void expect_rows(std::size_t rows) noexcept { begun_.to_deliver += static_cast<std::int64_t>(rows) * begun_.page; }
+  void expect_rows(std::size_t rows) noexcept { at_begin_.to_deliver += static_cast<std::int64_t>(rows) * at_begin_.page; }
   /// Returns how many pages the transaction may spend on work that can wait.
   [[nodiscard]] std::int64_t spare_pages() const noexcept {
-    return low_ ? begun_.room() / begun_.page / 8 : std::numeric_limits<std::int64_t>::max();
+    return low_ ? at_begin_.room() / at_begin_.page / 8 : std::numeric_limits<std::int64_t>::max();
   }
   [[nodiscard]] std::int64_t held() const;
 
@@ -95,19 +98,20 @@ class Reserve {
   void require_room(Purpose purpose);
   bool try_empty_wal(Duration wait_for_lock);
   void refill();
+  /// release_space() shrinks the reserve to `except` bytes. reclaim_space() grows it again, and leaves `except` bytes free.
   /// Call both under the write lock, or another writer could use up the space in between.
-  void lend(std::int64_t but);
-  void take_back(std::int64_t but = 0);
+  void release_space(std::int64_t except);
+  void reclaim_space(std::int64_t except = 0);
 
   Connection& connection_;
   const SqliteOptions& options_;
   Statements& outbox_;
   std::string path_;
-  std::int64_t most_;  ///< The limit beyond what the checkpoint needs, or 0 if there is no reserve.
+  std::int64_t max_reserve_;  ///< The limit beyond what the checkpoint needs, or 0 if there is no reserve.
   bool low_{false};
   bool drawn_{false};          ///< The running transaction uses the reserve.
-  std::int64_t lent_from_{0};  ///< The reserve's size before lend().
-  Sizes begun_;                ///< The size at the start is only measured on a disk that is low.
+  std::int64_t size_before_release_{0};  ///< The reserve's size before release_space().
+  Sizes at_begin_;  ///< The sizes at begin(). They are measured only on a disk that is low.
   std::uint64_t tended_{0};
   int covered_wal_pages_{128};  ///< A longer WAL needs a larger reserve.
 };

@@ -1,11 +1,12 @@
 #pragma once
-// How much more a bounded store's file may hold, by max_bytes and by its disk.
+// Works out how much more a bounded store's file may hold, given `max_bytes` and the free space on its disk. The
+// application's own tables may share the file, so their size is measured and taken into account.
 
 #include "sqlite/space/sqlite_reserve.hpp"
 
 namespace waybill::sqlite {
 
-/// Pages that one insert may take beside its own bytes (index splits).
+/// The bytes that one insert may need in addition to its own, because index pages split.
 inline constexpr std::int64_t kPageSlack = std::int64_t{16} * 4096;
 
 /// The part of max_bytes that the WAL may take; the file has the rest.
@@ -35,10 +36,11 @@ class Room {
   /// Leaves the disk so much more for the WAL of this transaction.
   void expect_wal(std::int64_t bytes) noexcept { wal_ = bytes; }
 
-  /// The application's tables count up to half of the file's share. Removing events would not help against more.
+  /// Returns the largest size that `max_bytes` allows. The application's tables count for at most half of the file's
+  /// share. If they are larger, the limit grows with them, since removing events would not help.
   [[nodiscard]] std::int64_t largest_by_limit() const noexcept;
   [[nodiscard]] std::int64_t largest_on_disk() const noexcept { return disk_.largest_file() - wal_; }
-  /// Returns the bytes that the file can still take under both.
+  /// Returns how many more bytes the file can take under both `max_bytes` and the disk's limit.
   [[nodiscard]] std::int64_t left() const;
   [[nodiscard]] std::int64_t application() const noexcept { return application_; }
   [[nodiscard]] const DiskShare& disk() const noexcept { return disk_; }

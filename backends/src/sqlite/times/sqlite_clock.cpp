@@ -33,8 +33,8 @@ class Waits final : public backends::StoredWaits {
                              {{"index", index}, {"status", number}, {"end", lease ? "lock_until" : "next_retry_time"}});
   }
 
-  Statement& add_place(Statement& look, const backends::WaitPlace& below) override {
-    return look.add(below.end, below.id);
+  Statement& add_place(Statement& query, const backends::WaitPlace& below) override {
+    return query.add(below.end, below.id);
   }
 
   Store& store_;

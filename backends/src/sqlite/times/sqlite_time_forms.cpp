@@ -25,14 +25,14 @@ constexpr std::int64_t kEndOfMicros = 253'402'300'800'000'000;  // Microseconds 
 constexpr std::int64_t kTicksTo1970 = 621'355'968'000'000'000;  // .NET counts 100 ns from the year 1.
 // Ticks end in the year 2100, which is 1990 in nanoseconds.
 constexpr std::int64_t kEndOfTicks = 662'380'416'000'000'000;
-constexpr std::int64_t kFewestTellingSeconds = 100'000'000;  // Less means "none", or comes from an unset clock.
+constexpr std::int64_t kSmallestUsableSample = 100'000'000;  // Less means "none", or comes from an unset clock.
 
 /// The format in which a value stores its time.
 struct TimeForm {
   enum class Unit { text, julian_days, seconds, millis, micros, nanos, ticks };
   Unit unit{Unit::text};
   bool real{false};
-  bool telling{true};  ///< The value can serve as a sample of its column's format.
+  bool is_usable_sample{true};  ///< The value can serve as a sample of its column's format.
   // The rest applies to texts.
   char date_mark{'-'};
   char separator{' '};
@@ -51,7 +51,7 @@ ReadTime time_of_count(std::int64_t count) {
   using Unit = TimeForm::Unit;
   const auto below = [&](std::int64_t end) { return count < end && count > -end; };
   const auto in = [&](Unit unit, std::int64_t micros) {
-    return ReadTime{Timestamp{Duration{micros}}, {.unit = unit, .telling = count >= kFewestTellingSeconds}};
+    return ReadTime{Timestamp{Duration{micros}}, {.unit = unit, .is_usable_sample = count >= kSmallestUsableSample}};
   };
   if (below(kEndOfSeconds)) return in(Unit::seconds, count * 1'000'000);
   if (below(kEndOfMillis)) return in(Unit::millis, count * 1000);
@@ -97,7 +97,7 @@ std::optional<Day> read_date(TextCursor& text, TimeForm& form) {
     if (text.skip(" ")) month = month_named(text.letters());
     if (!day && text.skip(" ")) day = text.number(1, 2);
     if (text.skip(" ")) year = text.number(4, 4);
-    form.telling = false;
+    form.is_usable_sample = false;
   }
   if (!year || !month || !day) return std::nullopt;
   const std::chrono::year_month_day date = std::chrono::year{*year} / *month / *day;
@@ -136,7 +136,7 @@ std::optional<ReadTime> time_of_text(std::string_view whole, const TimeZone& zon
   if (!day) return std::nullopt;
   read.time = *day;
   if (text.done()) {
-    read.form.telling = false;
+    read.form.is_usable_sample = false;
   } else {
     read.form.separator = text.rest().front();
     const bool parted = text.skip(" ") || text.skip("T") || text.skip("t");
@@ -223,7 +223,7 @@ void give_time_like(sqlite3_context* call, int count, sqlite3_value** values) {
   TimeForm form{.unit = sqlite3_value_int(values[2]) != 0 ? TimeForm::Unit::micros : TimeForm::Unit::text};
   for (int sample = 3; sample < count; ++sample) {
     const std::optional<ReadTime> read = time_of_value(values[sample], zone);
-    if (!read || !read->form.telling) continue;
+    if (!read || !read->form.is_usable_sample) continue;
     form = read->form;
     break;
   }

@@ -128,10 +128,10 @@ void write_times(Statements& statements, const Event& event) {
 bool put_due_times_in_units(Statements& statements, Timestamp now) {
   if (!is_by_a_set_clock(now)) return false;
   const std::int64_t second = now.time_since_epoch() / std::chrono::seconds{1};
-  Statement& look = statements.get(sql::sqlite::due_in_other_units);
-  look.add(second, kLastSecond, second * 1000, kLastSecond * 1000);
-  look.add(kFirstSecond * kNanosPerSecond, kLastSecond * kNanosPerSecond);
-  std::vector<Event> events = rows_of(look, read_times);
+  Statement& query = statements.get(sql::sqlite::due_in_other_units);
+  query.add(second, kLastSecond, second * 1000, kLastSecond * 1000);
+  query.add(kFirstSecond * kNanosPerSecond, kLastSecond * kNanosPerSecond);
+  std::vector<Event> events = rows_of(query, read_times);
   for (Event& event : events)
     if (put_in_units(event, now)) write_times(statements, event);
   return events.empty();

@@ -1,6 +1,9 @@
 #pragma once
-// Waybill's tables count microseconds, but other programs write seconds, milliseconds or nanoseconds into them. A
-// device with an unset clock writes numbers of the same size and means 1970; the row's other times tell which.
+// Corrects times that an application has written into Waybill's tables in the wrong unit.
+//
+// The tables count microseconds since 1970, but programs often write seconds, milliseconds or nanoseconds. The
+// magnitude alone does not prove that, because a device whose clock is not set writes equally small numbers and really
+// means 1970. The row's other times tell the two cases apart.
 
 #include "common/statements.hpp"
 #include "waybill/event.hpp"
