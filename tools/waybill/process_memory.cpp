@@ -1,3 +1,5 @@
+// Tunes the allocator and the threads' stacks for the `waybill` command, and returns unused memory to the system.
+
 #include "process_memory.hpp"
 
 #include <malloc.h>
@@ -64,11 +66,11 @@ std::vector<std::pair<void*, std::size_t>> unchanged_file_mappings() {
 }
 
 /// Releases memory once, when the process has come to rest after its start or after work.
-class RestWatch {
+class IdleMemoryReleaser {
  public:
   static constexpr timespec kInterval{10, 0};
 
-  void look() {
+  void release_if_idle() {
     rusage usage{};
     ::getrusage(RUSAGE_SELF, &usage);
     const auto time = std::chrono::seconds{usage.ru_utime.tv_sec + usage.ru_stime.tv_sec} +
@@ -114,9 +116,9 @@ void return_freed_memory_at_once() {
 
 int await_signal_and_release_memory(const sigset_t& signals) {
 #if defined(WAYBILL_SMALL) && defined(__GLIBC__)
-  static RestWatch watch;
-  const int signal = ::sigtimedwait(&signals, nullptr, &RestWatch::kInterval);
-  if (signal == -1 && errno == EAGAIN) watch.look();
+  static IdleMemoryReleaser watch;
+  const int signal = ::sigtimedwait(&signals, nullptr, &IdleMemoryReleaser::kInterval);
+  if (signal == -1 && errno == EAGAIN) watch.release_if_idle();
   return std::max(signal, 0);
 #else
   int signal = 0;

@@ -1,3 +1,5 @@
+// Decompresses the body of an HTTP request according to its Content-Encoding (gzip or deflate), within a size limit.
+
 #include "content_coding.hpp"
 
 #include <algorithm>

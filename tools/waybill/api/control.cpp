@@ -1,4 +1,4 @@
-// Lists the relays and the history of their routes, and pauses, resumes and probes destinations.
+// The HTTP API's endpoints that list relays and the history of their routes, and pause, resume and probe destinations.
 
 #include <algorithm>
 #include <array>

@@ -1,4 +1,5 @@
-// The role `read` sees subscriptions without their secrets. The role `manage` changes them, which is audited.
+// The HTTP API's endpoints under /api/v1/subscriptions. The role `read` sees subscriptions without their secrets. The
+// role `manage` changes them, and each change goes to the audit log.
 
 #include <algorithm>
 #include <array>
@@ -120,11 +121,11 @@ HttpResponse show_subscription(const Context& context, const Call& call) {
   return object_response(listed_subscription({.subscription = subscription_of_call(context, call)}, {}, call.caller));
 }
 
-/// The audit log gets `told` and the name.
+/// Writes the subscription's name and `audited` to the audit log, and answers with the saved subscription.
 HttpResponse answer_saved(const Context& context, const Call& call, std::string_view operation, const Saved& saved,
-                          const nlohmann::ordered_json& told = nlohmann::ordered_json::object()) {
+                          const nlohmann::ordered_json& audited = nlohmann::ordered_json::object()) {
   nlohmann::ordered_json line{{"subscription", saved.subscription.name}};
-  line.update(told);
+  line.update(audited);
   context.audit.tell({call.caller.name, operation, json_text(line), saved.changed ? 1U : 0U});
   nlohmann::ordered_json answer = subscription_json(saved.subscription, nullptr, SystemClock{}.now(), true);
   answer["changed"] = saved.changed;
@@ -135,13 +136,13 @@ HttpResponse answer_saved(const Context& context, const Call& call, std::string_
 /// The request's own words are left out, because a URL and a template may hold a secret.
 nlohmann::ordered_json audited_fields(const nlohmann::json& body, const SubscriptionManager::Secret& secret,
                                       const Subscription& subscription) {
-  auto told = nlohmann::ordered_json::object();
+  auto audited = nlohmann::ordered_json::object();
   const nlohmann::ordered_json fields = subscription_fields(subscription, false);
   for (const auto& [key, value] : fields.items())
-    if (key != "name" && body.contains(key)) told[key] = value;
-  if (body.contains("from")) told["from"] = body["from"];
-  if (secret) told["signed"] = !secret->empty();
-  return told;
+    if (key != "name" && body.contains(key)) audited[key] = value;
+  if (body.contains("from")) audited["from"] = body["from"];
+  if (secret) audited["signed"] = !secret->empty();
+  return audited;
 }
 
 HttpResponse add_subscription(const Context& context, const Call& call) {
@@ -200,9 +201,9 @@ HttpResponse test_subscription(const Context& context, const Call& call) {
   const std::string payload = body.contains("payload") ? body["payload"].dump() : kSamplePayload;
   const nlohmann::ordered_json result =
       sample_json(send_sample(subscription, payload, context.transports, context.destinations));
-  const nlohmann::ordered_json told{
+  const nlohmann::ordered_json audited{
       {"subscription", subscription.name}, {"to", shown_destination(subscription)}, {"outcome", result["outcome"]}};
-  context.audit.tell({call.caller.name, "subscriptions test", json_text(told), 0});
+  context.audit.tell({call.caller.name, "subscriptions test", json_text(audited), 0});
   return object_response(result);
 }
 

@@ -12,7 +12,7 @@
 namespace waybill::cli::api {
 namespace {
 
-constexpr std::size_t kSuggestedFrom = 10'000;  // Suggestions come from so many of the newest events.
+constexpr std::size_t kSuggestedFrom = 10'000;  // Suggestions come from this many of the newest events.
 constexpr std::size_t kMostTallied = 1000;      // Further values of a field are not counted.
 constexpr std::size_t kMostSuggested = 200;
 
@@ -61,7 +61,7 @@ HttpResponse answer_suggestions(const Context& context, const Call& call) {
   ValueTally channels;
   ValueTally aggregates;
   ValueTally reasons;
-  const auto count = [&](const Glance& event) {
+  const auto count = [&](const EventSummary& event) {
     if (!search.passes(event)) return true;
     types.add(event.event_type);
     topics.add(event.topic);

@@ -1,3 +1,5 @@
+// The driver of `waybill bench`: the table of all benchmarks ("measures"), the choice among them, and the run.
+
 #include "bench.hpp"
 
 #include <algorithm>

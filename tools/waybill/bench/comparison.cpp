@@ -1,3 +1,5 @@
+// Runs an A/B benchmark of Waybill ("ours") against the hand-written baseline ("naive"), in alternating turns.
+
 #include "comparison.hpp"
 
 #include <chrono>

@@ -1,5 +1,5 @@
 #pragma once
-// The state that all measures of a run share.
+// The state that all benchmarks ("measures") of one run of `waybill bench` share.
 
 #include <filesystem>
 #include <map>
@@ -55,11 +55,11 @@ struct Round {
   std::optional<Effort> naive;
 };
 
-/// Files with a long history, built on first use. They have finished rows, and if `crowded` also unfinished ones.
+/// Files with a long history, built on first use. They have finished rows, and optionally unfinished ones.
 struct History {
   std::filesystem::path ours;
   std::filesystem::path naive;
-  bool crowded{false};
+  bool with_unfinished{false};
 };
 
 /// Thread-confined.

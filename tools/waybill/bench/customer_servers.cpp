@@ -1,3 +1,6 @@
+// Two helper servers for the benchmark `customers`: a webhook receiver that can be slow or hang, and a TCP proxy that
+// counts the statements which a relay sends to its database.
+
 #include "customer_servers.hpp"
 
 #include <netdb.h>

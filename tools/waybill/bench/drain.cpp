@@ -1,3 +1,5 @@
+// The benchmark `drain`, which times a relay that delivers a whole backlog, with and without write-once.
+
 #include "drain.hpp"
 
 #include <chrono>

@@ -1,3 +1,5 @@
+// Turns SIGINT and SIGTERM into an exception, so that an interrupted benchmark still removes its files.
+
 #include "interrupt.hpp"
 
 #include <csignal>

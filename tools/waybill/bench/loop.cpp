@@ -1,3 +1,5 @@
+// Waybill's side of the benchmarks: it creates stores, and appends, claims and acknowledges events through the library.
+
 #include "loop.hpp"
 
 #include <algorithm>

@@ -1,5 +1,6 @@
 #pragma once
-// The work that both sides do: append events, claim them, and record them as delivered.
+// The work that both sides of a benchmark do, Waybill and the hand-written baseline: append events, claim them, and
+// record them as delivered.
 
 #include <cstddef>
 #include <filesystem>

@@ -1,3 +1,5 @@
+// Starts servers on free loopback ports for the benchmarks, and sends them requests with a minimal HTTP client.
+
 #include "loopback.hpp"
 
 #include <arpa/inet.h>

@@ -1,3 +1,5 @@
+// Starts the child processes and threads of a benchmark, and reads the CPU time, memory and I/O that they use.
+
 #include "process.hpp"
 
 #include <fcntl.h>

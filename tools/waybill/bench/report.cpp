@@ -1,3 +1,5 @@
+// Formats the results of `waybill bench` as a table or as JSON.
+
 #include "report.hpp"
 
 #include <array>

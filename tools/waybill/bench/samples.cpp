@@ -1,3 +1,5 @@
+// Generates the sample events of the benchmarks, reproducibly from a seed.
+
 #include "samples.hpp"
 
 #include <array>

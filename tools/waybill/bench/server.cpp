@@ -1,3 +1,5 @@
+// The part of a benchmark's database handling that MySQL and PostgreSQL share: naming, creating, filling and dropping.
+
 #include "server.hpp"
 
 #include <unistd.h>

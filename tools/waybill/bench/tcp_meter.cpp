@@ -1,3 +1,5 @@
+// Reads the kernel's counters for this process's TCP connections, for the benchmark of bytes on the wire.
+
 #include "tcp_meter.hpp"
 
 #include <linux/tcp.h>
@@ -31,7 +33,7 @@ TcpMeter::TcpMeter() {
   for (const auto& [inode, traffic] : open_connections()) older_.insert(inode);
 }
 
-void TcpMeter::look() {
+void TcpMeter::sample() {
   for (const auto& [inode, traffic] : open_connections())
     if (!older_.contains(inode)) counted_[inode] = traffic;
 }

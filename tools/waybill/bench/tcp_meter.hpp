@@ -17,8 +17,8 @@ struct TcpTraffic {
 class TcpMeter {
  public:
   TcpMeter();
-  /// Reads the counters of the open connections. What a connection carries after its last look() is missed.
-  void look();
+  /// Reads the counters of the open connections. What a connection carries after its last sample() is missed.
+  void sample();
   [[nodiscard]] TcpTraffic total() const;
 
  private:

@@ -1,3 +1,5 @@
+// Manages the temporary folder of a benchmark run, and describes the disk that it is on.
+
 #include "workspace.hpp"
 
 #include <fcntl.h>

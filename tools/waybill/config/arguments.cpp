@@ -1,3 +1,5 @@
+// Adds typed options (durations, counts, choices, times) to a CLI11 parser, and rewords CLI11's errors as sentences.
+
 #include "config/arguments.hpp"
 
 #include "config/time_spellings.hpp"

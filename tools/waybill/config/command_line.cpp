@@ -1,3 +1,5 @@
+// Keeps this process's arguments while hiding their secrets from `ps`, and spells commands for users to paste.
+
 #include "config/command_line.hpp"
 
 #include <algorithm>

@@ -1,3 +1,5 @@
+// Generates the completion scripts for bash, zsh and fish from the verbs' options.
+
 #include "config/completion.hpp"
 
 #include <string_view>

@@ -1,3 +1,6 @@
+// Reads the TOML file of `--config`. It checks the names of all keys, gives values to the options that have none yet,
+// and reads the sections that describe tables, routes, sources, subscriptions and stores.
+
 #include "config/config_file.hpp"
 
 #include <CLI/CLI.hpp>

@@ -19,7 +19,8 @@
 namespace waybill::cli {
 namespace {
 
-// This file keeps the names of variables without the prefix.
+// Gives options their values from environment variables such as WAYBILL_STORE. In this file, the names of variables
+// lack the prefix WAYBILL_.
 constexpr std::string_view kVariablePrefix = "WAYBILL_";
 
 /// These names have another meaning: what exec: hands to programs, what other parts read, what Kubernetes makes of a

@@ -1,3 +1,5 @@
+// Declares the flags that select events for `list`, `retry`, `cancel` and `replay`, and turns them into a Search.
+
 #include "config/filter.hpp"
 
 #include <algorithm>

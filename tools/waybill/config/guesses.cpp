@@ -1,3 +1,5 @@
+// "Did you mean" hints for verbs, flags, keys and URL schemes that Waybill does not have, but other programs do.
+
 #include "config/guesses.hpp"
 
 #include <CLI/CLI.hpp>

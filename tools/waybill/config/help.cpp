@@ -1,3 +1,5 @@
+// Builds the text of `--help` from the options that a verb has declared.
+
 #include "config/help.hpp"
 
 #include <algorithm>

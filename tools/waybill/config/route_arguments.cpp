@@ -1,3 +1,5 @@
+// Parses the routes of `--to [PATTERN=]URL`, and declares the flags for maintenance.
+
 #include "config/route_arguments.hpp"
 
 #include <CLI/CLI.hpp>

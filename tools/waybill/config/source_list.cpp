@@ -1,3 +1,6 @@
+// Turns the source URLs of the command line or the configuration file into sources for a relay: brokers, or the logs of
+// databases.
+
 #include "config/source_list.hpp"
 
 #include <algorithm>

@@ -1,3 +1,5 @@
+// Resolves `--store NAME` against the [[store]] sections of a configuration file, and makes a session for each store.
+
 #include "config/store_list.hpp"
 
 #include "waybill/redaction.hpp"

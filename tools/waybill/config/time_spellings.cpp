@@ -1,3 +1,5 @@
+// Parses the points in time that flags take: a date, a word such as `yesterday`, or a duration meaning "so long ago".
+
 #include "config/time_spellings.hpp"
 
 #include "output/text.hpp"

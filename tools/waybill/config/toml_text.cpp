@@ -1,3 +1,5 @@
+// Parses the configuration file's TOML, and adds the likely cause and a fix to each syntax error.
+
 #include "config/toml_text.hpp"
 
 #include <algorithm>

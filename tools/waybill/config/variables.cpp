@@ -1,3 +1,5 @@
+// Expands `${NAME}` and `${NAME:-default}` in a configuration file, from the environment or an env-file.
+
 #include "config/variables.hpp"
 
 #include <cctype>

@@ -1,3 +1,5 @@
+// Warns at startup of settings that are probably mistakes, such as a file of secrets that every user may read.
+
 #include "config/warnings.hpp"
 
 #include <sys/stat.h>

@@ -1,3 +1,5 @@
+// Finds the settings in a URL that weaken its security, such as certificate checks that are turned off.
+
 #include "config/weak_security.hpp"
 
 #include <algorithm>

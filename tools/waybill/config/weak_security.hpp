@@ -1,5 +1,6 @@
 #pragma once
-// Finds what undoes a URL's option of security. Such URLs were accepted once, so they are named and not refused.
+// Finds the settings that defeat a URL's security options. They give warnings and not errors, so that existing
+// configurations keep working.
 
 #include <string_view>
 #include <vector>

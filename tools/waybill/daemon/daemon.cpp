@@ -1,3 +1,6 @@
+// Signal handling for the verbs that keep running, such as `relay` and `serve`: stop on SIGINT and SIGTERM, reload on
+// SIGHUP, and reap orphaned processes. daemon.hpp has the rules.
+
 #include "daemon/daemon.hpp"
 
 #include <pthread.h>

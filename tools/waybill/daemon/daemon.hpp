@@ -1,5 +1,5 @@
 #pragma once
-// The life of a verb that keeps running: signals, reloads, orphans, and what the service manager hears.
+// The life cycle of a verb that keeps running: signals, reloads, orphaned processes, and notifications to systemd.
 
 #include <sys/types.h>
 
@@ -13,8 +13,8 @@
 
 namespace waybill::cli {
 
-/// Attends to a process's signals. For the main thread, and to be made before any other is started: it blocks the
-/// signals for good, so that one that comes in the middle of a reload waits for the next run.
+/// Handles the process's signals on the main thread. Create it before any other thread starts. It blocks the signals
+/// permanently, so one that arrives in the middle of a reload waits for the next run.
 ///
 /// SIGINT and SIGTERM end the run. SIGHUP ends it for a reload, when a file of read_settings() has changed and
 /// `--check` finds nothing wrong; else the log says why not. A SIGINT while the run ends (a second Ctrl-C) ends the
@@ -26,15 +26,15 @@ class Daemon {
   Daemon(const Daemon&) = delete;
   Daemon& operator=(const Daemon&) = delete;
 
-  /// Says that all is ready, and returns when the run has to end.
+  /// Reports that the process is ready, and blocks until a signal ends the run.
   void attend();
-  /// The same while `work` runs on another thread; `stop` makes that return, `stop_now` at once. Returns when it has,
-  /// or throws as it does.
+  /// Does the same while `work` runs on another thread. `stop` must make `work` return, and `stop_now` must do so at
+  /// once. Returns when `work` has returned, or rethrows its exception.
   void attend(const std::function<void()>& work, const std::function<void()>& stop,
               const std::function<void()>& stop_now);
   /// Ends the programs of exec:, and then the process without destructors, which would wait for work that hangs.
   [[noreturn]] void abandon(int status) const;
-  /// Once the work has ended: does not return when it ended for a reload alone.
+  /// Call it when the work has ended. If that was only for a reload, it runs the command again and does not return.
   void go_on() const;
 
  private:

@@ -1,3 +1,6 @@
+// Checks for `--check` whether the addresses to listen on are free, without taking them. An address that a running
+// waybill with the same verb holds is accepted too, since the new process will replace that one.
+
 #include "daemon/listen_check.hpp"
 
 #include <fcntl.h>

@@ -1,5 +1,5 @@
 #pragma once
-// `--check`: whether the verb could listen where it is told to, once the one that runs now has made way.
+// Checks for `--check` that the verb could listen at its addresses, once the instance that runs now has ended.
 
 #include <cstdint>
 #include <set>

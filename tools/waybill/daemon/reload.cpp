@@ -1,3 +1,6 @@
+// Reloads the configuration by executing the same command again in this process (execv). The texts of the old files are
+// passed along, so that the new run can roll back to them if it can't start.
+
 #include "daemon/reload.hpp"
 
 #include <spawn.h>
@@ -22,7 +25,8 @@
 namespace waybill::cli {
 namespace {
 
-/// This variable names a file in memory, because the texts hold secrets and may be too long for a variable.
+/// The environment variable with the descriptor of an in-memory file that holds the old texts. They are not in the
+/// variable itself, because they hold secrets and may be too long.
 constexpr const char* kHandoverVariable = "WAYBILL_RELOAD_FD";
 constexpr const char* kOwnProgram = "/proc/self/exe";
 

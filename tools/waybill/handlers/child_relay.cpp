@@ -1,3 +1,6 @@
+// Runs the relay as a child process of a service that has handlers (`waybill relay --handlers`). The two talk over the
+// child's standard input and output; see docs/contributing/handlers.md.
+
 #include "handlers/child_relay.hpp"
 
 #include <fcntl.h>
@@ -101,7 +104,7 @@ void add_zone_of_driver(const StartMessage& start, Session& session) {
 void require_no_other_relay(const RoutePattern& match, const Session& session) try {
   OpenContext context = session.open_context(OpenMode::read_only);
   context.log = nullptr;
-  // A relay of the opposite kind is a rival exactly if their routes overlap.
+  // A relay of the opposite kind conflicts with this one exactly if their routes overlap.
   for (const ListedRelay& other : listed_relays(*session.stores.open(session.common.store, context)))
     if (other.delivers() && are_rivals({.routes = {{"", match.to_string()}}, .write_once = !other.write_once}, other))
       throw ConfigError("the relay " + other.owner + " takes these events too; stop the handlers that run in the " +
@@ -137,7 +140,7 @@ int run_for_service(RelayArguments& arguments, Session& session, const std::func
   if (arguments.drain) require_no_other_relay(start.match, session);
   session.transports.add("service", service_entry(link, start.handlers.timeout));
   add_service_route(start, arguments, session);
-  arguments.beside = [&](const RelayService& relay) {
+  arguments.while_running = [&](const RelayService& relay) {
     link.send(object_text({{"kind", "ready"}, {"concurrency", start.handlers.concurrency}}));
     return status.serve(relay, session, [&](const std::string& line) { link.send(line); });
   };

@@ -1,3 +1,5 @@
+// Parses the first message of a service that runs this relay for its handlers. It names the store and the handlers.
+
 #include "handlers/start_message.hpp"
 
 #include <map>

@@ -1,3 +1,5 @@
+// Answers the status requests of a service with handlers with the health verdict, which the service's probes use.
+
 #include "handlers/status_answers.hpp"
 
 #include <future>

@@ -1,4 +1,5 @@
 #pragma once
+// The status endpoint of `waybill relay --handlers`, which the parent service asks over its pipe.
 
 #include <condition_variable>
 #include <functional>

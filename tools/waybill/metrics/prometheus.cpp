@@ -1,3 +1,5 @@
+// Collects the relay's counters and histograms, and writes metrics in Prometheus' text format.
+
 #include "metrics/prometheus.hpp"
 
 #include <algorithm>

@@ -1,3 +1,5 @@
+// Writes the Prometheus metrics of relays, routes and sources.
+
 #include "metrics/service_metrics.hpp"
 
 #include <algorithm>

@@ -1,3 +1,6 @@
+// Counts a store's events on a background thread, and serves the last result to the metrics and the dashboard. A count
+// can take long in a large store, so no request runs one itself.
+
 #include "metrics/store_figures.hpp"
 
 #include <sys/resource.h>
@@ -124,7 +127,7 @@ Duration StoreFigures::take_turn() {
   };
   const Duration begun = steady_time();
   const bool counts = begun >= count_again_ || !has_subscriptions();
-  look(counts);
+  refresh(counts);
   const Duration ended = steady_time();
   const Duration took = ended - begun;
   // One slow count does not show that counting is costly, but is not repeated at once either.
@@ -157,7 +160,7 @@ bool StoreFigures::puts_off_count() {
   return false;
 }
 
-void StoreFigures::look(bool counts_anew) noexcept {
+void StoreFigures::refresh(bool counts_anew) noexcept {
   std::string problem;
   try {
     if (store_ == nullptr) store_ = open_();

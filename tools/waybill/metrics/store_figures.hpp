@@ -71,7 +71,7 @@ class StoreFigures {
   [[nodiscard]] bool puts_off_count();
   [[nodiscard]] std::shared_ptr<const Figures> last_count() const;
   [[nodiscard]] Duration take_turn();
-  void look(bool counts_anew) noexcept;
+  void refresh(bool counts_anew) noexcept;
   void publish(std::shared_ptr<const Figures> figures);
   void recall();
   void remember();

@@ -1,3 +1,5 @@
+// Writes the Prometheus metrics of a store's subscriptions.
+
 #include "metrics/subscription_figures.hpp"
 
 #include <algorithm>

@@ -1,3 +1,5 @@
+// Derives the dashboard's activity for each minute from the differences between successive counts of the store.
+
 #include "metrics/timeline.hpp"
 
 #include <algorithm>

@@ -1,3 +1,5 @@
+// Counts, for the metrics, the HTTP requests that a server answers and the events that its store accepts or rejects.
+
 #include "metrics/traffic.hpp"
 
 #include <algorithm>

@@ -1,3 +1,5 @@
+// Answers the monitoring endpoints /metrics, /livez and /readyz.
+
 #include "metrics/watch_pages.hpp"
 
 #include "metrics/store_figures.hpp"

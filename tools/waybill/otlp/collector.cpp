@@ -1,3 +1,5 @@
+// Posts OTLP requests (traces or metrics) to an OpenTelemetry collector, with libcurl.
+
 #include "otlp/collector.hpp"
 
 #include <sys/socket.h>

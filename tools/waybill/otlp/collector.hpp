@@ -1,5 +1,5 @@
 #pragma once
-// Sends one signal to the collector over HTTP.
+// Sends one OpenTelemetry signal (traces or metrics) to a collector over HTTP.
 
 #include <curl/curl.h>
 

@@ -1,3 +1,6 @@
+// The background thread that exports spans and metrics to OpenTelemetry. Its queue is bounded, and spans that don't fit
+// are dropped, so a slow collector never delays a delivery.
+
 #include "otlp/exporter.hpp"
 
 #include <pthread.h>

@@ -1,3 +1,5 @@
+// Serializes spans and metrics as OTLP requests in JSON.
+
 #include "otlp/messages.hpp"
 
 #include <algorithm>

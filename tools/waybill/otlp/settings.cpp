@@ -1,3 +1,5 @@
+// Reads the OpenTelemetry settings from `--otlp` and from the standard OTEL_* environment variables.
+
 #include "otlp/settings.hpp"
 
 #include <unistd.h>

@@ -1,3 +1,5 @@
+// Finds the W3C trace context of an event, and decides whether its trace is sampled.
+
 #include "otlp/trace_context.hpp"
 
 #include <algorithm>

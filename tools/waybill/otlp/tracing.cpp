@@ -1,3 +1,6 @@
+// OpenTelemetry tracing: decorators for a store and a transport that record a span for each event which is appended,
+// claimed or delivered.
+
 #include "otlp/tracing.hpp"
 
 #include <algorithm>

@@ -1,3 +1,5 @@
+// Formats the health verdict as the output of a monitoring plug-in (one line with performance data), or as JSON.
+
 #include "output/check_report.hpp"
 
 #include <algorithm>

@@ -1,3 +1,5 @@
+// Prints the daily counts of events, as a table or as JSON.
+
 #include "output/daily.hpp"
 
 #include <nlohmann/json.hpp>

@@ -1,3 +1,5 @@
+// Prints the findings of `doctor` and `setup` as a table.
+
 #include "output/finding_table.hpp"
 
 #include "output/text.hpp"

@@ -1,3 +1,5 @@
+// Formats a store's health, its problems and the advice for them, for `waybill stats` and the HTTP API.
+
 #include "output/health_report.hpp"
 
 #include <algorithm>

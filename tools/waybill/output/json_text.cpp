@@ -1,3 +1,5 @@
+// Serializes JSON for the command's output, on one line and with invalid UTF-8 replaced.
+
 #include "output/json_text.hpp"
 
 #include <nlohmann/json.hpp>

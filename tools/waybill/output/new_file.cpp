@@ -1,3 +1,5 @@
+// Writes a small file, such as a key or a configuration, completely or not at all.
+
 #include "output/new_file.hpp"
 
 #include <fcntl.h>

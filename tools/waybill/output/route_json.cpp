@@ -1,3 +1,5 @@
+// Builds the JSON objects for relays, pauses and groups of failures that `--json` and the HTTP API return.
+
 #include "output/route_json.hpp"
 
 #include <algorithm>

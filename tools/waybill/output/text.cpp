@@ -1,3 +1,5 @@
+// Writes the command's standard output: plain lines, JSON lines and aligned tables, all safe for a terminal.
+
 #include "output/text.hpp"
 
 #include <unistd.h>

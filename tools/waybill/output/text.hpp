@@ -15,14 +15,14 @@ namespace waybill::cli {
 /// Writes to standard output. Errors are kept there and found by finish_output().
 void print(std::string_view text);
 void print_line(std::string_view text);
-/// A line of JSON: byte for byte, but a terminal gets escapes for what would steer it.
+/// Prints a line of JSON unchanged, except that on a terminal its control characters are escaped.
 void print_json_line(std::string_view json);
 /// Flushes. Throws std::runtime_error when something printed did not get out (full disk).
 void finish_output();
 
-/// A message as it may leave the program: one printable line, without the secrets of URLs.
+/// Returns a message that is safe to show: one printable line, without the secrets of URLs.
 [[nodiscard]] std::string safe_text(std::string_view text);
-/// At most `width` characters; cut text ends in "…".
+/// Shortens the text to at most `width` characters. Text that was cut ends in "…".
 [[nodiscard]] std::string cut_text(std::string_view text, std::size_t width);
 
 struct Column {

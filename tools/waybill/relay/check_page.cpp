@@ -1,3 +1,5 @@
+// Both ends of a relay's /check page: the response, and the client with which `waybill check --at` fetches it.
+
 #include "relay/check_page.hpp"
 
 #include "api/parameters.hpp"

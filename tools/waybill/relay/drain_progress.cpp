@@ -1,3 +1,5 @@
+// Shows a progress line in the terminal while `waybill relay --drain` runs.
+
 #include "relay/drain_progress.hpp"
 
 #include <unistd.h>
@@ -27,7 +29,7 @@ bool DrainProgress::suits(const Session& session, const ServiceOptions& options)
          (::isatty(STDOUT_FILENO) != 1 || std::none_of(store.routes.begin(), store.routes.end(), prints));
 }
 
-LogSink DrainProgress::beside(LogSink log) {
+LogSink DrainProgress::clearing_before(LogSink log) {
   return [sink = std::move(log)](LogLevel level, std::string_view line) {
     clear_progress();
     sink(level, line);

@@ -11,13 +11,13 @@
 
 namespace waybill::cli {
 
-/// While it lives, it writes one line on standard error over each second.
+/// While it lives, it redraws one line on standard error every second.
 class DrainProgress {
  public:
   /// Whether such a line can be shown: to a terminal, for one store, and not between other lines that scroll by.
   [[nodiscard]] static bool suits(const Session& session, const ServiceOptions& options);
   /// Returns a log that takes the line away before it writes.
-  [[nodiscard]] static LogSink beside(LogSink log);
+  [[nodiscard]] static LogSink clearing_before(LogSink log);
 
   DrainProgress(const RelayService& service, const Session& store);
   ~DrainProgress();

@@ -1,3 +1,5 @@
+// Implements `waybill relay --check`, which opens stores and destinations as a start would, but changes nothing.
+
 #include "relay/relay_check.hpp"
 
 #include "config/route_arguments.hpp"

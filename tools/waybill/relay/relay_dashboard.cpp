@@ -1,3 +1,5 @@
+// Serves a read-only dashboard and /check from inside a running relay.
+
 #include "relay/relay_dashboard.hpp"
 
 #include "daemon/reload.hpp"

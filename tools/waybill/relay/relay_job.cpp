@@ -1,3 +1,6 @@
+// Runs a RelayService for the verbs `relay`, `work` and `consume`: it builds the options, connects to the stores, and
+// keeps the service running until a signal ends it.
+
 #include "relay/relay_job.hpp"
 
 #include <sys/resource.h>
@@ -132,7 +135,7 @@ int attend(RelayService& service, const RelayArguments& arguments, const Watched
   RelayWatch watch{watched, arguments, observer};
   service.open(arguments.drain ? RelayService::Until::drained : RelayService::Until::stopped);
   watch.begin();
-  const std::shared_ptr<void> beside = arguments.beside ? arguments.beside(service) : nullptr;
+  const std::shared_ptr<void> while_running = arguments.while_running ? arguments.while_running(service) : nullptr;
   ServiceReport report;
   try {
     std::optional<DrainProgress> progress;
@@ -216,7 +219,8 @@ int run_relay(const RelayArguments& arguments, const Session& session) {
     std::signal(SIGPIPE, SIG_IGN);
     std::signal(SIGXFSZ, SIG_IGN);
   }
-  if (arguments.drain && DrainProgress::suits(session, options)) options.log = DrainProgress::beside(options.log);
+  if (arguments.drain && DrainProgress::suits(session, options))
+    options.log = DrainProgress::clearing_before(options.log);
   prepare_watch(options, arguments, *observer);
   auto service = std::make_unique<RelayService>(options, service_connectors(arguments, session.transports));
   // Both come before the Daemon, while Ctrl-C still ends the wait for a database.

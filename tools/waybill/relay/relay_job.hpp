@@ -26,7 +26,7 @@ struct RelayArguments {
   /// The function returns the sources of a store, and is empty if none are to run.
   std::function<std::vector<Source>(const Session&)> sources{};
   /// The function is called when the service is open, and its result lives until the run is over. It may be empty.
-  std::function<std::shared_ptr<void>(const RelayService&)> beside{};
+  std::function<std::shared_ptr<void>(const RelayService&)> while_running{};
   bool drain{false};
   bool fail_on_dead{false};
   bool check{false};

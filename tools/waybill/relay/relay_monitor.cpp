@@ -1,3 +1,5 @@
+// The HTTP endpoints of a relay's `--listen`: metrics, health probes, /check and the dashboard.
+
 #include "relay/relay_monitor.hpp"
 
 #include "config/source_list.hpp"

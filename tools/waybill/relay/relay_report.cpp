@@ -1,3 +1,5 @@
+// Prints a relay's summary when it ends, and chooses its exit status.
+
 #include "relay/relay_report.hpp"
 
 #include <cstdio>

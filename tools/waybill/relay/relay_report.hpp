@@ -1,5 +1,5 @@
 #pragma once
-// The last words of a service: its summary and its exit status.
+// The summary and the exit status of a service that has ended.
 
 #include <span>
 #include <string>

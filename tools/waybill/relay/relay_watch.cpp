@@ -1,3 +1,5 @@
+// Connects a running relay to its monitors: the metrics endpoint, OpenTelemetry, and systemd's watchdog.
+
 #include "relay/relay_watch.hpp"
 
 #include <algorithm>

@@ -1,5 +1,5 @@
 #pragma once
-// Those who watch a running service: Prometheus, OpenTelemetry and the service manager.
+// Connects a running service to its monitors: Prometheus, OpenTelemetry and the service manager (systemd).
 
 #include <memory>
 #include <span>

@@ -1,3 +1,6 @@
+// Authenticates HTTP requests by bearer token and checks their roles. A server without tokens instead refuses requests
+// that another site's page has made a browser send.
+
 #include "server/access.hpp"
 
 #include <openssl/crypto.h>

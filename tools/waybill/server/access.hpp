@@ -1,5 +1,5 @@
 #pragma once
-// Decides who may ask a server for what.
+// Authentication and authorization for the HTTP server: bearer tokens, and the roles that they grant.
 
 #include <array>
 #include <set>

@@ -1,3 +1,6 @@
+// Enforces the HTTP server's timeouts and its limit on connections. When all slots are taken and a client waits, it
+// closes the connection that eviction.hpp chooses.
+
 #include "server/connection_limiter.hpp"
 
 #include <sys/socket.h>
@@ -9,9 +12,9 @@
 namespace waybill::server {
 namespace {
 
-constexpr std::chrono::milliseconds kLookWithRoom{500};
-constexpr std::chrono::milliseconds kLookWhenFull{50};
-constexpr std::chrono::milliseconds kLookWithQueue{5};
+constexpr std::chrono::milliseconds kCheckIntervalWithRoom{500};
+constexpr std::chrono::milliseconds kCheckIntervalWhenFull{50};
+constexpr std::chrono::milliseconds kCheckIntervalWithQueue{5};
 constexpr std::chrono::seconds kLongPause{5};
 constexpr unsigned kFilesPerSlot = 3;  // A socket, a spool, and one for stores and destinations.
 
@@ -75,7 +78,9 @@ void ConnectionLimiter::watch() {
     has_long_queue_ = now - queue_since_.value_or(now) > kLongQueue;
     end_overdue(now);
     make_room(waiting, now);
-    changed_.wait_for(lock, waiting > 0 ? kLookWithQueue : is_full ? kLookWhenFull : kLookWithRoom);
+    changed_.wait_for(lock, waiting > 0 ? kCheckIntervalWithQueue
+                            : is_full   ? kCheckIntervalWhenFull
+                                        : kCheckIntervalWithRoom);
   }
 }
 

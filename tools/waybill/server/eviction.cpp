@@ -1,3 +1,5 @@
+// Chooses which connection a full HTTP server closes, so that slow clients (slowloris) can't lock others out.
+
 #include "server/eviction.hpp"
 
 #include <algorithm>

@@ -1,3 +1,5 @@
+// A minimal HTTP/1.0 client on plain sockets, for asking one of Waybill's own servers.
+
 #include "server/http_get.hpp"
 
 #include <netdb.h>

@@ -1,3 +1,6 @@
+// The HTTP server, on libmicrohttpd. One thread does all socket I/O. A request whose answer may block is suspended and
+// answered on a worker thread, so that it holds up no other connection.
+
 #include "server/http_server.hpp"
 
 #include <fcntl.h>

@@ -1,4 +1,5 @@
-// Apart from the server: ZeroMQ's endpoints are checked with it, also in a build without one.
+// Parses an address to listen on. It has a file of its own because a build without the HTTP server needs it too, for
+// ZeroMQ's endpoints.
 
 #include "server/http_server.hpp"
 #include "waybill/error.hpp"

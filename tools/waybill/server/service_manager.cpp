@@ -11,8 +11,8 @@
 
 namespace waybill::server {
 
-// A manager that does not listen holds nothing up. The protocol is one datagram, and sd_notify(3) promises that it
-// stays so: no reason to need libsystemd on a device.
+// Notifies systemd without blocking. The protocol is a single datagram, which sd_notify(3) promises to keep, so a
+// device needs no libsystemd for it.
 void tell_service_manager(std::string_view state) noexcept {
   const char* path = std::getenv("NOTIFY_SOCKET");
   sockaddr_un address{};

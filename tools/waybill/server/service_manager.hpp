@@ -1,5 +1,5 @@
 #pragma once
-// What systemd wants to hear from a service of Type=notify.
+// Sends the notifications that systemd expects from a service of Type=notify.
 
 #include <optional>
 #include <string_view>
@@ -8,9 +8,9 @@
 
 namespace waybill::server {
 
-/// `READY=1`, `STOPPING=1`, `WATCHDOG=1`, as sd_notify(3) lists them. Nothing happens when no manager asked for it.
+/// Sends a state such as `READY=1` or `WATCHDOG=1` (see sd_notify(3)). It does nothing if no manager asked for them.
 void tell_service_manager(std::string_view state) noexcept;
-/// The manager ends a service that has not said `WATCHDOG=1` for so long; nullopt: it does not watch.
+/// Returns how long the manager waits for `WATCHDOG=1` before it ends the service, or nullopt without a watchdog.
 [[nodiscard]] std::optional<Duration> watchdog_limit() noexcept;
 
 }  // namespace waybill::server

@@ -1,3 +1,5 @@
+// Opens the HTTP server's listening socket, and asks the kernel about its accept queue and its connections.
+
 #include "server/sockets.hpp"
 
 #include <netdb.h>

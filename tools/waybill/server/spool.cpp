@@ -1,3 +1,5 @@
+// Buffers the body of a request or a response, in memory up to a limit and then in a temporary file.
+
 #include "server/spool.hpp"
 
 #include <unistd.h>

@@ -1,5 +1,5 @@
 #pragma once
-// Stores for requests, which come on many threads.
+// A pool of store connections for the HTTP server, whose requests run on many threads.
 
 #include <chrono>
 #include <condition_variable>
@@ -21,8 +21,8 @@ class StorePool {
   using OpenRepository = std::function<std::unique_ptr<IEventRepository>()>;
   explicit StorePool(OpenRepository open) : open_(std::move(open)) {}
 
-  /// work(IEventRepository&). A store whose work threw is closed: it may be broken. Throws StorageError `busy` if all
-  /// stores stay in use for long.
+  /// Calls `work(IEventRepository&)` with a connection. If `work` throws, the connection is closed, since it may be
+  /// broken. Throws StorageError `busy` if all connections stay in use for long.
   template <class Work>
   auto use(Work work) {
     const Place place(*this);

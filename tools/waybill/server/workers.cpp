@@ -1,3 +1,5 @@
+// The thread pool on which the HTTP server runs handlers that may block.
+
 #include "server/workers.hpp"
 
 #include <utility>

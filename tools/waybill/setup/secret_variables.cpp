@@ -1,3 +1,5 @@
+// Moves the secrets out of the configuration that `waybill setup` writes, and into variables of an env-file.
+
 #include "setup/secret_variables.hpp"
 
 #include <algorithm>

@@ -1,3 +1,5 @@
+// Writes the commented TOML configuration that `waybill setup` produces.
+
 #include "setup/setup_text.hpp"
 
 #include <nlohmann/json.hpp>

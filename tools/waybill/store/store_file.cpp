@@ -1,3 +1,5 @@
+// Finds the path and the properties of a SQLite store's file from its URL, without opening it.
+
 #include "store/store_file.hpp"
 
 #ifdef WAYBILL_WITH_SQLITE

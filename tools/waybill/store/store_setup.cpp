@@ -1,3 +1,5 @@
+// Creates a store's tables for `init` and `--create-tables`, and checks for `--check` that the store could be opened.
+
 #include "store/store_setup.hpp"
 
 #include <fcntl.h>

@@ -1,3 +1,6 @@
+// Reads and shows the fields of a subscription by name. Flags, the HTTP API and the configuration file all use this one
+// table, so they accept the same values and hide the same secrets.
+
 #include "subscriptions/fields.hpp"
 
 #include <strings.h>
@@ -188,10 +191,10 @@ constexpr auto kSubscriptionFields = std::to_array<SubscriptionField>({
      [](const Subscription& one) { return ShownField(one.name); }},
     {"to", set_destination, [](const Subscription& one) { return ShownField(shown_destination(one)); }},
     {"from", [](const GivenField& /*value*/, Subscription& /*one*/) {}, nullptr},
-    glob_field<&Interest::channels>("channel"),
-    glob_field<&Interest::topics>("topic"),
-    glob_field<&Interest::event_types>("type"),
-    glob_field<&Interest::aggregate_types>("aggregate_type"),
+    glob_field<&SubscriptionFilter::channels>("channel"),
+    glob_field<&SubscriptionFilter::topics>("topic"),
+    glob_field<&SubscriptionFilter::event_types>("type"),
+    glob_field<&SubscriptionFilter::aggregate_types>("aggregate_type"),
     {"where", set_member_matches, member_matches_of},
     {"fields", set_chosen_members, [](const Subscription& one) { return text_or_null(url_option(one.to, "fields")); }},
     {"template", set_template, [](const Subscription& one) { return text_or_null(url_option(one.to, "template")); }},

@@ -1,3 +1,5 @@
+// Searches, sorts and pages the list of subscriptions, with those in trouble first.
+
 #include "subscriptions/listing.hpp"
 
 #include <algorithm>

@@ -1,3 +1,5 @@
+// Adds, changes and removes subscriptions and rotates their secrets, for both the command and the HTTP API.
+
 #include "subscriptions/manager.hpp"
 
 #include <unistd.h>

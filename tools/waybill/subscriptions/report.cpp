@@ -1,3 +1,5 @@
+// Prints subscriptions and their deliveries as text and as JSON, without their secrets.
+
 #include "subscriptions/report.hpp"
 
 #include <algorithm>

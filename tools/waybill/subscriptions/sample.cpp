@@ -1,3 +1,5 @@
+// Sends a made-up event to a subscription's destination, for `waybill subscriptions test` and the HTTP API.
+
 #include "subscriptions/sample.hpp"
 
 #include <algorithm>
@@ -14,7 +16,7 @@ namespace {
 constexpr Duration kSampleDeadline = std::chrono::seconds{15};
 constexpr Duration kLongestSample = std::chrono::seconds{30};
 
-/// A text that the first glob matches.
+/// Returns a text that the first glob matches.
 std::string sample_text(const std::vector<std::string>& globs, const char* otherwise) {
   if (globs.empty()) return otherwise;
   std::string text;
@@ -22,8 +24,8 @@ std::string sample_text(const std::vector<std::string>& globs, const char* other
   return text;
 }
 
-/// Topic and channel are such as it wants, as they may be part of the address. The type never is: no receiver must
-/// take it for a real order.
+/// Makes an event with a topic and a channel that the subscription wants, since they may be part of its address. The
+/// type is never a real one, so that no receiver takes the sample for a real order.
 Event sample_event(const Subscription& subscription, const std::string& payload, Timestamp now) {
   if (!nlohmann::json::accept(payload)) throw ConfigError("payload: is no JSON");
   Event event;

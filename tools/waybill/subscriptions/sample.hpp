@@ -24,7 +24,7 @@ struct SampleResult {
 [[nodiscard]] SampleResult send_sample(const Subscription& subscription, const std::string& payload,
                                        const TransportRegistry& transports, const AllowedDestinations& allowed);
 
-/// What a relay would make of such an answer.
+/// Says in words what a relay would do after such an answer.
 [[nodiscard]] std::string sample_verdict(const SampleResult& result);
 [[nodiscard]] nlohmann::ordered_json sample_json(const SampleResult& result);
 

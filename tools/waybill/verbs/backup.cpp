@@ -1,4 +1,4 @@
-// `waybill backup` and `waybill restore`.
+// The verbs `waybill backup` and `waybill restore`, which copy a store to a file and back.
 
 #include "waybill/backends/backup.hpp"
 

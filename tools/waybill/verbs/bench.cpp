@@ -1,4 +1,4 @@
-// `waybill bench`: tools/waybill/bench measures, this reads the flags.
+// The verb `waybill bench`. This file reads its flags; the benchmarks are in tools/waybill/bench.
 
 #include "bench/bench.hpp"
 

@@ -1,4 +1,5 @@
-// `waybill consume`: a broker's messages or a database's log into the store, or through its inbox.
+// The verb `waybill consume`, which copies a broker's messages or the rows in a database's log into the store, or
+// passes them through the store's inbox. It also shows and changes the position in a log.
 
 #include <CLI/CLI.hpp>
 #include <atomic>

@@ -1,4 +1,4 @@
-// `waybill pause`, `resume`, `try` and `who`.
+// The verbs that control running relays: `pause`, `resume`, `try` (probe a destination now) and `who` (list relays).
 
 #include "verbs/control.hpp"
 

@@ -1,4 +1,4 @@
-// `waybill doctor`: is the store as it should be?
+// The verb `waybill doctor`, which runs diagnostic checks on a store and prints each finding with its advice.
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
@@ -200,9 +200,9 @@ class Examination {
   }
 
   /// A store that fails gives an error under each name, and the other checks go on.
-  void guarded(std::initializer_list<const char*> names, bool counts, const std::function<void()>& look) {
+  void guarded(std::initializer_list<const char*> names, bool counts, const std::function<void()>& run_check) {
     try {
-      look();
+      run_check();
     } catch (const StorageError& error) {
       for (const char* name : names) add(failure(name, error, session_), counts);
     }

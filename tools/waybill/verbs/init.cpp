@@ -1,4 +1,5 @@
-// `waybill init`: the tables.
+// The verb `waybill init`, which creates a store's tables or brings them up to date. It can also print the schema or
+// the planned changes instead.
 
 #include <nlohmann/json.hpp>
 

@@ -1,4 +1,4 @@
-// `waybill keygen`: keys for ZeroMQ's encryption.
+// The verb `waybill keygen`, which makes the keys for ZeroMQ's encryption.
 
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>

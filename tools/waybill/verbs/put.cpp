@@ -1,4 +1,4 @@
-// `waybill put`: events in, from a file or a pipe.
+// The verb `waybill put`, which reads events from a file or a pipe and appends them to the store in batches.
 
 #include <unistd.h>
 

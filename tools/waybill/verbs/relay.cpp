@@ -1,4 +1,4 @@
-// `waybill relay` and `waybill work`: their options.
+// The verbs `waybill relay` and `waybill work`. This file declares their options; relay/relay_job.cpp runs them.
 
 #include <CLI/CLI.hpp>
 

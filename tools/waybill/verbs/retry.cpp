@@ -1,4 +1,4 @@
-// `waybill retry`, `cancel` and `send`: what an operator does by hand, by number or filter.
+// The verbs `waybill retry`, `cancel` and `send`, with which an operator changes events, chosen by number or by filter.
 
 #include <unistd.h>
 

@@ -1,4 +1,4 @@
-// `waybill rollup`: the counts behind `waybill stats --daily`.
+// The verb `waybill rollup`, which updates the daily counts that `waybill stats --daily` shows.
 
 #include <unistd.h>
 

@@ -1,4 +1,5 @@
-// `waybill setup`: from two URLs to a configuration file.
+// The verb `waybill setup`. Given the URLs of a database and a destination, it inspects both and writes a configuration
+// file.
 
 #include <algorithm>
 #include <cstdlib>

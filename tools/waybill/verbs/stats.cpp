@@ -1,4 +1,4 @@
-// `waybill stats`: how many events are where.
+// The verb `waybill stats`, which counts a store's events by status and shows the state of its routes and sources.
 
 #include <CLI/CLI.hpp>
 #include <algorithm>

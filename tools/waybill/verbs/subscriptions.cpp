@@ -1,4 +1,5 @@
-// `waybill subscriptions`: adds, changes, lists, pauses, tests and removes them, while relays run.
+// The verb `waybill subscriptions`, which adds, changes, lists, pauses, tests and removes subscriptions while relays
+// run.
 
 #include "verbs/subscriptions.hpp"
 

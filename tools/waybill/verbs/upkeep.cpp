@@ -58,7 +58,7 @@ struct Upkeep {
 constexpr Upkeep kArchive{"archive", "archived", Removal::archive, &IEventUpkeep::archive};
 constexpr Upkeep kPurge{"purge", "purged", Removal::purge, &IEventUpkeep::purge};
 
-int tell_what_is_due(const Upkeep& upkeep, IStoreCare* care, Timestamp before, const Session& session) {
+int tell_what_is_due(const Upkeep& upkeep, IStoreMaintenance* care, Timestamp before, const Session& session) {
   if (care == nullptr) throw ConfigError("--dry-run needs a SQLite or MySQL store");
   const std::size_t count = care->count_due(upkeep.removal, before, SIZE_MAX);
   if (session.common.json)

@@ -1,4 +1,4 @@
-// `waybill urls`: the stores and transports of this build, out of their own tables.
+// The verb `waybill urls`, which lists the URL schemes and options of this build's stores and transports.
 
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>

@@ -1,3 +1,5 @@
+// A plain MySQL connection for `waybill bench`, used by the hand-written baseline and to set up test databases.
+
 #include "baselines/mysql_client.hpp"
 
 #include <stdexcept>

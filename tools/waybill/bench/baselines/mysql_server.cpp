@@ -1,4 +1,5 @@
-// A run's databases on a MySQL or MariaDB server.
+// The MySQL and MariaDB side of `waybill bench`: it creates and drops a run's databases, and reads the server's
+// counters.
 
 #include <unistd.h>
 

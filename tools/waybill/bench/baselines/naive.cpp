@@ -1,3 +1,5 @@
+// The baseline that `waybill bench` compares against on SQLite: an outbox loop as one would write it by hand.
+
 #include "baselines/naive.hpp"
 
 #include <algorithm>

@@ -1,3 +1,5 @@
+// The baseline that `waybill bench` compares against on MySQL: an outbox loop as one would write it by hand.
+
 #include "baselines/naive_mysql.hpp"
 
 #include <optional>

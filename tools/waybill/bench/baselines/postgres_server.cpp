@@ -1,4 +1,4 @@
-// A run's schemas on a PostgreSQL server, and the baseline there.
+// The PostgreSQL side of `waybill bench`: it creates and drops a run's schemas, and has the hand-written baseline loop.
 
 #include <unistd.h>
 

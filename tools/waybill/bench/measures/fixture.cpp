@@ -1,3 +1,5 @@
+// Fills SQLite files with up to millions of rows by SQL, for the benchmarks that need a large table.
+
 #include "measures/fixture.hpp"
 
 #include <chrono>
@@ -93,26 +95,26 @@ void fill(const std::filesystem::path& file, const Rows& rows) {
   sync_file(file);
 }
 
-const History& history_of(Context& context, bool crowded) {
+const History& history_of(Context& context, bool with_unfinished) {
   const Sizes& sizes = context.sizes;
   constexpr std::uint64_t kBytesPerRow = 1000;  // The size includes index entries, both WALs and a margin.
   std::uint64_t number = 1;
   if (!context.history) {
-    context.workspace.require_room(2 * kBytesPerRow * (sizes.finished + (crowded ? sizes.pending : 0)));
+    context.workspace.require_room(2 * kBytesPerRow * (sizes.finished + (with_unfinished ? sizes.pending : 0)));
     History files{context.new_store("history-ours"), context.workspace.fresh("history-naive")};
     NaiveLoop::create(files.naive);
     context.history = files;
     add_everywhere(context, {RowKind::finished, number, sizes.finished}, "finished");
   }
   number += sizes.finished;
-  if (crowded && !context.history->crowded) {
+  if (with_unfinished && !context.history->with_unfinished) {
     context.workspace.require_room(2 * kBytesPerRow * sizes.pending);
     add_everywhere(context, {RowKind::dead, number, sizes.dead}, "dead");
     number += sizes.dead;
     add_everywhere(context, {RowKind::future, number, sizes.future}, "future");
     number += sizes.future;
     add_everywhere(context, {RowKind::pending, number, sizes.pending}, "pending");
-    context.history->crowded = true;
+    context.history->with_unfinished = true;
   }
   return *context.history;
 }

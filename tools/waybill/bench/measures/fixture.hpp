@@ -29,7 +29,7 @@ struct Rows {
 /// Adds the rows without a journal, so a failure ruins the file, and syncs it. Throws Interrupted after a signal.
 void fill(const std::filesystem::path& file, const Rows& rows);
 
-/// Returns the files with Sizes::finished rows. With `crowded` they also have pending, dead and future ones.
-[[nodiscard]] const History& history_of(Context& context, bool crowded);
+/// Returns the files with Sizes::finished rows. With `with_unfinished` they also have pending, dead and future ones.
+[[nodiscard]] const History& history_of(Context& context, bool with_unfinished);
 
 }  // namespace waybill::bench

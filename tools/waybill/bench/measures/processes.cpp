@@ -28,8 +28,9 @@ struct Contention {
 
 /// Runs a relay beside a process that appends without pause. `open_relay` returns a function that does one step, stores
 /// the milliseconds of its claim in its argument, and returns the number of claimed events.
-Contention beside_writer(int seconds, const std::function<std::unique_ptr<Loop>()>& open_writer,
-                         const std::function<std::function<std::size_t(double&)>()>& open_relay, std::uint64_t first) {
+Contention run_against_writer(int seconds, const std::function<std::unique_ptr<Loop>()>& open_writer,
+                              const std::function<std::function<std::size_t(double&)>()>& open_relay,
+                              std::uint64_t first) {
   Shared<WriterState> shared;
   Child writer([&] {
     const auto loop = open_writer();
@@ -73,7 +74,7 @@ Contention our_contention(const Context& context, const std::filesystem::path& f
       return result.claimed.events.size();
     };
   };
-  return beside_writer(context.sizes.contention_seconds, open_writer, open_relay, first);
+  return run_against_writer(context.sizes.contention_seconds, open_writer, open_relay, first);
 }
 
 Contention naive_contention(const Context& context, const std::filesystem::path& file, std::uint64_t first) {
@@ -90,7 +91,7 @@ Contention naive_contention(const Context& context, const std::filesystem::path&
       return events.size();
     };
   };
-  return beside_writer(context.sizes.contention_seconds, open_writer, open_relay, first);
+  return run_against_writer(context.sizes.contention_seconds, open_writer, open_relay, first);
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// Simulates a month of a store's life with the Janitor that `relay` and `serve` use, under a clock that jumps.
+// Simulates a month of a store's life with the retention cleaner of `relay` and `serve`, under a clock that jumps.
 
 #include <algorithm>
 #include <atomic>
@@ -40,14 +40,15 @@ void write_and_deliver(OurLoop& loop, Samples& samples, std::size_t events) {
 }
 
 /// Takes the write lock every millisecond of a pass and writes nothing, so that all of its time is waiting.
-void pass_beside_a_writer(Janitor& janitor, IEventRepository& writer, std::vector<double>& waits_ms) {
+void pass_beside_a_writer(RetentionCleaner& janitor, IEventRepository& writer, std::vector<double>& waits_ms) {
   auto pass = std::async(std::launch::async, [&] { return janitor.pass(); });
   do {
     const auto begun = std::chrono::steady_clock::now();
     (void)writer.replace_note("bench", "never said", "");
     waits_ms.push_back(1e3 * seconds_since(begun));
   } while (pass.wait_for(std::chrono::milliseconds{1}) != std::future_status::ready);
-  if (const JanitorReport report = pass.get(); !report.errors.empty()) throw StorageError(report.errors.front());
+  if (const RetentionCleanerReport report = pass.get(); !report.errors.empty())
+    throw StorageError(report.errors.front());
   check_interrupt();
 }
 
@@ -81,7 +82,7 @@ void measure_retention(Context& context) {
   const Retention retention{std::chrono::days{kDaysInOutbox} + kBetweenPasses / 2,
                             std::chrono::days{kDaysKept} + kBetweenPasses / 2};
   // The janitor's pauses are cut short. That saves most of the time, and shortens none of the measured waits.
-  Janitor janitor(*kept, {retention, "bench", kBetweenPasses}, [](Duration) {
+  RetentionCleaner janitor(*kept, {retention, "bench", kBetweenPasses}, [](Duration) {
     std::this_thread::sleep_for(std::chrono::microseconds{200});
     return !interrupted();
   });

@@ -25,7 +25,7 @@ class MeteredTransport final : public ITransport {
 
   [[nodiscard]] std::vector<Outcome> deliver(std::span<const Event> events, Duration budget) override {
     std::vector<Outcome> outcomes = inner_->deliver(events, budget);
-    meter_.look();
+    meter_.sample();
     return outcomes;
   }
   [[nodiscard]] ISender* window_sender() override {
@@ -40,7 +40,7 @@ class MeteredTransport final : public ITransport {
     Sender(ISender& inner, TcpMeter& meter) : ForwardingSender(inner), meter_(meter) {}
     void advance(IWindow& window, Duration wait) override {
       ForwardingSender::advance(window, wait);
-      meter_.look();
+      meter_.sample();
     }
 
    private:
