@@ -51,7 +51,7 @@ void CallMessage::add(const Event& event) {
   const auto null = [&] { events_ += "null,"; };
   const auto number = [&](auto value) { (events_ += std::to_string(value)) += ','; };
   events_ += events_.empty() ? "[" : ",[";
-  text(fitted(event.event_no));  // It has to fit into the inbox.
+  text(truncate_with_hash(event.event_no));  // It has to fit into the inbox.
   text(event.event_type);
   text(attribute("eventsource", attribute("source")));
   text(event.aggregate_type);

@@ -30,7 +30,7 @@ bool is_cloudevent(const JsonFields& fields) {
   return !has("event_no") && (has("specversion") || (has("source") && has("type")));
 }
 
-/// Refuses an object like {"events":[…]}, rather than guess which array holds the events and what the other keys mean.
+/// Refuses an object like {"events":[…]}, rather than guess which array is meant and what the other keys say.
 void refuse_wrapper(const JsonFields& fields) {
   for (const auto& [key, value] : fields)
     if (const EventColumn* column = column_named(key); column != nullptr && column->required) return;

@@ -17,7 +17,7 @@
 namespace waybill::brokers::redis {
 
 /// Sentinel demotes an old primary well within this time. One that is still a primary then has only lost a replica.
-inline constexpr std::chrono::seconds kLongestDoubt{30};
+inline constexpr std::chrono::seconds kLongestFailover{30};
 
 /// Returns the value of a line `NAME:VALUE` in an answer to INFO, or an empty text.
 [[nodiscard]] inline std::string_view info_field(std::string_view info, std::string_view name) {
@@ -58,7 +58,7 @@ struct Primary {
                   .syncs = count("sync_full") + count("sync_partial_ok")};
   for (const std::string_view line : detail::split_at('\n', info))
     if (line.starts_with("slave") && line.find("state=online") != std::string_view::npos)
-      ++(silence_of_replica(line) < kLongestDoubt ? primary.replicas : primary.silent);
+      ++(silence_of_replica(line) < kLongestFailover ? primary.replicas : primary.silent);
   // The backlog outlasts the last replica by an hour. A promoted node has one from its time as a replica.
   const bool is_only_promoted = primary.syncs == 0 && count("second_repl_offset") > 0;
   primary.had_replicas = count("repl_backlog_active") == 1 && !is_only_promoted;
@@ -90,12 +90,12 @@ struct Observation {
 struct Recollection {
   std::int64_t replicas{0};  ///< The number of its replicas when it was last trusted.
   /// The observation that last suggested a failover. The wait starts again whenever it changes.
-  std::optional<Observation> doubted{};
-  std::chrono::steady_clock::time_point doubted_since{};
+  std::optional<Observation> suspicious{};
+  std::chrono::steady_clock::time_point suspicious_since{};
 };
 
 /// Returns what suggests that the primary is being replaced, or an empty text.
-[[nodiscard]] inline std::string sign_of_failover(const Observation& seen, std::int64_t replicas_before) {
+[[nodiscard]] inline std::string evidence_of_failover(const Observation& seen, std::int64_t replicas_before) {
   const Primary& primary = seen.primary;
   if (seen.rival != Rival::none) return "another of the URL's hosts is a primary too";
   if (primary.replicas < replicas_before)
@@ -114,13 +114,13 @@ struct Recollection {
   // Events have waited for a silent replica already, and it is no news when Redis drops it.
   const std::int64_t silent = std::exchange(seen.primary.silent, 0);
   const bool has_waited = silent > 0 && seen.rival == Rival::none && seen.primary.replicas + silent >= known.replicas;
-  const std::string evidence = sign_of_failover(seen, known.replicas);
-  if (!evidence.empty() && std::exchange(known.doubted, seen) != seen) known.doubted_since = now;
-  if (has_waited) known.doubted_since = now - kLongestDoubt;
-  if (!evidence.empty() && now - known.doubted_since < kLongestDoubt)
+  const std::string evidence = evidence_of_failover(seen, known.replicas);
+  if (!evidence.empty() && std::exchange(known.suspicious, seen) != seen) known.suspicious_since = now;
+  if (has_waited) known.suspicious_since = now - kLongestFailover;
+  if (!evidence.empty() && now - known.suspicious_since < kLongestFailover)
     return evidence + ", so a failover may be under way; events wait until that ends, or for " +
-           std::to_string(kLongestDoubt.count()) + "s";
-  if (evidence.empty()) known.doubted.reset();
+           std::to_string(kLongestFailover.count()) + "s";
+  if (evidence.empty()) known.suspicious.reset();
   known.replicas = seen.primary.replicas;
   return {};
 }
