@@ -1,3 +1,5 @@
+// Gives options their values from environment variables such as WAYBILL_STORE.
+
 #include "config/environment.hpp"
 
 #include <unistd.h>
@@ -19,8 +21,7 @@
 namespace waybill::cli {
 namespace {
 
-// Gives options their values from environment variables such as WAYBILL_STORE. In this file, the names of variables
-// lack the prefix WAYBILL_.
+// In this file, the names of variables lack the prefix WAYBILL_.
 constexpr std::string_view kVariablePrefix = "WAYBILL_";
 
 /// These names have another meaning: what exec: hands to programs, what other parts read, what Kubernetes makes of a

@@ -1,3 +1,5 @@
+// Sends systemd the notifications of a service of Type=notify, and reads the interval of its watchdog.
+
 #include "server/service_manager.hpp"
 
 #include <sys/socket.h>
