@@ -1,4 +1,7 @@
-// The claims of a write-once connection.
+// The half of write_once::Connection that hands events to the relay. Each call of claim() goes one of two ways:
+// - Without a partition lease, or while the relay must claim, exchange_as_usual() passes the call on to the store.
+// - Otherwise claim_in_held_partitions() alternates between choosing new events, which writes nothing, and a real claim
+//   that is restricted to "timed" events, which are retries and delayed events.
 
 #include <algorithm>
 
@@ -22,17 +25,18 @@ void rescan_within(ClaimResult& result, Duration wait) {
 
 ClaimResult Connection::claim(const ClaimRequest& request) {
   std::optional<ExchangeResult> usual = exchange_as_usual({}, request);
-  ClaimResult result = usual ? std::move(usual->claimed) : claim_in_share(request);
+  ClaimResult result = usual ? std::move(usual->claimed) : claim_in_held_partitions(request);
   if (request.probe && !result.events.empty()) leave_routes_that_are_down();
   return result;
 }
 
 ExchangeResult Connection::exchange(std::span<const Settlement> settlements, const ClaimRequest& request) {
-  const bool has_chosen = is_any_chosen(settlements);
+  const bool has_chosen = has_write_once_event(settlements);
   if (!has_chosen)
     if (std::optional<ExchangeResult> usual = exchange_as_usual(settlements, request)) return std::move(*usual);
   ExchangeResult result{settle(settlements), {}};
-  // An event whose row is unchanged would come again with the same token, and the caller would take that for settled.
+  // Don't claim in the same call if an event was released or fenced. Its row is unchanged, so it would come back with
+  // the same token, and the caller would mistake it for the one that was just settled.
   for (std::size_t at = 0; has_chosen && at < settlements.size(); ++at)
     if (settlements[at].command == Command::release || result.settled[at] == SettleStatus::fenced)
       result.claimed.more = true;
@@ -50,47 +54,49 @@ void Connection::leave_routes_that_are_down() {
   shared_->leave_routes_that_are_down(*inner_);
 }
 
-Flight* Connection::flight_of(const Token& token) const {
-  const auto found = underway_.flights.find(token.id);
-  return found != underway_.flights.end() && found->second.token == token ? &found->second : nullptr;
+InFlightEvent* Connection::flight_of(const Token& token) const {
+  const auto found = active_work_.flights.find(token.id);
+  return found != active_work_.flights.end() && found->second.token == token ? &found->second : nullptr;
 }
 
-bool Connection::is_any_chosen(std::span<const Settlement> settlements) const {
+bool Connection::has_write_once_event(std::span<const Settlement> settlements) const {
   const auto locked = lock();
   return std::any_of(settlements.begin(), settlements.end(), [&](const Settlement& one) {
     return flight_of(one.token) != nullptr || answers_.contains(one.token.id);
   });
 }
 
-// A usual claim goes by the rows, and would take those that are delivered or in flight without their saying so.
+// A usual claim sees only the rows. It is not safe while some rows say pending although their events are delivered or
+// in flight, because it would take those events again.
 bool Connection::may_claim_as_usual(const ClaimRequest& request) const {
-  return !underway_.unwritten.oldest() &&
-         std::none_of(underway_.flights.begin(), underway_.flights.end(), [&](const auto& one) {
+  return !active_work_.unwritten.oldest() &&
+         std::none_of(active_work_.flights.begin(), active_work_.flights.end(), [&](const auto& one) {
            const EventKeys& keys = one.second.keys;
-           return one.second.is_open() && accepts(request.routes, keys.publish_channel, keys.topic);
+           return one.second.is_unclaimed() && accepts(request.routes, keys.publish_channel, keys.topic);
          });
 }
 
 bool Connection::must_claim(Timestamp time) const {
-  return shared_->must_claim() || is_recent(crowded_at_, time, kCrowdedFor);
+  return shared_->must_claim() || is_recent(head_of_line_blocked_at_, time, kClaimFallbackPeriod);
 }
 
-/// Returns nullopt, and has done nothing but keep the lease, if new events are to be taken without a claim.
+/// Passes the settlements and the claim on to the store. If new events are to be taken without a claim instead, it only
+/// maintains the lease and returns nullopt.
 std::optional<ExchangeResult> Connection::exchange_as_usual(std::span<const Settlement> settlements,
                                                             ClaimRequest request) {
   auto locked = lock();
   const Timestamp time = now();
   ClaimRestriction restriction{.note = shared_->lease.note_name()};
   const std::size_t route = shared_->route_of(request);
-  std::optional<std::string> unheld = shared_->keep_lease(*inner_, request, time);
-  if (!unheld && must_claim(time) && !may_claim_as_usual(request)) {
+  std::optional<std::string> unleased_note = shared_->maintain_lease(*inner_, request, time);
+  if (!unleased_note && must_claim(time) && !may_claim_as_usual(request)) {
     locked.unlock();
-    claim_flights(Duration{0});
+    claim_in_flight_rows(Duration{0});
     locked.lock();
-    unheld = shared_->keep_lease(*inner_, request, now());
+    unleased_note = shared_->maintain_lease(*inner_, request, now());
   }
-  if (unheld) {
-    restriction.allows = [&unheld](std::string_view note) { return note == *unheld; };
+  if (unleased_note) {
+    restriction.allows = [&unleased_note](std::string_view note) { return note == *unleased_note; };
   } else {
     request.partitions.bits &= shared_->lease.held(route).bits;
     if (!must_claim(time) || request.partitions.bits == 0 || !may_claim_as_usual(request)) return std::nullopt;
@@ -99,11 +105,11 @@ std::optional<ExchangeResult> Connection::exchange_as_usual(std::span<const Sett
     restriction = shared_->fenced(Scope::all, std::move(needed));
   }
   request.restriction = &restriction;
-  underway_.usual_claims.push_back(&request.routes);
+  active_work_.usual_claims.push_back(&request.routes);
   const auto end_claim = [&] {
     locked.lock();
-    std::erase(underway_.usual_claims, &request.routes);
-    shared_->queue.outdate();
+    std::erase(active_work_.usual_claims, &request.routes);
+    shared_->queue.mark_stale();
   };
   locked.unlock();
   ExchangeResult result;
@@ -114,27 +120,29 @@ std::optional<ExchangeResult> Connection::exchange_as_usual(std::span<const Sett
     throw;
   }
   end_claim();
-  shared_->note_taken(request, result.claimed, time);
+  shared_->record_claim(request, result.claimed, time);
   if (std::any_of(settlements.begin(), settlements.end(),
                   [](const Settlement& one) { return is_failure(one.command); }))
-    underway_.claimed_at.clear();
+    active_work_.claimed_at.clear();
   remember_claimed(request, result.claimed, time);
-  if (!unheld && !shared_->lease.held(route).all()) rescan_within(result.claimed, WriteOnce::Shared::kLeaseLook);
-  result.claimed.limited = !unheld && !shared_->lease.share(route).is_whole;
+  if (!unleased_note && !shared_->lease.held(route).all())
+    rescan_within(result.claimed, WriteOnce::Shared::kLeaseCheckInterval);
+  result.claimed.limited = !unleased_note && !shared_->lease.share(route).is_whole;
   return result;
 }
 
-// Without this, the followers of a usual claim would look stuck, and crowd the worker into one usual claim after
-// another.
+// Remembers which aggregates a usual claim has just taken. Without this, their later events would look stuck to the
+// next choice, which would report head-of-line blocking and cause one usual claim after another.
 void Connection::remember_claimed(const ClaimRequest& request, const ClaimResult& result, Timestamp time) {
   if (request.ordering != Ordering::aggregate || shared_->must_claim()) return;
-  if (underway_.claimed_at.size() > kMostRemembered) underway_.claimed_at.clear();
+  if (active_work_.claimed_at.size() > kMostRemembered) active_work_.claimed_at.clear();
   for (const Event& event : result.events)
-    underway_.claimed_at[aggregate_hash(event.aggregate_type, event.aggregate_id)] = time;
+    active_work_.claimed_at[aggregate_hash(event.aggregate_type, event.aggregate_id)] = time;
 }
 
-// Timed and new events take turns, and never share a batch: its events must have one replay position.
-ClaimResult Connection::claim_in_share(ClaimRequest request) {
+// Returns events from the partitions that the relay holds. Timed and new events take turns and never share a batch,
+// because the events of a batch must have one replay position.
+ClaimResult Connection::claim_in_held_partitions(ClaimRequest request) {
   auto locked = lock();
   const std::size_t route = shared_->route_of(request);
   // The workers of all routes share one list, which would otherwise be made anew for each.
@@ -148,12 +156,12 @@ ClaimResult Connection::claim_in_share(ClaimRequest request) {
   ClaimResult timed = is_timed_turn ? claim_timed(request) : ClaimResult{};
   if (took_timed_) return timed;
 
-  bool has_looked = is_timed_turn && request.partitions.bits != 0;
-  ClaimResult result = choose(request, listed, has_looked);
+  bool has_read_store = is_timed_turn && request.partitions.bits != 0;
+  ClaimResult result = choose(request, listed, has_read_store);
   locked.lock();
   const bool has_timed = shared_->queue.first_due().has_value();
-  if (!shared_->lease.held(route).all()) rescan_within(result, WriteOnce::Shared::kLeaseLook);
-  if (underway_.unwritten.has_locked()) rescan_within(result, kLongestLockedPause);
+  if (!shared_->lease.held(route).all()) rescan_within(result, WriteOnce::Shared::kLeaseCheckInterval);
+  if (active_work_.unwritten.has_locked()) rescan_within(result, kLongestLockedPause);
   result.limited = result.limited || !shared_->lease.share(route).is_whole;
   locked.unlock();
   if (!result.events.empty() || !result.dead.empty()) {
@@ -162,8 +170,9 @@ ClaimResult Connection::claim_in_share(ClaimRequest request) {
   }
   if (has_timed && !is_timed_turn) timed = claim_timed(request);
   if (took_timed_) return timed;
-  // Without a look at the store, wait_for_work() would report the same commits again and again.
-  if (!has_looked) (void)table_.list_new({.limit = 1});
+  // wait_for_work() reports commits since the last claim or list. Without a list here, it would report the same commits
+  // again and again.
+  if (!has_read_store) (void)table_.list_new({.limit = 1});
   result.more = result.more || timed.more;
   result.next_due = timed.next_due;
   if (timed.rescan_in) rescan_within(result, *timed.rescan_in);
@@ -185,11 +194,13 @@ ClaimResult Connection::claim_timed(ClaimRequest request) {
   result.more = result.more || took_timed_;
   result.at_rest = false;
   locked.lock();
-  shared_->note_taken(request, result, *timed_at_);
+  shared_->record_claim(request, result, *timed_at_);
   return result;
 }
 
-ClaimResult Connection::choose(const ClaimRequest& request, Partitions listed, bool& has_looked) {
+// Takes new events from the queue and registers them as in flight. The returned events look claimed, but their rows are
+// unchanged.
+ClaimResult Connection::choose(const ClaimRequest& request, Partitions listed, bool& has_read_store) {
   ClaimResult result;
   auto locked = lock();
   const std::size_t route = shared_->route_of(request);
@@ -199,31 +210,34 @@ ClaimResult Connection::choose(const ClaimRequest& request, Partitions listed, b
   const Timestamp sent = shared_->position_time(table_, time);
   if (std::exchange(full_scan_, request.full_scan) != request.full_scan) shared_->queue.forget();
   Choice choice =
-      must_claim(time) ? Choice{.waits = true} : shared_->queue.choose(*inner_, request, listed, underway_, time);
-  has_looked = has_looked || choice.listed;
-  if (choice.crowded) shared_->crowded_at = crowded_at_ = time;
+      must_claim(time) ? Choice{.waits = true} : shared_->queue.choose(*inner_, request, listed, active_work_, time);
+  has_read_store = has_read_store || choice.listed;
+  if (choice.head_of_line_blocked) shared_->head_of_line_blocked_at = head_of_line_blocked_at_ = time;
   const CommandInput input{Command::claim, sent, request.owner, 0, request.lease, {}, {}};
   for (Event& event : choice.events) {
     const Completion completion{event.id, fingerprint_of_number(event.event_no, event.version), sent};
     if (!apply(event, input)) choice.needs_claim = true;
     event.update_time = sent;
-    underway_.flights.emplace(event.id, Flight{EventKeys(event), route, token_of(event), completion, this});
+    active_work_.flights.emplace(event.id, InFlightEvent{EventKeys(event), route, token_of(event), completion, this});
   }
   result.events = std::move(choice.events);
   result.more = choice.more;
   result.limited = choice.waits;
   if (choice.waits) result.rescan_in = choice.waits_for_own ? kSearchInterval : kShortWait;
-  shared_->is_behind = result.events.size() == request.limit || choice.more || (choice.waits && !choice.crowded);
-  shared_->note_taken(request, result, time);
+  shared_->is_behind =
+      result.events.size() == request.limit || choice.more || (choice.waits && !choice.head_of_line_blocked);
+  shared_->record_claim(request, result, time);
   if (result.events.empty()) return result;
-  // An event that kills its relay must use up its attempts, which only a lease that runs out counts.
+  // The previous holder of the partitions may have been crashed by one of these events. Such an event must use up its
+  // attempts, and only an expired claim counts as an attempt, so the first batch after a takeover is claimed.
   const bool follows_crash = std::exchange(takeovers_, shared_->takeovers) != shared_->takeovers;
   locked.unlock();
   if (follows_crash || choice.needs_claim) claim_chosen(request, result);
   return result;
 }
 
-/// Replaces the chosen events by the same ones with a claim in their rows.
+/// Claims the rows of the chosen events, and replaces the events in `result` by the claimed ones. If a row can't be
+/// claimed, the later events of its aggregate are released again, so that they don't overtake it.
 void Connection::claim_chosen(const ClaimRequest& request, ClaimResult& result) {
   std::vector<std::int64_t> ids;
   ids.reserve(result.events.size());
@@ -233,7 +247,7 @@ void Connection::claim_chosen(const ClaimRequest& request, ClaimResult& result) 
     std::map<std::uint64_t, std::int64_t> gaps;
     std::vector<Settlement> behind_gaps;
     for (const std::int64_t id : ids) {
-      Flight& flight = underway_.flights.at(id);
+      InFlightEvent& flight = active_work_.flights.at(id);
       if (flight.claimed) {
         flight.token = *flight.claimed;
         flight.replaced = false;
@@ -243,7 +257,7 @@ void Connection::claim_chosen(const ClaimRequest& request, ClaimResult& result) 
       }
       gaps.emplace(flight.keys.aggregate, id);
       shared_->queue.give_back(id, flight.keys);
-      underway_.flights.erase(id);
+      active_work_.flights.erase(id);
     }
     return behind_gaps;
   };
@@ -276,16 +290,17 @@ ClaimResult Connection::claim_listed(std::vector<std::int64_t> ids, const std::s
   std::vector needed(shared_->lease.routes(), Partitions{0});
   std::map<std::int64_t, EventKeys> chosen;
   // At a stop, another connection may give back the events of a worker that is stuck.
-  std::erase_if(ids, [&](std::int64_t id) { return !underway_.flights.contains(id); });
+  std::erase_if(ids, [&](std::int64_t id) { return !active_work_.flights.contains(id); });
   if (ids.empty()) return {};
   for (const std::int64_t id : ids) {
-    const Flight& flight = underway_.flights.at(id);
+    const InFlightEvent& flight = active_work_.flights.at(id);
     chosen.emplace(id, flight.keys);
     needed[flight.route].bits |= flight.keys.partition().bits;
   }
   ClaimRestriction restriction = shared_->fenced(Scope::listed, std::move(needed));
   locked.unlock();
-  // An event that has got such an id since may be another relay's, which would deliver it too, or follow other events.
+  // A row's id may have been reused since the choice. The new event could belong to another relay, or have to wait for
+  // other events, so the row is taken only if its keys are unchanged.
   restriction.is_meant = [&chosen](const Event& row) { return chosen.at(row.id) == EventKeys(row); };
   restriction.ids = std::move(ids);
   ClaimRequest request;
@@ -296,9 +311,9 @@ ClaimResult Connection::claim_listed(std::vector<std::int64_t> ids, const std::s
   ClaimResult result = inner_->claim(request);
   locked.lock();
   for (const Event& event : result.events) {
-    const auto found = underway_.flights.find(event.id);
-    if (found == underway_.flights.end()) continue;
-    Flight& flight = found->second;
+    const auto found = active_work_.flights.find(event.id);
+    if (found == active_work_.flights.end()) continue;
+    InFlightEvent& flight = found->second;
     flight.claimed = token_of(event);
     flight.replaced = flight.completion.fingerprint != fingerprint_of_number(event.event_no, event.version - 1LL);
   }

@@ -1,7 +1,4 @@
 #pragma once
-// A connection that hands out new events without claiming them. All else is left to the store's own claim: retries,
-// delayed events, rows that need repair, and whatever stands behind very many events that can't be taken. An event
-// that fails or takes long is claimed then, and settled as any other.
 
 #include "relay/running.hpp"
 #include "waybill/forwarding_repository.hpp"
@@ -9,6 +6,19 @@
 
 namespace waybill::write_once {
 
+/// A decorator of one store connection that implements write-once delivery. Thread-confined; the connections of one
+/// relay coordinate through WriteOnce::Shared.
+///
+/// An ordinary ("usual") claim writes each row twice: once to claim it and once to record the outcome. This class
+/// answers claim() with new events that it has only read, and writes each row once, after the delivery has succeeded.
+/// What keeps other relays away from those events is the relay's lease on their partitions. The Relay above this class
+/// can't tell the difference.
+///
+/// Only the common case takes the short path. Retries, delayed events, rows that need repair, and events that stand
+/// behind very many blocked ones are left to the store's own claim. If an event fails or takes long, its row is claimed
+/// at that point and is then settled like any other, so the rules for attempts and dead events exist only once.
+///
+/// Delivery stays at least once: until a success is in its row or in a delivery record, a crash repeats the event.
 class Connection final : public ForwardingRepository {
  public:
   Connection(std::unique_ptr<IEventRepository> store, WriteOnce mode)
@@ -23,57 +33,64 @@ class Connection final : public ForwardingRepository {
   [[nodiscard]] const WriteOnce* write_once() const override { return &mode_; }
 
  private:
-  /// The settlements of one call, by what has to be done for them. The numbers are their places in the call.
-  struct Sorted {
-    std::vector<std::pair<Completion, std::size_t>> delivered{};  ///< They are in the order of their positions.
-    std::vector<std::size_t> unclaimed{};  ///< Their rows must be claimed, so that they can be settled as usual.
+  /// The settlements of one call, grouped by what has to be done for them. The numbers are their indexes in the call.
+  struct SettlementGroups {
+    /// Successes of unclaimed events, in the order of their replay positions.
+    std::vector<std::pair<Completion, std::size_t>> delivered{};
+    /// Failures and postponements of unclaimed events. Their rows must be claimed before they can be settled.
+    std::vector<std::size_t> unclaimed{};
+    /// Settlements that the store handles itself, mostly because their rows are claimed already.
     std::vector<std::size_t> usual{};
-    std::vector<std::int64_t> never_begun{};  ///< The ids of noted flights that turn out to have been waiting.
+    /// The ids of events that were reported as cancelled too late, but turn out never to have been sent.
+    std::vector<std::int64_t> never_begun{};
   };
 
   [[nodiscard]] std::unique_lock<std::mutex> lock() const { return std::unique_lock(shared_->mutex); }
   void leave_routes_that_are_down();
-  [[nodiscard]] Flight* flight_of(const Token& token) const;
-  [[nodiscard]] bool is_any_chosen(std::span<const Settlement> settlements) const;
+  [[nodiscard]] InFlightEvent* flight_of(const Token& token) const;
+  [[nodiscard]] bool has_write_once_event(std::span<const Settlement> settlements) const;
   [[nodiscard]] bool may_claim_as_usual(const ClaimRequest& request) const;
   [[nodiscard]] bool must_claim(Timestamp time) const;
   std::optional<ExchangeResult> exchange_as_usual(std::span<const Settlement> settlements, ClaimRequest request);
-  ClaimResult claim_in_share(ClaimRequest request);
+  ClaimResult claim_in_held_partitions(ClaimRequest request);
   ClaimResult claim_timed(ClaimRequest request);
-  ClaimResult choose(const ClaimRequest& request, Partitions listed, bool& has_looked);
+  ClaimResult choose(const ClaimRequest& request, Partitions listed, bool& has_read_store);
   void claim_chosen(const ClaimRequest& request, ClaimResult& result);
   ClaimResult claim_listed(std::vector<std::int64_t> ids, const std::string& owner);
   void remember_claimed(const ClaimRequest& request, const ClaimResult& result, Timestamp time);
 
-  void claim_flights(Duration least_age);
-  void mark_unclaimed(std::span<const std::int64_t> ids);
-  void note_cancelled_under_way();
-  void give_way();
+  void claim_in_flight_rows(Duration least_age);
+  void inspect_unclaimed_rows(std::span<const std::int64_t> ids);
+  void report_cancelled_in_flight();
+  void yield_partitions();
 
-  Sorted sort(std::span<const Settlement> settlements);
-  void write_delivered(std::span<const Settlement> settlements, const Sorted& sorted);
+  SettlementGroups group_settlements(std::span<const Settlement> settlements);
+  void write_delivered(std::span<const Settlement> settlements, const SettlementGroups& groups);
   bool write_some_records();
-  [[nodiscard]] bool may_run_ahead(std::size_t events, Timestamp time) const;
-  std::vector<SettleStatus> settle_as_usual(std::span<const Settlement> settlements, const Sorted& sorted);
-  void claim_failed(std::span<const Settlement> settlements, Sorted& sorted);
+  [[nodiscard]] bool may_defer_row_writes(std::size_t events, Timestamp time) const;
+  std::vector<SettleStatus> settle_as_usual(std::span<const Settlement> settlements, const SettlementGroups& groups);
+  void claim_failed(std::span<const Settlement> settlements, SettlementGroups& groups);
   void log_changed(std::size_t events) const;
-  /// Ends the settlement's flight, unless its row is locked. Call it with the lock.
+  /// Remembers the result for settle() to return, and ends the event's flight unless its row is locked. The caller must
+  /// hold the mutex.
   void answer(const Settlement& settlement, SettleStatus status);
 
-  /// The relay measures kLongestWait with its stopwatch, and the store's clock may be a little behind that.
-  static constexpr Duration kLongFlight = kLongestWait - std::chrono::milliseconds{200};
-  /// At 32 bytes each, they keep a relay's memory within tens of megabytes.
+  /// An event that is in flight for this long gets its row claimed. The value is a little below kLongestWait, because
+  /// the relay measures that with its stopwatch, and the store's clock may be slightly behind.
+  static constexpr Duration kSlowDeliveryAge = kLongestWait - std::chrono::milliseconds{200};
+  /// The default limit of unwritten events. At 32 bytes each, they keep a relay's memory within tens of megabytes.
   static constexpr std::size_t kMostUnwritten = 500'000;
 
   const WriteOnce mode_;
   WriteOnce::Shared* const shared_{&mode_.shared()};
   IWriteOnceTable& table_{*inner_->write_once_table()};
-  Underway& underway_{shared_->underway};
+  ActiveWork& active_work_{shared_->active_work};
   const std::size_t most_unwritten_{
       shared_->options.most_unwritten.value_or(inner_->store_traits().file.empty() ? kMostUnwritten : 0)};
-  /// What became of settlements, by event id, until a call of settle() has returned it. A call that fails is repeated.
+  /// The results of settlements that settle() has not returned yet, by event id. If settle() throws halfway, the caller
+  /// repeats the call, and the settlements that are listed here must not be applied a second time.
   std::unordered_map<std::int64_t, SettleStatus> answers_;
-  std::optional<Timestamp> crowded_at_;
+  std::optional<Timestamp> head_of_line_blocked_at_;
   std::optional<Timestamp> timed_at_;
   bool took_timed_{false};  ///< The last claim took timed events, so new ones have the next turn.
   std::uint64_t takeovers_{0};

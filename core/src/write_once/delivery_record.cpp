@@ -20,7 +20,7 @@ using detail::parse_number;
 constexpr std::string_view kRecordFormat = "1";
 constexpr int kRecordBase = 36;
 
-void append_short(std::string& text, std::int64_t number) {
+void append_base36(std::string& text, std::int64_t number) {
   std::array<char, 16> digits{};
   text.append(digits.data(), std::to_chars(digits.data(), digits.data() + digits.size(), number, kRecordBase).ptr);
 }
@@ -32,10 +32,10 @@ std::string record_text(const Record& record) {
   for (const Completion& event : record) {
     text += ' ';
     if (event.id - last != 1) {
-      append_short(text, event.id - last);
+      append_base36(text, event.id - last);
       text += ':';
     }
-    append_short(text, event.fingerprint);
+    append_base36(text, event.fingerprint);
     last = event.id;
   }
   return text;
@@ -94,7 +94,8 @@ std::vector<RecordName> record_names(IEventRepository& store) {
   return names;
 }
 
-// A record's first row stands for all, so that a count reads no record's text. Relays finish rows in that order.
+// Only the first row of each record is checked, so that counting needs no record's text. Relays finish the rows in that
+// order.
 std::vector<RecordName> pending_record_names(IEventRepository& store) {
   const std::vector<RecordName> names = record_names(store);
   std::vector<RecordName> pending;
@@ -177,7 +178,8 @@ std::optional<Timestamp> recorded_delivery(IEventRepository& store, const Event&
   return std::nullopt;
 }
 
-// An event moves from its record to the note, so looking in that order misses none.
+// The event is first in a delivery record and later in the list of late cancels. Reading them in that order can't miss
+// it.
 bool is_cancelled_too_late(IEventRepository& store, const Event& event) try {
   if (event.publish_status != Status::cancelled) return false;
   Event as_read = event;

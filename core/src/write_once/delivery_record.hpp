@@ -1,8 +1,12 @@
 #pragma once
-// A delivery record is a note that names delivered events whose rows are still pending. Losing one repeats these
-// events. Its name is `delivered SENT.FIRST_ID COUNT`, so that counts need no values, and its value is
-// `1 DELIVERED EVENT…`. Times are microseconds. An event is its fingerprint, after `DISTANCE:` if its id is not the
-// next one; both are in base 36.
+// During a burst, a write-once relay puts off updating the rows of delivered events. It saves a delivery record
+// instead: one metadata entry that names the delivered events of one claim, whose rows still say pending. That is much
+// cheaper than updating each row, and is enough to keep a restarted relay from sending the events again. If a record is
+// lost, its events are delivered a second time.
+//
+// The entry's name is `delivered SENT.FIRST_ID COUNT`, so the events can be counted without reading any value. Its
+// value is `1 DELIVERED EVENT…`, where 1 is the format's version. Times are in microseconds. Each EVENT is the event's
+// fingerprint, preceded by `DISTANCE:` unless its id is the previous id plus one. Both numbers are in base 36.
 
 #include <span>
 #include <string>
@@ -12,42 +16,48 @@
 
 namespace waybill::write_once {
 
-/// Events of one claim, which have the same times and ascending ids. It is never empty.
+/// The delivered events of one claim. They have the same times and ascending ids. A stored record is never empty.
 using Record = std::vector<Completion>;
 
+/// The name of a record's metadata entry, and the facts that are encoded in that name.
 struct RecordName {
   std::string text;
   Position first;
   std::uint64_t events{0};
 };
 
-/// One transaction writes about so many rows of records.
+/// One transaction updates about this many of the rows that records name.
 inline constexpr std::size_t kRowsPerWrite = 1000;
 
 [[nodiscard]] std::string name_of(const Record& record);
-/// Saves them in one commit if the store can, and else in their order.
+/// Saves the records in one commit if the store supports that, and otherwise one by one in the given order.
 void save_records(IEventRepository& store, std::span<const Record> records);
 /// Returns the names of the store's records, the earliest first.
 [[nodiscard]] std::vector<RecordName> record_names(IEventRepository& store);
-/// Leaves out the records whose rows somebody else has finished.
+/// Like record_names(), but leaves out the records whose rows somebody else has finished.
 [[nodiscard]] std::vector<RecordName> pending_record_names(IEventRepository& store);
 /// Returns no events if the record is gone or can't be read. It writes nothing.
 [[nodiscard]] Record read_record(IEventRepository& store, const RecordName& name);
-/// Returns no events if the record is gone. One that can't be read is erased, so that its events are delivered again.
+/// Like read_record(), but erases a record that can't be parsed, so that its events are delivered again.
 [[nodiscard]] Record load_record(IEventRepository& store, const RecordName& name);
 
 struct Completed {
   std::vector<SettleStatus> statuses{};
-  std::size_t changed{0};  ///< So many are fenced.
+  /// The number of statuses that are `fenced`, because others have changed the row.
+  std::size_t changed{0};
 };
-/// Calls IWriteOnceTable::complete(), and notes the events that were cancelled too late.
+/// Marks the events' rows as succeeded with IWriteOnceTable::complete(), and lists those that were cancelled meanwhile
+/// as late cancels.
 [[nodiscard]] Completed complete(IEventRepository& store, std::span<const Completion> events, bool purge);
 
 struct Written {
-  std::vector<Record> locked{};  ///< What is left of the records, because others have locked these rows.
-  std::size_t changed{0};        ///< So many rows were no longer the new events that had been delivered.
+  /// The parts of the records that remain unwritten, because other transactions have locked their rows.
+  std::vector<Record> locked{};
+  /// The number of rows that others had changed or removed since the delivery.
+  std::size_t changed{0};
 };
-/// Writes the rows of the records, and then replaces the records by what is left of them.
+/// Marks the rows of the records as succeeded, and then erases the records. Events whose rows are locked are kept in
+/// shorter records.
 [[nodiscard]] Written write_records(IEventRepository& store, std::span<const Record* const> records, bool purge);
 
 }  // namespace waybill::write_once

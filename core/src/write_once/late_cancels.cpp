@@ -10,7 +10,8 @@
 namespace waybill::write_once {
 namespace {
 
-/// One cancel may overtake the windows of all workers. So many take about 200 kB.
+/// The list keeps this many events, about 200 kB. It is that long because one cancel may hit all events that all
+/// workers have in flight.
 constexpr std::size_t kMostLateCancels = 10'000;
 constexpr std::size_t kIdsPerQuery = 500;
 
@@ -38,7 +39,7 @@ void replace_late_cancels(IEventQueries& store, const std::set<std::int64_t>& id
       text += (text.empty() ? "" : " ") + std::to_string(id) + ':' + std::to_string(fingerprint);
   });
 } catch (const StorageError& error) {
-  // The note only informs, so it must not hold up deliveries for good.
+  // The list is only informative, so a full disk or a missing privilege must not hold up deliveries.
   if (error.code() != ErrorCode::full && error.code() != ErrorCode::denied) throw;
 }
 
@@ -64,7 +65,8 @@ void note_late_cancels(IEventQueries& store, std::span<const Completion> events)
   for (const Completion& event : events)
     if (fingerprints.emplace(event.id, event.fingerprint).second) ids.push_back(event.id);
   std::vector<Event> cancelled = cancelled_among(store, ids);
-  // If the id has not gone to another event, the two fingerprints differ by the version that was read.
+  // Leave out rows whose id now belongs to another event. For the same event, the XOR of the two fingerprints is the
+  // version that was read, which can't exceed the row's present version.
   std::erase_if(cancelled, [&](const Event& row) {
     return std::cmp_greater(fingerprints[row.id] ^ fingerprint_of_number(row.event_no), row.version);
   });

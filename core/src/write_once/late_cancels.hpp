@@ -1,8 +1,10 @@
 #pragma once
-// The row of an event that is delivered without a claim says pending, so it can be cancelled. Whoever finds that this
-// has happened adds the event to a note, from which `cancel` and `show` learn that the cancel came too late.
+// While an event is delivered without a claim, its row still says pending, so a cancel succeeds although the event may
+// arrive. This is a late cancel. Whoever notices one adds the event to a metadata entry, from which the commands
+// `cancel` and `show` learn that they must warn the user.
 //
-// The note has a word `ID:FINGERPRINT` for each event, the latest last. The fingerprint is that of the number alone.
+// The entry has a word `ID:FINGERPRINT` for each event, the latest last. The fingerprint covers only the event number,
+// and not the row's version.
 
 #include <set>
 
@@ -11,18 +13,18 @@
 
 namespace waybill::write_once {
 
-/// So long after it has read an event, a relay has given it back, claimed it, or settled it. An outcome may wait a
-/// second for its commit.
+/// Within this time of reading an event, a relay has released, claimed or settled it, and so has noticed a cancel. The
+/// margin is there because an outcome may wait a second for its commit.
 inline constexpr Duration kCancelNoticedWithin = kLongestWait + std::chrono::milliseconds{1250};
 
 /// Returns those of the events with these ids that are cancelled, without their payloads.
 [[nodiscard]] std::vector<Event> cancelled_among(IEventQueries& store, std::span<const std::int64_t> ids);
-/// Notes those of the events whose rows are cancelled. Their deliveries have begun.
+/// Takes events whose deliveries have begun, and lists as late cancels those whose rows are now cancelled.
 void note_late_cancels(IEventQueries& store, std::span<const Completion> events);
 void add_late_cancels(IEventQueries& store, std::span<const Event> cancelled);
 void forget_late_cancels(IEventQueries& store, std::span<const std::int64_t> ids);
 
-/// The note as it was when this was made.
+/// A snapshot of the list of late cancels, read from the store at construction.
 class LateCancels {
  public:
   explicit LateCancels(IEventQueries& store);

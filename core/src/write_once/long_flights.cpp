@@ -1,32 +1,36 @@
-// Claims the rows of events that are in flight already, so that they no longer need the lease on their partitions.
+// The part of write_once::Connection that deals with slow deliveries. An unclaimed event in flight is protected only by
+// the partition lease, so it keeps the whole partition from other relays. Claiming its row afterwards ends that
+// dependence.
 
 #include "write_once/connection.hpp"
 #include "write_once/late_cancels.hpp"
 
 namespace waybill::write_once {
 
-/// Claims the rows of this worker's open flights of that age or more. One whose row is locked stays open.
-void Connection::claim_flights(Duration least_age) {
+/// Claims the rows of this worker's unclaimed events that have been in flight for at least `least_age`. An event whose
+/// row is locked stays unclaimed.
+void Connection::claim_in_flight_rows(Duration least_age) {
   std::map<std::string, std::vector<std::int64_t>> by_owner;
   auto locked = lock();
-  if (underway_.flights.empty()) return;
+  if (active_work_.flights.empty()) return;
   const Timestamp time = now();
-  for (const auto& [id, flight] : underway_.flights)
-    if (flight.worker == this && flight.is_open() && !flight.lost &&
+  for (const auto& [id, flight] : active_work_.flights)
+    if (flight.worker == this && flight.is_unclaimed() && !flight.lost &&
         !is_recent(flight.completion.sent, time, least_age))
       by_owner[flight.token.owner].push_back(id);
   locked.unlock();
   for (const auto& [owner, ids] : by_owner)
-    if (claim_listed(ids, owner).events.size() < ids.size()) mark_unclaimed(ids);
+    if (claim_listed(ids, owner).events.size() < ids.size()) inspect_unclaimed_rows(ids);
 }
 
-/// Finds out why a claim has left the rows of these flights.
-void Connection::mark_unclaimed(std::span<const std::int64_t> ids) {
+/// Reads the rows that a claim has not returned, and records why: the row is claimed already, is gone, or was merely
+/// locked.
+void Connection::inspect_unclaimed_rows(std::span<const std::int64_t> ids) {
   const auto locked = lock();
   for (const std::int64_t id : ids) {
-    const auto found = underway_.flights.find(id);
-    if (found == underway_.flights.end() || !found->second.is_open()) continue;
-    Flight& flight = found->second;
+    const auto found = active_work_.flights.find(id);
+    if (found == active_work_.flights.end() || !found->second.is_unclaimed()) continue;
+    InFlightEvent& flight = found->second;
     const std::vector<Event> rows = table_.read_unclaimed({&id, 1}, 0).events;
     const Event* row = !rows.empty() && EventKeys(rows.front()) == flight.keys ? &rows.front() : nullptr;
     if (row != nullptr && row->publish_status == Status::in_progress && token_of(*row) == flight.token)
@@ -36,29 +40,32 @@ void Connection::mark_unclaimed(std::span<const std::int64_t> ids) {
   }
 }
 
-// A younger flight may still be waiting in the window. Its settlement tells.
-void Connection::note_cancelled_under_way() {
+// Lists as late cancels the events whose rows were cancelled during a long flight. A younger event may still be waiting
+// for its turn to be sent, so its settlement decides.
+void Connection::report_cancelled_in_flight() {
   std::vector<Completion> events;
   auto locked = lock();
-  for (const auto& [id, flight] : underway_.flights)
-    if (flight.worker == this && flight.gone && !flight.noted && !is_recent(flight.completion.sent, now(), kLongFlight))
+  for (const auto& [id, flight] : active_work_.flights)
+    if (flight.worker == this && flight.gone && !flight.cancel_reported &&
+        !is_recent(flight.completion.sent, now(), kSlowDeliveryAge))
       events.push_back(flight.completion);
   locked.unlock();
   note_late_cancels(*inner_, events);
   locked.lock();
   for (const Completion& event : events)
-    if (const auto found = underway_.flights.find(event.id); found != underway_.flights.end())
-      found->second.noted = true;
+    if (const auto found = active_work_.flights.find(event.id); found != active_work_.flights.end())
+      found->second.cancel_reported = true;
 }
 
-/// A worker whose window is full makes no claim, and must not keep the partitions from others for that long.
-void Connection::give_way() {
+/// Gives up the partitions if the relay must claim. This can't be left to the next claim, because a worker whose window
+/// is full makes none for a long time.
+void Connection::yield_partitions() {
   auto locked = lock();
-  if (!shared_->has_lease() || shared_->give_way(*inner_, now()) || !shared_->must_claim()) return;
+  if (!shared_->has_lease() || shared_->yield_partitions(*inner_, now()) || !shared_->must_claim()) return;
   locked.unlock();
-  claim_flights(Duration{0});
+  claim_in_flight_rows(Duration{0});
   locked.lock();
-  (void)shared_->give_way(*inner_, now());
+  (void)shared_->yield_partitions(*inner_, now());
 }
 
 }  // namespace waybill::write_once

@@ -11,42 +11,48 @@
 namespace waybill::write_once {
 namespace {
 
-/// A choice passes over so many small events at most. A large one weighs more, because it was read whole.
-constexpr std::size_t kMostPassed = 10'000;
-/// Without a full batch to show for it, so many are too many: the store's own claim keeps its place behind them.
-constexpr std::size_t kMostPassedInVain = 1000;
+/// A choice skips at most this many small events. A large event counts as several, because its whole row was read.
+constexpr std::size_t kMaxSkipped = 10'000;
+/// Skipping this many without filling a batch counts as head-of-line blocking. The store's own claim does better there,
+/// because it remembers its place behind the blocked events.
+constexpr std::size_t kMaxSkippedWithoutFullBatch = 1000;
 constexpr std::size_t kBytesPerWeight = 4096;
-/// Each list reads all blockers. So many are read for any list, and more for one that is long enough to be worth it.
+/// Each list must read all blockers. This many are always acceptable; more are read only for a list that is long enough
+/// to be worth it.
 constexpr std::size_t kFewBlockers = 2000;
 constexpr std::size_t kBlockersPerListedId = 4;
 constexpr std::size_t kMostBlockers = 128'000;  ///< This bounds the memory.
-/// If too few events were taken from such a list, the next is tried after so long.
+/// If too few events were taken from a costly list, the next costly one is tried after this pause.
 constexpr Duration kPauseAfterCostlyList = std::chrono::minutes{1};
 constexpr std::size_t kShortestList = 1000;
 constexpr std::size_t kBatchesPerList = 16;
-/// Rows that are delivered and not written are listed again each time. So many of them are read for each event that
-/// was chosen or written since the last list, which keeps the cost of an event independent of the backlog.
+/// Unwritten rows still say pending, so each list reads their ids again. A new list is allowed only if it rereads at
+/// most this many for each event that was chosen or written since the last one. That keeps the cost for each event
+/// independent of the backlog.
 constexpr std::size_t kRelistedPerEvent = 8;
-constexpr Duration kListLife = std::chrono::seconds{1};
-/// Even without progress a list is renewed after so long. Keys are read again then, as plain SQL may change them.
-constexpr Duration kLongestListLife = std::chrono::seconds{5};
-/// Events that will probably be passed over are read so many at a time, which bounds the memory for that.
-constexpr std::size_t kPassedPerRead = 250;
+constexpr Duration kListLifetime = std::chrono::seconds{1};
+/// A list is replaced after this time even without progress. The keys of skipped events are then read again, since
+/// plain SQL may have changed them.
+constexpr Duration kMaxListLifetime = std::chrono::seconds{5};
+/// Events that will probably be skipped are read in pages of this size, which bounds the memory that they take.
+constexpr std::size_t kSkippedEventsPerRead = 250;
 constexpr std::size_t kReadsPerSearch = 20;
 
-/// A delivery that takes longer is taken to be stuck, and other events should get past its followers.
+/// Returns whether a delivery is young enough to be expected to end soon. An older one counts as stuck, and other
+/// events should get past the events that wait for it.
 bool is_brief(Timestamp sent, Timestamp now) { return std::chrono::abs(now - sent) < kLongestWait; }
 
-bool waits_for_nobody_else(const ClaimRequest& request, const Underway& underway) {
-  return underway.usual_claims.empty() &&
-         std::none_of(underway.flights.begin(), underway.flights.end(), [&](const auto& one) {
-           const Flight& flight = one.second;
+bool waits_for_nobody_else(const ClaimRequest& request, const ActiveWork& active_work) {
+  return active_work.usual_claims.empty() &&
+         std::none_of(active_work.flights.begin(), active_work.flights.end(), [&](const auto& one) {
+           const InFlightEvent& flight = one.second;
            return flight.token.owner != request.owner &&
                   accepts(request.routes, flight.keys.publish_channel, flight.keys.topic);
          });
 }
 
-/// Removes the longest run of consecutive ids, and has the request skip it: no late commit can fall between them.
+/// Removes the longest run of consecutive ids from `ids`, and tells the request not to list that range. This is safe
+/// because the run has no gap into which a late commit could fall.
 void skip_longest_run(std::vector<std::int64_t>& ids, NewEventsRequest& request) {
   auto best = ids.begin();
   auto best_end = best;
@@ -68,19 +74,20 @@ EventKeys::EventKeys(const Event& event)
       publish_channel(event.publish_channel),
       topic(event.topic) {}
 
-/// One pass over the queue. It reads a page of the events that it may be able to take, and then decides on each.
-class NewEventQueue::Walk {
+/// One pass over the queue, for one choice. It reads the rows of candidate events a page at a time, and takes or skips
+/// each. With ordering, skipping an event makes it skip the later events of the same aggregate too.
+class NewEventQueue::QueuePass {
  public:
-  Walk(NewEventQueue& queue, const ClaimRequest& request, const Underway& underway, Timestamp now)
+  QueuePass(NewEventQueue& queue, const ClaimRequest& request, const ActiveWork& active_work, Timestamp now)
       : queue_(queue),
         request_(request),
-        underway_(underway),
+        active_work_(active_work),
         now_(now),
         quota_(request.routes),
         budget_(request.max_bytes) {
     if (request.ordering == Ordering::aggregate)
-      for (const auto& [id, flight] : underway.flights)
-        holds_.try_emplace(flight.keys.aggregate, id, is_brief(flight.completion.sent, now));
+      for (const auto& [id, flight] : active_work.flights)
+        barriers_.try_emplace(flight.keys.aggregate, id, is_brief(flight.completion.sent, now));
   }
 
   void run(IWriteOnceTable& table, Choice& choice) {
@@ -88,12 +95,12 @@ class NewEventQueue::Walk {
     std::size_t next = 0;
     while (next < entries.size() && !is_full(choice) && !is_exhausted()) {
       const std::size_t room =
-          std::min(std::max(request_.limit - choice.events.size(), std::min(passed_, kPassedPerRead)),
+          std::min(std::max(request_.limit - choice.events.size(), std::min(skipped_weight_, kSkippedEventsPerRead)),
                    budget_.room_for(queue_.event_bytes_));
       std::vector<std::size_t> places;
       std::vector<std::int64_t> ids;
       for (; next < entries.size() && ids.size() < room && !is_exhausted(); ++next)
-        if (Entry& entry = entries[next]; !entry.passed || !passes(entry, *entry.passed)) {
+        if (Entry& entry = entries[next]; !entry.skipped || !must_skip(entry, *entry.skipped)) {
           places.push_back(next);
           ids.push_back(entry.id);
         }
@@ -114,30 +121,34 @@ class NewEventQueue::Walk {
   [[nodiscard]] bool is_full(const Choice& choice) const {
     return choice.events.size() == request_.limit || budget_.spent();
   }
-  [[nodiscard]] bool is_exhausted() const { return passed_ >= kMostPassed; }
-  [[nodiscard]] bool has_passed_many_for_long() const { return passed_ - passed_briefly_ >= kMostPassedInVain; }
-  /// Returns whether most of what it has passed over will soon be free without anybody's help.
-  [[nodiscard]] bool has_passed_briefly() const { return passed_briefly_ > passed_ / 2; }
-  [[nodiscard]] std::int64_t last_passed() const { return last_passed_; }
-  /// Returns whether it could take the event, which is behind all that it has passed over.
+  [[nodiscard]] bool is_exhausted() const { return skipped_weight_ >= kMaxSkipped; }
+  [[nodiscard]] bool has_skipped_many_stuck_events() const {
+    return skipped_weight_ - briefly_skipped_weight_ >= kMaxSkippedWithoutFullBatch;
+  }
+  /// Returns whether most of the skipped events only wait for deliveries that should end soon.
+  [[nodiscard]] bool has_mostly_skipped_brief_waits() const { return briefly_skipped_weight_ > skipped_weight_ / 2; }
+  [[nodiscard]] std::int64_t last_skipped_id() const { return last_skipped_id_; }
+  /// Returns whether this pass could take the event, whose id is higher than those of all skipped events.
   [[nodiscard]] bool could_take(const Event& row) {
     Entry entry{row.id};
-    return is_new_event(row) && !underway_.flights.contains(row.id) && !passes(entry, keys_of(row));
+    return is_new_event(row) && !active_work_.flights.contains(row.id) && !must_skip(entry, keys_of(row));
   }
 
  private:
-  struct Hold {
-    Hold(std::int64_t first, bool is_brief) : id(first), brief(is_brief) {}
+  // The event that the later events of an aggregate wait for, and whether that wait should end soon.
+  struct AggregateBarrier {
+    AggregateBarrier(std::int64_t first, bool is_brief) : id(first), brief(is_brief) {}
     std::int64_t id;
     bool brief;
   };
 
-  static Passed keys_of(const Event& row) {
+  static SkippedEvent keys_of(const Event& row) {
     return {EventKeys(row), row.event_type, row.routing_key.value_or(""), 1 + content_bytes(row) / kBytesPerWeight,
             row.deleted};
   }
 
-  /// Leaves only the events that it takes, `most` at most. Usually those are all, and then none has to be moved.
+  /// Takes or skips each event that was read for the entries at `places`. It leaves in `events` only those that it
+  /// takes, at most `most`. Usually it takes all, and then none has to be moved.
   void decide(std::span<const std::size_t> places, std::vector<Event>& events, std::size_t most) {
     std::size_t bytes = 0;
     for (const Event& event : events) bytes += content_bytes(event);
@@ -152,13 +163,13 @@ class NewEventQueue::Walk {
       Event& row = *event++;
       // Since the list was made, the id may have gone to an event of another relay's partition.
       if (is_final(row.publish_status) || !queue_.partitions_.has(row.aggregate_id)) continue;
-      Passed keys = keys_of(row);
+      SkippedEvent keys = keys_of(row);
       if (!row.deleted && !is_new_event(row)) {
         queue_.give_back(row.id, keys.keys);
-      } else if (passes(entry, keys)) {
-        std::shared_ptr<const Passed>& last = last_keys_[keys.keys.aggregate];
-        if (last == nullptr || *last != keys) last = std::make_shared<const Passed>(std::move(keys));
-        entry.passed = last;
+      } else if (must_skip(entry, keys)) {
+        std::shared_ptr<const SkippedEvent>& last = last_keys_[keys.keys.aggregate];
+        if (last == nullptr || *last != keys) last = std::make_shared<const SkippedEvent>(std::move(keys));
+        entry.skipped = last;
         entry.gone = false;
       } else {
         quota_.take();
@@ -169,76 +180,81 @@ class NewEventQueue::Walk {
     events.resize(taken);
   }
 
-  /// Returns true, and takes note, if the event must be passed over.
-  bool passes(Entry& entry, const Passed& event) {
+  /// Returns whether the event must be skipped. If so, it counts the event and, with ordering, holds back the rest of
+  /// its aggregate.
+  bool must_skip(Entry& entry, const SkippedEvent& event) {
     const std::int64_t id = entry.id;
     const EventKeys& keys = event.keys;
     const auto covers = [&](const RouteFilter* routes) { return accepts(*routes, keys.publish_channel, keys.topic); };
     const bool is_ours = !event.deleted && covers(&request_.routes) &&
                          request_.partitions.has_hash(keys.partition_hash) &&
                          quota_.allows(keys.publish_channel, keys.topic, event.event_type, event.routing_key);
-    bool brief = is_ours && std::any_of(underway_.usual_claims.begin(), underway_.usual_claims.end(), covers);
-    bool is_open = is_ours && !brief;
+    bool brief = is_ours && std::any_of(active_work_.usual_claims.begin(), active_work_.usual_claims.end(), covers);
+    bool can_take = is_ours && !brief;
     if (request_.ordering == Ordering::aggregate && !event.deleted) {
-      const auto hold = holds_.find(keys.aggregate);
+      const auto barrier = barriers_.find(keys.aggregate);
       const auto blocker = queue_.blockers_.find(keys.aggregate);
-      if (hold != holds_.end() && hold->second.id < id) {
-        brief = is_ours && hold->second.brief;
-        is_open = false;
-      } else if (!is_open || (blocker != queue_.blockers_.end() && blocker->second < id)) {
-        const auto claim = underway_.claimed_at.find(keys.aggregate);
-        brief = brief || (is_ours && claim != underway_.claimed_at.end() && is_brief(claim->second, now_));
-        holds_.insert_or_assign(keys.aggregate, Hold(id, brief));
-        is_open = false;
+      if (barrier != barriers_.end() && barrier->second.id < id) {
+        brief = is_ours && barrier->second.brief;
+        can_take = false;
+      } else if (!can_take || (blocker != queue_.blockers_.end() && blocker->second < id)) {
+        const auto claim = active_work_.claimed_at.find(keys.aggregate);
+        brief = brief || (is_ours && claim != active_work_.claimed_at.end() && is_brief(claim->second, now_));
+        barriers_.insert_or_assign(keys.aggregate, AggregateBarrier(id, brief));
+        can_take = false;
       }
     }
-    if (is_open) return false;
-    entry.follows_briefly = brief;
-    last_passed_ = std::max(last_passed_, id);
-    passed_ += event.weight;
-    if (brief) passed_briefly_ += event.weight;
+    if (can_take) return false;
+    entry.waits_for_brief_delivery = brief;
+    last_skipped_id_ = std::max(last_skipped_id_, id);
+    skipped_weight_ += event.weight;
+    if (brief) briefly_skipped_weight_ += event.weight;
     return true;
   }
 
   NewEventQueue& queue_;
   const ClaimRequest& request_;
-  const Underway& underway_;
+  const ActiveWork& active_work_;
   Timestamp now_;
   EndpointQuota quota_;
   ByteBudget budget_;
-  std::unordered_map<std::uint64_t, Hold> holds_;  ///< The first event of each aggregate that is in flight or passed.
-  std::unordered_map<std::uint64_t, std::shared_ptr<const Passed>> last_keys_;  ///< By aggregate.
-  std::int64_t last_passed_{0};
-  std::size_t passed_{0};
-  std::size_t passed_briefly_{0};
+  // For each aggregate, its first event that is in flight or was skipped.
+  std::unordered_map<std::uint64_t, AggregateBarrier> barriers_;
+  std::unordered_map<std::uint64_t, std::shared_ptr<const SkippedEvent>> last_keys_;  ///< By aggregate.
+  std::int64_t last_skipped_id_{0};
+  std::size_t skipped_weight_{0};
+  std::size_t briefly_skipped_weight_{0};
 };
 
 Choice NewEventQueue::choose(IEventRepository& store, const ClaimRequest& request, Partitions listed,
-                             const Underway& underway, Timestamp now) {
+                             const ActiveWork& active_work, Timestamp now) {
   IWriteOnceTable& table = *store.write_once_table();
   if (std::exchange(partitions_, listed) != listed) forget();
   Choice choice;
   const Duration age = std::chrono::abs(now - listed_at_.value_or(now));
-  const bool wants_list =
-      must_use_list() ? age >= kLongestListLife : outdated_ || entries_.size() < request.limit || age >= kListLife;
-  choice.listed = !listed_at_ || (wants_list && may_list(underway, now));
+  const bool wants_list = is_list_unamortized() ? age >= kMaxListLifetime
+                                                : is_stale_ || entries_.size() < request.limit || age >= kListLifetime;
+  choice.listed = !listed_at_ || (wants_list && may_list(active_work, now));
   try {
-    if (choice.listed) list(table, request, underway, now);
-    Walk walk(*this, request, underway, now);
-    if (!incomplete_) walk.run(table, choice);
+    if (choice.listed) list(table, request, active_work, now);
+    QueuePass queue_pass(*this, request, active_work, now);
+    if (!incomplete_) queue_pass.run(table, choice);
     chosen_ += choice.events.size();
-    if (walk.is_full(choice)) {
+    if (queue_pass.is_full(choice)) {
       choice.more = choice.events.size() < request.limit;
-    } else if (walk.is_exhausted() && walk.has_passed_briefly()) {
+    } else if (queue_pass.is_exhausted() && queue_pass.has_mostly_skipped_brief_waits()) {
       choice.waits = true;
-      choice.waits_for_own = waits_for_nobody_else(request, underway);
-      choice.crowded = choice.more = choice.events.empty() && finds_event_behind(store, walk, now);
+      choice.waits_for_own = waits_for_nobody_else(request, active_work);
+      choice.head_of_line_blocked = choice.more =
+          choice.events.empty() && finds_event_behind_skipped(store, queue_pass, now);
     } else {
-      outdated_ = true;
-      choice.crowded =
-          must_use_list() || (choice.listed && (incomplete_ || walk.is_exhausted() || walk.has_passed_many_for_long()));
-      if (choice.crowded) keys_since_ = now + kCrowdedFor;
-      if (!choice.listed || truncated_ || choice.crowded) (may_list(underway, now) ? choice.more : choice.waits) = true;
+      is_stale_ = true;
+      choice.head_of_line_blocked =
+          is_list_unamortized() ||
+          (choice.listed && (incomplete_ || queue_pass.is_exhausted() || queue_pass.has_skipped_many_stuck_events()));
+      if (choice.head_of_line_blocked) skipped_keys_read_at_ = now + kClaimFallbackPeriod;
+      if (!choice.listed || truncated_ || choice.head_of_line_blocked)
+        (may_list(active_work, now) ? choice.more : choice.waits) = true;
     }
   } catch (...) {
     forget();  // Events may have left the queue.
@@ -247,35 +263,37 @@ Choice NewEventQueue::choose(IEventRepository& store, const ClaimRequest& reques
   return choice;
 }
 
-// One aggregate's backlog may be long and move steadily. Usual claims get past it, but they are worth their second
-// write only if something waits there. Each row is read once for this, without its payload, and nothing is kept of it.
-bool NewEventQueue::finds_event_behind(IEventQueries& store, Walk& walk, Timestamp now) {
+// Returns whether an event that could be taken waits behind the skipped ones. One aggregate's backlog may be long and
+// yet move steadily. Usual claims would get past it, but they are worth their second write only if something waits
+// there. The search reads each row once, without its payload, and keeps nothing of it.
+bool NewEventQueue::finds_event_behind_skipped(IEventQueries& store, QueuePass& queue_pass, Timestamp now) {
   if (std::chrono::abs(now - searched_at_) < kSearchInterval) return false;
   searched_at_ = now;
-  searched_to_ = std::max(searched_to_, walk.last_passed());
+  searched_to_ = std::max(searched_to_, queue_pass.last_skipped_id());
   EventFilter filter;
   filter.statuses = {Status::pending};
   for (std::size_t read = 0; read < kReadsPerSearch; ++read) {
     const std::vector<Event> rows =
-        store.query(filter, {.limit = kPassedPerRead, .after_id = searched_to_, .payloads = false});
+        store.query(filter, {.limit = kSkippedEventsPerRead, .after_id = searched_to_, .payloads = false});
     for (const Event& row : rows) {
-      if (walk.could_take(row)) return true;
+      if (queue_pass.could_take(row)) return true;
       searched_to_ = row.id;
     }
-    if (rows.size() < kPassedPerRead) break;
+    if (rows.size() < kSkippedEventsPerRead) break;
   }
   return false;
 }
 
-bool NewEventQueue::may_list(const Underway& underway, Timestamp now) const {
-  const std::uint64_t progress = chosen_ + underway.unwritten.written() - progress_at_list_;
-  return std::min(relisted_, underway.unwritten.size()) <= kMostPassed + progress * kRelistedPerEvent ||
-         std::chrono::abs(now - listed_at_.value_or(Timestamp{})) >= kLongestListLife;
+// Returns whether enough progress was made since the last list to pay for another (see kRelistedPerEvent).
+bool NewEventQueue::may_list(const ActiveWork& active_work, Timestamp now) const {
+  const std::uint64_t progress = chosen_ + active_work.unwritten.written() - progress_at_list_;
+  return std::min(relisted_, active_work.unwritten.size()) <= kMaxSkipped + progress * kRelistedPerEvent ||
+         std::chrono::abs(now - listed_at_.value_or(Timestamp{})) >= kMaxListLifetime;
 }
 
-// The list grows with the number of blockers, so that an event's share of reading them stays the same.
+// The list grows with the number of blockers, so that the cost of reading them stays the same for each event.
 NewEvents NewEventQueue::read_list(IWriteOnceTable& table, NewEventsRequest& asked, std::size_t known, Timestamp now) {
-  const bool may_grow = chosen_ >= repaid_at_ || std::chrono::abs(now - costly_at_) >= kPauseAfterCostlyList;
+  const bool may_grow = chosen_ >= amortized_at_ || std::chrono::abs(now - costly_at_) >= kPauseAfterCostlyList;
   NewEvents found = table.list_new(asked);
   is_costly_ = false;
   while (may_grow && found.blockers.size() > asked.most_blockers) {
@@ -289,48 +307,51 @@ NewEvents NewEventQueue::read_list(IWriteOnceTable& table, NewEventsRequest& ask
     is_costly_ = true;
     costly_at_ = now;
     // Half of the list must be used, but no more events than there are blockers.
-    repaid_at_ = chosen_ + std::min((found.ids.size() - std::min(known, found.ids.size())) / 2, found.blockers.size());
+    amortized_at_ =
+        chosen_ + std::min((found.ids.size() - std::min(known, found.ids.size())) / 2, found.blockers.size());
   }
   return found;
 }
 
-void NewEventQueue::list(IWriteOnceTable& table, const ClaimRequest& request, const Underway& underway, Timestamp now) {
+void NewEventQueue::list(IWriteOnceTable& table, const ClaimRequest& request, const ActiveWork& active_work,
+                         Timestamp now) {
   NewEventsRequest asked{.partitions = partitions_,
                          .most_blockers = request.ordering == Ordering::aggregate ? kFewBlockers : 0,
                          .dead_head = request.dead_head};
-  std::vector<std::int64_t> unwritten = underway.unwritten.ids();
+  std::vector<std::int64_t> unwritten = active_work.unwritten.ids();
   std::vector<std::int64_t> in_flight;
-  in_flight.reserve(underway.flights.size());
-  for (const auto& [id, flight] : underway.flights) in_flight.push_back(id);
+  in_flight.reserve(active_work.flights.size());
+  for (const auto& [id, flight] : active_work.flights) in_flight.push_back(id);
   // A relay that keeps up with its writer makes a list for each batch, and most pending rows are then its own flights.
   skip_longest_run(unwritten.empty() ? in_flight : unwritten, asked);
   relisted_ = unwritten.size();
   // Lists of an eighth of the unwritten rows are long enough for may_list(), and make sorting their ids cheap.
   asked.limit =
-      relisted_ + in_flight.size() + std::min(entries_.size(), kMostPassed) +
-      std::max({kShortestList, kBatchesPerList * request.limit, underway.unwritten.size() / kRelistedPerEvent});
+      relisted_ + in_flight.size() + std::min(entries_.size(), kMaxSkipped) +
+      std::max({kShortestList, kBatchesPerList * request.limit, active_work.unwritten.size() / kRelistedPerEvent});
   const NewEvents found = read_list(table, asked, relisted_ + in_flight.size(), now);
 
   std::deque<Entry> before = std::exchange(entries_, {});
-  const bool are_keys_old = now - keys_since_ >= kLongestListLife || keys_since_ - now > kCrowdedFor;
-  if (are_keys_old) std::erase_if(before, [](const Entry& entry) { return !entry.follows_briefly; });
-  if (are_keys_old || before.empty()) keys_since_ = now;
+  const bool are_keys_old =
+      now - skipped_keys_read_at_ >= kMaxListLifetime || skipped_keys_read_at_ - now > kClaimFallbackPeriod;
+  if (are_keys_old) std::erase_if(before, [](const Entry& entry) { return !entry.waits_for_brief_delivery; });
+  if (are_keys_old || before.empty()) skipped_keys_read_at_ = now;
   auto old = before.begin();
   auto done = unwritten.begin();
   for (const std::int64_t id : found.ids) {
     while (done != unwritten.end() && *done < id) ++done;
     while (old != before.end() && old->id < id) ++old;
-    if ((done != unwritten.end() && *done == id) || underway.flights.contains(id)) continue;
+    if ((done != unwritten.end() && *done == id) || active_work.flights.contains(id)) continue;
     entries_.push_back(old != before.end() && old->id == id ? std::move(*old) : Entry{id});
   }
   blockers_.clear();
   for (const Blocker& one : found.blockers) block(aggregate_hash(one.aggregate_type, one.aggregate_id), one.id);
   first_due_ = found.first_due;
   listed_at_ = now;
-  outdated_ = false;
+  is_stale_ = false;
   truncated_ = found.ids.size() >= asked.limit;
   incomplete_ = found.incomplete;
-  progress_at_list_ = chosen_ + underway.unwritten.written();
+  progress_at_list_ = chosen_ + active_work.unwritten.written();
 }
 
 void NewEventQueue::block(std::uint64_t aggregate, std::int64_t id) {
@@ -340,7 +361,7 @@ void NewEventQueue::block(std::uint64_t aggregate, std::int64_t id) {
 
 void NewEventQueue::give_back(std::int64_t id, const EventKeys& keys) {
   block(keys.aggregate, id);
-  outdated_ = true;
+  is_stale_ = true;
 }
 
 void NewEventQueue::forget() noexcept {

@@ -1,9 +1,5 @@
 #pragma once
-// Chooses new events without a claim.
-//
-// The ids of all new events, up to some id, are listed from the front in one snapshot, together with the other
-// unfinished events. Whatever was committed before a listed event is then known too, so the list can be worked off in
-// order without asking the store about aggregates. Late commits and smaller ids come with the next list.
+// Chooses the new events that a write-once relay delivers without claiming their rows.
 
 #include <deque>
 #include <map>
@@ -15,7 +11,7 @@
 
 namespace waybill::write_once {
 
-/// What decides whether a claim may take an event.
+/// The fields of an event that decide whether a worker may take it: its aggregate, its partition and its route.
 struct EventKeys {
   explicit EventKeys(const Event& event);
 
@@ -24,69 +20,95 @@ struct EventKeys {
   }
   bool operator==(const EventKeys&) const = default;
 
-  std::uint64_t aggregate;  ///< A hash. Two aggregates with the same one only wait for each other.
+  /// A hash of the aggregate. A collision is harmless: the two aggregates merely wait for each other.
+  std::uint64_t aggregate;
   std::uint32_t partition_hash;
   std::string publish_channel;
   std::optional<std::string> topic;
 };
 
-/// An event between its choice and its settlement.
-struct Flight {
+/// An event that was chosen without a claim and is not settled yet. The time in between is called its flight.
+struct InFlightEvent {
   EventKeys keys;
-  std::size_t route;  ///< The route of the lease.
+  /// The index of the route whose partition lease covers the event.
+  std::size_t route;
   Token token;
   Completion completion;
   const IEventRepository* worker;  ///< Only this connection may claim the row, or it would race with the settlement.
   std::optional<Token> claimed{};  ///< The token is set once the row is in progress, as after any claim.
-  bool replaced{false};            ///< That claim has found the row changed, or another event under its id.
-  bool lost{false};                ///< Another relay has had its partition since.
-  bool gone{false};                ///< A claim has found that the row is no longer this new event, as after a cancel.
-  bool noted{false};               ///< It is gone, and was taken to be under way for note_late_cancels().
+  /// The claim found that the row had changed, or that another event had taken its id.
+  bool replaced{false};
+  /// Another relay has held the event's partition since the event was chosen.
+  bool lost{false};
+  bool gone{false};  ///< A claim has found that the row is no longer this new event, as after a cancel.
+  /// The event is `gone`, and has been passed to note_late_cancels() because its delivery seemed to have begun.
+  bool cancel_reported{false};
 
-  /// Returns whether its row would let a claim take the event, so that only the lease keeps others from it.
-  [[nodiscard]] bool is_open() const noexcept { return !claimed && !gone; }
+  /// Returns whether the row still looks like a new event, so that only the partition lease keeps other relays from
+  /// taking it.
+  [[nodiscard]] bool is_unclaimed() const noexcept { return !claimed && !gone; }
 };
-using Flights = std::map<std::int64_t, Flight>;
+using InFlightEvents = std::map<std::int64_t, InFlightEvent>;
 
-/// What the workers of a relay are doing, which a choice must keep clear of.
-struct Underway {
-  Flights flights{};
+/// The work that a relay's workers have begun but that the rows don't show yet. A choice must not take these events
+/// again, nor overtake them.
+struct ActiveWork {
+  InFlightEvents flights{};
   UnwrittenRows unwritten{};
   std::vector<const RouteFilter*> usual_claims{};  ///< The routes of running claims that may take any new event.
-  /// When usual claims have last taken events of these aggregates. It only tells a short wait from a long one.
+  /// When a usual claim last took an event of each aggregate. This is only a hint, which tells a short wait from a long
+  /// one.
   std::unordered_map<std::uint64_t, Timestamp> claimed_at{};
 };
 
-/// A worker that was crowded claims as usual for so long, before it tries again without.
-inline constexpr Duration kCrowdedFor = std::chrono::seconds{5};
+/// A worker that met head-of-line blocking uses the store's own claim for this long, and then tries write-once again.
+inline constexpr Duration kClaimFallbackPeriod = std::chrono::seconds{5};
 
-/// The events behind very many followers of brief deliveries are searched so often.
+/// The shortest time between two searches for events that are hidden behind one aggregate's long backlog.
 inline constexpr Duration kSearchInterval = std::chrono::milliseconds{500};
 
+/// The result of NewEventQueue::choose().
 struct Choice {
-  std::vector<Event> events{};  ///< They are as their rows are, and ascend.
+  /// The chosen events as their rows have them, by ascending id.
+  std::vector<Event> events{};
+  /// One of the rows has something that only a claim can repair, so the events must be claimed after all.
   bool needs_claim{false};
-  bool crowded{false};  ///< Too many events can't be taken. Only the store's own claim gets past them.
-  bool listed{false};   ///< The list was made for this choice.
-  bool more{false};     ///< Choose again at once.
-  bool waits{false};    ///< More may be chosen in a moment, when other workers have gone on.
-  /// The followers of brief deliveries hide what is behind them. If these are the worker's own, it chooses again when
-  /// it settles them, and need not poll.
+  /// Too many events at the front can't be taken. Only the store's own claim can get past them.
+  bool head_of_line_blocked{false};
+  /// The list of new events was read from the store for this choice.
+  bool listed{false};
+  bool more{false};   ///< Choose again at once.
+  bool waits{false};  ///< More may be chosen in a moment, when other workers have gone on.
+  /// Set with `waits` if the worker waits only for its own deliveries. It chooses again when it settles them, and so
+  /// need not poll.
   bool waits_for_own{false};
 };
 
-/// Thread-compatible.
+/// The ids of the new events that a relay may deliver next, kept in memory. Thread-compatible.
+///
+/// A usual claim marks rows as in progress, so the store itself can tell which events are taken and which must wait for
+/// an earlier event of their aggregate. Without claims the rows show neither, and the relay has to work it out. Keeping
+/// a cursor would not do, because a transaction that commits late can add an event below any id already seen.
+///
+/// So the queue lists the ids of new events from the lowest upwards, and reads the blockers (unfinished events that are
+/// not new) in the same snapshot. Everything that was committed before a listed event is then known too. The list can
+/// therefore be worked off in order, with no query for each aggregate. Late commits appear in the next list.
+///
+/// With ordering, choose() returns no event while an earlier event of its aggregate is in flight, is a blocker, or was
+/// skipped. Each choice skips a bounded number of events. Beyond that it reports head-of-line blocking, and the worker
+/// falls back on the store's own claim.
 class NewEventQueue {
  public:
-  /// Takes events out of the queue, for the request's partitions and routes, and in order if it says so. The
-  /// list is of the partitions `listed`, which must include the request's.
+  /// Removes and returns events of the request's partitions and routes, in aggregate order if the request asks for
+  /// that. `listed` are the partitions that the list covers, which must include the request's.
   [[nodiscard]] Choice choose(IEventRepository& store, const ClaimRequest& request, Partitions listed,
-                              const Underway& underway, Timestamp now);
-  /// An event that was chosen is not delivered, so its followers must wait and the next list must have it again.
+                              const ActiveWork& active_work, Timestamp now);
+  /// Call it when a chosen event was not delivered. The later events of its aggregate then wait until a new list has
+  /// the event again.
   void give_back(std::int64_t id, const EventKeys& keys);
-  /// Rows have changed, so the next choice should make a new list.
-  void outdate() noexcept { outdated_ = true; }
-  /// The next choice must make a new list.
+  /// Says that rows have changed. The next choice makes a new list, unless that would cost too much yet.
+  void mark_stale() noexcept { is_stale_ = true; }
+  /// Discards the list, so that the next choice must make a new one.
   void forget() noexcept;
 
   /// Returns the earliest time of a retry or a delayed event, as far as it is known.
@@ -94,50 +116,63 @@ class NewEventQueue {
   void note_due(Timestamp time) noexcept { first_due_ = std::min(first_due_.value_or(time), time); }
 
  private:
-  /// What is kept of an event that was read and passed over, so that other choices need not read it.
-  struct Passed {
+  /// What is remembered of an event that was read and skipped, so that later choices can skip it without reading its
+  /// row.
+  struct SkippedEvent {
     EventKeys keys;
     std::string event_type;
     std::string routing_key;
     std::size_t weight;
     bool deleted;
-    bool operator==(const Passed&) const = default;
+    bool operator==(const SkippedEvent&) const = default;
   };
   struct Entry {
     std::int64_t id;
-    std::shared_ptr<const Passed> passed{};  ///< The followers of one event mostly share it.
+    /// Set if the event was skipped before. Events of one aggregate mostly share one object.
+    std::shared_ptr<const SkippedEvent> skipped{};
     bool gone{false};
-    bool follows_briefly{false};  ///< It was last passed over for a brief delivery, and is read when its turn comes.
+    /// The event was last skipped for a delivery that should end soon. What is known of it need not be refreshed,
+    /// because its row is read when its turn comes.
+    bool waits_for_brief_delivery{false};
   };
-  class Walk;
+  class QueuePass;
 
-  [[nodiscard]] bool may_list(const Underway& underway, Timestamp now) const;
-  /// Returns whether the list has cost too much to be replaced yet.
-  [[nodiscard]] bool must_use_list() const noexcept { return is_costly_ && chosen_ < repaid_at_; }
-  /// `known` of the ids will be of events that are chosen already. It raises the limits in `asked` as needed.
+  [[nodiscard]] bool may_list(const ActiveWork& active_work, Timestamp now) const;
+  /// Returns whether the list was expensive to make, and too few events have been chosen from it to justify another.
+  [[nodiscard]] bool is_list_unamortized() const noexcept { return is_costly_ && chosen_ < amortized_at_; }
+  /// Reads a list, raising the limits in `asked` if there are many blockers. `known` is how many of the listed ids will
+  /// belong to events that were chosen already.
   [[nodiscard]] NewEvents read_list(IWriteOnceTable& table, NewEventsRequest& asked, std::size_t known, Timestamp now);
-  void list(IWriteOnceTable& table, const ClaimRequest& request, const Underway& underway, Timestamp now);
-  [[nodiscard]] bool finds_event_behind(IEventQueries& store, Walk& walk, Timestamp now);
+  void list(IWriteOnceTable& table, const ClaimRequest& request, const ActiveWork& active_work, Timestamp now);
+  [[nodiscard]] bool finds_event_behind_skipped(IEventQueries& store, QueuePass& queue_pass, Timestamp now);
   void block(std::uint64_t aggregate, std::int64_t id);
 
   std::deque<Entry> entries_;
-  std::unordered_map<std::uint64_t, std::int64_t> blockers_;  ///< The first id that each aggregate waits for.
+  /// For each aggregate, the lowest id that its later events must wait for.
+  std::unordered_map<std::uint64_t, std::int64_t> blockers_;
   std::optional<Timestamp> first_due_;
   std::optional<Timestamp> listed_at_;  ///< The time is empty when there is no list.
-  Timestamp keys_since_{};              ///< Passed events were last read then, or are left to usual claims until then.
-  std::int64_t searched_to_{0};         ///< Up to this id, finds_event_behind() has found nothing.
+  /// When the rows of skipped events were last read. A time in the future says that usual claims deal with them until
+  /// then.
+  Timestamp skipped_keys_read_at_{};
+  std::int64_t searched_to_{0};  ///< Up to this id, finds_event_behind_skipped() has found nothing.
   Timestamp searched_at_{};
   Partitions partitions_;
-  bool outdated_{false};
+  bool is_stale_{false};
   bool truncated_{false};
   bool incomplete_{false};
-  bool is_costly_{false};       ///< The list has read very many blockers.
-  Timestamp costly_at_{};       ///< The last such list was made then.
-  std::uint64_t repaid_at_{0};  ///< It has been worth its cost once `chosen_` has reached this.
-  std::size_t relisted_{0};     ///< The last list had to read the ids of so many unwritten rows.
+  /// Making the current list took reading very many blockers.
+  bool is_costly_{false};
+  /// When the last costly list was made.
+  Timestamp costly_at_{};
+  /// A costly list has paid for itself once `chosen_` has reached this value.
+  std::uint64_t amortized_at_{0};
+  /// The number of unwritten rows whose ids the last list had to read again.
+  std::size_t relisted_{0};
   std::uint64_t chosen_{0};
   std::uint64_t progress_at_list_{0};
-  std::size_t event_bytes_{std::size_t{64} << 10U};  ///< The average of the last read; a guess before the first.
+  /// The average size of the events that were last read, or a guess before the first read.
+  std::size_t event_bytes_{std::size_t{64} << 10U};
 };
 
 }  // namespace waybill::write_once

@@ -1,4 +1,7 @@
-// The settlements of a write-once connection.
+// The half of write_once::Connection that records outcomes. What happens to an unclaimed event depends on its outcome:
+// - A success is written to the row, or to a delivery record while the relay is behind or the row is locked.
+// - A plain release needs no write, because the row was never changed.
+// - For a failure or a postponement, the row is claimed first, and the store then settles it as usual.
 
 #include <algorithm>
 
@@ -8,83 +11,86 @@
 
 namespace waybill::write_once {
 
-// Successes come first: a crash in between then repeats no event that has overtaken a failed one.
+// Successes are written before failures, so that a crash in between repeats no event that has overtaken a failed one.
 std::vector<SettleStatus> Connection::settle(std::span<const Settlement> settlements) {
-  Sorted sorted = sort(settlements);
-  if (!sorted.never_begun.empty()) forget_late_cancels(*inner_, sorted.never_begun);
-  if (!sorted.delivered.empty()) write_delivered(settlements, sorted);
-  if (!sorted.unclaimed.empty()) claim_failed(settlements, sorted);
-  std::vector<SettleStatus> statuses = settle_as_usual(settlements, sorted);
+  SettlementGroups groups = group_settlements(settlements);
+  if (!groups.never_begun.empty()) forget_late_cancels(*inner_, groups.never_begun);
+  if (!groups.delivered.empty()) write_delivered(settlements, groups);
+  if (!groups.unclaimed.empty()) claim_failed(settlements, groups);
+  std::vector<SettleStatus> statuses = settle_as_usual(settlements, groups);
   for (std::size_t at = 0; at < settlements.size(); ++at)
     if (const auto answered = answers_.extract(settlements[at].token.id)) statuses[at] = answered.mapped();
   leave_routes_that_are_down();
   try {
-    give_way();
+    yield_partitions();
   } catch (const StorageError&) {
     // The caller must learn what was settled. Its next call tries again.
   }
   return statuses;
 }
 
-Connection::Sorted Connection::sort(std::span<const Settlement> settlements) {
-  Sorted sorted;
+Connection::SettlementGroups Connection::group_settlements(std::span<const Settlement> settlements) {
+  SettlementGroups groups;
   const auto locked = lock();
-  if (!underway_.flights.empty()) shared_->check_lease(*inner_, now());
+  if (!active_work_.flights.empty()) shared_->check_lease(*inner_, now());
   for (std::size_t at = 0; at < settlements.size(); ++at) {
     const Settlement& one = settlements[at];
     if (answers_.contains(one.token.id)) continue;
-    const Flight* flight = flight_of(one.token);
-    if (flight != nullptr && flight->noted && one.command == Command::release && !one.next_retry_time &&
+    const InFlightEvent* flight = flight_of(one.token);
+    if (flight != nullptr && flight->cancel_reported && one.command == Command::release && !one.next_retry_time &&
         is_recent(flight->completion.sent, now(), kCancelNoticedWithin))
-      sorted.never_begun.push_back(one.token.id);
+      groups.never_begun.push_back(one.token.id);
     if (flight == nullptr || flight->claimed || !transition(one.command).fenced)
-      sorted.usual.push_back(at);
+      groups.usual.push_back(at);
     else if (one.command == Command::expire)
       answers_[one.token.id] = SettleStatus::fenced;
     else if (flight->lost)
       answer(one, SettleStatus::fenced);
     else if (one.command == Command::succeed)
-      sorted.delivered.emplace_back(flight->completion, at);
+      groups.delivered.emplace_back(flight->completion, at);
     else if (one.command == Command::release && !one.next_retry_time)
       answer(one, SettleStatus::applied);  // The row is as a release would leave it.
     else
-      sorted.unclaimed.push_back(at);
+      groups.unclaimed.push_back(at);
   }
-  std::sort(sorted.delivered.begin(), sorted.delivered.end(), [](const auto& a, const auto& b) {
+  std::sort(groups.delivered.begin(), groups.delivered.end(), [](const auto& a, const auto& b) {
     return std::tie(a.first.sent, a.first.id) < std::tie(b.first.sent, b.first.id);
   });
-  return sorted;
+  return groups;
 }
 
 void Connection::answer(const Settlement& settlement, SettleStatus status) {
   answers_[settlement.token.id] = status;
-  const Flight* flight = flight_of(settlement.token);
+  const InFlightEvent* flight = flight_of(settlement.token);
   if (flight == nullptr || status == SettleStatus::locked) return;
   if (settlement.command != Command::succeed || status == SettleStatus::fenced || flight->replaced)
     shared_->queue.give_back(settlement.token.id, flight->keys);
-  underway_.flights.erase(settlement.token.id);
+  active_work_.flights.erase(settlement.token.id);
 }
 
-// Records that are older than a lease are written whatever waits, or a slow destination would keep rows stale for long.
-bool Connection::may_run_ahead(std::size_t events, Timestamp time) const {
-  const std::optional<Timestamp> oldest = underway_.unwritten.oldest();
-  return shared_->is_behind && !shared_->must_claim() && underway_.unwritten.size() + events <= most_unwritten_ &&
+// Returns whether successes may go into a delivery record instead of their rows, which pays only while new events are
+// waiting. Once a record is as old as a lease, rows are written anyway, or a slow destination would leave them stale
+// for long.
+bool Connection::may_defer_row_writes(std::size_t events, Timestamp time) const {
+  const std::optional<Timestamp> oldest = active_work_.unwritten.oldest();
+  return shared_->is_behind && !shared_->must_claim() && active_work_.unwritten.size() + events <= most_unwritten_ &&
          (!oldest || is_recent(oldest, time, shared_->options.lease)) &&
-         !is_recent(shared_->crowded_at, time, kCrowdedFor);
+         !is_recent(shared_->head_of_line_blocked_at, time, kClaimFallbackPeriod);
 }
 
-void Connection::write_delivered(std::span<const Settlement> settlements, const Sorted& sorted) {
+void Connection::write_delivered(std::span<const Settlement> settlements, const SettlementGroups& groups) {
   const Timestamp time = now();
   auto locked = lock();
-  const bool runs_ahead = may_run_ahead(sorted.delivered.size(), time);
+  const bool defers_row_writes = may_defer_row_writes(groups.delivered.size(), time);
   locked.unlock();
-  if (!runs_ahead) write_some_records();
+  if (!defers_row_writes) write_some_records();
   std::vector<Completion> events;
-  events.reserve(sorted.delivered.size());
-  for (const auto& [event, at] : sorted.delivered) events.emplace_back(event).delivered = time;
-  const Completed completed = runs_ahead ? Completed{std::vector(events.size(), SettleStatus::locked)}
-                                         : complete(*inner_, events, shared_->options.purge);
-  // A row that another transaction has locked waits in a record, and so holds up not even its own aggregate.
+  events.reserve(groups.delivered.size());
+  for (const auto& [event, at] : groups.delivered) events.emplace_back(event).delivered = time;
+  const Completed completed = defers_row_writes ? Completed{std::vector(events.size(), SettleStatus::locked)}
+                                                : complete(*inner_, events, shared_->options.purge);
+  // An event whose row is locked by another transaction goes into a record, so it holds up nothing, not even its own
+  // aggregate.
   std::vector<Record> records;
   for (std::size_t at = 0; at < events.size(); ++at) {
     if (completed.statuses[at] != SettleStatus::locked) continue;
@@ -96,14 +102,16 @@ void Connection::write_delivered(std::span<const Settlement> settlements, const 
   locked.lock();
   for (Record& record : records) {
     record.shrink_to_fit();
-    underway_.unwritten.add(std::move(record), runs_ahead ? std::nullopt : std::optional(time));
+    active_work_.unwritten.add(std::move(record), defers_row_writes ? std::nullopt : std::optional(time));
   }
-  for (const auto& [event, at] : sorted.delivered) answer(settlements[at], SettleStatus::applied);
+  for (const auto& [event, at] : groups.delivered) answer(settlements[at], SettleStatus::applied);
 }
 
-void Connection::claim_failed(std::span<const Settlement> settlements, Sorted& sorted) {
+// Claims the rows of unclaimed events that have failed or are postponed, and moves their settlements to `usual`. A
+// settlement whose row can't be claimed is answered here, as locked or fenced.
+void Connection::claim_failed(std::span<const Settlement> settlements, SettlementGroups& groups) {
   std::map<std::string_view, std::vector<std::int64_t>> by_owner;
-  for (const std::size_t at : sorted.unclaimed)
+  for (const std::size_t at : groups.unclaimed)
     by_owner[settlements[at].token.owner].push_back(settlements[at].token.id);
   for (auto& [owner, ids] : by_owner) {
     std::sort(ids.begin(), ids.end());
@@ -111,19 +119,19 @@ void Connection::claim_failed(std::span<const Settlement> settlements, Sorted& s
   }
   auto locked = lock();
   std::vector<Completion> tried;
-  for (const std::size_t at : sorted.unclaimed)
-    if (const Flight* flight = flight_of(settlements[at].token);
+  for (const std::size_t at : groups.unclaimed)
+    if (const InFlightEvent* flight = flight_of(settlements[at].token);
         flight != nullptr && !flight->claimed && is_failure(settlements[at].command))
       tried.push_back(flight->completion);
   locked.unlock();
   note_late_cancels(*inner_, tried);  // A delivery that has failed may have arrived all the same.
   locked.lock();
   std::optional<std::string> leases;
-  for (const std::size_t at : sorted.unclaimed) {
+  for (const std::size_t at : groups.unclaimed) {
     const Settlement& one = settlements[at];
-    const Flight* flight = flight_of(one.token);
+    const InFlightEvent* flight = flight_of(one.token);
     if (flight == nullptr || flight->claimed) {
-      sorted.usual.push_back(at);
+      groups.usual.push_back(at);
       continue;
     }
     // A row that the claim has skipped although it is ours and unchanged must be locked.
@@ -136,14 +144,15 @@ void Connection::claim_failed(std::span<const Settlement> settlements, Sorted& s
   }
 }
 
-std::vector<SettleStatus> Connection::settle_as_usual(std::span<const Settlement> settlements, const Sorted& sorted) {
+std::vector<SettleStatus> Connection::settle_as_usual(std::span<const Settlement> settlements,
+                                                      const SettlementGroups& groups) {
   std::vector<SettleStatus> statuses(settlements.size(), SettleStatus::fenced);
-  if (sorted.usual.empty()) return statuses;
+  if (groups.usual.empty()) return statuses;
   std::vector<Settlement> usual;
   auto locked = lock();
-  for (const std::size_t at : sorted.usual) {
+  for (const std::size_t at : groups.usual) {
     Settlement& one = usual.emplace_back(settlements[at]);
-    const Flight* flight = flight_of(one.token);
+    const InFlightEvent* flight = flight_of(one.token);
     if (flight == nullptr) continue;
     one.token = flight->claimed.value_or(one.token);
     if (flight->replaced) one = {.token = one.token, .command = Command::release, .next_retry_time = {}, .reason = {}};
@@ -151,11 +160,11 @@ std::vector<SettleStatus> Connection::settle_as_usual(std::span<const Settlement
   locked.unlock();
   const std::vector<SettleStatus> answered = inner_->settle(usual);
   locked.lock();
-  shared_->queue.outdate();
+  shared_->queue.mark_stale();
   for (std::size_t place = 0; place < usual.size(); ++place) {
-    const Settlement& one = settlements[sorted.usual[place]];
-    statuses[sorted.usual[place]] = answered[place];
-    if (is_failure(one.command)) underway_.claimed_at.clear();
+    const Settlement& one = settlements[groups.usual[place]];
+    statuses[groups.usual[place]] = answered[place];
+    if (is_failure(one.command)) active_work_.claimed_at.clear();
     if (one.next_retry_time) shared_->queue.note_due(*one.next_retry_time);
     if (flight_of(one.token) != nullptr) answer(one, answered[place]);
   }
@@ -163,17 +172,17 @@ std::vector<SettleStatus> Connection::settle_as_usual(std::span<const Settlement
 }
 
 bool Connection::write_deferred() {
-  claim_flights(kLongFlight);
-  note_cancelled_under_way();
+  claim_in_flight_rows(kSlowDeliveryAge);
+  report_cancelled_in_flight();
   const bool has_written = write_some_records();
-  give_way();
+  yield_partitions();
   return has_written;
 }
 
 bool Connection::write_some_records() {
   auto locked = lock();
-  if (underway_.unwritten.size() == 0) return false;
-  const std::vector<const Record*> records = underway_.unwritten.begin_write(now());
+  if (active_work_.unwritten.size() == 0) return false;
+  const std::vector<const Record*> records = active_work_.unwritten.begin_write(now());
   if (records.empty()) return false;
   locked.unlock();
   Written written;
@@ -183,12 +192,12 @@ bool Connection::write_some_records() {
     time = now();
   } catch (...) {
     locked.lock();
-    underway_.unwritten.end_write(records, nullptr, {});
+    active_work_.unwritten.end_write(records, nullptr, {});
     throw;
   }
   locked.lock();
-  underway_.unwritten.end_write(records, &written.locked, time);
-  shared_->queue.outdate();
+  active_work_.unwritten.end_write(records, &written.locked, time);
+  shared_->queue.mark_stale();
   locked.unlock();
   log_changed(written.changed);
   return true;
@@ -207,7 +216,7 @@ std::vector<SettleStatus> Connection::extend(std::span<const Token> tokens, Dura
   auto locked = lock();
   bool is_renewed = false;
   for (std::size_t at = 0; at < tokens.size(); ++at) {
-    const Flight* flight = flight_of(tokens[at]);
+    const InFlightEvent* flight = flight_of(tokens[at]);
     if (flight == nullptr || flight->claimed) {
       usual.push_back(flight == nullptr ? tokens[at] : *flight->claimed);
       places.push_back(at);
@@ -224,12 +233,13 @@ std::vector<SettleStatus> Connection::extend(std::span<const Token> tokens, Dura
   return statuses;
 }
 
-// An event moves from its flight to a record and on to its row, so looking in that order misses none.
+// An event is first in flight, then in a delivery record, and finally finished in its row. Reading the three in that
+// order can't miss it.
 PublishedPage Connection::published(const PublishedRequest& request) {
   std::optional<Position> open;
   const auto note_open = [&](const Position& position) { open = std::min(open.value_or(position), position); };
   auto locked = lock();
-  for (const auto& [id, flight] : underway_.flights)
+  for (const auto& [id, flight] : active_work_.flights)
     if (flight.token.owner == request.owner && accepts(request.routes, flight.keys.publish_channel, flight.keys.topic))
       note_open({flight.completion.sent, id});
   locked.unlock();

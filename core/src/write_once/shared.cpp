@@ -18,14 +18,16 @@ std::size_t WriteOnce::Shared::route_of(const ClaimRequest& request) const {
   return route;
 }
 
-// A renewal leaves three quarters of the lease at least, and heartbeats come after a third.
+// Returns whether the lease can be relied on without reading it. A renewal leaves at least three quarters of the
+// lease's length, and heartbeats come after a third.
 bool WriteOnce::Shared::is_valid(Timestamp now) const { return is_recent(renewed_at_, now, options.lease * 2 / 5); }
 
-bool WriteOnce::Shared::is_busy(Timestamp now) const { return is_recent(taken_before_, now, options.lease / 4); }
+// Returns whether the last two claims with events both fell within a quarter of the lease. A full batch counts as two.
+bool WriteOnce::Shared::is_busy(Timestamp now) const { return is_recent(previous_claim_at_, now, options.lease / 4); }
 
 bool WriteOnce::Shared::is_idle() const {
-  return underway.unwritten.size() == 0 && std::none_of(underway.flights.begin(), underway.flights.end(),
-                                                        [](const auto& one) { return one.second.is_open(); });
+  return active_work.unwritten.size() == 0 && std::none_of(active_work.flights.begin(), active_work.flights.end(),
+                                                           [](const auto& one) { return one.second.is_unclaimed(); });
 }
 
 bool WriteOnce::Shared::is_slow() const {
@@ -37,7 +39,8 @@ bool WriteOnce::Shared::is_slow() const {
          std::none_of(options.gates.begin(), options.gates.end(), is_quick);
 }
 
-// A gate is shut for others from the moment at which it admits a probe, which needs a partition to find its event in.
+// Returns whether the relay wants partitions of this route. A gate closes as soon as it admits a probe, but the probe
+// still needs a partition in which to find its event.
 bool WriteOnce::Shared::wants(std::size_t route, Timestamp now) const {
   return options.gates.empty() || probes_[route] || options.gates[route]->may_deliver(now);
 }
@@ -49,23 +52,25 @@ bool WriteOnce::Shared::is_renewal_due(Timestamp now) const {
     if (wanted != wants(route, now)) return true;
     is_steady = is_steady && (lease.held(route).all() || (!wanted && options.gates[route]->next_time(now) > now));
   }
-  return must_load_ || (!is_steady && !is_recent(renewed_at_, now, std::min(kLeaseLook, options.lease / 8)));
+  return must_load_ || (!is_steady && !is_recent(renewed_at_, now, std::min(kLeaseCheckInterval, options.lease / 8)));
 }
 
-bool WriteOnce::Shared::give_way(IEventRepository& store, Timestamp now) {
+bool WriteOnce::Shared::yield_partitions(IEventRepository& store, Timestamp now) {
   const bool is_awaited = is_recent(leased_at_, now, options.lease);
-  if ((has_rival_ || is_awaited) && !is_recent(rival_sought_at_, now, kLeaseLook)) look_for_rival(store, now);
+  if ((has_conflicting_relay_ || is_awaited) && !is_recent(conflict_checked_at_, now, kLeaseCheckInterval))
+    check_for_conflicting_relay(store, now);
   const bool yields = must_claim() && is_idle();
   if (yields && leased_at_) resign(store);
   return yields;
 }
 
-std::optional<std::string> WriteOnce::Shared::keep_lease(IEventRepository& store, const ClaimRequest& request,
-                                                         Timestamp now) {
+std::optional<std::string> WriteOnce::Shared::maintain_lease(IEventRepository& store, const ClaimRequest& request,
+                                                             Timestamp now) {
   probes_[route_of(request)] = request.probe;
-  const bool yields = give_way(store, now);
+  const bool yields = yield_partitions(store, now);
   if (is_valid(now) && !is_renewal_due(now)) return std::nullopt;
-  // The records are read after the note, because only a relay that changes the note can add one.
+  // The delivery records are read after the lease's entry, because only a relay that changes that entry can add a
+  // record.
   std::optional<PartitionLease::Holders> holders;
   const auto is_alone = [&] {
     holders = lease.look(store);
@@ -94,12 +99,12 @@ void WriteOnce::Shared::renew(IEventRepository& store, Timestamp now) {
     demands[route].wanted = wants(route, now);
     demands[route].takes_rest = !demands[route].wanted && options.gates[route]->next_time(now) <= now;
   }
-  for (const auto& [id, flight] : underway.flights)
-    if (flight.is_open() && !flight.lost) demands[flight.route].busy.bits |= flight.keys.partition().bits;
+  for (const auto& [id, flight] : active_work.flights)
+    if (flight.is_unclaimed() && !flight.lost) demands[flight.route].busy.bits |= flight.keys.partition().bits;
   renewed_at_.reset();
   leased_at_ = now;
   lease.renew_routes(store, demands);
-  lose_all_but(
+  mark_lost_outside(
       [&](std::size_t route) { return Partitions{lease.share(route).kept.bits & ~lease.share(route).gained.bits}; });
   bool has_gained = false;
   bool is_needed = false;
@@ -114,24 +119,26 @@ void WriteOnce::Shared::renew(IEventRepository& store, Timestamp now) {
     if (!follows_own_claims_) ++takeovers;
   }
   follows_own_claims_ = false;
-  // A rival lists itself and then waits for the leases. In the opposite order here, one of the two sees the other.
-  look_for_rival(store, now);
+  // A conflicting relay registers itself and then waits for the leases. This relay renews its lease and then reads the
+  // list of relays. So at least one of the two sees the other.
+  check_for_conflicting_relay(store, now);
   if (is_needed) renewed_at_ = now;
   if (!must_load_ && is_recent(loaded_at_, now, options.lease)) return;
-  // An old record may be known to nobody: the answer to its write was lost, or its relay died without partitions.
-  underway.unwritten.load(store, now, must_load_ ? Duration{0} : options.lease * 2);
+  // Load old records too, since no relay may know of them: the answer to the write was lost, or the writer died without
+  // partitions.
+  active_work.unwritten.load(store, now, must_load_ ? Duration{0} : options.lease * 2);
   must_load_ = false;
   loaded_at_ = now;
 }
 
 void WriteOnce::Shared::set_default_rival_search(std::function<bool(IEventRepository&)> search) {
   const std::lock_guard lock(mutex);
-  if (!options.has_rival) finds_rival_ = std::move(search);
+  if (!options.has_rival) finds_conflicting_relay_ = std::move(search);
 }
 
-void WriteOnce::Shared::look_for_rival(IEventRepository& store, Timestamp now) {
-  has_rival_ = finds_rival_ && finds_rival_(store);
-  rival_sought_at_ = now;
+void WriteOnce::Shared::check_for_conflicting_relay(IEventRepository& store, Timestamp now) {
+  has_conflicting_relay_ = finds_conflicting_relay_ && finds_conflicting_relay_(store);
+  conflict_checked_at_ = now;
 }
 
 void WriteOnce::Shared::leave_routes_that_are_down(IEventRepository& store) try {
@@ -144,7 +151,7 @@ void WriteOnce::Shared::leave_routes_that_are_down(IEventRepository& store) try 
 
 void WriteOnce::Shared::resign(IEventRepository& store) {
   renewed_at_.reset();
-  lose_all_but([](std::size_t) { return Partitions{0}; });
+  mark_lost_outside([](std::size_t) { return Partitions{0}; });
   lease.resign(store);
   leased_at_.reset();
 }
@@ -152,14 +159,16 @@ void WriteOnce::Shared::resign(IEventRepository& store) {
 void WriteOnce::Shared::check_lease(IEventRepository& store, Timestamp now) {
   if (is_valid(now)) return;
   const std::string note = store.note(lease.note_name()).value_or("");
-  lose_all_but([&](std::size_t route) { return lease.own_in(note, route); });
+  mark_lost_outside([&](std::size_t route) { return lease.own_in(note, route); });
 }
 
-void WriteOnce::Shared::lose_all_but(const std::function<Partitions(std::size_t route)>& partitions_of) {
+// Marks the unclaimed events in flight as lost, unless they are in the partitions that `partitions_of` returns for
+// their route.
+void WriteOnce::Shared::mark_lost_outside(const std::function<Partitions(std::size_t route)>& partitions_of) {
   std::vector<Partitions> own;
   for (std::size_t route = 0; route < lease.routes(); ++route) own.push_back(partitions_of(route));
-  for (auto& [id, flight] : underway.flights)
-    if (flight.is_open() && !own[flight.route].has_hash(flight.keys.partition_hash)) flight.lost = true;
+  for (auto& [id, flight] : active_work.flights)
+    if (flight.is_unclaimed() && !own[flight.route].has_hash(flight.keys.partition_hash)) flight.lost = true;
 }
 
 Partitions WriteOnce::Shared::held_of_any_route() const {
@@ -178,14 +187,14 @@ ClaimRestriction WriteOnce::Shared::fenced(ClaimRestriction::Scope scope, std::v
   return {.scope = scope, .note = lease.note_name(), .allows = holds};
 }
 
-void WriteOnce::Shared::note_taken(const ClaimRequest& request, const ClaimResult& result, Timestamp now) {
+void WriteOnce::Shared::record_claim(const ClaimRequest& request, const ClaimResult& result, Timestamp now) {
   if (result.events.empty()) return;
   probes_[route_of(request)] = false;
   if (last_position_) last_position_ = std::max(*last_position_, position_of(result.events.back()).time);
   if (request.probe) return;
   const bool is_full = result.events.size() > 1 && (result.events.size() == request.limit || result.more);
-  taken_before_ = is_full ? now : last_taken_;
-  last_taken_ = now;
+  previous_claim_at_ = is_full ? now : last_claim_at_;
+  last_claim_at_ = now;
 }
 
 Timestamp WriteOnce::Shared::position_time(IWriteOnceTable& table, Timestamp now) {

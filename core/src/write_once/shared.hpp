@@ -1,5 +1,5 @@
 #pragma once
-// The state that all connections of a write-once relay share, and when the relay holds a lease.
+// The state that all connections of a write-once relay share.
 
 #include <mutex>
 
@@ -17,54 +17,70 @@ namespace write_once {
 
 }  // namespace write_once
 
-/// Whoever uses a member other than `options` holds `mutex`. It may be held while the store is read and while the lease
-/// is renewed, but never while rows are written, so that workers write side by side.
+/// Holds a write-once relay's partition lease, its queue of new events and its unfinished work, and decides when the
+/// lease is taken, renewed and given up.
+///
+/// The rows don't show which events a write-once relay is delivering, so two relays could send the same event. Relays
+/// of one group prevent that by leasing partitions: a relay chooses events only from partitions that it holds. A relay
+/// outside the group that takes the same events (a conflicting relay) knows nothing of that lease. While one runs, this
+/// relay writes all its rows, gives up its partitions, and claims as usual.
+///
+/// Lock `mutex` before using any member other than `options`. The mutex may be held while the store is read and while
+/// the lease is renewed, but never while event rows are written, so that workers can write in parallel.
 class WriteOnce::Shared {
  public:
-  /// A relay that is busy, or holds only some partitions, looks for changes among the holders so often.
-  static constexpr Duration kLeaseLook = std::chrono::milliseconds{250};
+  /// How often a relay that is busy, or holds only some partitions, checks whether the holders of the partitions have
+  /// changed.
+  static constexpr Duration kLeaseCheckInterval = std::chrono::milliseconds{250};
 
   explicit Shared(WriteOnceOptions given);
 
   /// Returns the route of the lease whose partitions the request needs.
   [[nodiscard]] std::size_t route_of(const ClaimRequest& request) const;
-  /// Takes, renews or leaves the lease before a claim. Returns the note's text if the relay goes without a lease.
+  /// Takes, renews or drops the lease before a claim. If the relay goes without a lease, this returns the text of the
+  /// lease's metadata entry, and the caller's claim must check that the text is unchanged.
   ///
-  /// It does so while events are rare or must_claim() holds, unless another relay holds partitions. Claims are then
-  /// made as usual, which costs no more than taking a lease would, and an idle relay writes nothing.
-  [[nodiscard]] std::optional<std::string> keep_lease(IEventRepository& store, const ClaimRequest& request,
-                                                      Timestamp now);
+  /// The relay goes without a lease while events are rare or must_claim() holds, unless another relay holds partitions.
+  /// It then claims as usual, which costs no more than taking a lease would, and lets an idle relay write nothing.
+  [[nodiscard]] std::optional<std::string> maintain_lease(IEventRepository& store, const ClaimRequest& request,
+                                                          Timestamp now);
   void renew(IEventRepository& store, Timestamp now);
-  /// Gives up the partitions if must_claim() holds and the rows say all that the relay has done. Returns whether so.
-  bool give_way(IEventRepository& store, Timestamp now);
+  /// Gives up the partitions if must_claim() holds and no event is unwritten or in flight without a claim. Returns
+  /// whether both conditions hold.
+  bool yield_partitions(IEventRepository& store, Timestamp now);
   [[nodiscard]] bool has_lease() const noexcept { return leased_at_.has_value(); }
   /// Gives up at once the partitions of routes that have gone down, or whose probe has found its event.
   void leave_routes_that_are_down(IEventRepository& store);
   void resign(IEventRepository& store);
-  /// Marks the flights of partitions that others have taken, unless the lease is certain to hold.
+  /// Unless the lease is certain to hold, reads it and marks as lost the events in partitions that other relays have
+  /// taken.
   void check_lease(IEventRepository& store, Timestamp now);
-  /// Returns what lets a claim take events only while the relay holds these partitions, which are given by route.
+  /// Returns a restriction under which a claim takes events only if the relay still holds these partitions, indexed by
+  /// route. The store checks it in the claim's own transaction.
   [[nodiscard]] ClaimRestriction fenced(ClaimRestriction::Scope scope, std::vector<Partitions> partitions) const;
-  /// Counts a claim that has brought events.
-  void note_taken(const ClaimRequest& request, const ClaimResult& result, Timestamp now);
+  /// Records that a claim has returned events, from which the relay tells whether it is busy enough to need a lease.
+  void record_claim(const ClaimRequest& request, const ClaimResult& result, Timestamp now);
   /// Returns the time of a new choice. Like that of a claim, it is a replay position and must not go back.
   [[nodiscard]] Timestamp position_time(IWriteOnceTable& table, Timestamp now);
   /// Returns the partitions that the relay holds of any route.
   [[nodiscard]] Partitions held_of_any_route() const;
-  /// Returns whether no new event may be taken without a claim, and all rows must be written at once: a rival goes by
-  /// the rows, or the work is so slow that partitions would keep it from relays with free slots.
-  [[nodiscard]] bool must_claim() const { return has_rival_ || is_slow(); }
-  /// Sets how rivals are found, unless the options say so. Unlike the other methods, it takes the mutex itself.
+  /// Returns whether the relay must claim every event and write every row at once. That is so if a conflicting relay
+  /// runs, which sees only the rows, or if deliveries are so slow that holding partitions would keep work from relays
+  /// with free slots.
+  [[nodiscard]] bool must_claim() const { return has_conflicting_relay_ || is_slow(); }
+  /// Sets the function that detects conflicting relays, unless the options have one. Unlike the other methods, it locks
+  /// the mutex itself.
   void set_default_rival_search(std::function<bool(IEventRepository&)> search);
 
   const WriteOnceOptions options;
   std::mutex mutex;
   PartitionLease lease;
-  write_once::Underway underway;
+  write_once::ActiveWork active_work;
   write_once::NewEventQueue queue;
-  std::uint64_t takeovers{0};  ///< How often it has got partitions that a crashed relay may have had.
-  bool is_behind{false};       ///< The last choice has left events that could have been taken.
-  std::optional<Timestamp> crowded_at{};
+  /// How often the relay has gained partitions that a crashed relay may have held.
+  std::uint64_t takeovers{0};
+  bool is_behind{false};  ///< The last choice has left events that could have been taken.
+  std::optional<Timestamp> head_of_line_blocked_at{};
 
  private:
   [[nodiscard]] bool is_valid(Timestamp now) const;
@@ -73,20 +89,20 @@ class WriteOnce::Shared {
   [[nodiscard]] bool is_slow() const;
   [[nodiscard]] bool wants(std::size_t route, Timestamp now) const;
   [[nodiscard]] bool is_renewal_due(Timestamp now) const;
-  void look_for_rival(IEventRepository& store, Timestamp now);
-  void lose_all_but(const std::function<Partitions(std::size_t route)>& partitions_of);
+  void check_for_conflicting_relay(IEventRepository& store, Timestamp now);
+  void mark_lost_outside(const std::function<Partitions(std::size_t route)>& partitions_of);
 
   std::optional<Timestamp> renewed_at_;  ///< The time is empty while the relay can't rely on its lease.
   std::optional<Timestamp> leased_at_;   ///< Others wait for the relay until one lease after this.
   std::vector<bool> probes_;             ///< For each route, whether a probe waits for an event.
-  std::function<bool(IEventRepository&)> finds_rival_{options.has_rival};
-  bool has_rival_{false};
-  std::optional<Timestamp> rival_sought_at_;
+  std::function<bool(IEventRepository&)> finds_conflicting_relay_{options.has_rival};
+  bool has_conflicting_relay_{false};
+  std::optional<Timestamp> conflict_checked_at_;
   bool must_load_{false};
   Timestamp loaded_at_{};
   bool follows_own_claims_{false};  ///< Its last claim was a usual one, made while nobody held a lease.
-  std::optional<Timestamp> last_taken_;
-  std::optional<Timestamp> taken_before_;
+  std::optional<Timestamp> last_claim_at_;
+  std::optional<Timestamp> previous_claim_at_;
   std::optional<Timestamp> last_position_;
 };
 

@@ -6,27 +6,34 @@
 
 namespace waybill::write_once {
 
-/// The delivery records that a relay knows of, the earliest first. Thread-compatible.
+/// The in-memory list of a relay's delivery records, whose events are delivered but whose rows still say pending.
+/// Thread-compatible.
+///
+/// The queue of new events needs these ids, or it would choose the events again. A worker writes the rows with the
+/// relay's mutex unlocked, so it first reserves the records with begin_write(), which keeps other workers from writing
+/// the same ones. Records stay in the list, earliest first, until end_write() confirms the write.
 class UnwrittenRows {
  public:
-  /// `found_locked` is when others were found to have locked its rows.
+  /// Set `found_locked` to the present if another transaction has locked the record's rows. The next try then waits a
+  /// little.
   void add(Record record, std::optional<Timestamp> found_locked = std::nullopt);
-  /// Adds the store's records that it does not know yet, except those sent less than `least_age` from `now`.
+  /// Adds the store's records that are not in the list yet, except those sent less than `least_age` from `now`.
   void load(IEventRepository& store, Timestamp now, Duration least_age);
 
   [[nodiscard]] std::size_t size() const noexcept { return events_; }
-  /// Returns how many events have left since the start.
+  /// Returns a running count of the events in the records that end_write() has removed.
   [[nodiscard]] std::uint64_t written() const noexcept { return written_; }
-  /// Returns the ids of all their events, ascending.
+  /// Returns the ids of the events of all records, ascending.
   [[nodiscard]] std::vector<std::int64_t> ids() const;
-  /// Returns when the first one was delivered, of those that wait for no lock.
+  /// Returns the delivery time of the first record that does not wait for a locked row, if there is one.
   [[nodiscard]] std::optional<Timestamp> oldest() const;
-  /// Returns whether some wait for rows that others have locked.
+  /// Returns whether any record waits for rows that other transactions have locked.
   [[nodiscard]] bool has_locked() const;
 
   /// Reserves the records of one transaction, which stay valid until end_write(). Returns none if none is due.
   [[nodiscard]] std::vector<const Record*> begin_write(Timestamp now);
-  /// Replaces the records by those that are `locked`. Without these, the write has failed and the records stay.
+  /// Removes the reserved records, and adds `locked`, the parts that could not be written. Pass nullptr if the write
+  /// has failed: the records then stay, and are no longer reserved.
   void end_write(std::span<const Record* const> records, std::vector<Record>* locked, Timestamp now);
 
  private:
