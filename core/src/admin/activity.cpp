@@ -41,7 +41,8 @@ AttemptsWithIds attempts_at_subscription([[maybe_unused]] IEventRepository& stor
   return attempts;
 }
 
-/// A quick subscription's history reaches back less than a minute, so what it has is scaled up.
+/// Returns the number of deliveries in the last minute. A busy subscription's history covers less than a minute, and
+/// the count is then extrapolated.
 std::uint64_t deliveries_per_minute(const AttemptsWithIds& attempts, Timestamp now) {
   constexpr Duration kMinute = std::chrono::minutes{1};
   constexpr std::size_t kLinesOfFullRing = subscribed::kPagesOfRing;  // A page holds one line at least.

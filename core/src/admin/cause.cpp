@@ -1,4 +1,6 @@
-// Finds what failures have in common that differ only in ids and times.
+// Reduces a failure's reason to its cause, so that failures which differ only in ids and times can be grouped. Each
+// word that seems to vary from event to event becomes a star: `HTTP 404: no order 1234567` gives `HTTP 404: no order
+// *`. Numbers that follow a word such as `HTTP` or `errno` are error codes, and are kept.
 
 #include <algorithm>
 #include <array>
@@ -20,7 +22,7 @@ constexpr auto kCalendar =
                                      "January", "February",  "March",     "April",    "May",      "June",     "July",
                                      "August",  "September", "October",   "November", "December", "AM",       "PM"});
 
-/// Measures the first word. `cus_9s6X`, `10.0.0.7`, `ann@example.com` and a UUID are one word each.
+/// Returns the length of the first word. `cus_9s6X`, `10.0.0.7`, `ann@example.com` and a UUID are one word each.
 std::size_t word_length(std::string_view text) {
   std::size_t length = 0;
   for (std::size_t at = 0; at < text.size(); ++at) {
@@ -66,7 +68,7 @@ bool is_of_date(std::string_view word) {
 }
 
 /// Returns whether the word at `at` says which event failed or when, and not why.
-bool varies(const Glance& event, std::size_t at, std::string_view word) {
+bool varies(const EventSummary& event, std::size_t at, std::string_view word) {
   const std::string_view before = event.fail_reason.substr(0, at);
   if (std::any_of(word.begin(), word.end(), is_digit)) {
     const std::string_view after = event.fail_reason.substr(at + word.size());
@@ -77,7 +79,8 @@ bool varies(const Glance& event, std::size_t at, std::string_view word) {
          word.find('@') != std::string_view::npos || is_token(word) || is_of_date(word) || announces_id(before);
 }
 
-/// One star stands for all of `Fri, 25 Dec 2026 10:52:59`, and for a list of any length.
+/// Appends a star, unless only separators follow the previous one. So one star stands for all of `Fri, 25 Dec 2026
+/// 10:52:59`, or for a list of any length.
 void add_star(std::string& text) {
   const std::size_t last = text.find_last_not_of(" ,:/-");
   if (last != std::string::npos && text[last] == '*')
@@ -89,7 +92,7 @@ void add_star(std::string& text) {
 }  // namespace
 }  // namespace cause
 
-std::string cause_of(const Glance& event) {
+std::string cause_of(const EventSummary& event) {
   const std::string_view reason = event.fail_reason;
   std::string text;
   text.reserve(reason.size());

@@ -1,4 +1,6 @@
-// Counts a store for the views, and finds how long its backlog has waited.
+// Counts a store's events for statistics and health, and finds how long its backlog has waited. The store's own figures
+// need two corrections: an event that is scheduled for later has not been waiting yet, and an event that a write-once
+// relay has delivered may still have a pending row.
 
 #include <algorithm>
 #include <map>
@@ -17,12 +19,14 @@
 namespace waybill {
 namespace {
 
-/// Returns since when the first of some events has waited. `counted` is the store's answer, which is the create_time
-/// of the smallest id, and is empty if that event was delivered during the count. `sample` has the front of them.
+/// Returns since when the oldest of some events has waited. `sample` has the first of those events. `counted` is the
+/// store's own answer, which is the create_time of the smallest id, or empty if that event was delivered during the
+/// count.
 std::optional<Timestamp> longest_wait(std::optional<Timestamp> counted, const std::vector<Event>& sample,
                                       Timestamp now) {
   if (sample.empty()) return counted;
-  // A store that finds its writers west of the zone in which it reads them has moved the first event's time by that.
+  // If the store has found that its writers use a time zone west of its own, it has shifted `counted` by the
+  // difference. Recover that shift, so that it can be applied to the sample too.
   Timestamp first = sample.front().create_time;
   if (sample.back().id == 0)  // Where rows have no id yet, the store has counted the earliest that is not scheduled.
     first = std::min_element(sample.begin(), sample.end(), [](const Event& a, const Event& b) {
@@ -45,8 +49,9 @@ std::optional<Timestamp> longest_wait(std::optional<Timestamp> counted, const st
   return oldest;
 }
 
-/// Returns when the event was created that follows the recorded ones, unless an unfinished event precedes them.
-/// Finding the events between them would mean reading up to half a million rows.
+/// Estimates since when the backlog has waited if the events in delivery records are left out, from the event that
+/// follows the last record. Returns nullopt if an unfinished event precedes the records. Events between the recorded
+/// ones are ignored, because finding them would mean reading up to half a million rows.
 std::optional<Timestamp> oldest_after(IEventRepository& store, const std::vector<write_once::RecordName>& records) {
   const auto [first, last] = std::minmax_element(records.begin(), records.end(),
                                                  [](const auto& a, const auto& b) { return a.first.id < b.first.id; });
@@ -131,7 +136,7 @@ StoreCounts count_store(IEventRepository& store, const StatsRequest& request) {
     counts.by_channel = std::move(all.by_channel);
   });
   if (request.event_type || request.topic || request.created_from || request.created_until) {
-    // The chosen events have waited no longer than the oldest of all, which is corrected.
+    // The selected events can't have waited longer than the oldest of all events, whose time was corrected above.
     const std::optional<Timestamp> of_all = counts.stats.oldest_pending;
     counts.stats = store.stats(request);
     if (counts.stats.oldest_pending)
@@ -146,8 +151,8 @@ StoreCounts count_unfinished(IEventRepository& store) {
   Stats& stats = counts.stats;
   const std::vector<Event> sample = count_and_correct(store, counts, [&] {
     const Backlog& backlog = counts.backlog = store.backlog();
-    IStoreCare* const care = store.care();
-    if (!backlog.dead || care == nullptr || !care->read_counters(stats)) stats = store.stats({});
+    IStoreMaintenance* const maintenance = store.care();
+    if (!backlog.dead || maintenance == nullptr || !maintenance->read_counters(stats)) stats = store.stats({});
     stats.dead = backlog.dead.value_or(stats.dead);
     stats.by_status = {backlog.pending, backlog.in_progress, 0, backlog.retryable + stats.dead, 0};
   });

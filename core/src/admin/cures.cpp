@@ -1,3 +1,5 @@
+// Writes the advice (the "cure") that comes with each problem in a health report.
+
 #include <array>
 
 #include "ascii.hpp"
@@ -8,13 +10,15 @@
 namespace waybill {
 namespace {
 
-struct Cure {
-  std::array<std::string_view, 6> signs;  ///< The cure fits an error that has one of these, in lower case.
+// Advice for a destination's error, chosen by the error's text.
+struct ErrorAdvice {
+  // The advice fits an error that contains one of these, in lower case.
+  std::array<std::string_view, 6> keywords;
   std::string_view text;
 };
 
-/// The first one that fits is given.
-constexpr auto kCures = std::to_array<Cure>({
+/// The first entry that fits is used.
+constexpr auto kErrorAdvice = std::to_array<ErrorAdvice>({
     {{"the handler ", "running handler", "a handler blocks"}, "see the log of the service that has the handlers"},
     {{"no handler for"}, "give the service a handler for that type, or for * to ignore all other types"},
     {{"can't start '"}, "install the program, or correct its path and permissions for the relay's user"},
@@ -48,9 +52,9 @@ constexpr auto kCures = std::to_array<Cure>({
 });
 
 /// Writes the cure of one problem.
-class CureWriter {
+class AdviceWriter {
  public:
-  CureWriter(const Problem& problem, const CommandSpelling& spell)
+  AdviceWriter(const Problem& problem, const CommandSpelling& spell)
       : problem_(problem),
         spell_(spell),
         destination_(problem.destination.value_or(DestinationHealth{})),
@@ -172,15 +176,17 @@ class CureWriter {
 
 }  // namespace
 
-std::string cure_for(const Problem& problem, const CommandSpelling& spell) { return CureWriter(problem, spell).text(); }
+std::string cure_for(const Problem& problem, const CommandSpelling& spell) {
+  return AdviceWriter(problem, spell).text();
+}
 
 std::string_view cure_for(std::string_view error) {
-  // What follows a status is the receiver's own text.
+  // The text after an HTTP status comes from the receiver and could match anything, so only the status is compared.
   const std::string reason =
       in_lower_case(error.starts_with("HTTP ") ? error.substr(0, error.find_first_of(" :", 5)) : error);
-  for (const Cure& cure : kCures)
-    for (const std::string_view sign : cure.signs)
-      if (!sign.empty() && reason.find(sign) != std::string::npos) return cure.text;
+  for (const ErrorAdvice& cure : kErrorAdvice)
+    for (const std::string_view keyword : cure.keywords)
+      if (!keyword.empty() && reason.find(keyword) != std::string::npos) return cure.text;
   return "check that the destination runs, and see its log";
 }
 

@@ -14,24 +14,26 @@ namespace {
 using subscribed::Held;
 using subscribed::Id;
 using subscribed::Ids;
-using subscribed::Takers;
+using subscribed::Recipients;
 using subscribed::Transaction;
-using Briefs = std::map<Id, std::vector<DeliveryAccess::Brief>>;
+using DeliverySummaries = std::map<Id, std::vector<DeliveryAccess::DeliverySummary>>;
 
-/// Adds the deliveries of the events that the subscription was given. Those that it no longer holds have arrived.
-void add_given(Transaction& txn, const subscribed::Definition& definition, const Ids& events, Briefs& briefs) {
-  std::map<Id, DeliveryAccess::Brief> open;
+/// Adds the subscription's deliveries of events that were fanned out to it. A delivery that is neither queued nor held
+/// has arrived.
+void add_given(Transaction& txn, const subscribed::Definition& definition, const Ids& events,
+               DeliverySummaries& summaries) {
+  std::map<Id, DeliveryAccess::DeliverySummary> open;
   const std::string& name = definition.subscription.name;
   // The queue is read first, because on a server a delivery may move from there to the held rows between two queries.
   for (const Id event : txn.tables.queued_among(definition.id, events)) open[event] = {name};
   for (const Held& row : txn.tables.held_among(definition.id, events))
     open[row.event] = {name, subscribed::delivery_of(row, nullptr).state, subscribed::has_begun(row)};
   for (const Id event : events)
-    briefs[event].push_back(
-        open.try_emplace(event, DeliveryAccess::Brief{name, Delivery::State::delivered}).first->second);
+    summaries[event].push_back(
+        open.try_emplace(event, DeliveryAccess::DeliverySummary{name, Delivery::State::delivered}).first->second);
 }
 
-void add_briefs(Transaction& txn, std::span<const Event> events, Briefs& briefs) {
+void add_summaries(Transaction& txn, std::span<const Event> events, DeliverySummaries& summaries) {
   Ids ids;
   for (const Event& event : events) ids.push_back(event.id);
   subscribed::Marks marks = subscribed::marks_among(txn.tables, ids);
@@ -39,20 +41,21 @@ void add_briefs(Transaction& txn, std::span<const Event> events, Briefs& briefs)
   for (const Event& event : events) {
     const auto mark = marks.find(event.id);
     if (mark == marks.end() || !is_offered(mark->second, event, txn.tables.has_fixed_create_time())) {
-      briefs[event.id].emplace_back();
+      summaries[event.id].emplace_back();
       continue;
     }
-    const Takers takers(mark->second);
-    for (const Id subscription : takers.given()) given[subscription].push_back(event.id);
+    const Recipients recipients(mark->second);
+    for (const Id subscription : recipients.given()) given[subscription].push_back(event.id);
     for (const subscribed::Definition& one : txn.catalog.all()) {
       if (const auto its = given.find(one.id); its != given.end() && its->second.back() == event.id) continue;
-      if (const std::optional<Takers::Fate> fate = takers.find(one.id))
-        briefs[event.id].push_back({one.subscription.name, fate == Takers::Fate::expired ? Delivery::State::expired
-                                                                                         : Delivery::State::cancelled});
+      if (const std::optional<Recipients::Fate> fate = recipients.find(one.id))
+        summaries[event.id].push_back({one.subscription.name, fate == Recipients::Fate::expired
+                                                                  ? Delivery::State::expired
+                                                                  : Delivery::State::cancelled});
     }
   }
   for (const subscribed::Definition& one : txn.catalog.all())
-    if (const auto its = given.find(one.id); its != given.end()) add_given(txn, one, its->second, briefs);
+    if (const auto its = given.find(one.id); its != given.end()) add_given(txn, one, its->second, summaries);
 }
 
 }  // namespace
@@ -69,8 +72,10 @@ std::vector<Event> DeliveryAccess::query(std::string_view name, const EventFilte
   Page rest = page;
   std::optional<Ids> coming;
   do {
-    subscribed::Found found;
-    const auto find = [&](Transaction& txn) { found = find_some(txn, txn.catalog.get(name), filter, rest, coming); };
+    subscribed::DeliveryPage found;
+    const auto find = [&](Transaction& txn) {
+      found = find_delivery_page(txn, txn.catalog.get(name), filter, rest, coming);
+    };
     if (!read_txn(store_, catalog(), find)) (void)subscribed::Catalog{}.get(name);  // No name is known, so it throws.
     for (auto event = found.events.begin(); event != found.events.end() && has_room(); ++event) {
       if (page.payloads) {
@@ -86,13 +91,13 @@ std::vector<Event> DeliveryAccess::query(std::string_view name, const EventFilte
   return events;
 }
 
-Briefs DeliveryAccess::deliveries_of(std::span<const Event> events) {
-  Briefs briefs;
+DeliverySummaries DeliveryAccess::deliveries_of(std::span<const Event> events) {
+  DeliverySummaries summaries;
   read_txn(store_, catalog(), [&](Transaction& txn) {
-    briefs.clear();
-    add_briefs(txn, events, briefs);
+    summaries.clear();
+    add_summaries(txn, events, summaries);
   });
-  return briefs;
+  return summaries;
 }
 
 void DeliveryAccess::update() { fan_out_all(store_, catalog()); }
@@ -116,7 +121,7 @@ std::size_t DeliveryAccess::cancel(std::string_view name, std::span<const Id> ev
     const Ids queued = txn.tables.queued_among(subscription, events);
     const std::vector<Held> held = txn.tables.held_among(subscription, events);
     count = queued.size() + held.size();
-    subscribed::Queue(txn, subscription).give_up(queued, held, Takers::Fate::cancelled, reason);
+    subscribed::Queue(txn, subscription).give_up(queued, held, Recipients::Fate::cancelled, reason);
   });
   return count;
 }

@@ -15,12 +15,14 @@ class Catalog;
 
 namespace waybill::admin {
 
-/// Gives access to a store's deliveries. Each call of Subscriptions reads all definitions, so a loop over subscriptions
-/// would cost the square of their number; this class reads them once. Only a build with subscriptions may call more
-/// than store(). Thread-confined.
+/// Reads and changes a store's deliveries, with one cache of the subscriptions' definitions. Thread-confined.
+///
+/// Each call of the public class Subscriptions reads all definitions, so a loop over the subscriptions would take
+/// quadratic time. This class reads them once. In a build without subscriptions, only store() may be called.
 class DeliveryAccess {
  public:
-  struct Brief {
+  /// The state of one event's delivery to one subscription.
+  struct DeliverySummary {
     std::string subscription{};  ///< The name is empty if no relay has offered the event to the subscriptions yet.
     Delivery::State state{Delivery::State::waiting};
     bool has_begun{false};
@@ -33,12 +35,12 @@ class DeliveryAccess {
   /// Works like Subscriptions::query().
   [[nodiscard]] std::vector<Event> query(std::string_view name, const EventFilter& filter, const Page& page);
   /// Returns the deliveries of each of a few hundred events, by event id. They need no payloads.
-  [[nodiscard]] std::map<std::int64_t, std::vector<Brief>> deliveries_of(std::span<const Event> events);
+  [[nodiscard]] std::map<std::int64_t, std::vector<DeliverySummary>> deliveries_of(std::span<const Event> events);
 
   /// Queues the new events for the subscriptions that want them.
   void update();
   // These take the ids of a few hundred events, and return how many deliveries they have changed.
-  /// Makes the failed deliveries due now, with all their attempts.
+  /// Makes the failed deliveries due now, and resets their count of attempts.
   std::size_t requeue(std::string_view name, std::span<const std::int64_t> events);
   /// Cancels the unfinished deliveries.
   std::size_t cancel(std::string_view name, std::span<const std::int64_t> events, std::string_view reason);
@@ -49,12 +51,15 @@ class DeliveryAccess {
   [[nodiscard]] subscribed::Catalog& catalog();
 
   IEventRepository& store_;
-  std::shared_ptr<subscribed::Catalog> catalog_;  ///< A build without subscriptions links no destructor for it.
+  /// A shared_ptr, because unlike a unique_ptr it needs no destructor of Catalog in a build without subscriptions.
+  std::shared_ptr<subscribed::Catalog> catalog_;
 };
 
-/// Returns whether the route `subscriptions:` has finished the event, as far as these routes can tell.
+/// Returns whether the event has succeeded on the route `subscriptions:`, which sends nothing itself and leaves
+/// delivery to the subscriptions.
 [[nodiscard]] bool is_handed_over(const std::vector<RouteState>& routes, const Event& event);
-/// Returns handover_of() each of a few hundred events that has one, by event id.
+/// Like handover_of(), for up to a few hundred events. The result has an entry, by event id, for each event that was
+/// handed over.
 [[nodiscard]] std::map<std::int64_t, Handover> handovers_of(DeliveryAccess& access, std::span<const Event> events);
 
 }  // namespace waybill::admin

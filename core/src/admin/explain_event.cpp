@@ -15,6 +15,8 @@
 namespace waybill::admin {
 namespace {
 
+// Returns whether the event goes to this endpoint. The fields that make up the endpoint's name are not known here, so
+// every combination is tried.
 bool is_endpoint_of(const PausedEndpoint& endpoint, const Event& event) {
   for (unsigned bits = 1; bits < 8; ++bits) {
     const EndpointFields fields{(bits & 1U) != 0, (bits & 2U) != 0, (bits & 4U) != 0};
@@ -23,11 +25,12 @@ bool is_endpoint_of(const PausedEndpoint& endpoint, const Event& event) {
   return false;
 }
 
-/// Collects the explanations for one destination. The event has the state of its delivery there.
+/// Collects the reasons why one event has not reached one destination. For a subscription, the event must carry the
+/// state of its delivery there.
 class EventExplainer {
  public:
-  EventExplainer(Situation& situation, const Event& event, std::optional<DestinationHealth> destination)
-      : situation_(situation), event_(event), destination_(std::move(destination)) {}
+  EventExplainer(StoreInspector& inspector, const Event& event, std::optional<DestinationHealth> destination)
+      : inspector_(inspector), event_(event), destination_(std::move(destination)) {}
 
   void add(std::optional<Explanation> one) {
     if (!one) return;
@@ -39,16 +42,17 @@ class EventExplainer {
     add(Explanation{.kind = kind, .detail = std::move(detail), .until = until, .event_no = event_.event_no});
   }
 
-  /// Adds what the event's own state tells. Returns whether that is all, because it is dead.
+  /// Adds what the event's own state explains. Returns true if the event is dead, so that no further explanation is
+  /// needed.
   bool add_state() {
-    const Timestamp now = situation_.now();
+    const Timestamp now = inspector_.now();
     const std::string then = format_time(event_.next_retry_time.value_or(now));
     if (is_dead(event_))
       add(Problem::Kind::dead, event_.retry_count >= event_.max_retry_count
                                    ? failures_text(event_) + ", the budget is used up"
                                    : "the destination refused it for good (" + failures_text(event_) + ")");
     else if (event_.publish_status == Status::in_progress)
-      add(situation_.explain_lease(event_));
+      add(inspector_.explain_lease(event_));
     else if (const auto length = length_if_ahead(event_, now))
       add(Problem::Kind::not_due, "its wait began in the future, so the clock was set back; it is due " +
                                       format_age(std::chrono::ceil<std::chrono::seconds>(*length)) +
@@ -69,7 +73,7 @@ class EventExplainer {
     if (const std::string& failing = own.state.failing_endpoint;
         !failing.empty() && !is_endpoint_of({failing, {}, {}, {}}, event_))
       own.state.failing_since.reset();
-    add(outage_of(own, situation_.now()));
+    add(outage_of(own, inspector_.now()));
   }
 
   void add_no_relay() {
@@ -77,7 +81,7 @@ class EventExplainer {
                                      ("no relay or consumer is seen that would take " + (is_route() ? place() : "it")));
   }
 
-  /// If nothing else holds the event, it waits for its turn.
+  /// Appends all explanations. If nothing holds the event up, it first adds that the event just waits for its turn.
   void finish(std::vector<Explanation>& explanations) {
     const auto holds = [](const Explanation& one) { return one.kind != Problem::Kind::partition; };
     if (std::none_of(all_.begin(), all_.end(), holds)) {
@@ -94,49 +98,50 @@ class EventExplainer {
  private:
   [[nodiscard]] bool is_route() const { return !destination_ || !destination_->is_subscription; }
 
-  Situation& situation_;
+  StoreInspector& inspector_;
   const Event& event_;
   std::optional<DestinationHealth> destination_;
   std::vector<Explanation> all_;
 };
 
-void explain_for_route(Situation& situation, const Event& event, std::vector<Explanation>& explanations) {
-  const RouteState* route = situation.route_of(event);
+void explain_for_route(StoreInspector& inspector, const Event& event, std::vector<Explanation>& explanations) {
+  const RouteState* route = inspector.route_of(event);
   std::optional<DestinationHealth> destination;
-  if (route != nullptr) destination = destination_of(*route, 0, situation.now());
-  EventExplainer explainer(situation, event, std::move(destination));
-  const bool is_held = event.publish_status == Status::in_progress && event.lock_until > situation.now();
+  if (route != nullptr) destination = destination_of(*route, 0, inspector.now());
+  EventExplainer explainer(inspector, event, std::move(destination));
+  const bool is_held = event.publish_status == Status::in_progress && event.lock_until > inspector.now();
   if (explainer.add_state() || is_held) return explainer.finish(explanations);
   if (route != nullptr) {
-    if (const std::optional<Event> predecessor = situation.predecessor_of(event, *route))
-      explainer.add(situation.explain_order(*predecessor));
+    if (const std::optional<Event> predecessor = inspector.predecessor_of(event, *route))
+      explainer.add(inspector.explain_order(*predecessor));
     explainer.add_outage();
-    if (is_due(event, situation.now())) explainer.add(situation.explain_partition(event, *route));
-  } else if (!situation.routes().empty()) {
+    if (is_due(event, inspector.now())) explainer.add(inspector.explain_partition(event, *route));
+  } else if (!inspector.routes().empty()) {
     explainer.add(Problem::Kind::no_route, "no route takes " + explainer.place());
   }
-  const bool is_served = route != nullptr ? situation.is_served(route) : !situation.routes().empty();
-  if (!is_served && !situation.do_unlisted_relays_deliver()) explainer.add_no_relay();
+  const bool is_served = route != nullptr ? inspector.is_served(route) : !inspector.routes().empty();
+  if (!is_served && !inspector.do_unlisted_relays_deliver()) explainer.add_no_relay();
   explainer.finish(explanations);
 }
 
-void explain_for_subscription(Situation& situation, Event event, const Delivery& delivery,
+void explain_for_subscription(StoreInspector& inspector, Event event, const Delivery& delivery,
                               subscribed::Condition condition, bool is_served, std::vector<Explanation>& explanations) {
   subscribed::show_delivery(event, delivery, condition.stats.subscription);
   if (is_final(event.publish_status)) return;
-  event.update_time = event.last_publish_time.value_or(Timestamp{});  // The event's own says nothing of this wait.
-  EventExplainer explainer(situation, event, waybill::destination_of(condition.stats));
+  // The row's own update_time says nothing about this delivery's wait.
+  event.update_time = event.last_publish_time.value_or(Timestamp{});
+  EventExplainer explainer(inspector, event, waybill::destination_of(condition.stats));
   if (explainer.add_state()) return explainer.finish(explanations);
   if (condition.blocker)
-    explainer.add(situation.explain_order(*condition.blocker));
+    explainer.add(inspector.explain_order(*condition.blocker));
   else if (delivery.state == Delivery::State::behind)
     explainer.add(Explanation{.kind = Problem::Kind::behind, .detail = "an earlier event of its aggregate goes first"});
   explainer.add_outage();
   if (const subscribed::BatchLease& lease = condition.lease;
       lease.is_exclusive || std::find(lease.batch.begin(), lease.batch.end(), event.id) != lease.batch.end())
-    explainer.add(situation.stale_lease_of(condition));
+    explainer.add(inspector.stale_lease_of(condition));
   condition.stats.oldest = event.create_time;
-  if (!is_served && !situation.does_unlisted_relay_serve(condition.stats)) explainer.add_no_relay();
+  if (!is_served && !inspector.does_unlisted_relay_serve(condition.stats)) explainer.add_no_relay();
   explainer.finish(explanations);
 }
 
@@ -149,9 +154,9 @@ std::vector<Explanation> explain_event(IEventRepository& store, const Event& eve
                                        const std::vector<Finding>* findings) {
   std::vector<Explanation> explanations;
   if (event.deleted || event.archived) return explanations;
-  admin::Situation situation(store, {});
+  admin::StoreInspector inspector(store, {});
   if (!is_final(event.publish_status) && !recorded_delivery(store, event)) {
-    admin::explain_for_route(situation, event, explanations);
+    admin::explain_for_route(inspector, event, explanations);
     if (!is_dead(event))
       for (const Finding& finding : findings != nullptr ? *findings : writer_findings(store))
         if (finding.level == Finding::Level::error) explanations.push_back(admin::table_problem(finding));
@@ -164,10 +169,10 @@ std::vector<Explanation> explain_event(IEventRepository& store, const Event& eve
     if (deliveries.empty()) return explanations;
     Event bare = event;  // It is copied for each delivery.
     bare.event_payload = {};
-    const bool is_served = situation.is_served(nullptr) || situation.do_unlisted_relays_deliver();
+    const bool is_served = inspector.is_served(nullptr) || inspector.do_unlisted_relays_deliver();
     for (const subscribed::Condition& condition : subscribed::read_conditions(store, &event))
       if (const auto its = deliveries.find(condition.stats.subscription.name); its != deliveries.end())
-        admin::explain_for_subscription(situation, bare, its->second, condition, is_served, explanations);
+        admin::explain_for_subscription(inspector, bare, its->second, condition, is_served, explanations);
   }
   return explanations;
 }

@@ -18,7 +18,7 @@ constexpr std::size_t kMostGroups = 2000;
 constexpr std::size_t kValuesOfGroup = 3;
 constexpr int kGroupIdBase = 36;
 
-/// Tells which group an event is in.
+/// Computes the key of the failure group that an event belongs to, and adds events to their groups.
 class Grouping {
  public:
   Grouping(IEventQueries& store, GroupBy by, std::string subscription)
@@ -26,8 +26,9 @@ class Grouping {
     if (subscription_.empty()) routes_ = saved_routes(store).value_or(routes_);
   }
 
-  /// The lowest three bits of a key say what is grouped by, so that the key alone finds the events again.
-  std::uint64_t key_of(const Glance& event) {
+  /// Returns the key of the event's group. Its lowest three bits say which fields are grouped by, so that the key alone
+  /// is enough to find the group's events again.
+  std::uint64_t key_of(const EventSummary& event) {
     cause_ = cause_of(event);
     const std::size_t place = first_match(routes_, event.publish_channel, topic_ = event.topic);
     if (place < routes_.size())
@@ -48,7 +49,7 @@ class Grouping {
   }
 
   /// Adds the event that key_of() saw last.
-  void count(const Glance& event, FailureGroup& group) const {
+  void count(const EventSummary& event, FailureGroup& group) const {
     if (group.count++ == 0) {
       group.subscription = subscription_;
       group.dead = event.dead;
@@ -79,9 +80,10 @@ class Grouping {
 
 using GroupsByKey = std::unordered_map<std::uint64_t, FailureGroup>;
 
-/// As in the Misra-Gries summary, all groups lose the median count, and half of them go. A group with more than one in
-/// a thousand of the events is there at the end, however late its events come.
-void thin_groups(GroupsByKey& groups) {
+/// Bounds the memory when there are very many groups. As in the Misra-Gries summary, it subtracts the median count from
+/// all groups and drops those that reach zero. A group with more than one in a thousand of the events survives to the
+/// end, however late its events come.
+void drop_small_groups(GroupsByKey& groups) {
   std::vector<std::uint64_t> counts;
   counts.reserve(groups.size());
   for (const auto& [key, group] : groups) counts.push_back(group.count);
@@ -109,7 +111,8 @@ void search_group(const SearchTerm::Input& input) {
   search.routes_only = subscription.empty();
   search.keep_only({Status::failed});
   Grouping grouping(input.store, {(*key & 1U) != 0, (*key & 2U) != 0, (*key & 4U) != 0}, std::string{subscription});
-  search.tests.emplace_back([key, grouping](const Glance& event) mutable { return grouping.key_of(event) == key; });
+  search.tests.emplace_back(
+      [key, grouping](const EventSummary& event) mutable { return grouping.key_of(event) == key; });
 }
 
 }  // namespace waybill::admin
@@ -141,7 +144,7 @@ FailureGroups group_failures(IEventRepository& store, Search search, GroupBy by,
       search.subscription = subscription;
       admin::Grouping grouping(store, by, subscription);
       scan_search(access, search, {std::numeric_limits<std::int32_t>::max(), false, {}, false},
-                  [&](const Glance& event) {
+                  [&](const EventSummary& event) {
                     if (!search.passes(event)) return true;
                     ++result.others;
                     if (FailureGroup* group = group_of(grouping.key_of(event))) grouping.count(event, *group);
@@ -152,7 +155,7 @@ FailureGroups group_failures(IEventRepository& store, Search search, GroupBy by,
   bool thinned = false;
   count_all([&](std::uint64_t key) {
     if (groups.size() == admin::kMostGroups && !groups.contains(key)) {
-      admin::thin_groups(groups);
+      admin::drop_small_groups(groups);
       thinned = true;
     }
     return &groups[key];

@@ -1,4 +1,5 @@
-// Tells what has become of the events that the route `subscriptions:` has finished.
+// Tells what has become of events that were handed over to the subscriptions. The route `subscriptions:` marks an event
+// as succeeded without sending it, so the event's status says nothing about its deliveries.
 
 #include <algorithm>
 #include <array>
@@ -72,7 +73,7 @@ std::map<std::int64_t, Handover> admin::handovers_of(DeliveryAccess& access, std
   if constexpr (kWithSubscriptions)
     if (!kept.empty() && has_readable_subscriptions(access.store()))
       for (const auto& [id, deliveries] : access.deliveries_of(kept))
-        for (const DeliveryAccess::Brief& one : deliveries) ++count_of_state(handovers[id], one.state);
+        for (const DeliveryAccess::DeliverySummary& one : deliveries) ++count_of_state(handovers[id], one.state);
   return handovers;
 } catch (const StorageError& error) {
   // An account may have been granted the events alone.

@@ -1,3 +1,5 @@
+// Builds a store's health report from its counts and from what relays have recorded in it.
+
 #include "waybill/health.hpp"
 
 #include <algorithm>
@@ -21,60 +23,60 @@ namespace {
 
 using DestinationStatus = DestinationHealth::Status;
 
-constexpr Duration kLossesTold = std::chrono::hours{24};
+constexpr Duration kLossReportPeriod = std::chrono::hours{24};
 constexpr Duration kOverdueAfter = std::chrono::minutes{5};  // `check` warns from this age, unless told otherwise.
 constexpr Duration kSuspectAfter = std::chrono::minutes{1};  // A receiver that restarts is usually back by then.
 
 /// Returns false if the whole backlog waits for a later time, so that a relay would leave it too.
-bool has_due_events(admin::Situation& situation) {
-  const std::vector<Event>& waiting = situation.sample();
+bool has_due_events(admin::StoreInspector& inspector) {
+  const std::vector<Event>& waiting = inspector.sample();
   return std::any_of(waiting.begin(), waiting.end(), [&](const Event& event) {
-    return event.publish_status == Status::in_progress || is_due(event, situation.now());
+    return event.publish_status == Status::in_progress || is_due(event, inspector.now());
   });
 }
 
 /// Gives the status `no_relay` to the destinations that nobody serves, and adds up what waits for them.
-void find_unserved(admin::Situation& situation, const StoreCounts& counts, StoreHealth& health) {
-  const std::vector<ListedRelay>& relays = situation.relays();
-  const bool serves_subscriptions = situation.is_served(nullptr);
-  const auto is_unserved = [&](const RouteState& route) { return !situation.is_served(&route); };
+void find_unserved(admin::StoreInspector& inspector, const StoreCounts& counts, StoreHealth& health) {
+  const std::vector<ListedRelay>& relays = inspector.relays();
+  const bool serves_subscriptions = inspector.is_served(nullptr);
+  const auto is_unserved = [&](const RouteState& route) { return !inspector.is_served(&route); };
   const bool has_none = std::none_of(relays.begin(), relays.end(), std::mem_fn(&ListedRelay::delivers)) &&
-                        std::all_of(situation.routes().begin(), situation.routes().end(), is_unserved);
+                        std::all_of(inspector.routes().begin(), inspector.routes().end(), is_unserved);
   if (!has_none && (serves_subscriptions || counts.subscriptions.empty()) &&
-      std::none_of(situation.routes().begin(), situation.routes().end(), is_unserved))
+      std::none_of(inspector.routes().begin(), inspector.routes().end(), is_unserved))
     return;
-  if (counts.backlog.depth() > 0 && situation.do_unlisted_relays_deliver()) return;
+  if (counts.backlog.depth() > 0 && inspector.do_unlisted_relays_deliver()) return;
   const auto mark = [](DestinationHealth& one) {
     one.status = std::max(one.status, DestinationStatus::no_relay);
     return one.backlog;
   };
   Problem problem{Problem::Kind::no_relay};
   for (std::size_t at = 0; at < health.routes.size(); ++at)
-    if (is_unserved(situation.routes()[at])) problem.events += mark(health.routes[at]);
+    if (is_unserved(inspector.routes()[at])) problem.events += mark(health.routes[at]);
   problem.is_sampled = counts.is_sampled && !has_none;
   if (has_none || (counts.unwritten > 0 && problem.events > counts.backlog.depth()))
     problem.events = counts.backlog.depth();
-  if (problem.events > 0 && !has_due_events(situation)) problem.events = 0;
+  if (problem.events > 0 && !has_due_events(inspector)) problem.events = 0;
   for (std::size_t at = 0; !serves_subscriptions && at < counts.subscriptions.size(); ++at)
-    if (!situation.does_unlisted_relay_serve(counts.subscriptions[at]))
+    if (!inspector.does_unlisted_relay_serve(counts.subscriptions[at]))
       problem.deliveries += mark(health.subscriptions[at]);
   if (problem.events + problem.deliveries == 0) return;
   problem.detail = std::string{"no relay is seen for the backlog of "} + (problem.is_sampled ? "at least " : "") +
-                   admin::owed_text(problem.events, problem.deliveries);
+                   admin::backlog_text(problem.events, problem.deliveries);
   health.problems.push_back(std::move(problem));
 }
 
 /// Adds `not_due` for each route that has events at the front of the backlog, none of which is due.
-void add_waits_for_time(admin::Situation& situation, StoreHealth& health) {
+void add_waits_for_time(admin::StoreInspector& inspector, StoreHealth& health) {
   std::vector<Timestamp> first_due(health.routes.size(), Timestamp::max());
-  for (const Event& event : situation.sample()) {
-    const std::size_t at = first_match(situation.routes(), event.publish_channel, event.topic);
+  for (const Event& event : inspector.sample()) {
+    const std::size_t at = first_match(inspector.routes(), event.publish_channel, event.topic);
     if (at == first_due.size()) continue;
     const bool waits = event.publish_status != Status::in_progress && event.next_retry_time;
-    first_due[at] = std::min(first_due[at], waits ? *event.next_retry_time : situation.now());
+    first_due[at] = std::min(first_due[at], waits ? *event.next_retry_time : inspector.now());
   }
   for (std::size_t at = 0; at < first_due.size(); ++at) {
-    if (first_due[at] <= situation.now() || first_due[at] == Timestamp::max()) continue;
+    if (first_due[at] <= inspector.now() || first_due[at] == Timestamp::max()) continue;
     const DestinationHealth& route = health.routes[at];
     health.waits.push_back({Problem::Kind::not_due, route.name, route, {}, route.backlog});
     health.waits.back().until = first_due[at];
@@ -82,11 +84,12 @@ void add_waits_for_time(admin::Situation& situation, StoreHealth& health) {
   }
 }
 
-/// `oldest` is that of the whole backlog, which allows for the writers' zone and for events that are not written yet.
-void find_oldest_events(admin::Situation& situation, Timestamp oldest, StoreHealth& health) {
-  for (const Event& event : situation.sample()) {
-    const std::size_t at = first_match(situation.routes(), event.publish_channel, event.topic);
-    if (at == health.routes.size() || (is_scheduled(event) && !is_due(event, situation.now()))) continue;
+/// Sets each route's oldest waiting event from the sample. No time is earlier than `oldest`, that of the whole backlog,
+/// which is already corrected for the writers' time zone and for unwritten events.
+void find_oldest_events(admin::StoreInspector& inspector, Timestamp oldest, StoreHealth& health) {
+  for (const Event& event : inspector.sample()) {
+    const std::size_t at = first_match(inspector.routes(), event.publish_channel, event.topic);
+    if (at == health.routes.size() || (is_scheduled(event) && !is_due(event, inspector.now()))) continue;
     DestinationHealth& route = health.routes[at];
     const Timestamp since = std::max(waiting_since(event), oldest);
     if (route.oldest && *route.oldest <= since) continue;
@@ -101,18 +104,19 @@ bool is_about(const Problem& problem, const DestinationHealth& destination) {
 }
 
 void add_holdups_of_subscriptions([[maybe_unused]] IEventRepository& store,
-                                  [[maybe_unused]] const admin::Situation& situation, StoreHealth& health) {
+                                  [[maybe_unused]] const admin::StoreInspector& inspector, StoreHealth& health) {
   if (health.subscriptions.empty()) return;
   if constexpr (kWithSubscriptions) {
     std::map<std::string_view, const DestinationHealth*> by_name;
     for (const DestinationHealth& one : health.subscriptions) by_name.emplace(one.name, &one);
     for (const subscribed::Condition& condition : subscribed::read_conditions(store))
       if (const auto its = by_name.find(condition.stats.subscription.name); its != by_name.end())
-        situation.add_holdups(condition, *its->second, health.problems);
+        inspector.add_holdups(condition, *its->second, health.problems);
   }
 }
 
-/// With little traffic, no third event may come that would make a destination `failing`.
+/// Adds `suspect` for destinations at which the same events have been failing for a while. A destination counts as
+/// `failing` only after three different events have failed, which may never happen with little traffic.
 void add_suspects(IEventRepository& store, Timestamp now, StoreHealth& health) {
   std::optional<NotedOutages> noted;
   for (const auto* list : {&health.routes, &health.subscriptions})
@@ -132,7 +136,7 @@ void add_suspects(IEventRepository& store, Timestamp now, StoreHealth& health) {
     }
 }
 
-void add_troubled_relays(const std::vector<ListedRelay>& relays, std::vector<Problem>& problems) {
+void add_lost_and_failing_relays(const std::vector<ListedRelay>& relays, std::vector<Problem>& problems) {
   for (const ListedRelay& relay : relays) {
     if (relay.running && relay.store_error.empty()) continue;
     Problem& problem = problems.emplace_back(Problem{Problem::Kind::relay_lost, relay.owner});
@@ -144,7 +148,8 @@ void add_troubled_relays(const std::vector<ListedRelay>& relays, std::vector<Pro
   }
 }
 
-/// A relay is named with the first one that it conflicts with, so that the list does not grow with the pairs.
+/// Reports each relay only with the first relay that it conflicts with, so that the list does not grow with the number
+/// of pairs.
 void add_conflicts(const std::vector<ListedRelay>& relays, std::vector<Problem>& problems) {
   for (auto late = relays.begin(); late != relays.end(); ++late)
     for (auto early = relays.begin(); early != late; ++early) {
@@ -218,7 +223,7 @@ DestinationHealth destination_of(const SubscriptionStats& one) {
 std::vector<Problem> dead_problems(const StoreCounts& counts) {
   std::vector<Problem> problems;
   const auto add = [&](Problem problem, const std::string& whose) {
-    problem.detail = admin::owed_text(problem.events, problem.deliveries) + whose + " will not be tried again";
+    problem.detail = admin::backlog_text(problem.events, problem.deliveries) + whose + " will not be tried again";
     if (problem.events + problem.deliveries > 0) problems.push_back(std::move(problem));
   };
   add({.kind = Problem::Kind::dead, .events = counts.stats.dead}, "");
@@ -265,44 +270,44 @@ StoreHealth read_health(IEventRepository& store, const StoreCounts& counts, std:
 
 StoreHealth read_health(IEventRepository& store, const StoreCounts& counts, std::vector<RouteState> routes,
                         std::span<const std::string> sources) {
-  admin::Situation situation(store, std::move(routes));
-  const Timestamp now = situation.now();
+  admin::StoreInspector inspector(store, std::move(routes));
+  const Timestamp now = inspector.now();
   StoreHealth health;
   health.rules = read_rules(store);
-  const std::vector<std::uint64_t> backlog = backlog_by_route(counts, filter_of(situation.routes()));
-  if (!situation.routes().empty()) health.unroutable = backlog.back();
-  for (const RouteState& route : situation.routes())
+  const std::vector<std::uint64_t> backlog = backlog_by_route(counts, filter_of(inspector.routes()));
+  if (!inspector.routes().empty()) health.unroutable = backlog.back();
+  for (const RouteState& route : inspector.routes())
     health.routes.push_back(admin::destination_of(route, backlog[health.routes.size()], now));
   for (const SubscriptionStats& one : counts.subscriptions) health.subscriptions.push_back(destination_of(one));
 
-  find_unserved(situation, counts, health);
-  add_troubled_relays(situation.relays(), health.problems);
-  add_conflicts(situation.relays(), health.problems);
+  find_unserved(inspector, counts, health);
+  add_lost_and_failing_relays(inspector.relays(), health.problems);
+  add_conflicts(inspector.relays(), health.problems);
   for (const auto* list : {&health.routes, &health.subscriptions})
     for (const DestinationHealth& one : *list) {
       if (std::optional<Problem> outage = admin::outage_of(one, now)) health.problems.push_back(*std::move(outage));
       if (std::optional<Explanation> rate = admin::rate_of(one, false)) health.waits.push_back(*std::move(rate));
     }
   if (!health.routes.empty()) {
-    situation.add_holdups(health.routes, health.problems);
-    add_waits_for_time(situation, health);
-    if (counts.backlog.oldest) find_oldest_events(situation, *counts.backlog.oldest, health);
+    inspector.add_holdups(health.routes, health.problems);
+    add_waits_for_time(inspector, health);
+    if (counts.backlog.oldest) find_oldest_events(inspector, *counts.backlog.oldest, health);
   }
-  add_holdups_of_subscriptions(store, situation, health);
+  add_holdups_of_subscriptions(store, inspector, health);
   add_suspects(store, now, health);
   for (Problem& problem : overdue_problems(health, kOverdueAfter, now)) health.problems.push_back(std::move(problem));
   if (health.unroutable > 0U)
     health.problems.push_back(
-        admin::unroutable_problem(backlog.back(), counts.by_channel, filter_of(situation.routes()), counts.is_sampled));
+        admin::unroutable_problem(backlog.back(), counts.by_channel, filter_of(inspector.routes()), counts.is_sampled));
   for (Problem& problem : dead_problems(counts)) health.problems.push_back(std::move(problem));
-  for (const ListedRelay& relay : situation.relays())
+  for (const ListedRelay& relay : inspector.relays())
     if (relay.delivers()) ++health.relays;
-  health.sources = read_sources(store, situation.relays(), sources);
+  health.sources = read_sources(store, inspector.relays(), sources);
   for (const SourceState& source : health.sources)
     if (source.is_fault(now)) health.problems.push_back(problem_of(source, now));
   for (const Finding& finding : counts.findings) health.problems.push_back(admin::table_problem(finding));
   if (auto late = admin::find_late_retention(store, health.rules, now)) health.problems.push_back(*std::move(late));
-  for (Problem& loss : recent_losses(store, counts, kLossesTold)) health.problems.push_back(std::move(loss));
+  for (Problem& loss : recent_losses(store, counts, kLossReportPeriod)) health.problems.push_back(std::move(loss));
   return health;
 }
 

@@ -30,7 +30,8 @@ bool waits_for_dead(const RouteState& route) {
   return route.ordering == Ordering::aggregate && route.dead_head == DeadHead::block;
 }
 
-/// Counts an event towards the first problem of its kind, destination and holder, or makes it that problem.
+/// Counts one event towards the problem of the same kind, destination and lease holder, which is added if there is none
+/// yet.
 void tally(Problem one, const DestinationHealth& destination, std::vector<Problem>& problems) {
   const auto known = std::find_if(problems.begin(), problems.end(), [&](const Problem& other) {
     return other.kind == one.kind && other.name == destination.name && other.holder == one.holder;
@@ -42,38 +43,40 @@ void tally(Problem one, const DestinationHealth& destination, std::vector<Proble
   problems.push_back(std::move(one));
 }
 
-/// Makes the explanation of the first event one of all that were counted.
-void speak_of_all(Problem& problem, const DestinationHealth& destination) {
+/// Rewords a problem's text, which explains its first event, so that it covers all events that were counted.
+void reword_for_all_events(Problem& problem, const DestinationHealth& destination) {
   const bool is_one = problem.events + problem.deliveries == 1;
-  problem.detail = (problem.is_sampled ? "at least " : "") + owed_text(problem.events, problem.deliveries) + " for " +
-                   title_of(destination) + (is_one ? " is " : " are ") +
+  problem.detail = (problem.is_sampled ? "at least " : "") + backlog_text(problem.events, problem.deliveries) +
+                   " for " + title_of(destination) + (is_one ? " is " : " are ") +
                    (problem.kind == Kind::blocked ? "blocked" : "held up") + (is_one ? ": it " : "; the first ") +
                    problem.detail.substr(problem.detail.find(' ') + 1);
 }
 
-/// Without the index, the blocked events that a relay has reached are few, and so they are in the sample.
+/// Returns how many aggregates may be queried for blocked events outside the sample. While the store has postponed its
+/// index by aggregate, each such query would read the whole backlog. None is needed then, because the blocked events
+/// that a relay has reached are few, and so are in the sample.
 std::size_t aggregates_to_ask(IEventRepository& store) {
   return detail::has_deferred_index(store) ? 0 : kMostAggregatesAsked;
 }
 
 }  // namespace
 
-Situation::Situation(IEventRepository& store, std::vector<RouteState> routes)
+StoreInspector::StoreInspector(IEventRepository& store, std::vector<RouteState> routes)
     : store_(store), now_(store.now()), routes_(std::move(routes)), relays_(listed_relays(store)) {
   if (routes_.empty()) routes_ = saved_routes(store).value_or(routes_);
 }
 
-const std::vector<Event>& Situation::sample() {
+const std::vector<Event>& StoreInspector::sample() {
   if (!sample_) sample_ = store_.sample_backlog(kBacklogSampled);
   return *sample_;
 }
 
-const RouteState* Situation::route_of(const Event& event) const {
+const RouteState* StoreInspector::route_of(const Event& event) const {
   const std::size_t place = first_match(routes_, event.publish_channel, event.topic);
   return place < routes_.size() ? &routes_[place] : nullptr;
 }
 
-bool Situation::is_served(const RouteState* route) const {
+bool StoreInspector::is_served(const RouteState* route) const {
   for (const ListedRelay& relay : relays_)
     for (const ListedRoute& own : relay.routes)
       if (relay.running && (route == nullptr ? relay.serves_subscriptions : own.pattern == route->pattern.to_string()))
@@ -82,7 +85,7 @@ bool Situation::is_served(const RouteState* route) const {
 }
 
 // A worker's name is its relay's with a suffix, or else one that unique_owner() has made in the same process.
-const ListedRelay* Situation::relay_of(const std::string& owner) const {
+const ListedRelay* StoreInspector::relay_of(const std::string& owner) const {
   const ListedRelay* found = nullptr;
   for (const ListedRelay& relay : relays_) {
     if (owner == relay.owner || owner == relay.partition_owner || owner.starts_with(relay.owner + '/')) return &relay;
@@ -91,13 +94,14 @@ const ListedRelay* Situation::relay_of(const std::string& owner) const {
   return found;
 }
 
-// A delivery does not tell who made it, so it counts only if no listed relay can have.
-bool Situation::is_progress(std::optional<Timestamp> delivered, Timestamp waits_since) const {
+// Returns whether a delivery at this time shows that an unlisted relay is at work. A row does not say who delivered it,
+// so it counts only if no listed relay has routes.
+bool StoreInspector::shows_unlisted_relay(std::optional<Timestamp> delivered, Timestamp waits_since) const {
   return delivered > std::max(waits_since, now_ - kRecentDelivery) && delivered <= now_ &&
          std::all_of(relays_.begin(), relays_.end(), [](const ListedRelay& relay) { return relay.routes.empty(); });
 }
 
-bool Situation::do_unlisted_relays_deliver() {
+bool StoreInspector::do_unlisted_relays_deliver() {
   const std::vector<Event>& waiting = sample();
   if (waiting.empty()) return false;
   for (const Event& event : waiting)
@@ -107,24 +111,26 @@ bool Situation::do_unlisted_relays_deliver() {
   // A relay that works through the backlog has just delivered an event before the first one that waits.
   for (const Event& event : store_.query({}, {kRowsBeforeBacklog, true, waiting.front().id, false}))
     if (event.publish_status == Status::succeeded)
-      return is_progress(event.published_time, waiting.front().create_time);
+      return shows_unlisted_relay(event.published_time, waiting.front().create_time);
   return false;
 }
 
-bool Situation::does_unlisted_relay_serve(const SubscriptionStats& one) const {
+bool StoreInspector::does_unlisted_relay_serve(const SubscriptionStats& one) const {
   return (!one.served_by.empty() && relay_of(one.served_by) == nullptr) ||
-         (one.oldest && is_progress(one.last_delivery, *one.oldest));
+         (one.oldest && shows_unlisted_relay(one.last_delivery, *one.oldest));
 }
 
-// A living holder renews within a third of the lease. A relay that starts takes its predecessor off the list.
-bool Situation::is_abandoned(const ListedRelay* holder, const Lease& lease) const {
+// Returns whether the lease's holder seems to be gone. A living holder renews within a third of the lease, so one that
+// is half used up is abandoned. A relay that started after the lease began is a sign too, since it takes its
+// predecessor off the list.
+bool StoreInspector::is_abandoned(const ListedRelay* holder, const Lease& lease) const {
   if (lease.until - now_ < now_ - lease.since) return true;
   const auto is_newer = [&](const ListedRelay& relay) { return relay.delivers() && relay.started > lease.since; };
   return holder != nullptr ? !holder->running || is_newer(*holder)
                            : std::any_of(relays_.begin(), relays_.end(), is_newer);
 }
 
-Explanation Situation::explain_lease(const Event& event) const {
+Explanation StoreInspector::explain_lease(const Event& event) const {
   Explanation lease{.kind = Kind::in_progress, .since = event.last_publish_time, .until = event.lock_until};
   const std::string& owner = lease.holder = event.locked_by.value_or("?");
   const std::string until = event.lock_until ? format_time(*event.lock_until) : "an unknown time";
@@ -149,7 +155,7 @@ Explanation Situation::explain_lease(const Event& event) const {
   return lease;
 }
 
-const std::vector<PartitionLease::Holder>& Situation::partition_holders(const RouteState& route) {
+const std::vector<PartitionLease::Holder>& StoreInspector::partition_holders(const RouteState& route) {
   const auto [known, is_new] = partitions_.try_emplace(&route);
   std::vector<std::string> groups;
   for (const ListedRelay& relay : relays_) {
@@ -164,7 +170,7 @@ const std::vector<PartitionLease::Holder>& Situation::partition_holders(const Ro
   return known->second;
 }
 
-std::optional<Explanation> Situation::explain_partition(const Event& event, const RouteState& route) {
+std::optional<Explanation> StoreInspector::explain_partition(const Event& event, const RouteState& route) {
   for (const PartitionLease::Holder& one : partition_holders(route)) {
     if (!one.lease.holds_at(now_) || !one.partitions.has(event.aggregate_id)) continue;
     // Each start of a relay has another name for its partitions, even in the same process.
@@ -182,7 +188,7 @@ std::optional<Explanation> Situation::explain_partition(const Event& event, cons
   return std::nullopt;
 }
 
-std::optional<Problem> Situation::stale_lease_of(const subscribed::Condition& subscription) const {
+std::optional<Problem> StoreInspector::stale_lease_of(const subscribed::Condition& subscription) const {
   const std::string& owner = subscription.stats.served_by;
   if (owner.empty() || !is_abandoned(relay_of(owner), subscription.lease.time)) return std::nullopt;
   Problem problem{.kind = Kind::stale_lease, .until = subscription.lease.time.until, .holder = owner};
@@ -191,13 +197,13 @@ std::optional<Problem> Situation::stale_lease_of(const subscribed::Condition& su
   return problem;
 }
 
-bool Situation::blocks(const Event& predecessor) const {
+bool StoreInspector::blocks(const Event& predecessor) const {
   return predecessor.publish_status != Status::in_progress && !is_claimable(predecessor, now_);
 }
 
 // Rows that a write-once relay has delivered still say pending, so the first predecessor need not be the one in the
 // way.
-std::optional<Event> Situation::predecessor_of(const Event& event, const RouteState& route) {
+std::optional<Event> StoreInspector::predecessor_of(const Event& event, const RouteState& route) {
   if (route.ordering == Ordering::none) return std::nullopt;
   EventFilter filter = unfinished_events();
   if (route.dead_head == DeadHead::block) filter.dead.reset();
@@ -211,7 +217,7 @@ std::optional<Event> Situation::predecessor_of(const Event& event, const RouteSt
   return std::move(blocker != events.end() ? *blocker : events.front());
 }
 
-Explanation Situation::explain_order(const Event& predecessor) const {
+Explanation StoreInspector::explain_order(const Event& predecessor) const {
   Explanation order{.kind = blocks(predecessor) ? Kind::blocked : Kind::behind, .event_no = predecessor.event_no};
   order.detail = "it waits behind " + shown_number(predecessor.event_no) + " of its aggregate";
   if (order.kind == Kind::behind) return order;
@@ -228,9 +234,9 @@ Explanation Situation::explain_order(const Event& predecessor) const {
   return order;
 }
 
-// Dead events are not in the sample. To list them a store reads all events that are retried, so where those are many,
-// it is asked about some aggregates instead.
-std::vector<Event> Situation::dead_heads(bool& may_lack_some) {
+// Dead events are not in the sample. To list them, a store must read all events that wait for a retry. Where those are
+// many, it is asked about a few aggregates instead.
+std::vector<Event> StoreInspector::dead_heads(bool& may_lack_some) {
   if (sample().empty() || std::none_of(routes_.begin(), routes_.end(), waits_for_dead)) return {};
   const auto is_failed = [](const Event& one) { return one.publish_status == Status::failed; };
   const auto retried = static_cast<std::size_t>(std::count_if(sample().begin(), sample().end(), is_failed));
@@ -241,11 +247,11 @@ std::vector<Event> Situation::dead_heads(bool& may_lack_some) {
   std::vector<Event> dead;
   if (!are_many_retried) dead = store_.query(filter, {kBacklogSampled, false, {}, false});
   may_lack_some = are_many_retried || dead.size() == kBacklogSampled;
-  std::size_t asks = may_lack_some ? aggregates_to_ask(store_) : 0;
+  std::size_t queries_left = may_lack_some ? aggregates_to_ask(store_) : 0;
   for (const Event& event : sample()) {
     const RouteState* route = route_of(event);
-    if (asks == 0 || route == nullptr || !waits_for_dead(*route) || !is_claimable(event, now_)) continue;
-    --asks;
+    if (queries_left == 0 || route == nullptr || !waits_for_dead(*route) || !is_claimable(event, now_)) continue;
+    --queries_left;
     if (std::optional<Event> head = predecessor_of(event, *route); head && is_dead(*head))
       dead.push_back(*std::move(head));
   }
@@ -253,7 +259,7 @@ std::vector<Event> Situation::dead_heads(bool& may_lack_some) {
 }
 
 // The sample of an existing table is the front of its whole backlog, whatever the statuses there.
-std::vector<Event> Situation::retried_beyond_sample() {
+std::vector<Event> StoreInspector::retried_beyond_sample() {
   const auto is_failed = [](const Event& one) { return one.publish_status == Status::failed; };
   if (std::any_of(sample().begin(), sample().end(), is_failed)) return {};
   EventFilter filter;
@@ -262,7 +268,7 @@ std::vector<Event> Situation::retried_beyond_sample() {
   return store_.query(filter, {kMostAggregatesAsked, false, {}, false});
 }
 
-std::vector<Event> Situation::blocked_behind(const Event& head) {
+std::vector<Event> StoreInspector::blocked_behind(const Event& head) {
   EventFilter filter = unfinished_events();
   filter.aggregate_type = head.aggregate_type;
   filter.aggregate_id = head.aggregate_id;
@@ -275,7 +281,7 @@ std::vector<Event> Situation::blocked_behind(const Event& head) {
   return events;
 }
 
-void Situation::add_holdups(std::span<const DestinationHealth> destinations, std::vector<Problem>& problems) {
+void StoreInspector::add_holdups(std::span<const DestinationHealth> destinations, std::vector<Problem>& problems) {
   struct Aggregate {
     const Event* dead{nullptr};     ///< Its first dead event.
     const Event* waiting{nullptr};  ///< Its first event in the sample that waits for a time.
@@ -292,40 +298,43 @@ void Situation::add_holdups(std::span<const DestinationHealth> destinations, std
   };
   for (const Event& event : sample()) {
     const RouteState* route = route_of(event);
-    Aggregate& its = aggregates[{event.aggregate_type, event.aggregate_id}];
-    if (its.waiting == nullptr && blocks(event)) its.waiting = &event;
+    Aggregate& state_of_aggregate = aggregates[{event.aggregate_type, event.aggregate_id}];
+    if (state_of_aggregate.waiting == nullptr && blocks(event)) state_of_aggregate.waiting = &event;
     if (route == nullptr || blocks(event)) continue;
     if (event.publish_status == Status::in_progress) {
       if (event.lock_until > now_) count(event, explain_lease(event));  // Any relay takes back one that has run out.
       continue;
     }
-    const bool is_behind_dead = its.dead != nullptr && its.dead->id < event.id && waits_for_dead(*route);
-    const Event* head = is_behind_dead ? its.dead : route->ordering == Ordering::aggregate ? its.waiting : nullptr;
-    its.is_counted = its.is_counted || head != nullptr;
+    const bool is_behind_dead =
+        state_of_aggregate.dead != nullptr && state_of_aggregate.dead->id < event.id && waits_for_dead(*route);
+    const Event* head = is_behind_dead                           ? state_of_aggregate.dead
+                        : route->ordering == Ordering::aggregate ? state_of_aggregate.waiting
+                                                                 : nullptr;
+    state_of_aggregate.is_counted = state_of_aggregate.is_counted || head != nullptr;
     count(event, head != nullptr ? explain_order(*head) : explain_partition(event, *route));
   }
   // A large backlog may fill the sample, so the store is asked what follows some of the events that have failed.
   const bool is_full = sample().size() >= kBacklogSampled;
   const auto keeps_order = [](const RouteState& route) { return route.ordering == Ordering::aggregate; };
-  std::size_t asks =
+  std::size_t queries_left =
       is_full && std::any_of(routes_.begin(), routes_.end(), keeps_order) ? aggregates_to_ask(store_) : 0;
-  const std::vector<Event> retried = asks > 0 ? retried_beyond_sample() : std::vector<Event>{};
+  const std::vector<Event> retried = queries_left > 0 ? retried_beyond_sample() : std::vector<Event>{};
   for (const std::vector<Event>* heads : {&dead, &sample(), &retried})
     for (const Event& head : *heads) {
-      if (asks == 0 || head.publish_status != Status::failed || !blocks(head)) continue;
+      if (queries_left == 0 || head.publish_status != Status::failed || !blocks(head)) continue;
       if (std::exchange(aggregates[{head.aggregate_type, head.aggregate_id}].is_counted, true)) continue;
-      --asks;
+      --queries_left;
       for (const Event& event : blocked_behind(head)) count(event, explain_order(head));
     }
   for (Problem& problem : found) {
     problem.is_sampled = is_full || (problem.kind == Kind::blocked && may_lack_dead);
-    speak_of_all(problem, problem.destination.value_or(DestinationHealth{}));
+    reword_for_all_events(problem, problem.destination.value_or(DestinationHealth{}));
     problems.push_back(std::move(problem));
   }
 }
 
-void Situation::add_holdups(const subscribed::Condition& subscription, const DestinationHealth& destination,
-                            std::vector<Problem>& problems) const {
+void StoreInspector::add_holdups(const subscribed::Condition& subscription, const DestinationHealth& destination,
+                                 std::vector<Problem>& problems) const {
   const auto add = [&](Problem problem, std::uint64_t deliveries) -> Problem& {
     problem.name = destination.name;
     problem.destination = destination;
@@ -337,7 +346,7 @@ void Situation::add_holdups(const subscribed::Condition& subscription, const Des
   if (!subscription.blocker || !blocks(*subscription.blocker)) return;
   Problem& blocked = add(explain_order(*subscription.blocker), subscription.behind);
   blocked.is_sampled = subscription.may_have_more;
-  speak_of_all(blocked, destination);
+  reword_for_all_events(blocked, destination);
 }
 
 DestinationHealth with_status(DestinationHealth one) {
@@ -437,20 +446,20 @@ Problem table_problem(const Finding& finding) {
 }
 
 std::vector<Problem> find_holdups(IEventRepository& store, const std::vector<RouteState>& routes) {
-  Situation situation(store, routes);
+  StoreInspector inspector(store, routes);
   std::vector<DestinationHealth> destinations;
   destinations.reserve(routes.size());
-  for (const RouteState& route : routes) destinations.push_back(destination_of(route, 0, situation.now()));
+  for (const RouteState& route : routes) destinations.push_back(destination_of(route, 0, inspector.now()));
   std::vector<Problem> problems;
-  situation.add_holdups(destinations, problems);
+  inspector.add_holdups(destinations, problems);
   if constexpr (kWithSubscriptions)
     if (has_readable_subscriptions(store))
       for (const subscribed::Condition& one : subscribed::read_conditions(store))
-        situation.add_holdups(one, waybill::destination_of(one.stats), problems);
+        inspector.add_holdups(one, waybill::destination_of(one.stats), problems);
   return problems;
 }
 
-std::string owed_text(std::uint64_t events, std::uint64_t deliveries) {
+std::string backlog_text(std::uint64_t events, std::uint64_t deliveries) {
   if (deliveries == 0) return counted(events, "event");
   return (events > 0 ? counted(events, "event") + " and " : "") + std::to_string(deliveries) +
          (deliveries == 1 ? " delivery" : " deliveries");

@@ -1,5 +1,6 @@
 #pragma once
-// The rules by which an event is held up. The explanation of one event and the health of a store both go by them.
+// Works out why events are not being delivered. Both explain_event() and read_health() use this code, so the
+// explanation of one event never contradicts the health of the store.
 
 #include <optional>
 #include <span>
@@ -15,26 +16,31 @@ struct Condition;
 
 namespace waybill::admin {
 
-/// So many events of each kind are read from the front of the backlog.
+/// The size of a sample of the backlog: this many events of each kind are read from its front.
 inline constexpr std::size_t kBacklogSampled = 1000;
 
-/// What a store says of its relays and of the front of its backlog at one moment. Thread-confined.
-class Situation {
+/// What a store says about its routes, its relays and the front of its backlog, with the questions that can be answered
+/// from that. Thread-confined.
+///
+/// The caller usually runs in another process than the relays, so it can only infer their state from the store. A
+/// backlog may have millions of events, so only a sample is read. A problem that may affect more events than were
+/// counted has `is_sampled` set.
+class StoreInspector {
  public:
   /// `routes` replaces the routes that the relays have recorded, unless it is empty. Throws StorageError.
-  Situation(IEventRepository& store, std::vector<RouteState> routes);
+  StoreInspector(IEventRepository& store, std::vector<RouteState> routes);
 
   [[nodiscard]] Timestamp now() const noexcept { return now_; }
   [[nodiscard]] const std::vector<RouteState>& routes() const noexcept { return routes_; }
   [[nodiscard]] const std::vector<ListedRelay>& relays() const noexcept { return relays_; }
-  /// Reads the front of the backlog at the first call.
+  /// Returns the front of the backlog, which is read at the first call.
   [[nodiscard]] const std::vector<Event>& sample();
   /// Returns nullptr if no route takes the event.
   [[nodiscard]] const RouteState* route_of(const Event& event) const;
 
   /// Returns whether a relay is known to run that has the route, or for nullptr one that serves subscriptions.
   [[nodiscard]] bool is_served(const RouteState* route) const;
-  /// These look for relays that are not known so, by what they do to the store.
+  /// These two detect relays that are missing from the store's list of relays, by their leases and recent deliveries.
   [[nodiscard]] bool do_unlisted_relays_deliver();
   [[nodiscard]] bool does_unlisted_relay_serve(const SubscriptionStats& one) const;
 
@@ -49,21 +55,23 @@ class Situation {
   /// Explains a wait for that event, as `blocked` or `behind`.
   [[nodiscard]] Explanation explain_order(const Event& predecessor) const;
 
-  /// Adds up the problems `blocked` and `stale_lease` of the sample, for each of `destinations`, which are the routes.
+  /// Adds the problems `blocked` and `stale_lease` that the sample shows, summed up for each route. `destinations` must
+  /// match routes() in order.
   void add_holdups(std::span<const DestinationHealth> destinations, std::vector<Problem>& problems);
-  /// Does the same for a subscription.
+  /// Adds the problems `blocked` and `stale_lease` of one subscription.
   void add_holdups(const subscribed::Condition& subscription, const DestinationHealth& destination,
                    std::vector<Problem>& problems) const;
 
  private:
   [[nodiscard]] const ListedRelay* relay_of(const std::string& owner) const;
   [[nodiscard]] bool is_abandoned(const ListedRelay* holder, const Lease& lease) const;
-  [[nodiscard]] bool is_progress(std::optional<Timestamp> delivered, Timestamp waits_since) const;
+  [[nodiscard]] bool shows_unlisted_relay(std::optional<Timestamp> delivered, Timestamp waits_since) const;
   [[nodiscard]] bool blocks(const Event& predecessor) const;
-  /// Returns the first dead events, if any event may wait for them, and tells if there may be more.
+  /// Returns the first dead events, if any route makes events wait for a dead one. Sets `may_lack_some` if there may be
+  /// more.
   [[nodiscard]] std::vector<Event> dead_heads(bool& may_lack_some);
   [[nodiscard]] std::vector<Event> retried_beyond_sample();
-  /// Returns the first events that could go if this one of their aggregate did not block them.
+  /// Returns the first events of the head's aggregate that could be delivered if `head` did not block them.
   [[nodiscard]] std::vector<Event> blocked_behind(const Event& head);
   [[nodiscard]] const std::vector<PartitionLease::Holder>& partition_holders(const RouteState& route);
 
@@ -81,7 +89,8 @@ class Situation {
 [[nodiscard]] DestinationHealth destination_of(RouteState route, std::uint64_t backlog, Timestamp now);
 /// Returns the problem `failing`, `down` or `paused`, if the destination or one of its endpoints is so.
 [[nodiscard]] std::optional<Problem> outage_of(const DestinationHealth& one, Timestamp now);
-/// Returns the explanation `rate`, if the destination has a rate that its backlog exceeds, or is for one event.
+/// Returns the explanation `rate` if the destination has a rate limit. Unless `is_for_event` is set, it does so only if
+/// the backlog needs more than a second at that rate.
 [[nodiscard]] std::optional<Explanation> rate_of(const DestinationHealth& one, bool is_for_event);
 [[nodiscard]] Problem unroutable_problem(std::uint64_t events, const std::vector<ChannelBacklog>& backlog,
                                          const RouteFilter& routes, bool is_sampled);
@@ -90,10 +99,10 @@ class Situation {
 [[nodiscard]] std::vector<Problem> find_holdups(IEventRepository& store, const std::vector<RouteState>& routes);
 
 /// Returns a text like `1 event and 2 deliveries`.
-[[nodiscard]] std::string owed_text(std::uint64_t events, std::uint64_t deliveries);
+[[nodiscard]] std::string backlog_text(std::uint64_t events, std::uint64_t deliveries);
 /// Returns a text like `failed 1 of 5 times`.
 [[nodiscard]] std::string failures_text(const Event& event);
-/// Returns the detail and the cure in one line.
+/// Returns the problem's description and the advice on how to fix it, in one line.
 [[nodiscard]] std::string with_cure(const Problem& problem);
 
 }  // namespace waybill::admin

@@ -13,18 +13,20 @@
 namespace waybill::admin {
 namespace {
 
-/// An older error has most likely been mended, and its process may have other flags by now.
-constexpr Duration kPassErrorHolds = std::chrono::hours{24};
+/// A pass's error is reported for this long. An older one has most likely been fixed, and its process may have other
+/// flags by now.
+constexpr Duration kPassErrorLifetime = std::chrono::hours{24};
 /// Passes may follow each other within a second, and an error that repeats is not worth a write each time.
 constexpr Duration kRenewPassErrorEvery = std::chrono::hours{1};
 constexpr std::size_t kLongestPassError = 500;
-/// Each verdict reads so many rows. After a failure it reads more, since events that wait may stand before the old
-/// ones.
+/// The number of rows that each verdict reads. After a failed pass it reads more, since unfinished events may stand
+/// before the overdue ones.
 constexpr std::size_t kRowsSampled = 100;
 constexpr std::size_t kRowsSampledAfterFailure = 5000;
 
-/// Maintenance that works is late by up to a tenth of the age between two passes, and by another tenth for rows that
-/// were locked. The minimum lets it catch up after a burst or a restart.
+/// Returns how much longer than `age` an event may stay before it counts as overdue. Working maintenance can be late by
+/// a tenth of the age between two passes, and by another tenth for rows that were locked. The minimum lets it catch up
+/// after a burst or a restart.
 Duration grace_for(Duration age) { return std::max<Duration>(age / 4, std::chrono::minutes{10}); }
 
 bool is_within(const nlohmann::json& failure, Duration period, Timestamp now) {
@@ -54,9 +56,9 @@ std::optional<Problem> find_late_retention(IEventRepository& store, const StoreR
   auto* const rows = dynamic_cast<detail::IOverdueRows*>(store.care());
   if (rows == nullptr) return std::nullopt;
   nlohmann::json failure = read_json_note(store, notes::kFailedPass);
-  const bool has_failed = is_within(failure, kPassErrorHolds, now);
+  const bool has_failed = is_within(failure, kPassErrorLifetime, now);
   if (!has_failed) failure = nullptr;
-  // A store learns of an age that a process has only as a flag when that process fails.
+  // A process may have its ages only as flags. The store learns of those only from the record of a failed pass.
   const Retention retention = retention_by(
       rules, {parse_duration(text_at(failure, "archive_after")), parse_duration(text_at(failure, "purge_after"))}, {},
       {});

@@ -1,9 +1,10 @@
 #pragma once
-// Judges retention by its result.
+// Detects that retention has stopped working, for the health verdict.
 //
 // Maintenance can stop for many reasons: a missing privilege, a foreign key, a column that the archive lacks, or no
-// process that runs it. Some leave no error anywhere, and an error may be harmless because another process does the
-// work. So the verdict asks whether events are still there that should be long gone. The last error only explains that.
+// process that runs it. Reporting the errors of passes would not be enough. Some causes leave no error anywhere, and an
+// error may be harmless because another process does the work. So the verdict checks the result instead: whether events
+// are still there that should be long gone. The last error serves only to explain such a finding.
 
 #include <optional>
 #include <string_view>

@@ -1,5 +1,5 @@
-// Lists the events and messages that were dropped or lost lately. Nobody can mend a loss, so it is told for a while
-// only.
+// Lists the events and messages that were recently dropped or lost. A loss can't be repaired, so it is reported only
+// for a limited time.
 
 #include <algorithm>
 
@@ -16,7 +16,7 @@ Problem loss_at(std::string name, std::optional<Timestamp> time, std::uint64_t e
   return {Problem::Kind::lost, std::move(name), {}, time, events, 0, detail, detail, {}, {}, {}, std::move(advice)};
 }
 
-/// An account for monitoring may have been granted the events alone.
+/// Returns the store's record of lost data, or nothing if the account may read only the events.
 std::string noted_losses(IEventQueries& store) try {
   return store.note(notes::kLosses).value_or("");
 } catch (const StorageError& error) {

@@ -15,18 +15,20 @@ namespace waybill::admin {
 namespace {
 
 constexpr std::size_t kIdsSearchedAtOnce = 100'000;
-constexpr const char* kOnlyWrapper =
+constexpr const char* kUnreadableRefusal =
     "it only keeps a message that gave no event; run `waybill consume URL --reread`, or cancel it";
-constexpr const char* kNobodyToSendTo =
+constexpr const char* kNoRecipientRefusal =
     "its route sends nothing, and no subscription that had it still wants it; `waybill replay` queues it for another";
 constexpr const char* kTooLateRemark = " (too late: it may have arrived)";
 
 enum class Change { retry, cancel, send };
 
+// Applies one retry, cancel or send request to events, or to the deliveries of one subscription. It works in batches,
+// so that no transaction is long, and lists the events that it had to refuse with the reason for each.
 class ManualChange {
  public:
-  /// With `is_part`, the request is about the failed deliveries of one of many subscriptions. A retry or a dead
-  /// delivery needs no care for new events or for what relays have taken, which would cost much for each of them.
+  /// `is_part` says that the request covers the failed deliveries of one among many subscriptions. It skips the checks
+  /// for new events and for deliveries in flight, which are costly and not needed for those.
   ManualChange(DeliveryAccess& access, Change change, const ChangeRequest& request, bool is_part = false)
       : access_(access),
         store_(access.store()),
@@ -86,7 +88,8 @@ class ManualChange {
     return retries ? store_.requeue(filter, limit) : store_.cancel(filter, request_.reason, limit);
   }
 
-  /// Works like change() and counts the result. A dry run assumes that `limit` events match.
+  /// Calls change() and counts the result. Returns whether anything changed. A dry run assumes that `limit` events
+  /// match.
   bool apply(const EventFilter& filter, std::size_t limit) {
     const std::size_t count = request_.dry_run ? limit : change(filter, limit);
     result_.changed += count;
@@ -134,7 +137,7 @@ class ManualChange {
   }
 
   /// Ends a lease that began in the future, or says why not. Its owner may be alive, so it has to run its length first.
-  std::string take_back(const Search& search, Event event) {
+  std::string expire_future_lease(const Search& search, Event event) {
     if (!request_.dry_run) {
       (void)store_.expired(1);  // The call starts the lease again.
       event = state_of(search).value_or(event);
@@ -165,7 +168,7 @@ class ManualChange {
       if (!request_.dry_run) access_.update();
       std::map<std::string, std::vector<std::int64_t>> had;
       for (const auto& [id, deliveries] : access_.deliveries_of(events))
-        for (const DeliveryAccess::Brief& one : deliveries) had[one.subscription].push_back(id);
+        for (const DeliveryAccess::DeliverySummary& one : deliveries) had[one.subscription].push_back(id);
       for (const auto& [name, ids] : had)
         for (const std::int64_t id : name.empty() ? ids : access_.replay(name, ids, request_.dry_run))
           queued.insert(id);
@@ -183,14 +186,14 @@ class ManualChange {
     if (!event)
       return subscription_.empty() ? "there is no such event" : subscription_ + " has no delivery of such an event";
     if (event->archived) return "it is in the archive";
-    if (change_ != Change::cancel && event->event_type == kUnreadableType) return kOnlyWrapper;
+    if (change_ != Change::cancel && event->event_type == kUnreadableType) return kUnreadableRefusal;
     if (event->publish_status == Status::in_progress && is_ahead(event->last_publish_time, store_.now())) {
-      if (std::string why = take_back(search, *event); !why.empty()) return why;
+      if (std::string why = expire_future_lease(search, *event); !why.empty()) return why;
     } else if (!from().contains(event->publish_status)) {
       return (subscription_.empty() ? "it" : "its delivery for " + subscription_) + " is " + status_in_words(*event) +
              (change_ == Change::send && is_final(event->publish_status) ? "; --again sends it once more" : "");
     }
-    if (is_handed_over(routes_, *event)) return hand_over_again({&*event, 1}).empty() ? kNobodyToSendTo : "";
+    if (is_handed_over(routes_, *event)) return hand_over_again({&*event, 1}).empty() ? kNoRecipientRefusal : "";
     // An event that is delivered meanwhile must not go out again.
     if (change_ == Change::send) search.filter.statuses = {event->publish_status};
     if (apply_to(search.filter, {event->id})) return {};
@@ -200,7 +203,8 @@ class ManualChange {
     return "it changed meanwhile, try again";
   }
 
-  /// A relay may fail a retried event again at once, so repeating until none is left might never end.
+  /// Returns how many events the change can apply to. The loop needs this bound, since a relay may fail a retried event
+  /// again at once.
   std::size_t upper_bound() {
     const Stats stats = store_.stats({});
     std::size_t bound = 0;
@@ -209,9 +213,9 @@ class ManualChange {
     return bound;
   }
 
-  /// Leaves the events that must go to their route. A pending event that is due needs no change, which would only
-  /// restart its age.
-  void sort_out_for_sending(EventFilter& filter) {
+  /// Keeps in the filter only the events that must go to their route again. A pending event that is due is left out,
+  /// since changing it would only restart its age.
+  void narrow_for_sending(EventFilter& filter) {
     const Timestamp now = store_.now();
     const std::vector<Event> events = store_.query(filter, {filter.ids->size(), false, {}, false});
     filter.ids->clear();
@@ -223,10 +227,10 @@ class ManualChange {
         filter.ids->push_back(event.id);
     const std::set<std::int64_t> queued = hand_over_again(handed_over);
     for (const Event& event : handed_over)
-      if (!queued.contains(event.id)) result_.refused.emplace_back(event.event_no, kNobodyToSendTo);
+      if (!queued.contains(event.id)) result_.refused.emplace_back(event.event_no, kNoRecipientRefusal);
   }
 
-  /// Returns the first events that the filter would send although they only keep an unreadable message.
+  /// Returns the first matching events that merely wrap an unreadable message, and so must not be sent.
   std::vector<Event> wrappers(EventFilter filter, std::size_t limit) {
     if (change_ == Change::cancel || !subscription_.empty() ||
         (filter.event_type && filter.event_type != kUnreadableType))
@@ -237,7 +241,7 @@ class ManualChange {
 
   void leave_out_wrappers(EventFilter& filter) {
     for (const Event& event : wrappers(filter, filter.ids->size()))
-      if (std::erase(*filter.ids, event.id) != 0) result_.refused.emplace_back(event.event_no, kOnlyWrapper);
+      if (std::erase(*filter.ids, event.id) != 0) result_.refused.emplace_back(event.event_no, kUnreadableRefusal);
   }
 
   void by_search(Search search) {
@@ -262,7 +266,7 @@ class ManualChange {
         rest = rest.subspan(part.size());
         filter.ids.emplace(part.begin(), part.end());
         if (has_wrappers) leave_out_wrappers(filter);
-        if (change_ == Change::send && !filter.ids->empty()) sort_out_for_sending(filter);
+        if (change_ == Change::send && !filter.ids->empty()) narrow_for_sending(filter);
         apply_to(filter, *filter.ids);
       }
       if (!page.after_id && ids.empty()) break;
@@ -281,10 +285,10 @@ class ManualChange {
   std::optional<CancelWatch> watch_;
 };
 
-/// Retries or cancels the deliveries of the events that a request names, after ManualChange has had the events.
+/// Retries or cancels the deliveries of the events that a request names, after ManualChange has changed the events.
 class DeliveryChange {
  public:
-  /// Make it before the events are changed.
+  /// Construct it before the events are changed, because it reads their present state.
   DeliveryChange(DeliveryAccess& access, Change change, const ChangeRequest& request)
       : access_(access), cancels_(change == Change::cancel), request_(request) {
     for (const std::string& number : request.numbers) {
@@ -302,7 +306,7 @@ class DeliveryChange {
     if (cancels_ && writes) access_.update();
     const std::map<std::string, std::vector<std::int64_t>> chosen = choose(result);
     if (chosen.empty()) return;
-    // A relay may take a delivery just before the change, or let go of it just after, so both looks count.
+    // A relay may take a delivery just before the change or release it just after, so the leases are read both times.
     std::map<std::int64_t, std::string> taken = taken_deliveries();
     std::set<std::int64_t> changed;
     for (const auto& [name, ids] : chosen) {
@@ -316,7 +320,7 @@ class DeliveryChange {
     for (const std::int64_t id : changed) {
       const Event& event = events_.at(id);
       const auto is_its = [&](const auto& one) { return one.first == event.event_no; };
-      // What a relay has made too late for an unfinished event is still worth telling.
+      // Drop the refusal of the event itself, unless it says that cancelling an unfinished event came too late.
       if (!cancels_ || is_final(event.publish_status)) std::erase_if(result.refused, is_its);
       if (!taken.contains(id) || std::any_of(result.refused.begin(), result.refused.end(), is_its)) continue;
       result.refused.emplace_back(event.event_no,
@@ -327,7 +331,7 @@ class DeliveryChange {
   }
 
  private:
-  [[nodiscard]] bool is_meant(const Event& event, const DeliveryAccess::Brief& delivery) const {
+  [[nodiscard]] bool is_selected(const Event& event, const DeliveryAccess::DeliverySummary& delivery) const {
     using State = Delivery::State;
     if (delivery.state == State::retrying || delivery.state == State::dead) return true;
     if (!cancels_ || (delivery.state != State::waiting && delivery.state != State::behind)) return false;
@@ -347,8 +351,8 @@ class DeliveryChange {
         // Whoever cancels an event that has failed gives up on its route, and one in progress is not cancelled at all.
         const bool is_about_route =
             event.publish_status == Status::in_progress || (event.retry_count > 0 && !is_final(event.publish_status));
-        for (const DeliveryAccess::Brief& one : deliveries) {
-          if (!is_meant(event, one)) continue;
+        for (const DeliveryAccess::DeliverySummary& one : deliveries) {
+          if (!is_selected(event, one)) continue;
           if (is_about_route && !request_.search.with_deliveries)
             ++result.left_out;
           else

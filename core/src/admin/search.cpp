@@ -1,3 +1,6 @@
+// Turns the conditions of a search, as given in flags or HTTP parameters, into a Search. Exact conditions go into the
+// store's filter. Patterns become tests that run on each event's summary, so they work alike in all stores.
+
 #include "admin/search.hpp"
 
 #include <algorithm>
@@ -18,7 +21,8 @@ namespace {
 
 using Input = SearchTerm::Input;
 
-constexpr std::size_t kMostSearched = 1'000'000;  // No request and no snapshot may last long.
+// This keeps each request, and its snapshot, short.
+constexpr std::size_t kMostSearched = 1'000'000;
 constexpr std::size_t kMostPayloads = 10'000;
 constexpr std::size_t kMostPayloadBytes = std::size_t{64} << 20U;
 constexpr std::size_t kLongestPattern = 4000;  // No failure reason has more bytes.
@@ -71,24 +75,24 @@ void time_bound(const Input& in) {
   if (!bound) throw ConfigError("'" + in.text + "' is not a time; write it like 2026-11-30T17:38:00Z or 2h");
 }
 
-void add_pattern_test(const Input& in, bool anywhere, bool (*fits)(Patterns&, const Glance&)) {
+void add_pattern_test(const Input& in, bool anywhere, bool (*fits)(Patterns&, const EventSummary&)) {
   in.search.tests.emplace_back(
-      [like = Patterns(in.text, anywhere), fits](const Glance& event) mutable { return fits(like, event); });
+      [like = Patterns(in.text, anywhere), fits](const EventSummary& event) mutable { return fits(like, event); });
 }
 
 template <auto kField, bool kAnywhere = false>
 void field_like(const Input& in) {
-  add_pattern_test(in, kAnywhere, [](Patterns& like, const Glance& event) { return like(event.*kField); });
+  add_pattern_test(in, kAnywhere, [](Patterns& like, const EventSummary& event) { return like(event.*kField); });
 }
 
 template <auto kLeft, char kBetween, auto kRight>
 void pair_like(const Input& in) {
-  add_pattern_test(in, false,
-                   [](Patterns& like, const Glance& event) { return like(event.*kLeft, kBetween, event.*kRight); });
+  add_pattern_test(
+      in, false, [](Patterns& like, const EventSummary& event) { return like(event.*kLeft, kBetween, event.*kRight); });
 }
 
 void search_anywhere(const Input& in) {
-  add_pattern_test(in, true, [](Patterns& like, const Glance& event) {
+  add_pattern_test(in, true, [](Patterns& like, const EventSummary& event) {
     return like(event.event_no) || like(event.event_type) || like(event.aggregate_type, '/', event.aggregate_id) ||
            like(event.publish_channel, ':', event.topic) || like(event.trace_id) || like(event.fail_reason);
   });
@@ -133,9 +137,10 @@ void search_route(const Input& in) {
     throw ConfigError("there is no route '" + redact_url(in.text) + "'; " + name_advice(in.text, known));
   }
   in.search.routes_only = true;
-  in.search.tests.emplace_back([routes, place = static_cast<std::size_t>(named - routes.begin())](const Glance& event) {
-    return first_match(routes, event.publish_channel, std::string{event.topic}) == place;
-  });
+  in.search.tests.emplace_back(
+      [routes, place = static_cast<std::size_t>(named - routes.begin())](const EventSummary& event) {
+        return first_match(routes, event.publish_channel, std::string{event.topic}) == place;
+      });
 }
 
 void search_deliveries(const Input& in) {
@@ -168,7 +173,7 @@ void search_payloads(const Input& in) {
   if (in.search.filter.dead == true || !in.search.filter.statuses.empty())
     for (const std::string& name : failing_subscriptions(in.store, in.search))
       add_ids_with_payload(access, {in.search.filter, {}, name}, like, ids);
-  in.search.tests.emplace_back([ids = std::move(ids)](const Glance& event) { return ids.contains(event.id); });
+  in.search.tests.emplace_back([ids = std::move(ids)](const EventSummary& event) { return ids.contains(event.id); });
 }
 
 // Terms are applied in this order, and some rely on those before them.
@@ -195,22 +200,23 @@ constexpr auto kSearchTerms = std::to_array<SearchTerm>({
     {"search", "--search", "TEXT",
      "text anywhere in the event number, type, aggregate, channel, topic, trace id or failure reason", search_anywhere},
     {"event_no_like", "--event-no-like", "PATTERNS", "event numbers that match these patterns",
-     field_like<&Glance::event_no>},
+     field_like<&EventSummary::event_no>},
     {"topic_like", "--topic-like", "PATTERNS",
      "topics that match these patterns: prefixes or globs in any letter case, such as 'order.,*.paid'",
-     field_like<&Glance::topic>},
+     field_like<&EventSummary::topic>},
     {"event_type_like", "--type-like", "PATTERNS", "event types that match these patterns",
-     field_like<&Glance::event_type>},
+     field_like<&EventSummary::event_type>},
     {"publish_channel_like", "--channel-like", "PATTERNS", "channels that match these patterns",
-     field_like<&Glance::publish_channel>},
+     field_like<&EventSummary::publish_channel>},
     {"destination_like", "--destination-like", "PATTERNS",
      "channel and topic, written as CHANNEL:TOPIC, match these patterns",
-     pair_like<&Glance::publish_channel, ':', &Glance::topic>},
+     pair_like<&EventSummary::publish_channel, ':', &EventSummary::topic>},
     {"aggregate_like", "--aggregate-like", "PATTERNS", "the aggregate's TYPE/ID matches these patterns",
-     pair_like<&Glance::aggregate_type, '/', &Glance::aggregate_id>},
-    {"trace_id_like", "--trace-like", "PATTERNS", "trace ids that match these patterns", field_like<&Glance::trace_id>},
+     pair_like<&EventSummary::aggregate_type, '/', &EventSummary::aggregate_id>},
+    {"trace_id_like", "--trace-like", "PATTERNS", "trace ids that match these patterns",
+     field_like<&EventSummary::trace_id>},
     {"reason_like", "--reason-like", "TEXT", "text anywhere in the failure reason; may hold the wildcards * and ?",
-     field_like<&Glance::fail_reason, true>},
+     field_like<&EventSummary::fail_reason, true>},
     {"route", "--route", "ROUTE",
      "events whose first matching route has this pattern, name or URL; none: events that match no route", search_route},
     {"group", "--group", "ID", "events of the group with this id, from the first column of `list --group-by`",
@@ -234,7 +240,8 @@ FoundEvents find_in_one(DeliveryAccess& access, const Search& search, const Page
   return found;
 }
 
-/// Adds a subscription's dead deliveries to a page, which ends where the first of the two ends.
+/// Merges a subscription's dead deliveries into a page of events. The merged page ends where the earlier of the two
+/// ends, so that the next page skips nothing.
 void merge_deliveries(DeliveryAccess& access, const Search& search, const Page& page, FoundEvents& found) {
   FoundEvents more = find_in_one(access, search, page);
   const auto precedes = [&, tables = access.store().subscription_tables()](std::int64_t a, std::int64_t b) {
@@ -283,7 +290,7 @@ std::optional<std::int64_t> find_ids(DeliveryAccess& access, const Search& searc
   std::optional<std::int64_t> next;
   std::size_t looked = 0;
   const std::size_t most = search.tests.empty() ? std::min(page.limit, kMostSearched) : kMostSearched;
-  scan_search(access, search, {most, page.newest_first, page.after_id, false}, [&](const Glance& event) {
+  scan_search(access, search, {most, page.newest_first, page.after_id, false}, [&](const EventSummary& event) {
     if (search.passes(event)) ids.push_back(event.id);
     if (++looked == most || ids.size() == page.limit) next = event.id;
     return !next;
@@ -342,7 +349,7 @@ void Search::set_statuses(std::string_view text) {
   if (names.contains("waiting")) filter.statuses = {Status::pending, Status::in_progress, Status::failed};
 }
 
-bool Search::passes(const Glance& event) const {
+bool Search::passes(const EventSummary& event) const {
   return std::all_of(tests.begin(), tests.end(), [&](const auto& test) { return test(event); });
 }
 
@@ -361,7 +368,7 @@ void Search::set_subscription(IEventRepository& store, const std::string& name) 
     throw ConfigError("this build has no subscriptions");
   if (!std::exchange(filter.lease_expired, false)) return;
   keep_only({Status::cancelled});
-  tests.emplace_back([](const Glance& event) { return event.fail_reason.starts_with("expired"); });
+  tests.emplace_back([](const EventSummary& event) { return event.fail_reason.starts_with("expired"); });
 }
 
 void scan_search(IEventRepository& store, const Search& search, Page page, const GlanceVisitor& visit) {

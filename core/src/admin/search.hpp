@@ -1,5 +1,5 @@
 #pragma once
-// The parts of waybill/admin.hpp share these.
+// The search functions that the implementations of waybill/admin.hpp share.
 
 #include "admin/delivery_access.hpp"
 #include "waybill/admin.hpp"
@@ -10,6 +10,7 @@
 
 namespace waybill {
 
+/// What a search term needs to add its condition: the text that the user gave, and the search to be narrowed.
 struct SearchTerm::Input {
   const std::string& text;
   IEventRepository& store;

@@ -13,8 +13,9 @@
 namespace waybill {
 namespace {
 
-/// An event may be a day ahead, because producers may write their local time.
-std::string doubt_of_ages(IEventRepository& store) {
+/// Returns why the ages of events can't be trusted, or an empty text if they can. An event may be up to a day in the
+/// future, because producers may write their local time.
+std::string clock_problem(IEventRepository& store) {
   const Timestamp now = store.now();
   if (now < kEarliestSetClock) return "the clock is not set: it says " + format_day(day_of(now));
   constexpr std::size_t kNewestRead = 100;
@@ -25,12 +26,13 @@ std::string doubt_of_ages(IEventRepository& store) {
   return {};
 }
 
-/// Takes the measures of one verdict, in the order in which `check` prints them.
-class HealthJudge {
+/// Compares a store's health facts with the thresholds, and so makes the measures of one verdict, in the order in which
+/// `check` prints them. It does not read the store. The verdict's level is that of its worst measure.
+class VerdictBuilder {
   using Kind = Problem::Kind;
 
  public:
-  HealthJudge(const HealthFacts& facts, const HealthOptions& options) : facts_(facts), options_(options) {}
+  VerdictBuilder(const HealthFacts& facts, const HealthOptions& options) : facts_(facts), options_(options) {}
 
   HealthVerdict judge(const StoreStatus& own) && {
     measure_counts();
@@ -92,21 +94,22 @@ class HealthJudge {
     if (!facts_.clock_doubt.empty()) count("clock", facts_.clock_doubt, 1, options_.ahead);
   }
 
-  /// A loss can't be mended, so it warns for a while only. A buffer that keeps dropping must not hide a salvage.
+  /// A loss can't be repaired, so it warns for a limited time only. The text names the latest loss and any salvage, so
+  /// that a buffer that keeps dropping events does not hide the salvage.
   void measure_losses() {
     std::vector<Problem> losses;
     std::string text;
-    std::size_t untold = 0;
+    std::size_t unnamed_losses = 0;
     for (const Problem& one : facts_.past_losses) {
       if (age_since(one.since) >= options_.lost_within) continue;
       losses.push_back(one);
       if (text.empty() || one.name == "salvage")
         text += (text.empty() ? "" : "; ") + one.detail;
       else
-        ++untold;
+        ++unnamed_losses;
     }
     if (losses.empty()) return;
-    if (untold > 0) text += "; and " + counted(untold, "earlier case");
+    if (unnamed_losses > 0) text += "; and " + counted(unnamed_losses, "earlier case");
     HealthMeasure& measure = count("lost", text, losses.size(), {1, 0});
     measure.is_private = true;
     measure.problems = std::move(losses);
@@ -144,7 +147,7 @@ class HealthJudge {
     return problems;
   }
 
-  /// The problem that has lasted longest stands for its kind.
+  /// Adds one measure for all problems of this kind. Its text is that of the problem that has lasted longest.
   void measure_problems(const std::vector<Problem>& all, Kind kind) {
     const Timestamp unknown = kind == Kind::source_failing ? Timestamp::max() : Timestamp::min();
     std::vector<Problem> problems;
@@ -181,7 +184,7 @@ class HealthJudge {
     return count(name, worst.detail, number, {warns ? 1U : 0U, 0});
   }
 
-  /// Returns the level that a problem has apart from its measure's own thresholds.
+  /// Returns the lowest level that a problem has, whatever its measure's own thresholds say.
   [[nodiscard]] HealthLevel least_level(const Problem& problem) const {
     const HealthLevel if_strict = is_strict_ ? HealthLevel::warning : HealthLevel::ok;
     switch (problem.kind) {
@@ -202,7 +205,8 @@ class HealthJudge {
     }
   }
 
-  /// Adds what the service knows and the store does not say: not yet, or because the service can't write to it.
+  /// Adds the problems that this process knows of but that the store does not show, because they are not written yet or
+  /// can't be written.
   void measure_own_service(const StoreStatus& own) {
     const auto says_it = [&](const Problem& one) { return !one.reason.empty() && own.problem.ends_with(one.reason); };
     const std::vector<Problem>& recorded = facts_.health.problems;
@@ -240,7 +244,7 @@ std::string HealthVerdict::summary() const {
 HealthFacts read_health_facts(IEventRepository& store, std::span<const std::string> sources, StoreCounts counts) {
   HealthFacts facts{std::move(counts)};
   facts.waits_ahead = store.waits_ahead();
-  facts.clock_doubt = doubt_of_ages(store);
+  facts.clock_doubt = clock_problem(store);
   facts.past_losses = recent_losses(store, facts, Duration::max());
   try {
     facts.health = read_health(store, facts, {}, sources);
@@ -269,7 +273,7 @@ HealthFacts read_health_facts(IEventRepository& store, std::span<const std::stri
 }
 
 HealthVerdict judge_health(const HealthFacts& facts, const StoreStatus& own, const HealthOptions& options) {
-  return HealthJudge(facts, options).judge(own);
+  return VerdictBuilder(facts, options).judge(own);
 }
 
 HealthVerdict judge_health(IEventRepository& store, std::span<const std::string> sources, const StoreStatus& own,

@@ -1,6 +1,7 @@
 #pragma once
-// Decides whether an event that the other side lacks was meant for it. The store does not record where an event went,
-// so this is inferred from the destinations and from what did arrive. Events of one channel, topic and type are a kind.
+// Decides whether an event that is absent on the other side (the inbox or topic that the store is compared with) was
+// meant to arrive there. The store does not record where an event went, so this is inferred from the destinations and
+// from the events that did arrive. Events with the same channel, topic and type are of one "kind".
 
 #include "waybill/reconcile.hpp"
 
@@ -8,8 +9,10 @@ namespace waybill::reconciling {
 
 /// What is known about one absent event.
 struct Evidence {
-  Reach reach{Reach::unknown};     ///< The URL of its route, or of the subscription that was asked for, says this.
-  bool has_two_ways{false};        ///< A subscription wants it too, and the request does not say which way is meant.
+  /// What the URL of the event's route, or of the requested subscription, says about where the event went.
+  Reach reach{Reach::unknown};
+  /// A subscription wants the event too, and the request does not say whether route or subscription is meant.
+  bool has_two_ways{false};
   bool kind_has_arrived{false};    ///< The other side has another event of its kind.
   bool route_has_arrived{false};   ///< The other side has another event of its route.
   bool is_selected{false};         ///< The caller has said which events the other side gets, and this is one.

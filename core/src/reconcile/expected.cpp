@@ -35,8 +35,9 @@ void for_each_event(IEventRepository& store, const EventFilter& filter, const st
   }
 }
 
-/// Holds write-once's delivery records, whose size WriteOnceOptions::most_unwritten bounds. Read them before the rows:
-/// a record is erased only when its rows are written, so no delivery is missed by both.
+/// A snapshot of the write-once delivery records, whose size WriteOnceOptions::most_unwritten bounds. Take it before
+/// reading the rows: a record is erased only after its rows are written, so each delivery shows in at least one of the
+/// two.
 class UnwrittenDeliveries {
  public:
   explicit UnwrittenDeliveries(IEventRepository& store) {
@@ -69,10 +70,13 @@ Timestamp sent_time(const Event& event) {
       event.last_publish_time.value_or(std::max(event.create_time, event.update_time)));
 }
 
+// Reads the events that a request selects, of the routes or of one subscription, and adds those that should have
+// arrived to an external sort.
 class ExpectedReader {
  public:
-  ExpectedReader(IEventRepository& store, const ReconcileRequest& request, Ways& ways, detail::ExternalSort& by_number)
-      : store_(store), request_(request), ways_(ways), by_number_(by_number) {}
+  ExpectedReader(IEventRepository& store, const ReconcileRequest& request, DeliveryPaths& paths,
+                 detail::ExternalSort& by_number)
+      : store_(store), request_(request), paths_(paths), by_number_(by_number) {}
 
   std::uint64_t read_routed() {
     const UnwrittenDeliveries unwritten(store_);
@@ -87,7 +91,7 @@ class ExpectedReader {
     Search search{request_.search.filter, {}, request_.search.subscription};
     const Subscription subscription = require_subscription(store_, search.subscription);
     detail::ExternalSort ids;
-    for_each_event(store_, subscribed::content_of(search.filter), [&](Event& event) {
+    for_each_event(store_, subscribed::without_state_conditions(search.filter), [&](Event& event) {
       if (!event.archived)
         ids.add(std::to_string(event.id));
       else if (subscription.wants.wants_kind(event))
@@ -117,14 +121,14 @@ class ExpectedReader {
     // A create_time in a zone east of the store's lies after the delivery.
     const Expected one{{event.id, event.event_no, event.event_type, sent, event.archived},
                        std::min(event.create_time, sent),
-                       ways_.of(event),
+                       paths_.of(event),
                        event.topic.value_or("")};
     by_number_.add(truncate_with_hash(event.event_no), one.packed());
   }
 
   IEventRepository& store_;
   const ReconcileRequest& request_;
-  Ways& ways_;
+  DeliveryPaths& paths_;
   detail::ExternalSort& by_number_;
   std::uint64_t undelivered_{0};
 };
@@ -138,10 +142,10 @@ std::string Expected::packed() const {
                               earliest.time_since_epoch().count(),
                               std::ssize(event.event_no),
                               std::ssize(topic),
-                              static_cast<std::int64_t>(way.kind),
-                              way.route,
-                              static_cast<std::int64_t>(way.reach),
-                              way.has_two_ways ? 1 : 0};
+                              static_cast<std::int64_t>(path.kind),
+                              path.route,
+                              static_cast<std::int64_t>(path.reach),
+                              path.has_two_ways ? 1 : 0};
   std::string bytes(sizeof numbers, '\0');
   std::memcpy(bytes.data(), numbers.data(), sizeof numbers);
   return bytes.append(event.event_no).append(topic).append(event.event_type);
@@ -167,13 +171,14 @@ Expected Expected::unpacked(std::string_view bytes) {
   return one;
 }
 
-std::uint64_t read_expected(IEventRepository& store, const ReconcileRequest& request, Ways& ways,
+std::uint64_t read_expected(IEventRepository& store, const ReconcileRequest& request, DeliveryPaths& paths,
                             detail::ExternalSort& by_number) {
-  ExpectedReader reader(store, request, ways, by_number);
+  ExpectedReader reader(store, request, paths, by_number);
   return request.search.subscription.empty() ? reader.read_routed() : reader.read_subscribed();
 }
 
-// The note counts archived events as gone too. A purge takes those by age, so it has not come past the oldest one.
+// The stored position covers archived events as well as purged ones. A purge removes archived events by age, so it has
+// not got past the oldest event in the archive.
 std::optional<Timestamp> purged_until(IEventRepository& store) {
   detail::IEventWalk* table = walk_of(store);
   const std::optional<Timestamp> archived = table != nullptr ? table->oldest_archived() : std::nullopt;

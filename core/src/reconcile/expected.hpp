@@ -7,24 +7,26 @@
 
 namespace waybill::reconciling {
 
-/// So many events are looked up or sent again in one statement.
+/// One statement looks up, or sends again, at most this many events.
 inline constexpr std::size_t kEventsAtOnce = 500;
 
+/// An event that the other side should have.
 struct Expected {
   MissingEvent event{};
-  /// It can't have arrived before this time. Its last delivery would not do, since it may have had earlier ones.
+  /// The event can't have arrived before this time. The time of its last delivery would not do, since it may have had
+  /// earlier ones.
   Timestamp earliest{};
-  Way way{};
+  DeliveryPath path{};
   std::string topic{};
 
-  /// The bytes are for an ExternalSort of this process. Those of an archived event sort first.
+  /// Serializes the event for an ExternalSort within this process. Archived events sort first.
   [[nodiscard]] std::string packed() const;
   [[nodiscard]] static Expected unpacked(std::string_view bytes);
 };
 
 /// Adds each expected event under the number that an inbox would have. Returns how many events are undelivered.
-[[nodiscard]] std::uint64_t read_expected(IEventRepository& store, const ReconcileRequest& request, Ways& ways,
-                                          detail::ExternalSort& by_number);
+[[nodiscard]] std::uint64_t read_expected(IEventRepository& store, const ReconcileRequest& request,
+                                          DeliveryPaths& paths, detail::ExternalSort& by_number);
 /// Returns a time after which no purged event was delivered, if the store has a record of that.
 [[nodiscard]] std::optional<Timestamp> purged_until(IEventRepository& store);
 

@@ -1,3 +1,7 @@
+// A merge sort in bounded memory. Entries collect in a buffer, which is sorted and written to a temporary file (a run)
+// when it is full. Whenever a level has kRunsOfLevel runs, they are merged into one run of the next level, which keeps
+// the number of open files small. Reading merges the runs that are left.
+
 #include "waybill/detail/external_sort.hpp"
 
 #include <algorithm>

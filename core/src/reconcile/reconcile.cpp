@@ -1,5 +1,9 @@
-// The expected events are sorted by number and looked up on the other side. Those that are absent are sorted by id, so
-// that they are sent again in their order, and are judged once the other side has said how far back it remembers.
+// Reconciliation compares a store's delivered events with the event numbers that a receiver (the "other side") has.
+//
+// A store may have more events than fit into memory, so both passes use an external sort. The expected events are
+// sorted by number and looked up on the other side. The absent ones are sorted by id, so that they can be sent again in
+// their order. They are judged only after all lookups, because an absent event need not be lost: it may have gone
+// elsewhere, be too recent, or be older than what the other side remembers.
 
 #include "waybill/reconcile.hpp"
 
@@ -29,6 +33,7 @@ void check_request(const ReconcileRequest& request) {
     throw ConfigError("only delivered events can be sent again; leave out --include-undelivered");
 }
 
+// One run of reconcile(). It counts each expected event in exactly one category of the result.
 class Comparison {
  public:
   Comparison(IEventRepository& store, IArrivals& arrivals, const ReconcileRequest& request)
@@ -49,7 +54,7 @@ class Comparison {
  private:
   void look_up() {
     detail::ExternalSort expected;
-    result_.undelivered = read_expected(store_, request_, ways_, expected);
+    result_.undelivered = read_expected(store_, request_, paths_, expected);
     for (auto entry = expected.next(); entry;) {
       std::vector<std::string> numbers;
       std::vector<std::string> events;
@@ -64,7 +69,7 @@ class Comparison {
         const Expected one = Expected::unpacked(events[at]);
         if (found.at(at)) {
           ++result_.arrived;
-          ways_.note_arrival(one.way);
+          paths_.note_arrival(one.path);
         } else {
           absent_.add(detail::hex_digits(static_cast<std::uint64_t>(one.event.id)), events[at]);
         }
@@ -88,7 +93,7 @@ class Comparison {
     std::uint64_t unattributed = 0;
     while (const auto entry = absent_.next()) {
       const Expected one = Expected::unpacked(entry->second);
-      const Attribution attribution = attribute(ways_.evidence_for(one.way));
+      const Attribution attribution = attribute(paths_.evidence_for(one.path));
       if (attribution == Attribution::elsewhere)
         ++result_.elsewhere;
       else if (one.event.time && request_.grace > Duration{0} && *one.event.time > start_ - request_.grace)
@@ -119,7 +124,7 @@ class Comparison {
 
   void count_uncertain(const Expected& one) {
     ++result_.uncertain;
-    if (one.way.has_two_ways)
+    if (one.path.has_two_ways)
       ++of_two_ways_;
     else if (uncertain_kinds_.size() < kMostExamples)
       uncertain_kinds_.insert(printable_line(one.event.event_type + (one.topic.empty() ? "" : " in " + one.topic)));
@@ -152,7 +157,7 @@ class Comparison {
     std::vector<std::int64_t>& ids = change.search.filter.ids.emplace();
     for (const auto& [id, number] : batch_) ids.push_back(id);
     // After a purge, the id may belong to another event.
-    change.search.tests.emplace_back([this](const Glance& event) {
+    change.search.tests.emplace_back([this](const EventSummary& event) {
       return batch_.contains({event.id, std::string{event.event_no}});
     });
     try {
@@ -169,7 +174,7 @@ class Comparison {
   /// Returns whether the store's records show that a purge has reached the period that was asked for.
   bool account_for_purge() {
     Stats stats;
-    if (IStoreCare* care = store_.care(); care == nullptr || !care->read_counters(stats)) {
+    if (IStoreMaintenance* maintenance = store_.care(); maintenance == nullptr || !maintenance->read_counters(stats)) {
       stats = store_.stats({});
       note(stats.archived, " not compared: this store's archive can't be listed");
     }
@@ -206,14 +211,18 @@ class Comparison {
   const ReconcileRequest& request_;
   const std::string& subscription_;
   Timestamp start_{store_.now()};
-  Ways ways_{store_, arrivals_, request_};
+  DeliveryPaths paths_{store_, arrivals_, request_};
   detail::ExternalSort absent_;
   std::set<std::pair<std::int64_t, std::string>> batch_;  ///< These ids and numbers are about to be sent again.
-  std::uint64_t archived_{0};                             ///< So many of the missing events are in the archive.
-  std::uint64_t unproven_{0};                             ///< So many other missing events must not be sent again.
-  std::uint64_t of_two_ways_{0};           ///< So many of the uncertain events are wanted by a subscription.
-  std::set<std::string> uncertain_kinds_;  ///< These are examples of the others.
-  std::string refusal_;                    ///< Why the store sends nothing again.
+  // The number of missing events that are in the archive.
+  std::uint64_t archived_{0};
+  // The number of other missing events that must not be sent again.
+  std::uint64_t unproven_{0};
+  // The number of uncertain events that a subscription wants too.
+  std::uint64_t of_two_ways_{0};
+  // Examples of the kinds of the other uncertain events.
+  std::set<std::string> uncertain_kinds_;
+  std::string refusal_;  ///< Why the store sends nothing again.
   Reconciliation result_;
 };
 

@@ -16,7 +16,8 @@ constexpr std::size_t kMostKinds = 100'000;
 
 }  // namespace
 
-Ways::Ways(IEventRepository& store, const IArrivals& arrivals, const ReconcileRequest& request) : request_(request) {
+DeliveryPaths::DeliveryPaths(IEventRepository& store, const IArrivals& arrivals, const ReconcileRequest& request)
+    : request_(request) {
   if (!request.search.subscription.empty()) {
     destinations_.push_back({{}, true, arrivals.reach_of(require_subscription(store, request.search.subscription).to)});
     return;
@@ -27,8 +28,8 @@ Ways::Ways(IEventRepository& store, const IArrivals& arrivals, const ReconcileRe
       for (const Subscription& one : Subscriptions(store).all()) subscribed_.push_back(one.wants);
 }
 
-// The routes that have run go before the configured ones, which may never have.
-void Ways::add_routes(IEventRepository& store, const IArrivals& arrivals) {
+// The routes that relays have recorded come before the configured ones, which may never have run.
+void DeliveryPaths::add_routes(IEventRepository& store, const IArrivals& arrivals) {
   std::vector<RouteState> routes = saved_routes(store).value_or(std::vector<RouteState>{});
   std::vector<RouteOptions> configured = request_.routes;
   arrange_routes(configured, {});
@@ -42,31 +43,32 @@ void Ways::add_routes(IEventRepository& store, const IArrivals& arrivals) {
   }
 }
 
-Way Ways::of(const Event& event) {
+DeliveryPath DeliveryPaths::of(const Event& event) {
   const std::size_t route = first_match(destinations_, event.publish_channel, event.topic);
-  Way way{detail::fnv1a(event.publish_channel + '\n' + event.topic.value_or("") + '\n' + event.event_type),
-          static_cast<std::uint32_t>(route)};
-  compared_routes_.insert(way.route);
-  way.has_two_ways = std::ranges::any_of(subscribed_, [&](const Interest& one) { return one.wants_kind(event); });
-  if (route == destinations_.size()) return way;
+  DeliveryPath path{detail::fnv1a(event.publish_channel + '\n' + event.topic.value_or("") + '\n' + event.event_type),
+                    static_cast<std::uint32_t>(route)};
+  compared_routes_.insert(path.route);
+  path.has_two_ways =
+      std::ranges::any_of(subscribed_, [&](const SubscriptionFilter& one) { return one.wants_kind(event); });
+  if (route == destinations_.size()) return path;
   if (const Destination& destination = destinations_[route]; destination.reach_of)
-    way.reach = destination.reach_of(event);
+    path.reach = destination.reach_of(event);
   else if (destination.has_url && has_direct_destination_)
-    way.reach = Reach::elsewhere;
-  return way;
+    path.reach = Reach::elsewhere;
+  return path;
 }
 
-void Ways::note_arrival(const Way& way) {
-  arrived_routes_.insert(way.route);
-  if (arrived_kinds_.size() < kMostKinds) arrived_kinds_.insert(way.kind);
+void DeliveryPaths::note_arrival(const DeliveryPath& path) {
+  arrived_routes_.insert(path.route);
+  if (arrived_kinds_.size() < kMostKinds) arrived_kinds_.insert(path.kind);
 }
 
-Evidence Ways::evidence_for(const Way& way) const {
+Evidence DeliveryPaths::evidence_for(const DeliveryPath& path) const {
   const Search& search = request_.search;
-  return {.reach = way.reach,
-          .has_two_ways = way.has_two_ways,
-          .kind_has_arrived = arrived_kinds_.contains(way.kind),
-          .route_has_arrived = arrived_routes_.contains(way.route),
+  return {.reach = path.reach,
+          .has_two_ways = path.has_two_ways,
+          .kind_has_arrived = arrived_kinds_.contains(path.kind),
+          .route_has_arrived = arrived_routes_.contains(path.route),
           .is_selected = search.filter.topic || search.filter.event_type || !search.tests.empty() ||
                          !search.subscription.empty() || request_.include_undelivered,
           .is_of_only_route = compared_routes_.size() == 1,

@@ -1,5 +1,6 @@
 #pragma once
-// The ways by which the store's events leave it, and which of them are known to reach the other side.
+// The paths by which the store's events leave it, and which of those are known to lead to the other side of a
+// reconciliation.
 
 #include <set>
 #include <unordered_set>
@@ -9,23 +10,24 @@
 namespace waybill::reconciling {
 
 /// Says how one event has left the store.
-struct Way {
+struct DeliveryPath {
   std::uint64_t kind{0};  ///< The hash of its channel, topic and type.
   std::uint32_t route{0};
   Reach reach{Reach::unknown};
   bool has_two_ways{false};
 };
 
-/// Gathers the Evidence of one reconciliation. Thread-confined.
-class Ways {
+/// Finds the path of each compared event, and remembers the routes and kinds of the events that have arrived. From
+/// these it makes the Evidence about an absent event. Thread-confined.
+class DeliveryPaths {
  public:
-  Ways(IEventRepository& store, const IArrivals& arrivals, const ReconcileRequest& request);
+  DeliveryPaths(IEventRepository& store, const IArrivals& arrivals, const ReconcileRequest& request);
 
   /// Call it for each event that is compared.
-  [[nodiscard]] Way of(const Event& event);
-  void note_arrival(const Way& way);
+  [[nodiscard]] DeliveryPath of(const Event& event);
+  void note_arrival(const DeliveryPath& path);
   /// Call it after the last arrival.
-  [[nodiscard]] Evidence evidence_for(const Way& way) const;
+  [[nodiscard]] Evidence evidence_for(const DeliveryPath& path) const;
 
  private:
   struct Destination {
@@ -38,8 +40,11 @@ class Ways {
 
   const ReconcileRequest& request_;
   std::vector<Destination> destinations_;
-  std::vector<Interest> subscribed_;    ///< It is empty if the request names a route or a subscription.
-  bool has_direct_destination_{false};  ///< One of them is a server like the other side, so the others are no bridges.
+  /// The subscriptions' filters. The list is empty if the request names a route or a subscription.
+  std::vector<SubscriptionFilter> subscribed_;
+  /// Some route sends directly to a server of the other side's kind, so routes to other kinds are assumed not to lead
+  /// there.
+  bool has_direct_destination_{false};
   std::set<std::uint32_t> compared_routes_;
   std::set<std::uint32_t> arrived_routes_;
   std::unordered_set<std::uint64_t> arrived_kinds_;

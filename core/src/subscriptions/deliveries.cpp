@@ -17,7 +17,7 @@ bool may_be(const EventFilter& filter, Status status) {
 }
 
 /// Returns whether the subscription will get an event that it has not been given yet. The payload may be missing.
-bool is_coming(Transaction& txn, const Definition& definition, const Event& event, bool is_new) {
+bool will_receive(Transaction& txn, const Definition& definition, const Event& event, bool is_new) {
   const SubscriptionFilter& wants = definition.subscription.wants;
   if (!wants.wants_kind(event)) return false;
   const bool may_catch_up = !is_new && definition.starts_before(event) && !is_withdrawn(event);
@@ -53,14 +53,14 @@ std::unordered_map<Id, Delivery> deliveries_among(Transaction& txn, const Defini
   for (const Event& event : events) {
     const auto mark = marks.find(event.id);
     const bool is_new = mark == marks.end() || !is_mark_of(mark->second, event, tables.has_fixed_create_time());
-    const std::optional<Takers::Fate> fate = is_new ? std::nullopt : Takers(mark->second).find(definition.id);
-    if (!fate && !is_coming(txn, definition, event, is_new)) continue;
+    const std::optional<Recipients::Fate> fate = is_new ? std::nullopt : Recipients(mark->second).find(definition.id);
+    if (!fate && !will_receive(txn, definition, event, is_new)) continue;
     Delivery& delivery = found[event.id];
-    if (!fate || fate == Takers::Fate::withdrawn) continue;
-    delivery.state = fate == Takers::Fate::given     ? State::delivered
-                     : fate == Takers::Fate::expired ? State::expired
-                                                     : State::cancelled;
-    delivery.reason = Takers(mark->second).reason(definition.id);
+    if (!fate || fate == Recipients::Fate::withdrawn) continue;
+    delivery.state = fate == Recipients::Fate::given     ? State::delivered
+                     : fate == Recipients::Fate::expired ? State::expired
+                                                         : State::cancelled;
+    delivery.reason = Recipients(mark->second).reason(definition.id);
     given.push_back(event.id);
   }
   // The queue is read first, because on a server a delivery may move from there to the held rows between two queries.
@@ -77,7 +77,7 @@ std::unordered_map<Id, Delivery> deliveries_among(Transaction& txn, const Defini
   return found;
 }
 
-std::vector<const Definition*> concerned_with(Transaction& txn, std::span<const Event> events, Marks& marks) {
+std::vector<const Definition*> possible_recipients(Transaction& txn, std::span<const Event> events, Marks& marks) {
   std::set<Id> ids;
   Ids unoffered;
   for (const Event& event : events) {
@@ -85,19 +85,19 @@ std::vector<const Definition*> concerned_with(Transaction& txn, std::span<const 
     if (mark == marks.end() || !is_mark_of(mark->second, event, txn.tables.has_fixed_create_time()))
       unoffered.push_back(event.id);
     else
-      for (const Id id : Takers(mark->second).all()) ids.insert(id);
+      for (const Id id : Recipients(mark->second).all()) ids.insert(id);
   }
-  Ids takers;
-  const auto add_takers = [&](const Event& event) {
-    txn.catalog.takers_of(event, takers);
-    ids.insert(takers.begin(), takers.end());
+  Ids recipients;
+  const auto add_recipients = [&](const Event& event) {
+    txn.catalog.find_recipients(event, recipients);
+    ids.insert(recipients.begin(), recipients.end());
   };
   for (const Event& event : events) {
     if (std::find(unoffered.begin(), unoffered.end(), event.id) == unoffered.end()) continue;
-    if (!txn.catalog.looks_into_events() || !event.event_payload.empty())
-      add_takers(event);
+    if (!txn.catalog.needs_payloads() || !event.event_payload.empty())
+      add_recipients(event);
     else
-      for (const Event& whole : events_among(txn.tables, {}, std::span(&event.id, 1), true)) add_takers(whole);
+      for (const Event& whole : events_among(txn.tables, {}, std::span(&event.id, 1), true)) add_recipients(whole);
   }
   Ids with_start;
   for (const Definition& one : txn.catalog.all())
@@ -111,12 +111,12 @@ std::vector<const Definition*> concerned_with(Transaction& txn, std::span<const 
   return found;
 }
 
-std::map<Id, Tables::Counts> count_coming(Transaction& txn) {
-  const bool payloads = txn.catalog.looks_into_events();
+std::map<Id, Tables::Counts> count_awaiting_fan_out(Transaction& txn) {
+  const bool payloads = txn.catalog.needs_payloads();
   const std::size_t at_once = payloads ? 32 : kRowsAtOnce;
-  const Ids coming = coming_events(txn);
+  const Ids coming = events_awaiting_fan_out(txn);
   std::map<Id, Tables::Counts> counts;
-  Ids takers;
+  Ids recipients;
   for (Tables::IdList rest(coming); !rest.empty(); rest = rest.subspan(std::min(at_once, rest.size()))) {
     const Tables::IdList part = rest.first(std::min(at_once, rest.size()));
     const Marks marks = marks_among(txn.tables, part);
@@ -124,11 +124,11 @@ std::map<Id, Tables::Counts> count_coming(Transaction& txn) {
       const auto mark = marks.find(event.id);
       if (mark != marks.end() && is_mark_of(mark->second, event, txn.tables.has_fixed_create_time())) continue;
       if (is_withdrawn(event)) continue;
-      txn.catalog.takers_of(event, takers);
+      txn.catalog.find_recipients(event, recipients);
       // A create_time east of UTC lies ahead for hours, but a route's claim has the store's own time.
       const Timestamp since = std::min({waiting_since(event), event.last_publish_time.value_or(txn.now), txn.now});
-      for (const Id taker : takers) {
-        Tables::Counts& one = counts[taker];
+      for (const Id recipient : recipients) {
+        Tables::Counts& one = counts[recipient];
         ++one.waiting;
         one.oldest = std::min(since, one.oldest.value_or(since));
       }
@@ -172,12 +172,12 @@ bool fits_state(const EventFilter& filter, const Event& event, Timestamp now) {
          !filter.lease_expired && event.retry_count >= filter.min_retry_count.value_or(0);
 }
 
-bool asks_for_state(const EventFilter& filter) {
+bool has_state_conditions(const EventFilter& filter) {
   return !filter.statuses.empty() || filter.dead == true || filter.due || filter.lease_expired ||
          filter.min_retry_count > 0;
 }
 
-EventFilter content_of(EventFilter filter) {
+EventFilter without_state_conditions(EventFilter filter) {
   filter.statuses.clear();
   filter.dead.reset();
   filter.due = filter.lease_expired = false;
@@ -186,20 +186,21 @@ EventFilter content_of(EventFilter filter) {
 }
 
 // Unfinished deliveries are usually few, so they are found through their own rows and not through the events.
-Found find_some(Transaction& txn, const Definition& definition, const EventFilter& filter, const Page& page,
-                std::optional<Ids>& coming) {
+DeliveryPage find_delivery_page(Transaction& txn, const Definition& definition, const EventFilter& filter,
+                                const Page& page, std::optional<Ids>& coming) {
   Tables& tables = txn.tables;
-  Found found;
+  DeliveryPage found;
   bool by_event = filter.event_no || filter.aggregate_id || filter.trace_id || filter.ids ||
                   may_be(filter, Status::succeeded) || may_be(filter, Status::cancelled);
   if (!by_event && may_be(filter, Status::pending)) {
     // Where the deliveries that no relay has queued yet can't be listed, deliveries_among() is asked about each event.
-    if (!coming) coming = coming_events(txn);
+    if (!coming) coming = events_awaiting_fan_out(txn);
     const Progress* progress = txn.progress(definition.id);
-    by_event = coming->size() == kMostComing || (progress != nullptr && progress->catch_up_to);
+    by_event = coming->size() == kMaxAwaitingFanOut || (progress != nullptr && progress->catch_up_to);
   }
   if (by_event) {
-    found.events = tables.events(content_of(filter), {kRowsAtOnce, page.newest_first, page.after_id, false});
+    found.events =
+        tables.events(without_state_conditions(filter), {kRowsAtOnce, page.newest_first, page.after_id, false});
     if (found.events.size() == kRowsAtOnce) found.next = found.events.back().id;
   } else {
     const Tables::Walk walk{kRowsAtOnce, page.after_id, page.newest_first};
@@ -214,7 +215,7 @@ Found find_some(Transaction& txn, const Definition& definition, const EventFilte
     }
     keep_first(ids, kRowsAtOnce, in_order);
     if (ids.size() == kRowsAtOnce) found.next = ids.back();
-    found.events = events_among(tables, content_of(filter), ids, false);
+    found.events = events_among(tables, without_state_conditions(filter), ids, false);
     if (page.newest_first) std::reverse(found.events.begin(), found.events.end());
   }
   Marks marks = marks_among(tables, ids_in(found.events));

@@ -1,5 +1,6 @@
 #pragma once
-// A relay's leases on the deliveries of subscriptions, and what one of its transactions has done with them.
+// A relay's in-memory view of its leases on deliveries, and the changes that one transaction makes to them. The two are
+// kept apart because a transaction may fail or run again, so the view must change only after the commit.
 
 #include <map>
 #include <memory>
@@ -12,20 +13,23 @@
 
 namespace waybill::subscribed {
 
-/// A lease lasts while the subscription's window has deliveries. Only the relay's thread uses it.
+/// The relay's side of its lease on deliveries of one subscription; BatchLease is the stored side. The lease lasts
+/// while the subscription's window has deliveries. Only the relay's thread uses it.
 struct OpenLease {
   Id subscription{0};
   std::int64_t version{0};  ///< The version is the fencing token, and rises with each change of `claim`.
   std::shared_ptr<Dispatcher> dispatcher{};
-  Claim claim{};           ///< All that is not recorded yet, with the time of the last claim.
-  Duration claimed_at{0};  ///< That time on the relay's stopwatch.
+  /// The deliveries whose outcomes are not recorded yet, with the time of the last claim.
+  Claim claim{};
+  /// The time of the last claim on the relay's stopwatch.
+  Duration claimed_at{0};
   Outcomes done{};
   BatchHistory history{};
   Duration heartbeat_at{Duration::min()};
   bool is_lost{false};  ///< Another relay has taken over, or the answer to a commit was lost.
 
   [[nodiscard]] bool is_over() const { return done.settlements.empty() && dispatcher->held() == 0; }
-  /// Has the dispatcher judge the deliveries that have ended.
+  /// Has the dispatcher turn the deliveries that have ended into settlements in `done`.
   void collect(Duration time) { dispatcher->collect(claim.time + (time - claimed_at), done); }
 };
 
@@ -35,21 +39,27 @@ using OpenLeases = std::map<Id, std::shared_ptr<OpenLease>>;
 struct LeaseChange {
   std::shared_ptr<OpenLease> lease{};
   std::int64_t version{0};
-  Claim claim{};  ///< Its events are those that are new.
+  /// Its `events` are only the newly claimed ones.
+  Claim claim{};
   Dispatcher::Passes passes{};
   bool is_lost{false};
   Duration claimed_at{0};
 };
 
-/// Collects what a transaction has done. It takes effect in the relay only after the commit.
-struct Exchange {
+/// The result of one transaction that settles, fans out and claims. The relay applies it to its own state only after
+/// the commit.
+struct ExchangeOutcome {
   std::map<Id, LeaseChange> changes{};
   std::set<Id> settled{};  ///< The outcomes of these leases are recorded, or have come too late.
+  /// When each of these subscriptions next has something to deliver.
   std::vector<std::pair<Id, Timestamp>> work_at{};
+  /// The deliveries that are now dead, each as its lease and the index of its settlement.
   std::vector<std::pair<const OpenLease*, std::size_t>> died{};
   std::vector<const OpenLease*> fenced{};
-  std::vector<std::shared_ptr<OpenLease>> recovered{};  ///< They had run out.
-  Ids found{};                                          ///< fan_out() has left these ids for its next call.
+  /// Other relays' leases that had expired and were ended.
+  std::vector<std::shared_ptr<OpenLease>> recovered{};
+  /// The event ids that fan_out() has left for its next call.
+  Ids found{};
   std::size_t unwanted{0};
   std::int64_t turn{0};
   bool more_events{false};

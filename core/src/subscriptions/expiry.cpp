@@ -47,7 +47,7 @@ std::size_t expire_some(Transaction& txn, Id subscription, Duration max_age, con
   }
   tables.put_held(subscription, younger_held);
   txn.changed = txn.changed || !younger_queued.empty() || !younger_held.empty();
-  Queue(txn, subscription).give_up(expired_queued, expired_held, Takers::Fate::expired);
+  Queue(txn, subscription).give_up(expired_queued, expired_held, Recipients::Fate::expired);
   return expired_queued.size() + expired_held.size();
 }
 

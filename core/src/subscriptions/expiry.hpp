@@ -5,8 +5,11 @@
 
 namespace waybill::subscribed {
 
-/// One search finds the subscriptions that have such deliveries. They are then expired in short transactions, between
-/// which a relay serves the other subscriptions.
+/// Expires old deliveries in small steps. Thread-compatible.
+///
+/// Expiring a large backlog in one transaction would hold the subscriptions' write lock for long. So one read-only
+/// search finds the subscriptions that have such deliveries, and each step() then expires a bounded number, between
+/// which the relay serves other subscriptions. The relay sends nothing to a subscription while awaits() is true for it.
 class Expiry {
  public:
   /// The search takes no write lock, because usually no delivery is so old.

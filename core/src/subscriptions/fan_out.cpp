@@ -13,23 +13,23 @@ namespace {
 constexpr std::size_t kFanOutEvents = 1000;
 constexpr std::size_t kFanOutBytes = 4U << 20;
 constexpr std::size_t kFanOutDeliveries = 10'000;
-// Ids beyond so many are forgotten, and found again later.
+// fan_out() keeps at most this many ids for later calls. Further ones are forgotten, and found again later.
 constexpr std::size_t kMostFound = 100'000;
 
 /// Collects the marks and the queued deliveries of one transaction, to write them with few statements.
-class Offer {
+class FanOutWriter {
  public:
-  explicit Offer(Transaction& txn) : txn_(txn) {}
+  explicit FanOutWriter(Transaction& txn) : txn_(txn) {}
 
-  void mark(Id event, std::string takers) { marks_.push_back({event, std::move(takers)}); }
+  void mark(Id event, std::string mark_text) { marks_.push_back({event, std::move(mark_text)}); }
   /// The age of a delayed event's delivery counts from its time.
   void queue(Id subscription, const Event& event) {
     queues_[{subscription, scheduled_for(event, txn_.now).value_or(txn_.now)}].push_back(event.id);
   }
   /// Gives the subscription an event that has a mark already.
-  void give(Id subscription, const Event& event, std::string takers) {
-    Takers(takers).set(subscription, Takers::Fate::given);
-    mark(event.id, std::move(takers));
+  void add_recipient(Id subscription, const Event& event, std::string mark_text) {
+    Recipients(mark_text).set(subscription, Recipients::Fate::given);
+    mark(event.id, std::move(mark_text));
     queue(subscription, event);
   }
 
@@ -51,36 +51,39 @@ class Offer {
   std::map<std::pair<Id, Timestamp>, Ids> queues_;
 };
 
-/// Holds the state of one call of fan_out().
+/// One call of fan_out(). It gathers the ids to look at, reads as many events and marks as fit into one transaction,
+/// works out an Item for each, and then writes all changes together.
 class FanOut {
  public:
   FanOut(Transaction& txn, Ids& ids) : txn_(txn), tables_(txn.tables), ids_(ids) {}
 
   bool run() {
-    std::vector<Event> behind_tail = tables_.events({}, {kFanOutEvents, false, txn_.head.tail, false});
-    const Ids tail = ids_in(behind_tail);
-    if (!txn_.catalog.looks_into_events())
-      for (Event& event : behind_tail) read_.emplace(event.id, std::move(event));
+    std::vector<Event> after_tail = tables_.events({}, {kFanOutEvents, false, txn_.head.tail, false});
+    const Ids tail = ids_in(after_tail);
+    if (!txn_.catalog.needs_payloads())
+      for (Event& event : after_tail) read_.emplace(event.id, std::move(event));
     add(tail);
     read_changed();
     std::size_t count = choose();
     while ((txn_.head.ordered || txn_.catalog.has_ordered()) && add_predecessors(count)) count = choose();
     const Tables::IdList done(ids_.data(), count);
     apply(done);
-    move_on(done, tail);
+    advance_tail(done, tail);
     ids_.erase(ids_.begin(), ids_.begin() + static_cast<std::ptrdiff_t>(count));
     return !ids_.empty() || tail.size() == kFanOutEvents || changed_.size() == kFanOutEvents;
   }
 
  private:
-  struct Item {
+  // What the rule in fan_out.hpp requires for one event id.
+  struct EventPlan {
     std::optional<Event> event{};  ///< Its payload is dropped.
-    std::string mark{};            ///< The mark is stored as this text.
-    Ids takers{};                  ///< These subscriptions get the event now.
-    Ids losers{};                  ///< These may still wait for an event that had this id and is gone.
-    Ids cancellers{};              ///< These may still wait for this event, though it was withdrawn.
-    Ids waiters{};                 ///< These may wait for a time that the event no longer has.
-    bool has_old_mark{false};      ///< The mark is that of an event that is gone.
+    // The text of the mark to be saved.
+    std::string mark{};
+    Ids recipients{};          ///< These subscriptions get the event now.
+    Ids lost_for{};            ///< These may still wait for an event that had this id and is gone.
+    Ids withdrawn_for{};       ///< These may still wait for this event, though it was withdrawn.
+    Ids rescheduled_for{};     ///< These may wait for a time that the event no longer has.
+    bool has_old_mark{false};  ///< The mark is that of an event that is gone.
     bool is_new{false};
     bool is_restored{false};
     bool has_predecessors_read{false};
@@ -104,10 +107,11 @@ class FanOut {
     std::size_t count = 0;
     for (std::size_t deliveries = 0, bytes = 0; count < most && deliveries < kFanOutDeliveries && bytes < kFanOutBytes;
          ++count) {
-      const std::size_t part = txn_.catalog.looks_into_events() ? kFirstPart : std::max(kFirstPart, 4 * count);
+      const std::size_t part = txn_.catalog.needs_payloads() ? kFirstPart : std::max(kFirstPart, 4 * count);
       if (!items_.contains(ids_[count])) load(Tables::IdList(ids_).subspan(count, std::min(part, most - count)));
-      const Item& item = items_.at(ids_[count]);
-      deliveries += item.takers.size() + item.losers.size() + item.cancellers.size() + item.waiters.size();
+      const EventPlan& item = items_.at(ids_[count]);
+      deliveries +=
+          item.recipients.size() + item.lost_for.size() + item.withdrawn_for.size() + item.rescheduled_for.size();
       bytes += item.bytes;
     }
     return count;
@@ -117,22 +121,22 @@ class FanOut {
     Ids unread;
     for (const Id id : ids)
       if (!read_.contains(id) && !items_.contains(id)) unread.push_back(id);
-    for (Event& event : events_among(tables_, {}, unread, txn_.catalog.looks_into_events()))
+    for (Event& event : events_among(tables_, {}, unread, txn_.catalog.needs_payloads()))
       read_.emplace(event.id, std::move(event));
     Marks marks = marks_among(tables_, ids);
     for (const Id id : ids) {
       const auto [place, is_first] = items_.try_emplace(id);
       if (!is_first) continue;
-      Item& item = place->second;
+      EventPlan& item = place->second;
       const auto event = read_.find(id);
       const auto mark = marks.find(id);
       item.has_old_mark =
           mark != marks.end() && (event == read_.end() || !is_mark_of(mark->second, event->second, with_time_));
-      if (item.has_old_mark) item.losers = Takers(mark->second).given();
+      if (item.has_old_mark) item.lost_for = Recipients(mark->second).given();
       if (event != read_.end())
         compare(std::move(event->second), mark == marks.end() || item.has_old_mark ? nullptr : &mark->second, item);
       else if (mark == marks.end())  // A delivery may have outlived its mark, so all queues are asked.
-        for (const auto& [subscription, oldest] : with_deliveries()) item.losers.push_back(subscription);
+        for (const auto& [subscription, oldest] : with_deliveries()) item.lost_for.push_back(subscription);
     }
   }
 
@@ -140,33 +144,34 @@ class FanOut {
     return with_deliveries_ ? *with_deliveries_ : with_deliveries_.emplace(txn_.with_deliveries());
   }
 
-  void compare(Event event, std::string* mark, Item& item) {
+  void compare(Event event, std::string* mark, EventPlan& item) {
     item.is_new = mark == nullptr;
     item.is_restored = !item.is_new && !is_offered(*mark, event, with_time_);
     if (item.is_new) {
       item.mark = new_mark(event, with_time_);
-      txn_.catalog.takers_of(event, item.takers);
-      for (const Id subscription : item.takers) Takers(item.mark).add(subscription);
+      txn_.catalog.find_recipients(event, item.recipients);
+      for (const Id subscription : item.recipients) Recipients(item.mark).add(subscription);
     } else if (item.is_restored) {
       item.mark = std::move(*mark);
-      item.takers = Takers(item.mark).restore();
+      item.recipients = Recipients(item.mark).restore();
     }
-    if (is_withdrawn(event)) item.cancellers = item.is_new ? item.takers : Takers(*mark).given();
+    if (is_withdrawn(event)) item.withdrawn_for = item.is_new ? item.recipients : Recipients(*mark).given();
     // An event that an operator has sent now comes with the changed ones, and has a time.
-    if (!item.is_new && !item.is_restored && (asked_.contains(event.id) || event.next_retry_time))
-      item.waiters = Takers(*mark).given();
+    if (!item.is_new && !item.is_restored && (requested_ids_.contains(event.id) || event.next_retry_time))
+      item.rescheduled_for = Recipients(*mark).given();
     item.bytes = event.event_payload.size();
     std::string().swap(event.event_payload);
     item.event = std::move(event);
   }
 
-  // An event that is visible was committed after the earlier ones of its aggregate, so those are visible too. Each is
-  // pending or in the list of changed events. A route moves it from the one to the other, so they are read in that
-  // order. Returns false when that was done for all the chosen events.
+  // With ordering, an event must not be queued before the earlier events of its aggregate, so this adds their ids.
+  // Those events were committed first and so are visible too. Each is either pending or in the list of changed events.
+  // A route moves it from the first to the second, so they are read in that order. Returns false if the first `count`
+  // events have all had their predecessors added before.
   bool add_predecessors(std::size_t count) {
     std::vector<const Event*> events;
     for (const Id id : Tables::IdList(ids_.data(), count))
-      if (Item& item = items_.at(id); item.event && !item.takers.empty())
+      if (EventPlan& item = items_.at(id); item.event && !item.recipients.empty())
         if (!std::exchange(item.has_predecessors_read, true)) events.push_back(&*item.event);
     if (events.empty()) return false;
     add(tables_.unoffered_before(events, kMostFound));
@@ -179,29 +184,29 @@ class FanOut {
     std::map<Id, Ids> lost;  // by subscription
     std::map<Id, Ids> withdrawn;
     std::map<Id, std::vector<const Event*>> awaited;
-    Offer offer(txn_);
+    FanOutWriter writer(txn_);
     for (const Id id : ids) {
-      Item& item = items_.at(id);
+      EventPlan& item = items_.at(id);
       if (item.has_old_mark) old_marks.push_back(id);
-      for (const Id subscription : item.losers) lost[subscription].push_back(id);
-      for (const Id subscription : item.cancellers) withdrawn[subscription].push_back(id);
-      for (const Id subscription : item.waiters) awaited[subscription].push_back(&*item.event);
-      if (item.is_new || item.is_restored) offer.mark(id, std::move(item.mark));
-      if (item.is_new && item.takers.empty()) ++txn_.unwanted;
-      for (const Id subscription : item.takers) {
+      for (const Id subscription : item.lost_for) lost[subscription].push_back(id);
+      for (const Id subscription : item.withdrawn_for) withdrawn[subscription].push_back(id);
+      for (const Id subscription : item.rescheduled_for) awaited[subscription].push_back(&*item.event);
+      if (item.is_new || item.is_restored) writer.mark(id, std::move(item.mark));
+      if (item.is_new && item.recipients.empty()) ++txn_.unwanted;
+      for (const Id subscription : item.recipients) {
         if (item.is_restored && !uncount_cancelled(subscription)) continue;
-        offer.queue(subscription, *item.event);
+        writer.queue(subscription, *item.event);
       }
     }
     for (const auto& [subscription, events] : lost) Queue(txn_, subscription).lose(events);
     tables_.erase_marks(old_marks);
-    offer.save();
+    writer.save();
     for (const auto& [subscription, events] : withdrawn) Queue(txn_, subscription).withdraw(events);
     for (const auto& [subscription, events] : awaited) Queue(txn_, subscription).reschedule(events);
     txn_.changed = txn_.changed || !old_marks.empty();
   }
 
-  /// Returns false when the subscription was removed.
+  /// Takes a restored delivery out of the count of cancelled ones. Returns false if the subscription was removed.
   bool uncount_cancelled(Id subscription) {
     if (txn_.progress(subscription) == nullptr) return false;
     std::uint64_t& cancelled = txn_.change_progress(subscription).cancelled;
@@ -209,7 +214,8 @@ class FanOut {
     return true;
   }
 
-  void move_on(Tables::IdList done, const Ids& tail) {
+  // Moves the tail past the events that are done, and removes them from the list of changed events.
+  void advance_tail(Tables::IdList done, const Ids& tail) {
     const auto is_left = [&](Id id) { return tables_.is_before(done.back(), id); };
     const auto first_left = std::find_if(tail.begin(), tail.end(), is_left);
     if (first_left != tail.begin()) txn_.head.tail = *std::prev(first_left);
@@ -220,12 +226,12 @@ class FanOut {
 
   Transaction& txn_;
   Tables& tables_;
-  Ids& ids_;                                                      ///< They are sorted and unique.
-  const std::unordered_set<Id> asked_{ids_.begin(), ids_.end()};  ///< The caller has found these.
+  Ids& ids_;                                                              ///< They are sorted and unique.
+  const std::unordered_set<Id> requested_ids_{ids_.begin(), ids_.end()};  ///< The caller has found these.
   bool with_time_{tables_.has_fixed_create_time()};
   Ids changed_;
   std::unordered_map<Id, Event> read_;
-  std::unordered_map<Id, Item> items_;
+  std::unordered_map<Id, EventPlan> items_;
   std::optional<std::map<Id, Timestamp>> with_deliveries_;
 };
 
@@ -244,7 +250,7 @@ Marks marks_of_offered(Tables& tables, const std::vector<Event>& events, Ids& un
 
 }  // namespace
 
-bool has_news(Transaction& txn) {
+bool has_fan_out_work(Transaction& txn) {
   return !txn.tables.events({}, {1, false, txn.head.tail, false}).empty() ||
          !txn.tables.queued(Tables::kChanged, {1}).empty();
 }
@@ -274,14 +280,14 @@ bool catch_up(Transaction& txn, const Definition& definition) {
     (void)fan_out(txn, unoffered);
     return true;
   }
-  Offer offer(txn);
+  FanOutWriter writer(txn);
   for (const Event& event : events) {
     std::string& mark = marks.at(event.id);
-    if (definition.starts_before(event) && !is_withdrawn(event) && !Takers(mark).find(definition.id) &&
+    if (definition.starts_before(event) && !is_withdrawn(event) && !Recipients(mark).find(definition.id) &&
         definition.subscription.wants.wants(event))
-      offer.give(definition.id, event, std::move(mark));
+      writer.add_recipient(definition.id, event, std::move(mark));
   }
-  offer.save();
+  writer.save();
   Progress& progress = txn.change_progress(definition.id);
   const bool more = is_full(page, events);
   progress.caught = more ? std::optional(events.back().id) : std::nullopt;
@@ -303,16 +309,16 @@ std::size_t queue_again(Transaction& txn, const Definition& definition, std::vec
   Ids unoffered;
   Marks marks = marks_of_offered(txn.tables, events, unoffered);
   note_changed(txn, unoffered);
-  Offer offer(txn);
+  FanOutWriter writer(txn);
   std::size_t count = 0;
   for (const Event& event : events) {
     const bool is_finished = !unfinished.contains(event.id);
     if (!definition.subscription.wants.wants(event) || (is_finished && is_withdrawn(event))) continue;
     const auto mark = marks.find(event.id);
     ++count;
-    if (mark != marks.end() && is_finished) offer.give(definition.id, event, std::move(mark->second));
+    if (mark != marks.end() && is_finished) writer.add_recipient(definition.id, event, std::move(mark->second));
   }
-  offer.save();
+  writer.save();
   return count;
 }
 

@@ -13,7 +13,7 @@ constexpr std::size_t kFingerprintBytes = kMarkPrefixBytes - 1;
 
 }  // namespace
 
-// Letters only: earlier releases look for digits in a mark, and pass over all else.
+// The fingerprint has only letters, because earlier releases look for digits in a mark and skip everything else.
 std::string new_mark(const Event& event, bool with_time) {
   constexpr std::string_view kLetters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
   const auto time = static_cast<std::uint64_t>(with_time ? event.create_time.time_since_epoch().count() : 0);
@@ -26,10 +26,10 @@ std::string new_mark(const Event& event, bool with_time) {
   return text;
 }
 
-bool is_mark_of(std::string_view takers, const Event& event, bool with_time) {
-  if (takers.starts_with(kWithdrawnFlag)) takers.remove_prefix(1);
-  const bool has_fingerprint = !takers.empty() && takers.front() > '9';
-  return !has_fingerprint || takers.starts_with(new_mark(event, with_time));
+bool is_mark_of(std::string_view mark_text, const Event& event, bool with_time) {
+  if (mark_text.starts_with(kWithdrawnFlag)) mark_text.remove_prefix(1);
+  const bool has_fingerprint = !mark_text.empty() && mark_text.front() > '9';
+  return !has_fingerprint || mark_text.starts_with(new_mark(event, with_time));
 }
 
 Marks marks_among(Tables& tables, Tables::IdList events) {
@@ -38,7 +38,7 @@ Marks marks_among(Tables& tables, Tables::IdList events) {
   return marks;
 }
 
-std::optional<Takers::Entry> Takers::entry_from(std::size_t place) const {
+std::optional<Recipients::Entry> Recipients::entry_from(std::size_t place) const {
   while (place < text_.size() && (text_[place] < '0' || text_[place] > '9')) ++place;
   Entry entry;
   const char* const behind = std::from_chars(text_.data() + place, text_.data() + text_.size(), entry.subscription).ptr;
@@ -50,39 +50,39 @@ std::optional<Takers::Entry> Takers::entry_from(std::size_t place) const {
   return entry;
 }
 
-std::optional<Takers::Entry> Takers::entry_of(Id subscription) const {
+std::optional<Recipients::Entry> Recipients::entry_of(Id subscription) const {
   std::optional<Entry> entry = entry_from(0);
   while (entry && entry->subscription != subscription) entry = entry_from(entry->end);
   return entry;
 }
 
-std::optional<Takers::Fate> Takers::find(Id subscription) const {
+std::optional<Recipients::Fate> Recipients::find(Id subscription) const {
   const std::optional<Entry> entry = entry_of(subscription);
   return entry ? std::optional(static_cast<Fate>(text_[entry->fate])) : std::nullopt;
 }
 
-Ids Takers::all() const {
+Ids Recipients::all() const {
   Ids ids;
   for (std::optional<Entry> entry = entry_from(0); entry; entry = entry_from(entry->end))
     ids.push_back(entry->subscription);
   return ids;
 }
 
-Ids Takers::given() const {
+Ids Recipients::given() const {
   Ids ids;
   for (std::optional<Entry> entry = entry_from(0); entry; entry = entry_from(entry->end))
     if (text_[entry->fate] == static_cast<char>(Fate::given)) ids.push_back(entry->subscription);
   return ids;
 }
 
-std::string Takers::reason(Id subscription) const {
+std::string Recipients::reason(Id subscription) const {
   const std::optional<Entry> entry = entry_of(subscription);
   return entry && entry->end > entry->fate + 3 ? text_.substr(entry->fate + 2, entry->end - entry->fate - 3) : "";
 }
 
-void Takers::add(Id subscription) { text_.append(std::to_string(subscription)) += static_cast<char>(Fate::given); }
+void Recipients::add(Id subscription) { text_.append(std::to_string(subscription)) += static_cast<char>(Fate::given); }
 
-void Takers::set(Id subscription, Fate fate, std::string_view reason) {
+void Recipients::set(Id subscription, Fate fate, std::string_view reason) {
   if (!find(subscription)) add(subscription);
   std::string said = clip_reason(reason);
   std::erase(said, kReasonEnd);
@@ -92,7 +92,7 @@ void Takers::set(Id subscription, Fate fate, std::string_view reason) {
   if (fate == Fate::withdrawn && !text_.starts_with(kWithdrawnFlag)) text_.insert(0, 1, kWithdrawnFlag);
 }
 
-Ids Takers::restore() {
+Ids Recipients::restore() {
   Ids restored;
   text_.erase(0, text_.find_first_not_of(kWithdrawnFlag));
   for (std::optional<Entry> entry = entry_from(0); entry; entry = entry_from(entry->end)) {
@@ -107,9 +107,10 @@ Ids Takers::restore() {
 
 namespace waybill {
 
-bool is_offered(std::string_view takers, const Event& event, bool with_time) {
-  const bool is_restored = takers.starts_with(subscribed::kWithdrawnFlag) && event.publish_status != Status::cancelled;
-  return !is_restored && subscribed::is_mark_of(takers, event, with_time);
+bool is_offered(std::string_view mark_text, const Event& event, bool with_time) {
+  const bool is_restored =
+      mark_text.starts_with(subscribed::kWithdrawnFlag) && event.publish_status != Status::cancelled;
+  return !is_restored && subscribed::is_mark_of(mark_text, event, with_time);
 }
 
 }  // namespace waybill

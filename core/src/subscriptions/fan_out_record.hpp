@@ -1,9 +1,11 @@
 #pragma once
-// A mark is an event's fan-out record. Its text says which event it stands for and which subscriptions got that event.
+// A mark is an event's fan-out record: a text that says which event it stands for and which subscriptions got that
+// event. Successful deliveries leave no row behind, so the mark is also the only evidence of them.
 //
-// It begins with `~` if deliveries were cancelled together with the event. Eight letters follow, a fingerprint of the
-// event; the marks of earlier releases have none, and fit any event. Then comes the id of each subscription with one
-// character for the fate of its delivery, and perhaps a reason between two control characters.
+// The text begins with `~` if deliveries were cancelled together with the event. Eight letters follow, a fingerprint
+// that tells the event from a later one with the same id. The marks of earlier releases have no fingerprint, and fit
+// any event. Then comes the id of each subscription, with one character for the fate of its delivery, and perhaps a
+// reason between two control characters.
 
 #include <unordered_map>
 
@@ -11,32 +13,34 @@
 
 namespace waybill::subscribed {
 
-/// Returns the text of a mark for this event that names no subscription yet.
+/// Returns the text of a mark for this event that names no subscription yet. `with_time` says whether the fingerprint
+/// covers the event's create_time; pass ISubscriptionTables::has_fixed_create_time().
 [[nodiscard]] std::string new_mark(const Event& event, bool with_time);
 /// Returns whether the mark is this event's, and not that of an earlier event with the same id.
-[[nodiscard]] bool is_mark_of(std::string_view takers, const Event& event, bool with_time);
+[[nodiscard]] bool is_mark_of(std::string_view mark_text, const Event& event, bool with_time);
 
 using Marks = std::unordered_map<Id, std::string>;
 /// Returns the text for each of the events that has a mark.
 [[nodiscard]] Marks marks_among(Tables& tables, Tables::IdList events);
 
-/// Reads and changes the subscriptions in a mark's text, which must outlive it. A delivery that is neither queued nor
-/// held has arrived, unless its fate says otherwise.
-class Takers {
+/// Reads and edits the list of subscriptions in a mark's text. The text must outlive this object.
+class Recipients {
  public:
+  /// What became of a delivery. `given` means that it was queued; if it is now neither queued nor held, it has arrived.
+  /// `withdrawn` means that it was cancelled because its event was.
   enum class Fate : char { given = ',', cancelled = 'c', expired = 'x', withdrawn = 'w' };
 
-  explicit Takers(std::string& text) : text_(text) {}
+  explicit Recipients(std::string& text) : text_(text) {}
   [[nodiscard]] std::optional<Fate> find(Id subscription) const;
   [[nodiscard]] Ids all() const;
   /// Returns the subscriptions whose deliveries may be unfinished.
   [[nodiscard]] Ids given() const;
   /// Returns the reason that was recorded with the fate, or an empty string.
   [[nodiscard]] std::string reason(Id subscription) const;
-  /// Appends a subscription that is not among them.
+  /// Appends a subscription, which must not be listed yet.
   void add(Id subscription);
   void set(Id subscription, Fate fate, std::string_view reason = {});
-  /// Gives the event again to those whose deliveries were withdrawn with it, and returns them.
+  /// Undoes the cancel of the event: sets the fate `withdrawn` back to `given`, and returns the affected subscriptions.
   Ids restore();
 
  private:

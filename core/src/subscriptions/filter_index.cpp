@@ -47,7 +47,7 @@ void FilterIndex::rebuild(const std::vector<Definition>& definitions) {
           (rarest == nullptr || uses[condition.to_string()] < uses[rarest->to_string()]))
         rarest = &condition;
     if (rarest == nullptr) {
-      unlisted_.push_back(at);
+      unindexed_.push_back(at);
       continue;
     }
     const MemberMatch member{rarest->in_headers, rarest->path};
@@ -55,7 +55,8 @@ void FilterIndex::rebuild(const std::vector<Definition>& definitions) {
   }
 }
 
-const FilterIndex::Places& FilterIndex::of_kind(const std::vector<Definition>& definitions, const Event& event) {
+const FilterIndex::Places& FilterIndex::unindexed_matches(const std::vector<Definition>& definitions,
+                                                          const Event& event) {
   constexpr std::size_t kMostKinds = 20'000;
   if (by_kind_.size() > kMostKinds) by_kind_.clear();
   kind_.assign(event.publish_channel).append(1, '\0').append(event.event_type).append(1, '\0');
@@ -63,14 +64,14 @@ const FilterIndex::Places& FilterIndex::of_kind(const std::vector<Definition>& d
   if (event.topic) kind_.append(*event.topic);
   const auto [kind, is_new] = by_kind_.try_emplace(kind_);
   if (is_new)
-    for (const std::size_t at : unlisted_)
+    for (const std::size_t at : unindexed_)
       if (definitions[at].subscription.wants.wants_kind(event)) kind->second.push_back(at);
   return kind->second;
 }
 
 std::vector<std::size_t> FilterIndex::matching(const std::vector<Definition>& definitions, const Event& event) {
   EventMembers members(event);
-  Places found = of_kind(definitions, event);
+  Places found = unindexed_matches(definitions, event);
   for (const auto& [name, listed] : by_member_)
     for (const std::string& text : members.texts_of(listed.member))
       if (const auto places = listed.places.find(text); places != listed.places.end())

@@ -25,13 +25,17 @@ class EventMembers {
   std::map<const char*, JsonFields> objects_;  ///< The key is where the object's text begins.
 };
 
-/// A subscription with a condition such as `headers.tenant=acme` is listed under that value, and is not looked at for
-/// an event that has another. The others are listed for each kind of event, when the first of that kind comes.
+/// An index over the subscriptions' filters. Thread-compatible.
+///
+/// Testing every filter against every event is too slow with thousands of subscriptions. So a subscription with an
+/// exact condition, such as `headers.tenant=acme`, is indexed under that value, and is not looked at for an event with
+/// another value. For the remaining subscriptions, the matches are cached for each kind of event (its channel, type,
+/// aggregate type and topic). Every candidate is still tested against its whole filter.
 class FilterIndex {
  public:
   void rebuild(const std::vector<Definition>& definitions);
-  /// Returns the places of the definitions whose filters match the event, in rising order. The definitions must be
-  /// those of the last rebuild().
+  /// Returns the indexes of the definitions whose filters match the event, ascending. The definitions must be those of
+  /// the last rebuild().
   [[nodiscard]] std::vector<std::size_t> matching(const std::vector<Definition>& definitions, const Event& event);
 
  private:
@@ -41,10 +45,11 @@ class FilterIndex {
     std::unordered_map<std::string, Places> places{};
   };
 
-  [[nodiscard]] const Places& of_kind(const std::vector<Definition>& definitions, const Event& event);
+  [[nodiscard]] const Places& unindexed_matches(const std::vector<Definition>& definitions, const Event& event);
 
   std::map<std::string, ByValue> by_member_;
-  Places unlisted_;  ///< These have no condition without a wildcard.
+  /// The definitions that have no exact condition to be indexed under.
+  Places unindexed_;
   std::unordered_map<std::string, Places> by_kind_;
   std::string kind_;
 };

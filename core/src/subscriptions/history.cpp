@@ -10,7 +10,8 @@
 #include "waybill/subscriptions.hpp"
 
 // A line is `LEASE TIME TOOK RESULT EVENTS|ANSWER`, with numbers in decimal and times in microseconds. Each event is
-// the distance of its id from the one before, and two letters of a fingerprint: a later event may get the same id.
+// written as the distance of its id from the previous one, followed by a fingerprint of two letters. The fingerprint is
+// needed because a later event may get the same id.
 
 namespace waybill::subscribed {
 namespace {
@@ -125,7 +126,8 @@ Ids pages_of_ring(std::size_t ring) {
   return numbers;
 }
 
-/// The state is read first: on a server its lines may move to a page meanwhile, and are then seen twice, not missed.
+/// Visits all lines of a subscription's history. The lines in its state are read before the pages: on a server they may
+/// move to a page meanwhile, and are then seen twice instead of being missed.
 template <class Visit>
 void for_each_history_line(Transaction& txn, Id subscription, Visit visit) {
   const Progress* progress = txn.progress(subscription);
@@ -170,7 +172,7 @@ PagesBySubscription pages_in_ring(Tables& tables, const Ids& subscriptions, std:
 }
 
 /// Returns the subscriptions whose ring may have a line that is older than `before`.
-Ids reaching_before(Transaction& txn, std::size_t ring, Timestamp before) {
+Ids with_history_before(Transaction& txn, std::size_t ring, Timestamp before) {
   Ids found;
   Ids unknown;
   for (const Definition& one : txn.catalog.all())
@@ -319,7 +321,7 @@ std::vector<DeliveryAttempt> Subscriptions::history_of(const Event& event) {
   return collect<DeliveryAttempt>(store_, [&](Transaction& txn, std::vector<DeliveryAttempt>& attempts) {
     Marks marks = marks_among(txn.tables, std::span(&event.id, 1));
     for (const Definition& one : txn.catalog.all())
-      if (Takers(marks[event.id]).find(one.id)) add_attempts(txn, one, event, attempts);
+      if (Recipients(marks[event.id]).find(one.id)) add_attempts(txn, one, event, attempts);
   });
 }
 
@@ -331,7 +333,8 @@ void Subscriptions::forget_history(Timestamp before) {
   // The search takes no write lock, and only rings with such old lines are written.
   read_txn(store_, catalog, [&](Transaction& txn) {
     txn.load_all_progress();
-    for (std::size_t ring = 0; ring < kHistoryRings; ++ring) with_old_lines[ring] = reaching_before(txn, ring, before);
+    for (std::size_t ring = 0; ring < kHistoryRings; ++ring)
+      with_old_lines[ring] = with_history_before(txn, ring, before);
   });
   constexpr std::size_t kRingsAtOnce = 32;  // Full ones make 7 MB.
   for (std::size_t ring = 0; ring < kHistoryRings; ++ring)

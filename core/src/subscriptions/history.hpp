@@ -2,9 +2,9 @@
 // A subscription's history of attempts is lines of text in two rings of pages, one for successful deliveries and one
 // for all other attempts, so that no number of successes pushes a failure out.
 //
-// A line stands for the events of one batch that had the same answer. The newest lines ride in the subscription's
-// state, which each batch writes anyway, and become a page when they fill one. So the history costs no commit and few
-// rows.
+// A line stands for the events of one batch that had the same answer. The newest lines are kept in the subscription's
+// state, which each batch writes anyway, and move to a page when they fill one. So the history costs no extra commit
+// and few rows.
 
 #include "transaction.hpp"
 #include "waybill/health.hpp"
@@ -20,7 +20,8 @@ inline constexpr Id kPagesOfRing = 256;  ///< The number must be a power of two.
 class BatchHistory {
  public:
   struct Attempts {
-    std::int64_t lease{0};  ///< BatchLease::version. It orders attempts whatever the clock does.
+    /// BatchLease::version, which puts attempts in order even if the clock is set back.
+    std::int64_t lease{0};
     Timestamp time{};
     Duration took{0};
     bool with_time{false};  ///< ISubscriptionTables::has_fixed_create_time()
@@ -30,7 +31,7 @@ class BatchHistory {
   void add(const Attempts& attempts, std::span<const Event> events, std::span<const Outcome> outcomes);
   /// Adds the events of a batch whose lease has run out.
   void add_expired(const Attempts& attempts, std::span<const Event> events);
-  /// Appends the lines to the subscription's history, whose oldest pages make room.
+  /// Appends the lines to the subscription's history. If a ring is full, its oldest pages are overwritten.
   void record(Transaction& txn, Id subscription) const;
 
  private:
@@ -41,7 +42,7 @@ class BatchHistory {
   Timestamp time_{};
 };
 
-/// The id is that of the attempt's first event.
+/// An attempt, and the id of the first event in it.
 using AttemptWithId = std::pair<RecentAttempt, Id>;
 /// Returns an attempt for each line of the history, in no order. Throws StorageError `invalid` for an unknown name.
 [[nodiscard]] std::vector<AttemptWithId> attempts_in_history(IEventRepository& store, std::string_view name);

@@ -40,7 +40,8 @@ void add_outage(const std::vector<Outage>& paused, SubscriptionStats& one) {
     if (outage.key == key) one.outage = outage;
 }
 
-// The delivery before this one that is not dead goes first. A dead one blocks only if there is no such delivery.
+// Returns the event whose delivery `waiting` waits for. An earlier delivery that is not dead is preferred; a dead one
+// is named only if there is no other.
 std::optional<Event> find_blocker(Transaction& txn, const Definition& definition, const Held& waiting) {
   for (const DeadHead dead : {DeadHead::skip, DeadHead::block})
     for (const Held& head : txn.tables.held_of(definition.id, waiting.aggregate, dead, 1)) {
@@ -53,8 +54,9 @@ std::optional<Event> find_blocker(Transaction& txn, const Definition& definition
   return std::nullopt;
 }
 
-/// Looks beyond the front of a large backlog: behind the failed deliveries that are due next, and at the newest ones.
-std::vector<Held> blocked_further_on(Transaction& txn, Id subscription) {
+/// Searches a large backlog for blocked deliveries beyond its first rows: behind the failed deliveries that are due
+/// next, and among the newest ones.
+std::vector<Held> find_blocked_in_large_backlog(Transaction& txn, Id subscription) {
   std::vector<Held> held;
   for (const Held& head : txn.tables.held_by_time(subscription, Held::kNever, kMostHeadsAsked)) {
     if (head.attempts > 0) held = txn.tables.held_of(subscription, head.aggregate, DeadHead::skip, kHeldSampled);
@@ -63,7 +65,8 @@ std::vector<Held> blocked_further_on(Transaction& txn, Id subscription) {
   return txn.tables.held(subscription, {kHeldSampled, {}, true});
 }
 
-void add_owed(Transaction& txn, std::span<const Event> events, Ids& owed) {
+// Adds the ids of those events that some subscription has yet to receive.
+void add_undelivered(Transaction& txn, std::span<const Event> events, Ids& owed) {
   using State = Delivery::State;
   Ids ids;
   for (const Event& event : events) ids.push_back(event.id);
@@ -74,7 +77,7 @@ void add_owed(Transaction& txn, std::span<const Event> events, Ids& owed) {
     const auto mark = marks.find(event.id);
     return mark != marks.end() && is_offered(mark->second, event, with_time);
   });
-  for (const Definition* one : concerned_with(txn, events, marks)) {
+  for (const Definition* one : possible_recipients(txn, events, marks)) {
     const bool is_idle = !with_deliveries.contains(one->id) && one->start.from == SubscriptionStart::From::now;
     if (are_offered && is_idle) continue;
     for (const auto& [event, delivery] : deliveries_among(txn, *one, events, marks))
@@ -102,7 +105,7 @@ std::vector<Condition> read_conditions(IEventRepository& store, const Event* eve
     std::set<Id> may_wait = with_held_deliveries(txn);
     if (event != nullptr) {
       Marks marks = marks_among(txn.tables, std::span(&event->id, 1));
-      std::erase_if(may_wait, [&](Id id) { return !Takers(marks[event->id]).find(id); });
+      std::erase_if(may_wait, [&](Id id) { return !Recipients(marks[event->id]).find(id); });
     }
     for (const Definition& one : txn.catalog.all()) {
       const Progress* progress = txn.progress(one.id);
@@ -116,7 +119,7 @@ std::vector<Condition> read_conditions(IEventRepository& store, const Event* eve
                                                 : txn.tables.held(one.id, {kHeldSampled});
       condition.may_have_more = held.size() == kHeldSampled;
       if (condition.may_have_more && std::none_of(held.begin(), held.end(), is_behind_another))
-        held = blocked_further_on(txn, one.id);
+        held = find_blocked_in_large_backlog(txn, one.id);
       std::erase_if(held, [](const Held& row) { return !is_behind_another(row); });
       condition.behind = held.size();
       if (!held.empty()) condition.blocker = find_blocker(txn, one, held.front());
@@ -162,7 +165,7 @@ std::set<std::int64_t> owed_to_subscriptions(IEventRepository& store, std::span<
   if constexpr (kWithSubscriptions) {
     for (; !events.empty(); events = events.subspan(std::min(kRowsAtOnce, events.size()))) {
       const auto part = events.first(std::min(kRowsAtOnce, events.size()));
-      const Ids ids = collect<Id>(store, [&](Transaction& txn, Ids& found) { add_owed(txn, part, found); });
+      const Ids ids = collect<Id>(store, [&](Transaction& txn, Ids& found) { add_undelivered(txn, part, found); });
       owed.insert(ids.begin(), ids.end());
     }
   } else {
@@ -174,7 +177,7 @@ std::set<std::int64_t> owed_to_subscriptions(IEventRepository& store, std::span<
 std::vector<SubscriptionStats> Subscriptions::stats() {
   using namespace subscribed;
   auto all = collect<SubscriptionStats>(store_, [](Transaction& txn, std::vector<SubscriptionStats>& found) {
-    const std::map<Id, Tables::Counts> coming = count_coming(txn);
+    const std::map<Id, Tables::Counts> coming = count_awaiting_fan_out(txn);
     std::map<Id, Tables::Counts> stored;
     for (const auto& counts : txn.tables.counts()) stored.insert(counts);
     txn.load_all_progress();
@@ -196,7 +199,7 @@ std::vector<SubscriptionStats> Subscriptions::stats() {
       stats.dead = counts.dead;
       stats.oldest = counts.oldest;
       if (counts.waiting + counts.retrying > 0) continue;
-      // No probe will ever tell that they are back.
+      // With nothing left to send, no probe will ever show that the destination is back, so don't report it as down.
       stats.down_since.reset();
       stats.endpoints_paused = 0;
       stats.endpoints.clear();

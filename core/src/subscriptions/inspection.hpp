@@ -1,5 +1,6 @@
 #pragma once
-// Tells the views what holds up a subscription. Each function reads a bounded number of rows for a subscription.
+// Read-only queries that tell the health check and the commands what holds up a subscription. Each function reads a
+// bounded number of rows for each subscription.
 
 #include "records.hpp"
 
@@ -9,7 +10,8 @@ namespace waybill::subscribed {
 struct Condition {
   SubscriptionStats stats{};
   BatchLease lease{};  ///< The lease is that of `stats.served_by`.
-  /// So many of the first held deliveries wait behind another one, and the first of them behind `blocker`.
+  /// How many deliveries, in a sample of the held ones, wait for an earlier delivery of their aggregate. The first of
+  /// them waits for `blocker`.
   std::size_t behind{0};
   bool may_have_more{false};
   std::optional<Event> blocker{};  ///< The event has the state of its delivery.
@@ -17,8 +19,8 @@ struct Condition {
 
 /// Returns the conditions sorted by name. With an `event`, `blocker` is the one that this event's delivery waits for.
 [[nodiscard]] std::vector<Condition> read_conditions(IEventRepository& store, const Event* event = nullptr);
-/// Returns the ids of the events that relays have taken for this subscription, or for any if `name` is empty. Each has
-/// the name of one of them.
+/// Returns the ids of the events that relays have leased for this subscription, or for any subscription if `name` is
+/// empty. Each id maps to the name of one such subscription.
 [[nodiscard]] std::map<Id, std::string> taken_deliveries(IEventRepository& store, std::string_view name);
 /// Returns the subscriptions that have deliveries which have failed or have to wait.
 [[nodiscard]] std::vector<std::string> names_with_held_deliveries(IEventRepository& store);

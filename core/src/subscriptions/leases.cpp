@@ -11,21 +11,23 @@
 namespace waybill::subscribed {
 namespace {
 
-// These keep a transaction short too: the leases with failures that it settles, the rows of queues that it reads, and
-// the bytes that it claims.
-constexpr std::size_t kMostTroubledLeases = 32;
+// These limits keep a transaction short. They bound the leases with failures that it settles, the queue rows that it
+// reads, and the bytes that it claims.
+constexpr std::size_t kMaxSeparateSettlements = 32;
 constexpr std::size_t kMostRowsRead = 32'000;
 constexpr std::size_t kMostBytesClaimed = 32U << 20;
-/// All leases on a subscription list at most so many deliveries, since they must fit into its state.
+/// All leases on a subscription together list at most this many deliveries, since they must fit into its state.
 constexpr std::size_t kMostLeased = 10'000;
 
-/// The gate has no time for the next probe while one is under way, but may admit more before that ends.
-constexpr Duration kLookDuringProbe = std::chrono::milliseconds{250};
+/// How soon to try another claim while a probe is in flight. The gate can't name a time then, but may admit more events
+/// before the probe ends.
+constexpr Duration kRecheckDuringProbe = std::chrono::milliseconds{250};
 constexpr Duration kLongestPostponement = std::chrono::seconds{30};
 constexpr Duration kShortestPostponement = kLongestPostponement / 64;
 
-// A postponement grows with the trouble, so that a long one costs few writes. It ends at a round time, so that the
-// postponed deliveries share their next transactions.
+// Returns the function that postpones deliveries to failing endpoints, or nullptr if no endpoint has a limit. A
+// postponement grows with the endpoint's pause, so that a long outage costs few writes. It ends at a round time, so
+// that the postponed deliveries share their next transactions.
 Queue::Postponement postponement(const Gate& gate, const RouteRule& rule, Timestamp now) {
   if (!rule.endpoints && (!rule.retries || rule.retries->most.empty())) return nullptr;
   Outcome at_endpoint;
@@ -98,10 +100,12 @@ struct Leases::Plan {
   std::shared_ptr<Dispatcher> dispatcher;
   ClaimRequest request;
   Dispatcher::Passes passes;
-  std::size_t most;  ///< It looks at `request.limit` deliveries, and takes so many of them at most.
-  UnderWay under_way;
+  // The claim examines `request.limit` deliveries, and takes at most this many.
+  std::size_t most;
+  InFlightDeliveries under_way;
   Queue queue;
-  /// Another relay's lease ends then, and nothing else would tell that its deliveries are free.
+  /// When the first lease of another relay ends. The subscription must be checked then, since nothing announces that
+  /// the lease's deliveries are free.
   Timestamp others_until{Worker::kNoWork};
   std::optional<Queue::Choice> choice{};  ///< Without one, the subscription is left to the next transaction.
 };
@@ -118,9 +122,10 @@ LeaseChange& Leases::change_of(const std::shared_ptr<OpenLease>& lease) {
 }
 
 void Leases::settle(bool all) {
-  std::size_t troubled = 0;
+  std::size_t separate_count = 0;
   for (const auto& [id, lease] : open_)
-    if (!lease->done.settlements.empty() && (all || !needs_own_statements(*lease) || ++troubled <= kMostTroubledLeases))
+    if (!lease->done.settlements.empty() &&
+        (all || !needs_own_statements(*lease) || ++separate_count <= kMaxSeparateSettlements))
       done_.settled.insert(id);
   txn_.load_progress({done_.settled.begin(), done_.settled.end()});
   Tables::BySubscription<Id> arrived;
@@ -169,11 +174,11 @@ void Leases::claim(std::span<const Ready> ready, std::size_t threads, SharedSlot
     for (auto one = ready.begin(); one != ready.begin() + static_cast<std::ptrdiff_t>(count); ++one) {
       if (rows >= kMostRowsRead) break;
       const std::size_t planned = plans.size();
-      if (take_over(*one, unstepped)) admit(*one, plans);
+      if (prepare_claim(*one, unstepped)) admit(*one, plans);
       if (plans.size() > planned) rows += plans.back().under_way.rows_for(plans.back().request.limit);
     }
     ready = ready.subspan(count);
-    pass_over_other_relays(plans);
+    exclude_other_relays_deliveries(plans);
     choose(plans, slots);
     for (Plan& plan : plans)
       if (take(plan) && !(plan.ready.worker->shares_thread() && std::exchange(uses_loop, true)))
@@ -181,8 +186,9 @@ void Leases::claim(std::span<const Ready> ready, std::size_t threads, SharedSlot
   }
 }
 
-// Returns whether the subscription can be claimed for now.
-bool Leases::take_over(const Ready& one, Timestamp unstepped) {
+// Recovers the expired leases of other relays, and continues a new subscription's catching up. Returns whether
+// deliveries can be claimed for the subscription now.
+bool Leases::prepare_claim(const Ready& one, Timestamp unstepped) {
   const Progress* known = txn_.progress(one.id);
   if (known == nullptr) {  // Its row was deleted by hand, which changes no revision.
     done_.work_at.emplace_back(one.id, Worker::kNoWork);
@@ -194,8 +200,8 @@ bool Leases::take_over(const Ready& one, Timestamp unstepped) {
     for (const BatchLease& lease : std::vector(known->leases)) {
       if (!is_others(lease)) continue;
       if (!lease.time.holds_at(txn_.now)) {
-        one.worker->is_troubled = true;
-        if (++troubled_ > kMostTroubledClaims) return false;
+        one.worker->needs_separate_statements = true;
+        if (++separate_claims_ > kMaxSeparateClaims) return false;
         recover(one, lease);
       } else if (lease.is_exclusive) {
         done_.work_at.emplace_back(one.id, lease.time.until);
@@ -208,7 +214,7 @@ bool Leases::take_over(const Ready& one, Timestamp unstepped) {
   return !catch_up(txn_, txn_.catalog.get(one.worker->subscription().name));
 }
 
-// A lease that has run out is treated as a route's is.
+// Ends another relay's expired lease. As on a route, each delivery in it spends an attempt.
 void Leases::recover(const Ready& one, const BatchLease& expired) {
   OpenLease& lease = *done_.recovered.emplace_back(new_lease(one.id, one.worker->dispatcher(txn_.now)));
   Queue queue(txn_, one.id);
@@ -246,21 +252,22 @@ void Leases::admit(const Ready& one, std::vector<Plan>& plans) {
   Dispatcher::Passes passes = dispatcher->admit(request, txn_.now);
   // The gate may admit nothing although its next_time() has come. Without a pause, each step would write in vain.
   if (request.limit == 0) {
-    done_.work_at.emplace_back(one.id, txn_.now + kLookDuringProbe);
+    done_.work_at.emplace_back(one.id, txn_.now + kRecheckDuringProbe);
     return;
   }
   const std::size_t most = request.limit;
   // A window that takes few events would otherwise need a transaction for each few that must wait.
-  if (worker.looks_far) request.limit = dispatcher->options().claim.limit;
-  UnderWay under_way(request.ordering, worker.aggregates);
+  if (worker.examines_full_batch) request.limit = dispatcher->options().claim.limit;
+  InFlightDeliveries under_way(request.ordering, worker.aggregates);
   if (open)
     for (const Held& row : change_of(open).claim.rows) under_way.add(row.event, row.aggregate);
   plans.push_back({one, open, dispatcher, std::move(request), std::move(passes), most, std::move(under_way),
                    Queue(txn_, one.id), others_until});
 }
 
-// A lease names only events, so their aggregates are read.
-void Leases::pass_over_other_relays(std::vector<Plan>& plans) {
+// Tells each plan which deliveries other relays have in flight. A lease names only events, so their aggregates must be
+// read.
+void Leases::exclude_other_relays_deliveries(std::vector<Plan>& plans) {
   Ids events;
   std::vector<Plan*> plan_of;
   for (Plan& plan : plans)
@@ -276,6 +283,7 @@ void Leases::pass_over_other_relays(std::vector<Plan>& plans) {
     plan_of[at]->under_way.add(events[at], read[at] != nullptr ? std::optional(aggregate_of(*read[at])) : std::nullopt);
 }
 
+// Picks the candidates of all plans, and reads the events of the small claims together, to save a round trip for each.
 void Leases::choose(std::vector<Plan>& plans, SharedSlots& slots) {
   // A claim with more candidates reads their events by itself, and no more bytes than it can take.
   constexpr std::size_t kFewCandidates = 32;
@@ -287,9 +295,9 @@ void Leases::choose(std::vector<Plan>& plans, SharedSlots& slots) {
   for (std::size_t at = 0; at < plans.size(); ++at) {
     Plan& plan = plans[at];
     Worker& worker = *plan.ready.worker;
-    worker.is_troubled = fronts[at].first_due.has_value();
+    worker.needs_separate_statements = fronts[at].first_due.has_value();
     if (worker.shares_thread()) plan.most = std::min(plan.most, slots.room(SharedSlots::used_by(*plan.dispatcher)));
-    if (plan.most == 0 || (worker.is_troubled && ++troubled_ > kMostTroubledClaims)) continue;
+    if (plan.most == 0 || (worker.needs_separate_statements && ++separate_claims_ > kMaxSeparateClaims)) continue;
     if (const std::int32_t attempts = plan.dispatcher->routes().front().retry.attempts();
         txn_.progress(plan.ready.id)->attempts != attempts)
       txn_.change_progress(plan.ready.id).attempts = attempts;
@@ -304,7 +312,7 @@ void Leases::choose(std::vector<Plan>& plans, SharedSlots& slots) {
   (void)cache_.read(ahead, kMostBytesAhead);
 }
 
-// Returns whether the claim has brought deliveries.
+// Completes the plan's claim, and adds its deliveries to the stored lease. Returns whether there were any.
 bool Leases::take(Plan& plan) {
   if (!plan.choice || bytes_ >= kMostBytesClaimed) return false;
   const Id id = plan.ready.id;
@@ -312,10 +320,10 @@ bool Leases::take(Plan& plan) {
   Claim claim =
       plan.queue.claim(std::move(*plan.choice), plan.request, worker.subscription(), cache_, plan.most, plan.under_way);
   worker.last_served = txn_.head.turn;
-  worker.looks_far = claim.has_put_aside;
+  worker.examines_full_batch = claim.has_deferred_deliveries;
   Timestamp work_at = claim.more ? Timestamp{} : std::min(claim.next_due.value_or(Worker::kNoWork), plan.others_until);
-  if (claim.passed > 0)
-    work_at = std::min(work_at, worker.gate().next_probe(txn_.now).value_or(txn_.now + kLookDuringProbe));
+  if (claim.left_for_gate > 0)
+    work_at = std::min(work_at, worker.gate().next_probe(txn_.now).value_or(txn_.now + kRecheckDuringProbe));
   done_.work_at.emplace_back(id, work_at);
   if (claim.events.empty()) return false;
   for (const Event& event : claim.events) bytes_ += content_bytes(event);

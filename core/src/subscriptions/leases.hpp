@@ -1,9 +1,9 @@
 #pragma once
 // Takes, refills, settles and ends the leases on deliveries, for many subscriptions within one transaction.
 //
-// Deliveries that meet no trouble share all their statements, whichever subscriptions they are for. Those that fail or
-// are held cost a few statements for each subscription, so one transaction serves only so many of these, and the
-// customers that are well never wait long for it.
+// Deliveries that succeed at once share all their SQL statements, whichever subscriptions they are for. Deliveries that
+// fail or are held need a few statements for each subscription. One transaction therefore serves only a few
+// subscriptions of that kind, so that healthy subscriptions never wait long behind failing ones.
 
 #include "exchange.hpp"
 #include "shared_slots.hpp"
@@ -17,11 +17,19 @@ namespace waybill::subscribed {
   return stored != nullptr && stored->version == lease.version;
 }
 
-/// One transaction claims for so many subscriptions at most, of which only so many are Worker::is_troubled.
+/// One transaction claims for at most this many subscriptions, of which only a few may have
+/// Worker::needs_separate_statements set.
 inline constexpr std::size_t kMostClaims = 256;
-inline constexpr std::size_t kMostTroubledClaims = 16;
+inline constexpr std::size_t kMaxSeparateClaims = 16;
 
-/// It must not outlive its transaction. It changes no OpenLease that exists, since the transaction may run again.
+/// The lease operations of one transaction, which this object must not outlive.
+///
+/// A claim writes no row for each delivery. It lists the deliveries in the relay's lease, which is part of the
+/// subscription's state. Each claim and settlement raises the lease's version, and outcomes are recorded only if the
+/// stored version is the one that the relay knows. That fences a relay whose lease was taken over.
+///
+/// The transaction may run again, so no existing OpenLease is changed here. All changes are collected in an
+/// ExchangeOutcome.
 class Leases {
  public:
   /// A subscription that may have work.
@@ -30,14 +38,15 @@ class Leases {
     Worker* worker;
   };
 
-  Leases(Transaction& txn, const RelayOptions& options, const OpenLeases& open, Exchange& done)
+  Leases(Transaction& txn, const RelayOptions& options, const OpenLeases& open, ExchangeOutcome& done)
       : txn_(txn), options_(options), open_(open), done_(done) {}
 
-  /// Records the outcomes of the open leases, and ends those of which nothing is left. Unless it is to do `all`, it may
-  /// leave some to the next transaction.
+  /// Records the outcomes of the open leases, and ends the leases that have no deliveries left. Unless `all` is set, it
+  /// may leave leases with failures to the next transaction.
   void settle(bool all);
-  /// Claims what the windows have room for, in this order, for as many of them as a short transaction can serve.
-  /// It needs at most `threads` threads for them. `unstepped` is the time of a clock that was not set.
+  /// Claims what the subscriptions' windows have room for, in the given order, for as many as a short transaction can
+  /// serve. Delivering the claims will need at most `threads` threads. `unstepped` is the time that the clock would
+  /// show had it not been set.
   void claim(std::span<const Ready> ready, std::size_t threads, SharedSlots slots, Timestamp unstepped);
 
  private:
@@ -45,10 +54,10 @@ class Leases {
 
   [[nodiscard]] LeaseChange& change_of(const std::shared_ptr<OpenLease>& lease);
   void settle_one(const std::shared_ptr<OpenLease>& lease, Tables::BySubscription<Id>& arrived);
-  [[nodiscard]] bool take_over(const Ready& one, Timestamp unstepped);
+  [[nodiscard]] bool prepare_claim(const Ready& one, Timestamp unstepped);
   void recover(const Ready& one, const BatchLease& expired);
   void admit(const Ready& one, std::vector<Plan>& plans);
-  void pass_over_other_relays(std::vector<Plan>& plans);
+  void exclude_other_relays_deliveries(std::vector<Plan>& plans);
   void choose(std::vector<Plan>& plans, SharedSlots& slots);
   [[nodiscard]] bool take(Plan& plan);
   [[nodiscard]] std::shared_ptr<OpenLease> new_lease(Id id, std::shared_ptr<Dispatcher> dispatcher) const;
@@ -56,10 +65,12 @@ class Leases {
   Transaction& txn_;
   const RelayOptions& options_;
   const OpenLeases& open_;
-  Exchange& done_;
+  ExchangeOutcome& done_;
   EventCache cache_{txn_.tables, EventCache::Reads::offered_events_with_payloads};
-  std::size_t troubled_{0};  ///< So many of its claims have needed statements of their own.
-  std::size_t bytes_{0};     ///< Its claims have so many.
+  /// The number of claims so far that have needed SQL statements of their own.
+  std::size_t separate_claims_{0};
+  /// The total size of the events claimed so far.
+  std::size_t bytes_{0};
 };
 
 }  // namespace waybill::subscribed

@@ -1,5 +1,5 @@
 #pragma once
-// This class times a relay's scans. All times are the stopwatch's.
+// Schedules a relay's scans (scans.hpp). All times are those of the relay's stopwatch.
 
 #include <utility>
 
@@ -8,23 +8,25 @@
 
 namespace waybill::subscribed {
 
-/// Repeats a scan in a fixed share of the relay's time. Where the store can tell that nobody has committed since a scan
-/// began, no further one follows, so an idle relay comes to rest.
+/// Repeats one scan so that it takes a fixed share of the relay's time. A fixed interval would not do, because a scan's
+/// cost grows with the store. If the store can tell that nobody has committed since a scan began, no further scan
+/// follows, so an idle relay comes to rest.
 ///
-/// Most scans look for what other programs have done, and in most stores never find anything. After a search in vain,
-/// each page is followed by the pause of a whole scan, so that a large store costs no more than one of a single page.
+/// Most scans look for changes by other programs, and in most stores never find any. After a scan that found nothing,
+/// each page is followed by the pause of a whole scan, so that a large store costs no more than a store of a single
+/// page.
 template <class Scan>
-class Paced {
+class PacedScan {
  public:
   using Commits = std::optional<std::int64_t>;
 
   /// `pacing.shortest` is the pause between two scans.
-  Paced(Pacing pacing, Stopwatch stopwatch) : pacer_(pacing, std::move(stopwatch)) {}
+  PacedScan(Pacing pacing, Stopwatch stopwatch) : pacer_(pacing, std::move(stopwatch)) {}
 
-  /// Begins again, and takes no rest until it has reached the end.
+  /// Restarts the scan, and makes no pause until it has reached the end.
   void hurry() {
     scan_ = {};
-    is_midway_ = is_hurrying_ = true;
+    is_in_progress_ = is_hurrying_ = true;
     pacer_.make_due();
   }
   [[nodiscard]] const Scan& scan() const noexcept { return scan_; }
@@ -33,41 +35,46 @@ class Paced {
 
   /// Returns the time until the next step, or nullopt if only a commit would call for one.
   [[nodiscard]] std::optional<Duration> left(Commits commits) const {
-    return is_midway_ || !commits || commits != begun_at_ ? std::optional(pacer_.left()) : std::nullopt;
+    return is_in_progress_ || !commits || commits != begun_at_ ? std::optional(pacer_.left()) : std::nullopt;
   }
 
-  /// While the relay `is_busy` with deliveries, the rests are longer, since the scan takes its time from those.
+  /// Runs one step if it is due, and adds the event ids that it finds to `found`. While the relay `is_busy` with
+  /// deliveries, the pauses are longer, since the scan takes time from them.
   void step_if_due(IEventRepository& store, Catalog& catalog, Commits commits, bool is_busy, Ids& found) {
     if (left(commits) != Duration{0}) return;
     pacer_.begin();
-    if (!std::exchange(is_midway_, true)) begun_at_ = commits;
+    if (!std::exchange(is_in_progress_, true)) begun_at_ = commits;
     const ScanStep step =
         has_more_to_discover(store) ? ScanStep{.more = true} : scan_step(store, catalog, scan_, found);
-    is_midway_ = step.more;
-    has_found_ = has_found_ || step.was_needed;
-    if (!is_midway_) had_found_ = std::exchange(has_found_, false);
-    is_hurrying_ = is_hurrying_ && is_midway_;
+    is_in_progress_ = step.more;
+    current_scan_found_ = current_scan_found_ || step.was_needed;
+    if (!is_in_progress_) previous_scan_found_ = std::exchange(current_scan_found_, false);
+    is_hurrying_ = is_hurrying_ && is_in_progress_;
     const auto& [factor, shortest, longest] = pacer_.pacing();
-    const bool rests = !is_midway_ || (!kIsUrgent && !has_found_ && !had_found_ && scan_.is_within_list());
+    const bool rests =
+        !is_in_progress_ || (!kIsUrgent && !current_scan_found_ && !previous_scan_found_ && scan_.has_next_page());
     if (!is_hurrying_) pacer_.end({is_busy ? 4 * factor : factor, rests ? shortest : Duration{0}, longest});
   }
 
  private:
-  /// While routes stand still, ordinary events depend on this scan.
+  /// The scan for due events must not slow down: while no route claims events, it is the only way to find those that
+  /// commit late.
   static constexpr bool kIsUrgent = std::is_same_v<Scan, DueScan>;
 
   /// Subscriptions must not depend on a route to find the pending rows of another program's table.
   bool has_more_to_discover(IEventRepository& store) {
-    return kIsUrgent && !scan_.is_within_list() && tables_of(store).discover(is_hurrying_);
+    return kIsUrgent && !scan_.has_next_page() && tables_of(store).discover(is_hurrying_);
   }
 
   Scan scan_;
   Pacer pacer_;
   Commits begun_at_;
-  bool is_midway_{false};
+  bool is_in_progress_{false};
   bool is_hurrying_{false};
-  bool has_found_{false};
-  bool had_found_{true};  ///< This is of the search before. Anything may have happened before the first.
+  bool current_scan_found_{false};
+  /// Whether the previous scan found anything. It starts as true, since anything may have happened before the first
+  /// scan.
+  bool previous_scan_found_{true};
 };
 
 }  // namespace waybill::subscribed

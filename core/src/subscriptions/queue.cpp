@@ -15,7 +15,7 @@ constexpr std::string_view kBlocking = "block";
 constexpr std::string_view kSkipping = "skip";
 /// Each claim reads the deliveries that wait for the gate anew, so only this many of them stay due. More would hide
 /// those of other endpoints.
-constexpr std::size_t kMostPassed = 100;
+constexpr std::size_t kMaxDueLeftForGate = 100;
 
 /// Returns whether the gate lets the delivery go, and counts it if so.
 bool admit(EndpointQuota& quota, const Held& row, const Event& event) {
@@ -100,8 +100,9 @@ void EventCache::load(const Ids& ids, std::size_t most_bytes) {
   }
 }
 
-// When the ordering settings change, blocked deliveries are freed, because the old settings decided what blocks them.
-void Queue::adopt_terms(const ClaimRequest& request, Tables::Front& front) {
+// If the ordering settings have changed, makes the blocked deliveries due, because the old settings decided what blocks
+// them.
+void Queue::apply_ordering_change(const ClaimRequest& request, Tables::Front& front) {
   const std::string_view terms = request.ordering == Ordering::none    ? kUnordered
                                  : request.dead_head == DeadHead::skip ? kSkipping
                                                                        : kBlocking;
@@ -113,7 +114,8 @@ void Queue::adopt_terms(const ClaimRequest& request, Tables::Front& front) {
   front.first_due = txn_.now;
 }
 
-// The first of each aggregate is due, and claims pass over it until the delivery before it has ended.
+// Makes queued followers held. The first of each aggregate is due, and claims skip it until the delivery before it has
+// ended.
 void Queue::hold_followers(std::vector<Held> rows) {
   std::unordered_set<Id> aggregates;
   for (Held& row : rows) {
@@ -123,9 +125,10 @@ void Queue::hold_followers(std::vector<Held> rows) {
   hold(rows, events_of(rows));
 }
 
-// Returns each due delivery together with those that wait behind it. One that is due although an earlier one still
-// waits was freed or revived, and is put behind that one again.
-std::vector<Held> Queue::due_runs(const ClaimRequest& request, const std::vector<Held>& due, std::size_t most) {
+// Returns each due delivery together with the later ones of its aggregate. A delivery that is due although an earlier
+// one still waits was freed or revived, and is put behind that one again.
+std::vector<Held> Queue::due_with_followers(const ClaimRequest& request, const std::vector<Held>& due,
+                                            std::size_t most) {
   std::vector<Held> taken;
   std::vector<Held> demoted;
   std::unordered_map<Id, std::optional<Id>> waits_from;  // by aggregate
@@ -133,7 +136,7 @@ std::vector<Held> Queue::due_runs(const ClaimRequest& request, const std::vector
   for (const Held& one : due) aggregates.insert(one.aggregate);
   for (const Held& one : due) {
     const auto [blocker, is_first] = waits_from.try_emplace(one.aggregate);
-    // Where many are due, a long run behind one that fails again would take their places for nothing.
+    // Share the batch among the aggregates, or a long run behind a delivery that fails again would waste it.
     const std::size_t longest =
         std::max<std::size_t>(1, (most - taken.size()) / (aggregates.size() + 1 - waits_from.size()));
     for (Held& row : is_first ? tables_.held_of(id_, one.aggregate, request.dead_head, longest) : std::vector<Held>{}) {
@@ -162,11 +165,11 @@ std::unordered_map<Id, Id> Queue::blockers(const ClaimRequest& request, const st
 
 /// Returns the held deliveries that are due, without those that exceed the gate's limits. These stay due, so that the
 /// end of the trouble releases them without a write.
-std::vector<Held> Queue::first_due(const ClaimRequest& request, const UnderWay& under_way, std::size_t most,
+std::vector<Held> Queue::first_due(const ClaimRequest& request, const InFlightDeliveries& under_way, std::size_t most,
                                    const Postponement& postponement, Claim& claim) {
   EndpointQuota quota(request.routes);
   if (!quota.limits()) return under_way.first_due(tables_, id_, txn_.now, most);
-  std::vector<Held> rows = under_way.first_due(tables_, id_, Held::kNever, most + 2 * kMostPassed);
+  std::vector<Held> rows = under_way.first_due(tables_, id_, Held::kNever, most + 2 * kMaxDueLeftForGate);
   const auto later = std::find_if(rows.begin(), rows.end(), [&](const Held& row) { return row.due > txn_.now; });
   // While the gate holds all retries, its next round wakes the relay, and one more that falls due need not.
   const auto& retries = request.routes.front().retries;
@@ -188,7 +191,7 @@ std::vector<Held> Queue::first_due(const ClaimRequest& request, const UnderWay& 
       due.push_back(std::move(row));
       continue;
     }
-    if (++claim.passed <= kMostPassed || events[at] == nullptr) continue;
+    if (++claim.left_for_gate <= kMaxDueLeftForGate || events[at] == nullptr) continue;
     if (const std::optional<Timestamp> until = postponement(*events[at])) {
       row.due = *until;
       row.changed = txn_.now;
@@ -205,15 +208,16 @@ std::int32_t Queue::attempts_of_policy() {
   return progress != nullptr ? progress->attempts : 0;
 }
 
-Queue::Choice Queue::choose(const ClaimRequest& request, const Turn& turn, UnderWay& under_way, Tables::Front stored) {
-  adopt_terms(request, stored);
+Queue::Choice Queue::choose(const ClaimRequest& request, const Turn& turn, InFlightDeliveries& under_way,
+                            Tables::Front stored) {
+  apply_ordering_change(request, stored);
   const bool ordered = request.ordering == Ordering::aggregate;
   const Timestamp now = txn_.now;
-  UnderWay::Front front = under_way.first_queued(tables_, std::move(stored.queued), request.limit);
-  Choice choice{.claim = {.time = now}, .has_held = stored.first_due || !front.in_the_way.empty()};
+  InFlightDeliveries::Front front = under_way.first_queued(tables_, std::move(stored.queued), request.limit);
+  Choice choice{.claim = {.time = now}, .has_held = stored.first_due || !front.followers_to_hold.empty()};
   Claim& claim = choice.claim;
-  claim.has_put_aside = !front.in_the_way.empty();
-  hold_followers(std::move(front.in_the_way));
+  claim.has_deferred_deliveries = !front.followers_to_hold.empty();
+  hold_followers(std::move(front.followers_to_hold));
   std::vector<Tables::Queued>& queued = front.queued;
   std::vector<Held> due;
   if (const Timestamp first = stored.first_due.value_or(Held::kNever); first <= now)
@@ -231,8 +235,8 @@ Queue::Choice Queue::choose(const ClaimRequest& request, const Turn& turn, Under
     const bool is_hidden = ordered && front.last_seen && queued.size() < request.limit;
     const auto is_unseen = [&](const Held& row) { return tables_.is_before(*front.last_seen, row.event); };
     if (is_hidden) std::erase_if(due, is_unseen);
-    claim.more = claim.more || !due.empty() || (!is_hidden && claim.passed == 0);
-    if (ordered) due = due_runs(request, due, most);
+    claim.more = claim.more || !due.empty() || (!is_hidden && claim.left_for_gate == 0);
+    if (ordered) due = due_with_followers(request, due, most);
     if (is_hidden) std::erase_if(due, is_unseen);
     if (!ordered) queued.resize(std::min(queued.size(), request.limit - due.size()));
   }
@@ -276,7 +280,7 @@ std::vector<const Event*> Queue::read(std::vector<Candidate>& candidates, const 
 }
 
 Claim Queue::claim(Choice choice, const ClaimRequest& request, const Subscription& subscription, EventCache& cache,
-                   std::size_t most, UnderWay& under_way) {
+                   std::size_t most, InFlightDeliveries& under_way) {
   const std::int32_t attempts = attempts_of_policy();
   const bool ordered = request.ordering == Ordering::aggregate;
   Claim claim = std::move(choice.claim);
@@ -315,11 +319,11 @@ Claim Queue::claim(Choice choice, const ClaimRequest& request, const Subscriptio
     waiting.push_back(std::move(one.row));
   }
   hold(waiting, leaving);
-  claim.has_put_aside = claim.has_put_aside || !waiting.empty();
+  claim.has_deferred_deliveries = claim.has_deferred_deliveries || !waiting.empty();
   // If the gate has let nothing through and no row has changed, the next claim would end the same way.
   const bool waits_for_gate = refused > 0 && claim.events.empty() && !has_written_;
   claim.more = !waits_for_gate && (claim.more || claim.events.size() < candidates.size());
-  claim.passed += waits_for_gate ? refused : 0;
+  claim.left_for_gate += waits_for_gate ? refused : 0;
   return claim;
 }
 
@@ -345,7 +349,7 @@ Claim Queue::claim_of(const Ids& batch, const Subscription& subscription) {
 /// meanwhile: a failure must not bring it back, and a success must not finish another event with the same id.
 std::unordered_set<Id> Queue::still_claimed(const Claim& claim, const Ids& batch) {
   if (txn_.change_progress(id_).given_up() == claim.given_up) return {batch.begin(), batch.end()};
-  // A full buffer removes queued deliveries without a look at the batch.
+  // A store that is full may drop queued deliveries without updating the lease's batch, so check the rows.
   const Ids queued = tables_.queued_among(id_, batch);
   std::unordered_set<Id> unfinished(queued.begin(), queued.end());
   for (const Held& row : tables_.held_among(id_, batch)) unfinished.insert(row.event);
@@ -384,8 +388,8 @@ Queue::Settled Queue::settle(const Claim& claim, const Ids& batch, std::span<con
     row.changed = std::max(txn_.now, claim.time);
     if (row.dead) settled.died.push_back(place);
     if (row.dead && one.cancel_if_dead) {
-      is_held ? give_up({}, {row}, Takers::Fate::cancelled, row.reason)
-              : give_up({row.event}, {}, Takers::Fate::cancelled, row.reason);
+      is_held ? give_up({}, {row}, Recipients::Fate::cancelled, row.reason)
+              : give_up({row.event}, {}, Recipients::Fate::cancelled, row.reason);
       continue;
     }
     if (row.dead) moved.insert(row.aggregate);
@@ -409,20 +413,20 @@ void Queue::revive(std::vector<Held> rows) {
   hold(rows, {});
 }
 
-void Queue::give_up(const Ids& queued, const std::vector<Held>& held, Takers::Fate fate, std::string_view reason) {
-  const Ids ids = take_out(queued, held);
+void Queue::give_up(const Ids& queued, const std::vector<Held>& held, Recipients::Fate fate, std::string_view reason) {
+  const Ids ids = remove_undelivered(queued, held);
   if (ids.empty()) return;
   std::vector<Tables::Mark> marks = tables_.marks(ids);
-  for (Tables::Mark& mark : marks) Takers(mark.takers).set(id_, fate, reason);
+  for (Tables::Mark& mark : marks) Recipients(mark.takers).set(id_, fate, reason);
   tables_.put_marks(marks);
   Progress& progress = txn_.change_progress(id_);
-  (fate == Takers::Fate::expired ? progress.expired : progress.cancelled) += ids.size();
+  (fate == Recipients::Fate::expired ? progress.expired : progress.cancelled) += ids.size();
 }
 
 void Queue::withdraw(const Ids& events) {
   std::vector<Held> held = tables_.held_among(id_, events);
   std::erase_if(held, has_begun);
-  give_up(tables_.queued_among(id_, events), held, Takers::Fate::withdrawn);
+  give_up(tables_.queued_among(id_, events), held, Recipients::Fate::withdrawn);
 }
 
 void Queue::reschedule(const std::vector<const Event*>& events) {
@@ -439,12 +443,12 @@ void Queue::reschedule(const std::vector<const Event*>& events) {
 }
 
 void Queue::lose(const Ids& events) {
-  const Ids ids = take_out(tables_.queued_among(id_, events), tables_.held_among(id_, events));
+  const Ids ids = remove_undelivered(tables_.queued_among(id_, events), tables_.held_among(id_, events));
   if (!ids.empty()) txn_.change_progress(id_).lost += ids.size();
 }
 
 /// Removes deliveries that have not arrived, also from a batch that is under way. Returns their events.
-Ids Queue::take_out(const Ids& queued, const std::vector<Held>& held) {
+Ids Queue::remove_undelivered(const Ids& queued, const std::vector<Held>& held) {
   Ids ids = events_of(held);
   ids.insert(ids.end(), queued.begin(), queued.end());
   if (ids.empty()) return ids;
@@ -486,7 +490,8 @@ void Queue::promote(const std::set<Id>& aggregates) {
       if (is_behind_another(row)) heads.push_back(std::move(row));
   for (Held& row : heads) {
     row.due = txn_.now;
-    if (row.attempts == 0) row.changed = txn_.now;  // Its wait has no length, should the clock be set back.
+    // Its wait then has no length, in case the clock is set back.
+    if (row.attempts == 0) row.changed = txn_.now;
   }
   hold(heads, {});
 }

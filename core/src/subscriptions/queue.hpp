@@ -1,10 +1,15 @@
 #pragma once
-// A Queue decides which deliveries of one subscription go next, and records their outcomes.
+// The deliveries of one subscription: which go next, and how their outcomes are recorded.
 //
-// A delivery is queued until it is finished. That costs one small row, and a claim writes none, because a relay's lease
-// lists its deliveries. Only a delivery that fails, waits for a time or for its endpoint, or is behind such a one is
-// held, with a state. With ordering, only the first held delivery of an aggregate has a due time or is dead, so claims
-// never read a blocked delivery twice.
+// An unfinished delivery is stored in one of two forms:
+// - A queued delivery is one small row with no state. It is inserted at fan-out and deleted on success. A claim does
+//   not write it, because the relay's lease lists the claimed deliveries.
+// - A held delivery has a due time, attempts and a reason. A delivery becomes held only if it fails, waits for a time
+//   or for its endpoint, or must wait for such a delivery of its aggregate.
+//
+// So the usual delivery costs two small writes, and deliveries that can't go leave the queue instead of being read by
+// every claim. With ordering, only the first held delivery of an aggregate has a due time or is dead. Its followers,
+// the later deliveries of that aggregate, have no due time until promote() gives them one.
 
 #include <unordered_map>
 #include <unordered_set>
@@ -19,7 +24,8 @@ namespace waybill::subscribed {
 /// Caches the events that the claims of one transaction read.
 class EventCache {
  public:
-  /// An event that is not the one that was offered under its id counts as gone, unless it is only `events`.
+  /// What to read. The two `offered_` modes also check each event against its mark, and treat it as gone if it is not
+  /// the event that was fanned out under that id.
   enum class Reads : std::uint8_t { events, offered_events, offered_events_with_payloads };
 
   EventCache(Tables& tables, Reads reads) : tables_(tables), reads_(reads) {}
@@ -40,24 +46,30 @@ class EventCache {
   return event == nullptr || (is_withdrawn(*event) && !has_begun(delivery));
 }
 
+/// The deliveries of one subscription that a claim has taken.
 struct Claim {
   std::vector<Event> events{};  ///< They are in id order, each with the state of this delivery.
-  std::vector<Held> rows{};     ///< Each event has the row that is or would be held for it.
-  std::vector<bool> held{};     ///< Each flag says whether that row is held now.
+  /// For each event, the row that it has as a held delivery, or would get if it became one.
+  std::vector<Held> rows{};
+  /// For each event, whether its delivery is held now, as opposed to queued.
+  std::vector<bool> held{};
   Timestamp time{};
   std::uint64_t given_up{0};  ///< Progress::given_up() had this value at the time of the claim.
   bool more{false};
-  bool has_put_aside{false};  ///< It has found deliveries that must wait, and made them held.
+  /// The claim found deliveries that must wait, and made them held.
+  bool has_deferred_deliveries{false};
   std::optional<Timestamp> next_due{};
-  std::size_t passed{0};  ///< It has left so many due deliveries, because they wait for the gate.
+  /// The number of due deliveries that the claim left because the gate did not admit them.
+  std::size_t left_for_gate{0};
 };
 
-/// A Queue must not outlive its transaction.
+/// The operations on one subscription's deliveries within one transaction, which this object must not outlive.
 class Queue {
  public:
   Queue(Transaction& txn, Id subscription) : txn_(txn), tables_(txn.tables), id_(subscription) {}
 
-  /// Says until when a delivery is postponed, if at all, where too many wait for their endpoints.
+  /// Returns the time to which a delivery is postponed, if any. It is asked when too many due deliveries wait for their
+  /// endpoints.
   using Postponement = std::function<std::optional<Timestamp>(const Event&)>;
   struct Turn {
     std::uint64_t number{0};
@@ -78,26 +90,31 @@ class Queue {
   // A claim has two halves, so that the claims of many subscriptions can read their events together. They obey `limit`,
   // `max_bytes`, `ordering`, `dead_head`, `retry_percent` and the limits in `routes`. The caller takes the lease.
 
-  /// `front` must have UnderWay::rows_for() the request's limit.
-  [[nodiscard]] Choice choose(const ClaimRequest& request, const Turn& turn, UnderWay& under_way, Tables::Front front);
-  /// Takes `most` of the candidates at most.
+  /// The first half: picks the candidates. `front` must have been read with the limit that
+  /// InFlightDeliveries::rows_for() gives for the request.
+  [[nodiscard]] Choice choose(const ClaimRequest& request, const Turn& turn, InFlightDeliveries& under_way,
+                              Tables::Front front);
+  /// The second half: reads the candidates' events and takes at most `most` of them. Candidates that must wait become
+  /// held.
   [[nodiscard]] Claim claim(Choice choice, const ClaimRequest& request, const Subscription& subscription,
-                            EventCache& cache, std::size_t most, UnderWay& under_way);
+                            EventCache& cache, std::size_t most, InFlightDeliveries& under_way);
   /// Rebuilds another relay's claim from its unfinished deliveries. Its events have no payloads.
   [[nodiscard]] Claim claim_of(const Ids& batch, const Subscription& subscription);
 
   struct Settled {
     std::vector<std::size_t> died{};  ///< The settlements at these indexes have made a delivery dead.
-    /// These have arrived, and the caller must take them from the queue: one statement serves all subscriptions.
+    /// The events that were delivered. The caller must remove them from the queue, so that one statement can serve all
+    /// subscriptions.
     Ids to_dequeue{};
   };
-  /// Records the outcomes of a claim, whose lease has this batch.
+  /// Records the outcomes of a claim. `batch` is the list of deliveries in the stored lease; outcomes of other
+  /// deliveries are ignored.
   [[nodiscard]] Settled settle(const Claim& claim, const Ids& batch, std::span<const Settlement> settlements);
 
-  /// Makes the deliveries due now, with all their attempts.
+  /// Makes the deliveries due now, and resets their count of attempts.
   void revive(std::vector<Held> rows);
   /// Finishes the deliveries without delivering them, and records that fate in their marks.
-  void give_up(const Ids& queued, const std::vector<Held>& held, Takers::Fate fate, std::string_view reason = {});
+  void give_up(const Ids& queued, const std::vector<Held>& held, Recipients::Fate fate, std::string_view reason = {});
   /// Cancels the deliveries of these events that have not begun.
   void withdraw(const Ids& events);
   /// Gives the deliveries that wait for these delayed events the times that the events have now.
@@ -109,13 +126,14 @@ class Queue {
   [[nodiscard]] std::vector<const Event*> read(std::vector<Candidate>& candidates, const ClaimRequest& request,
                                                EventCache& cache);
   [[nodiscard]] std::unordered_set<Id> still_claimed(const Claim& claim, const Ids& batch);
-  [[nodiscard]] std::vector<Held> first_due(const ClaimRequest& request, const UnderWay& under_way, std::size_t most,
-                                            const Postponement& postponement, Claim& claim);
+  [[nodiscard]] std::vector<Held> first_due(const ClaimRequest& request, const InFlightDeliveries& under_way,
+                                            std::size_t most, const Postponement& postponement, Claim& claim);
   [[nodiscard]] std::int32_t attempts_of_policy();
-  Ids take_out(const Ids& queued, const std::vector<Held>& held);
-  void adopt_terms(const ClaimRequest& request, Tables::Front& front);
+  Ids remove_undelivered(const Ids& queued, const std::vector<Held>& held);
+  void apply_ordering_change(const ClaimRequest& request, Tables::Front& front);
   void hold_followers(std::vector<Held> rows);
-  [[nodiscard]] std::vector<Held> due_runs(const ClaimRequest& request, const std::vector<Held>& due, std::size_t most);
+  [[nodiscard]] std::vector<Held> due_with_followers(const ClaimRequest& request, const std::vector<Held>& due,
+                                                     std::size_t most);
   [[nodiscard]] std::unordered_map<Id, Id> blockers(const ClaimRequest& request, const std::vector<Held>& rows);
   void remove(const Ids& queued, const std::vector<Held>& held);
   void hold(const std::vector<Held>& rows, const Ids& from_queue);
@@ -124,7 +142,8 @@ class Queue {
   Transaction& txn_;
   Tables& tables_;
   Id id_;
-  bool has_written_{false};  ///< It has changed rows of its subscription.
+  /// This object has changed rows of its subscription.
+  bool has_written_{false};
 };
 
 }  // namespace waybill::subscribed

@@ -13,7 +13,9 @@ namespace {
 
 using Json = nlohmann::json;
 
-// Each record names its members once, in a function that both of these go through.
+// Writer and Reader convert records to and from JSON. Each record lists its members once, in a function such as
+// head_members() that takes either of the two, so writing and reading can't disagree. Members with default values are
+// not written.
 
 class Writer {
  public:
@@ -346,7 +348,8 @@ Ids ids_in(const std::vector<Event>& events) {
   return ids;
 }
 
-// The port gives times only with a walk. The ids are mostly neighbours, so one walk finds many of them.
+// ISubscriptionTables returns the times of queued deliveries only when reading a range. The ids are mostly neighbours,
+// so one range has many of them.
 std::vector<Tables::Queued> queued_among(Tables& tables, Id subscription, Tables::IdList events) {
   Ids ids = tables.queued_among(subscription, events);
   std::sort(ids.begin(), ids.end(), [&](Id a, Id b) { return tables.is_before(a, b); });

@@ -18,16 +18,21 @@ using Id = Tables::Id;
 using Ids = Tables::Ids;
 using Held = Tables::Held;
 
-/// Holds the state that all subscriptions of a store share.
+/// The state that all subscriptions of a store share. Every transaction reads it first, and every one that writes saves
+/// it.
 struct Head {
-  std::int64_t turn{0};      ///< The turn rises by one with each transaction that writes.
+  /// Rises by one with each transaction that writes, so a relay can tell that others have written.
+  std::int64_t turn{0};
   std::int64_t revision{0};  ///< The revision changes whenever a definition does.
-  std::optional<Id> tail{};  ///< Most new events have a higher id. It is a hint: no event depends on it.
-  bool ordered{false};       ///< A relay has delivered in order by default.
-  Timestamp latest{};        ///< The latest time that the store's clock has shown.
+  /// The id up to which fan-out has read events. Most new events have a higher id, but this is only a hint: scans find
+  /// the others.
+  std::optional<Id> tail{};
+  bool ordered{false};  ///< A relay has delivered in order by default.
+  Timestamp latest{};   ///< The latest time that the store's clock has shown.
   /// Times before this may be readings of a clock that was behind.
   std::optional<Timestamp> wrong_until{};
-  std::optional<Timestamp> corrected{};  ///< That clock was found to be right again at this time.
+  /// When the clock was found to be right again.
+  std::optional<Timestamp> corrected{};
 
   /// Notes a reading of the store's clock.
   void see(Timestamp now);
@@ -42,6 +47,7 @@ struct Head {
   [[nodiscard]] std::string text() const;
 };
 
+/// A subscription as it is stored, with its id and the point from which it gets events.
 struct Definition {
   Id id{0};
   Subscription subscription{};
@@ -52,9 +58,10 @@ struct Definition {
   std::optional<Id> newest{};
   std::uint64_t tries{0};  ///< When it changes, relays probe the destination at once.
 
-  /// Returns whether it may get an event that is offered for the first time. It always may, unless `newest` is set.
+  /// Returns whether the subscription may get an event that is fanned out for the first time. It always may, unless
+  /// `newest` is set.
   [[nodiscard]] bool reaches(const Event& event) const noexcept;
-  /// Returns whether its start includes this event, which existed when the subscription was added.
+  /// Returns whether the subscription's start includes this event, which existed when the subscription was added.
   [[nodiscard]] bool starts_before(const Event& event) const noexcept;
   /// A definition that can't be read is paused and wants every event, so it loses nothing and holds up no other.
   [[nodiscard]] static Definition parse_or_pause(const Tables::Row& row);
@@ -69,15 +76,15 @@ struct HistoryRing {
 };
 inline constexpr std::size_t kHistoryRings = 2;
 
-/// Says which deliveries of a subscription one relay has taken. Other relays pass over these and, with ordering, over
-/// their aggregates, and may take the rest. So a relay that dies holds up no more than it had begun, as on a route.
+/// Says which deliveries of a subscription one relay has taken. Other relays skip these deliveries and, with ordering,
+/// their aggregates, but may take the rest. So a relay that dies holds up only what it had begun, as on a route.
 struct BatchLease {
   std::string owner{};
   std::int64_t version{0};  ///< The version is the fencing token.
   Lease time{};
   Ids batch{};  ///< Each of these events spends an attempt if the lease runs out.
-  /// These have left the batch because they were cancelled, expired or lost. No outcome of theirs counts, but they may
-  /// still be on their way, so their followers wait.
+  /// The events that left the batch because their deliveries were cancelled, expired or lost. Their outcomes are
+  /// ignored, but a request may still be in flight, so the later deliveries of their aggregates wait.
   Ids given_up{};
   /// The lease is that of an earlier release, which knows of no second one. It covers the whole subscription.
   bool is_exclusive{false};
@@ -87,8 +94,10 @@ struct BatchLease {
 struct Progress {
   std::int64_t version{0};           ///< It rises by one whenever a lease gets a new version.
   std::vector<BatchLease> leases{};  ///< No two have the same owner.
-  std::string terms{};               ///< Deliveries were held under these ordering settings.
-  /// Set while the events that existed at its start are being queued. `caught` is the last one that was looked at.
+  /// The ordering settings under which the held deliveries were made to wait.
+  std::string terms{};
+  /// Set while a new subscription is being given the events that existed before it. `caught` is the last event that was
+  /// looked at.
   std::optional<Id> catch_up_to{};
   std::optional<Id> caught{};
   std::uint64_t delivered{0};
@@ -104,7 +113,8 @@ struct Progress {
   std::string failing_endpoint{};
   std::size_t endpoints_paused{0};
   PausedEndpoint first_paused{};
-  EndpointLimit first_limit{};                       ///< Its value is 0 if none is lowered.
+  /// The first endpoint whose limit flow control has lowered. Its value is 0 if there is none.
+  EndpointLimit first_limit{};
   std::int32_t attempts{0};                          ///< RetryPolicy::attempts() of the relay that has claimed last.
   std::array<HistoryRing, kHistoryRings> history{};  ///< The first has the successes, the second all other attempts.
 
@@ -113,7 +123,8 @@ struct Progress {
   /// Adds an empty lease if that relay has none.
   [[nodiscard]] BatchLease& change_lease(const std::string& owner);
   void end_lease(const std::string& owner);
-  /// Returns the lease that still holds and ends first, as that of a dead relay does, or nullptr.
+  /// Returns the unexpired lease that ends first, or nullptr. If a relay has died, this is usually its lease, since
+  /// nobody extends it.
   [[nodiscard]] const BatchLease* first_lease(Timestamp now) const noexcept;
   /// Returns how many deliveries have ended without arriving.
   [[nodiscard]] std::uint64_t given_up() const noexcept { return cancelled + expired + lost; }
@@ -126,7 +137,8 @@ inline constexpr std::string_view kUnknownDestination = "unknown:";
 
 /// Hashes the parts with FNV-1a. Its values are stored, so it must never change.
 [[nodiscard]] std::uint64_t hash_of(std::initializer_list<std::string_view> parts) noexcept;
-/// Returns Held::aggregate. If two aggregates have the same hash, they merely wait for each other.
+/// Returns the hash that is stored as Held::aggregate. A collision is harmless: the two aggregates merely wait for each
+/// other.
 [[nodiscard]] Id aggregate_of(const EventContent& event) noexcept;
 
 [[nodiscard]] Ids ids_in(const std::vector<Event>& events);

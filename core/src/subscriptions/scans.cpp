@@ -35,7 +35,7 @@ void scan_all(IEventRepository& store, Catalog& catalog, bool first = false) {
   }
 }
 
-bool stands_still(Transaction& txn, Id subscription) {
+bool is_paused_or_down(Transaction& txn, Id subscription) {
   const Definition* const definition = txn.catalog.find(subscription);
   const Progress* const progress = txn.progress(subscription);
   return definition != nullptr && progress != nullptr && (definition->subscription.paused || progress->down_since);
@@ -56,7 +56,7 @@ bool DueScan::step(Transaction& txn, Ids& found) {
     const Ids ids = txn.tables.unoffered(place_, rows);
     found.insert(found.end(), ids.begin(), ids.end());
     if (place_ && place_->due <= txn.now) return true;
-    has_left_some_ = std::exchange(place_, std::nullopt).has_value();
+    stopped_early_ = std::exchange(place_, std::nullopt).has_value();
     return false;
   };
   return (place_ || read_page(kFirstDueRows)) && read_page(kScannedRows);
@@ -71,7 +71,7 @@ bool DeliveryScan::step(Transaction& txn, Ids& found) {
     const Tables::Walk walk{kScannedRows, after_};
     if (!in_queue_) {
       rows = txn.tables.held(id, walk);
-    } else if (stands_still(txn, id)) {
+    } else if (is_paused_or_down(txn, id)) {
       for (const Tables::Queued& queued : txn.tables.queued(id, walk)) rows.push_back({.event = queued.event});
     }
     after_ = rows.size() == kScannedRows ? std::optional(rows.back().event) : std::nullopt;
@@ -116,7 +116,7 @@ void fan_out_all(IEventRepository& store, Catalog& catalog) {
   upgrade(store, catalog);
   scan_all<PendingScan>(store, catalog);
   bool more = false;
-  read_txn(store, catalog, [&](Transaction& txn) { more = has_news(txn); });
+  read_txn(store, catalog, [&](Transaction& txn) { more = has_fan_out_work(txn); });
   for (Ids found; more;) {
     Ids left;
     if (!write_txn(store, catalog, [&](Transaction& txn) { more = fan_out(txn, left = found); })) return;
@@ -147,14 +147,14 @@ void upgrade(IEventRepository& store, Catalog& catalog) {
   });
 }
 
-Ids coming_events(Transaction& txn) {
-  constexpr std::size_t kMostSteps = kMostComing / kScannedRows;
-  Ids ids = events_of(txn.tables.queued(Tables::kChanged, {kMostComing}));
-  const Ids behind_tail = txn.tables.event_ids({kMostComing, txn.head.tail});
-  ids.insert(ids.end(), behind_tail.begin(), behind_tail.end());
+Ids events_awaiting_fan_out(Transaction& txn) {
+  constexpr std::size_t kMostSteps = kMaxAwaitingFanOut / kScannedRows;
+  Ids ids = events_of(txn.tables.queued(Tables::kChanged, {kMaxAwaitingFanOut}));
+  const Ids after_tail = txn.tables.event_ids({kMaxAwaitingFanOut, txn.head.tail});
+  ids.insert(ids.end(), after_tail.begin(), after_tail.end());
   PendingScan scan;
   for (std::size_t steps = 1; scan.step(txn, ids) && steps < kMostSteps; ++steps) continue;
-  keep_first(ids, kMostComing, txn.by_id());
+  keep_first(ids, kMaxAwaitingFanOut, txn.by_id());
   return ids;
 }
 

@@ -1,9 +1,10 @@
 #pragma once
-// These scans find the ids that fan_out() must look at but that are neither after the tail nor listed as changed.
+// Scans find the event ids that fan_out() must look at but would not find by itself, because they are neither after the
+// tail nor listed as changed. Such events come from late commits and from changes with plain SQL.
 //
-// Each search reads a bounded part of the store with one step(), within a read transaction, and adds to `found`. It
-// returns false at its end, and then begins again. is_within_list() says that a step has read a full page, and
-// that the next one goes on behind it.
+// All scans have the same interface. step() reads a bounded part of the store within a read transaction, and adds ids
+// to `found`. It returns false at the end of the scan, and the next call starts over. has_next_page() returns whether
+// the last step read a full page, so that the next one continues after that page.
 
 #include <algorithm>
 
@@ -11,27 +12,28 @@
 
 namespace waybill::subscribed {
 
-/// Finds pending events that were not offered, whatever their ids.
+/// Finds pending events that were not fanned out, whatever their ids.
 class PendingScan {
  public:
   bool step(Transaction& txn, Ids& found);
-  [[nodiscard]] bool is_within_list() const noexcept { return place_.has_value(); }
+  [[nodiscard]] bool has_next_page() const noexcept { return place_.has_value(); }
 
  private:
   std::optional<Tables::PendingPlace> place_;
 };
 
-/// Does the same, but ends at the first page that reaches events whose time has not come.
+/// Like PendingScan, but ends at the first page that reaches events whose time has not come. It therefore stays cheap
+/// however many delayed events there are.
 class DueScan {
  public:
   bool step(Transaction& txn, Ids& found);
-  [[nodiscard]] bool is_within_list() const noexcept { return place_.has_value(); }
+  [[nodiscard]] bool has_next_page() const noexcept { return place_.has_value(); }
   /// Returns whether the last search has ended before the last pending event.
-  [[nodiscard]] bool has_left_some() const noexcept { return has_left_some_; }
+  [[nodiscard]] bool stopped_early() const noexcept { return stopped_early_; }
 
  private:
   std::optional<Tables::PendingPlace> place_;
-  bool has_left_some_{false};
+  bool stopped_early_{false};
 };
 
 /// Finds the deliveries that no claim comes across, and whose events were deleted, replaced, cancelled or given another
@@ -39,10 +41,11 @@ class DueScan {
 class DeliveryScan {
  public:
   bool step(Transaction& txn, Ids& found);
-  [[nodiscard]] bool is_within_list() const noexcept { return after_.has_value(); }
+  [[nodiscard]] bool has_next_page() const noexcept { return after_.has_value(); }
 
  private:
-  Ids subscriptions_;  ///< These had deliveries when the search began, and are left. The last one is next.
+  /// The subscriptions that had deliveries when the scan began and are still to be scanned. The last one is next.
+  Ids subscriptions_;
   bool in_queue_{false};
   std::optional<Id> after_;
 };
@@ -52,7 +55,7 @@ class DeliveryScan {
 class TableScan {
  public:
   bool step(Transaction& txn, Ids& found);
-  [[nodiscard]] bool is_within_list() const noexcept { return after_.has_value(); }
+  [[nodiscard]] bool has_next_page() const noexcept { return after_.has_value(); }
 
  private:
   bool in_marks_{false};
@@ -62,10 +65,12 @@ class TableScan {
 
 struct ScanStep {
   bool more{false};
-  bool was_needed{false};  ///< It has found an id that is not after the tail.
+  /// The step found an id at or before the tail, which fan_out() would have missed.
+  bool was_needed{false};
 };
 
-/// Runs one step in a transaction of its own.
+/// Runs one step of a scan in a read transaction of its own. The transaction may run again, so the step works on a copy
+/// of the scan.
 template <class Scan>
 ScanStep scan_step(IEventRepository& store, Catalog& catalog, Scan& scan, Ids& found, bool first = false) {
   Scan next;
@@ -82,15 +87,16 @@ ScanStep scan_step(IEventRepository& store, Catalog& catalog, Scan& scan, Ids& f
   return result;
 }
 
-/// Offers all events that are there now, as a relay would, in short transactions.
+/// Fans out all events that exist now, as a relay would, in short transactions.
 void fan_out_all(IEventRepository& store, Catalog& catalog);
 /// Marks all events of a store that has no subscription yet, so that the first one can tell old events from new ones.
 void mark_existing(IEventRepository& store);
-/// Does the same for subscriptions that an earlier release has added (Definition::newest), if `catalog` has any.
+/// Marks the existing events for subscriptions that an earlier release has added (Definition::newest), if `catalog` has
+/// any.
 void upgrade(IEventRepository& store, Catalog& catalog);
 
-/// Returns the events that were not offered yet, as far as a bounded search finds them: 10,000 at most.
-[[nodiscard]] Ids coming_events(Transaction& txn);
-inline constexpr std::size_t kMostComing = 10'000;  ///< coming_events() returns no more.
+/// Returns the events that may still need fan-out, as far as a bounded search finds them.
+[[nodiscard]] Ids events_awaiting_fan_out(Transaction& txn);
+inline constexpr std::size_t kMaxAwaitingFanOut = 10'000;  ///< events_awaiting_fan_out() returns no more.
 
 }  // namespace waybill::subscribed

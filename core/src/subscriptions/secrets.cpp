@@ -12,7 +12,7 @@ constexpr std::string_view kSecretPrefix = "whsec_";
 constexpr std::string_view kSecretDigits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 constexpr int kNewSecretDigits = 44;  // They make 33 bytes, which need no padding.
 
-/// A relay could not open the destination with any other secret.
+/// Throws ConfigError unless the secret has the form that a relay needs to open the destination.
 void require_signing_secret(std::string_view secret) {
   const std::string_view coded = secret.substr(std::min(secret.size(), kSecretPrefix.size()));
   const std::string_view digits = coded.substr(0, coded.find_last_not_of('=') + 1);
@@ -22,12 +22,13 @@ void require_signing_secret(std::string_view secret) {
     throw ConfigError("secret: must be whsec_ and 24 to 64 bytes in base64");
 }
 
-void end_overlap(Subscription& subscription) {
+void retire_old_secret(Subscription& subscription) {
   subscription.old_secret.clear();
   subscription.old_secret_until = {};
 }
 
-/// Two secrets sign at most, and nobody here knows which of them the receiver has.
+/// Refuses a rotation while the previous one still overlaps. At most two secrets sign, and Waybill can't know which of
+/// them the receiver has.
 void require_no_overlap(const Subscription& subscription, Timestamp now) {
   if (subscription.old_secret.empty() || subscription.old_secret_until <= now) return;
   throw ConfigError("overlap: the secret before the last rotation signs until " +
@@ -48,8 +49,8 @@ std::string new_webhook_secret(const std::function<std::uint32_t()>& random) {
 void set_webhook_secret(Subscription& subscription, std::string secret) {
   if (!secret.empty() && !subscription.is_webhook()) throw ConfigError("secret: only http and https are signed");
   if (!secret.empty()) require_signing_secret(secret);
-  // Else the old one goes on for the time that its rotation has promised.
-  if (secret.empty() || secret == subscription.old_secret) end_overlap(subscription);
+  // In other cases the old secret goes on signing for the time that its rotation has promised.
+  if (secret.empty() || secret == subscription.old_secret) retire_old_secret(subscription);
   subscription.secret = std::move(secret);
 }
 
@@ -60,7 +61,7 @@ void rotate_webhook_secret(Subscription& subscription, std::string secret, Durat
   if (old == secret) return;  // A repeated request must not end the overlap.
   if (overlap > Duration{0}) require_no_overlap(subscription, now);
   set_webhook_secret(subscription, std::move(secret));
-  end_overlap(subscription);
+  retire_old_secret(subscription);
   if (old.empty() || overlap == Duration{0}) return;
   subscription.old_secret = old;
   subscription.old_secret_until = now + overlap;

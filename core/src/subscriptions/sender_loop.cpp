@@ -37,9 +37,10 @@ ISender* TransportOnDemand::window_sender() {
 /// Only the thread in run() uses this.
 struct SenderLoop::Running {
   std::unordered_map<const Dispatcher*, Member> members;
-  std::vector<const Dispatcher*> turns;                 ///< These get a turn before the next wait.
-  std::multimap<Duration, const Dispatcher*> openings;  ///< At these times a rate lets an event begin.
-  /// Nothing tells a sender of a pause or an interrupt, so all get a turn every kInterruptLook. The next is due then.
+  std::vector<const Dispatcher*> turns;                     ///< These get a turn before the next wait.
+  std::multimap<Duration, const Dispatcher*> rate_wakeups;  ///< At these times a rate lets an event begin.
+  /// Nothing tells a sender of a pause or an interrupt, so all dispatchers get a turn periodically. This is the time of
+  /// the next such round.
   Duration round_at{steady_time() + kInterruptLook};
   std::shared_ptr<IPoller> poller;
 };
@@ -68,8 +69,9 @@ std::vector<SenderLoop::Member> SenderLoop::take_blocking() {
   return std::exchange(blocking_, {});
 }
 
-// Returns false, and lets the next add() ask for another run, if no window is left.
-bool SenderLoop::fetch_news(Running& running) {
+// Takes in the dispatchers that other threads have added or reported as ready. If none is left to serve, it returns
+// false, and the next add() asks for another run.
+bool SenderLoop::take_pending_dispatchers(Running& running) {
   const std::lock_guard lock(mutex_);
   if (running.poller)
     poller_ = running.poller;
@@ -99,16 +101,16 @@ void SenderLoop::take_turn(Running& running, const Dispatcher* key) {
   if (!dispatcher->deliver(Duration{0}))
     running.members.erase(member);
   else if (const std::optional<Duration> wait = dispatcher->beside()->window().time_to_opening())
-    running.openings.emplace(steady_time() + *wait, key);
+    running.rate_wakeups.emplace(steady_time() + *wait, key);
 }
 
 void SenderLoop::run() {
   Running running;
-  auto& [members, turns, openings, round_at, poller] = running;
-  while (fetch_news(running)) {
+  auto& [members, turns, rate_wakeups, round_at, poller] = running;
+  while (take_pending_dispatchers(running)) {
     const Duration now = steady_time();
-    for (; !openings.empty() && openings.begin()->first <= now; openings.erase(openings.begin()))
-      turns.push_back(openings.begin()->second);
+    for (; !rate_wakeups.empty() && rate_wakeups.begin()->first <= now; rate_wakeups.erase(rate_wakeups.begin()))
+      turns.push_back(rate_wakeups.begin()->second);
     if (now >= round_at) {
       round_at = now + kInterruptLook;
       for (const auto& [key, dispatcher] : members) turns.push_back(key);
@@ -116,8 +118,8 @@ void SenderLoop::run() {
     std::unordered_set<const Dispatcher*> served;
     for (const Dispatcher* key : std::exchange(turns, {}))
       if (served.insert(key).second) take_turn(running, key);
-    if (!fetch_news(running)) return;
-    const Duration next = openings.empty() ? round_at : std::min(round_at, openings.begin()->first);
+    if (!take_pending_dispatchers(running)) return;
+    const Duration next = rate_wakeups.empty() ? round_at : std::min(round_at, rate_wakeups.begin()->first);
     const Duration wait = turns.empty() ? std::max(Duration{0}, next - steady_time()) : Duration{0};
     // Without a poller, only destinations that can't be opened are left, and their rates make them wait.
     if (poller) {

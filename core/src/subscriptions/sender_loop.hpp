@@ -9,17 +9,19 @@
 
 namespace waybill::subscribed {
 
-/// Opens a subscription's destination on the delivering thread, so that one which opens slowly or not at all holds up
-/// no step. Thread-compatible, but for shares_thread().
+/// A transport that opens a subscription's destination at its first use. That happens on the delivering thread, so a
+/// destination that opens slowly or not at all does not hold up the relay's own thread. Thread-compatible, except that
+/// any thread may call shares_thread().
 class TransportOnDemand final : public ITransport {
  public:
-  /// With `may_share`, it is given to the SenderLoop until its sender turns out to need a thread of its own.
+  /// With `may_share`, the SenderLoop serves this transport until its sender turns out to need a thread of its own.
   TransportOnDemand(std::function<std::unique_ptr<ITransport>()> open, bool may_share)
       : open_(std::move(open)), shares_thread_(may_share) {}
 
   /// Throws what opening throws.
   void open_now() { transport_ = open_(); }
-  /// Returns whether its next turn will not block. That is also so if it can't be opened, since the turn only says why.
+  /// Opens the destination and attaches its sender to the shared poller. Returns whether delivering will not block.
+  /// That is also true if the destination can't be opened, since delivering then only reports the error.
   [[nodiscard]] bool share_poller(std::shared_ptr<IPoller>& poller, const std::function<void()>& on_ready);
   [[nodiscard]] bool shares_thread() const noexcept { return shares_thread_; }
 
@@ -31,7 +33,8 @@ class TransportOnDemand final : public ITransport {
 
   std::function<std::unique_ptr<ITransport>()> open_;
   std::unique_ptr<ITransport> transport_;
-  std::optional<std::string> failure_;  ///< The next deliver() reports it, and does not try again.
+  /// The error from opening. The next deliver() throws it instead of trying again.
+  std::optional<std::string> failure_;
   std::atomic<bool> shares_thread_;
   bool has_poller_{false};
 };
@@ -41,14 +44,18 @@ class TransportOnDemand final : public ITransport {
   return static_cast<TransportOnDemand&>(*dispatcher.routes().front().transport);
 }
 
-/// Gives turns to the windows whose senders never block, and waits for all their answers with one poller. A window gets
-/// a turn when its sender is ready or its rate lets an event begin, so one that only waits costs next to nothing.
-/// Thread-safe.
+/// An event loop that delivers for all subscriptions whose senders never block. Thread-safe.
+///
+/// With a thread for each webhook, threads and memory would grow with the number of slow receivers. Here one poller
+/// waits for the answers of all. A subscription's dispatcher gets a turn when its sender is ready or its rate limit
+/// lets an event begin, so one that only waits costs next to nothing. The loop has no thread of its own: add() tells
+/// the caller when to call run().
 class SenderLoop {
  public:
   using Member = std::shared_ptr<Dispatcher>;
 
-  /// Takes a dispatcher whose window needs somebody to deliver. Returns true if somebody must now call run().
+  /// Adds a dispatcher that has events to deliver. Returns true if the loop is not running, so that the caller must
+  /// have a thread call run().
   [[nodiscard]] bool add(Member dispatcher);
   /// Returns when no window has anything under way or waiting.
   void run();
@@ -58,7 +65,7 @@ class SenderLoop {
  private:
   struct Running;
 
-  [[nodiscard]] bool fetch_news(Running& running);
+  [[nodiscard]] bool take_pending_dispatchers(Running& running);
   void take_turn(Running& running, const Dispatcher* key);
   void note_ready(const Dispatcher* key);
 
@@ -66,9 +73,10 @@ class SenderLoop {
   std::condition_variable was_added_;
   bool is_running_{false};
   std::vector<Member> added_;
-  std::vector<const Dispatcher*> ready_;  ///< They may be gone, so they are only looked up.
+  /// These dispatchers may have been destroyed, so the pointers serve only as keys.
+  std::vector<const Dispatcher*> ready_;
   std::vector<Member> blocking_;
-  /// The senders own it, so its connections are closed with the last of them.
+  /// The senders own the poller, so its connections are closed with the last sender.
   std::weak_ptr<IPoller> poller_;
 };
 

@@ -9,9 +9,12 @@
 
 namespace waybill::subscribed {
 
-/// While half of the slots are free, a subscription takes what its own limits allow. After that it may have a sixteenth
-/// of those that are still free, as a port may of a network switch's buffer. So the more destinations are slow or hang,
-/// the fewer slots each of them gets, and some are always left for the others. Nobody has to tell the two kinds apart.
+/// Divides a fixed number of connections (slots) among subscriptions, so that receivers that hang can't take them all.
+///
+/// While more than half of the slots are free, a subscription takes what its own limits allow. After that it may hold
+/// only a sixteenth of the number that is still free, as with the dynamic thresholds of a network switch's buffer. So
+/// the more destinations are slow or hang, the fewer slots each gets, and some are left for the others. Nobody has to
+/// decide which destinations are the slow ones.
 class SharedSlots {
  public:
   explicit SharedSlots(std::size_t total) : total_(total) {}

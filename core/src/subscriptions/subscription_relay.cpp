@@ -24,7 +24,7 @@ constexpr Pacing kPendingPacing{50, std::chrono::milliseconds{1500}, kLongestPau
 constexpr Pacing kDeliveryPacing{20, std::chrono::milliseconds{500}, kLongestPause};
 constexpr Pacing kTablePacing{50, std::chrono::milliseconds{1500}, kLongestPause};
 
-std::function<double()> one_at_a_time(std::function<double()> random) {
+std::function<double()> with_mutex(std::function<double()> random) {
   return [random = std::move(random), mutex = std::make_shared<std::mutex>()] {
     const std::lock_guard lock(*mutex);
     return random();
@@ -36,28 +36,34 @@ std::function<double()> one_at_a_time(std::function<double()> random) {
 
 namespace waybill {
 
+// Delivers events to all subscriptions of a store. Each step() records the outcomes that have come in, fans out new
+// events and claims further deliveries, all in one transaction, so hundreds of subscriptions share one commit. It
+// returns the deliveries as functions for other threads to run, and so never waits for a destination.
+//
+// A step first checks without the write lock whether there is anything to write. The transaction collects its results
+// in an ExchangeOutcome, which is applied to this object only after the commit.
 class SubscriptionRelay::Impl {
   using Id = subscribed::Id;
   using Worker = subscribed::Worker;
   using Transaction = subscribed::Transaction;
   using OpenLease = subscribed::OpenLease;
-  using Exchange = subscribed::Exchange;
+  using ExchangeOutcome = subscribed::ExchangeOutcome;
 
  public:
   Impl(IEventRepository& store, subscribed::WorkerContext context)
       : store_(store), context_(std::move(context)), outages_({}, context_.log) {}
 
   void open();
-  Step step(std::size_t room, bool works);
+  Step step(std::size_t room, bool is_running);
   void look_everywhere() {
     for_each_scan([](auto& scan) { scan.hurry(); });
     refreshes_.make_due();
   }
-  [[nodiscard]] std::size_t under_way() const noexcept { return under_way_.size(); }
+  [[nodiscard]] std::size_t under_way() const noexcept { return open_leases_.size(); }
   void stop_dispatchers(void (Dispatcher::*tell)() noexcept) {
     const std::lock_guard lock(mutex_);
     is_stopping_ = true;
-    for (const auto& [id, lease] : under_way_) (lease->dispatcher.get()->*tell)();
+    for (const auto& [id, lease] : open_leases_) (lease->dispatcher.get()->*tell)();
   }
   [[nodiscard]] bool is_any_down() const {
     return std::any_of(workers_.busy().begin(), workers_.busy().end(),
@@ -69,7 +75,7 @@ class SubscriptionRelay::Impl {
   template <class Visit>
   void for_each_scan(Visit visit) {
     visit(due_scan_);
-    if (due_scan_.scan().has_left_some()) visit(pending_scan_);
+    if (due_scan_.scan().stopped_early()) visit(pending_scan_);
     visit(delivery_scan_);
     visit(table_scan_);
   }
@@ -81,12 +87,12 @@ class SubscriptionRelay::Impl {
   void follow(Transaction& txn);
   void refresh_due_times(Transaction& txn);
   [[nodiscard]] bool collect_due(bool all);
-  [[nodiscard]] bool look(std::size_t room);
-  void exchange(Transaction& txn, Exchange& done, std::size_t room, bool works);
-  void account(Exchange& done, Step& step);
+  [[nodiscard]] bool has_work_to_write(std::size_t room);
+  void exchange(Transaction& txn, ExchangeOutcome& done, std::size_t room, bool is_running);
+  void apply_committed(ExchangeOutcome& done, Step& step);
   void renew(subscribed::LeaseChange& change, Step& step);
-  void hand_out(const std::shared_ptr<Dispatcher>& dispatcher, Step& step);
-  void hand_out_blocking(std::size_t room, bool works, Step& step);
+  void schedule_delivery(const std::shared_ptr<Dispatcher>& dispatcher, Step& step);
+  void schedule_blocking_deliveries(std::size_t room, bool is_running, Step& step);
   void scan();
   void expire_some();
   void run_periodic_tasks();
@@ -96,10 +102,10 @@ class SubscriptionRelay::Impl {
   subscribed::WorkerContext context_;
   OutageWatch outages_;
   subscribed::Catalog catalog_;
-  subscribed::SenderLoop loop_;       ///< Senders refer to it, so it is declared before those who own them.
-  subscribed::OpenLeases under_way_;  ///< Only steps change the map, and they hold the mutex for that.
+  subscribed::SenderLoop loop_;         ///< Senders refer to it, so it is declared before those who own them.
+  subscribed::OpenLeases open_leases_;  ///< Only steps change the map, and they hold the mutex for that.
   subscribed::Expiry expiry_;
-  subscribed::Workers workers_{context_, under_way_, expiry_};
+  subscribed::Workers workers_{context_, open_leases_, expiry_};
   std::mutex mutex_;
   bool is_stopping_{false};           ///< The mutex guards this flag.
   std::optional<std::int64_t> turn_;  ///< The workers know all changes up to this Head::turn.
@@ -109,13 +115,14 @@ class SubscriptionRelay::Impl {
   subscribed::Ids found_;    ///< Scans have found these ids for fan_out().
   std::optional<std::int64_t> commits_;
   const Stopwatch& stopwatch_{context_.options.relay.stopwatch};
-  subscribed::Paced<subscribed::DueScan> due_scan_{subscribed::kDuePacing, stopwatch_};
-  subscribed::Paced<subscribed::PendingScan> pending_scan_{subscribed::kPendingPacing, stopwatch_};
-  subscribed::Paced<subscribed::DeliveryScan> delivery_scan_{subscribed::kDeliveryPacing, stopwatch_};
-  subscribed::Paced<subscribed::TableScan> table_scan_{subscribed::kTablePacing, stopwatch_};
+  subscribed::PacedScan<subscribed::DueScan> due_scan_{subscribed::kDuePacing, stopwatch_};
+  subscribed::PacedScan<subscribed::PendingScan> pending_scan_{subscribed::kPendingPacing, stopwatch_};
+  subscribed::PacedScan<subscribed::DeliveryScan> delivery_scan_{subscribed::kDeliveryPacing, stopwatch_};
+  subscribed::PacedScan<subscribed::TableScan> table_scan_{subscribed::kTablePacing, stopwatch_};
   Pacer refreshes_{subscribed::kRefreshPacing, stopwatch_};
   Duration periodic_at_{Duration::min()};  ///< The periodic tasks are due at this time of the stopwatch.
-  std::size_t expired_{0};                 ///< So many have expired that were not logged yet.
+  // The number of expired deliveries that were not logged yet.
+  std::size_t expired_{0};
   StepDetector steps_;
 };
 
@@ -134,7 +141,7 @@ void SubscriptionRelay::Impl::follow_clock(Timestamp now) {
   const ClockReading clock = steps_.read(now, time());
   if (clock.has_stepped_back()) {
     periodic_at_ = Duration::min();
-    workers_.look_at_busy_ones_now();
+    workers_.make_busy_workers_due();
   } else if (has_any_ && clock.has_stepped_forward()) {
     write_txn(store_, catalog_, [&](Transaction& txn) { subscribed::follow_step_forward(txn, clock.unstepped); });
   }
@@ -143,7 +150,7 @@ void SubscriptionRelay::Impl::follow_clock(Timestamp now) {
 
 bool SubscriptionRelay::Impl::is_heartbeat_due() const {
   const auto is_due = [now = time()](const auto& one) { return now >= one.second->heartbeat_at; };
-  return std::any_of(under_way_.begin(), under_way_.end(), is_due);
+  return std::any_of(open_leases_.begin(), open_leases_.end(), is_due);
 }
 
 // Any write extends the leases, so that a lease need outlast only one wait for the store's lock. All are extended when
@@ -154,16 +161,16 @@ bool SubscriptionRelay::Impl::write_with_heartbeat(const subscribed::Work& work)
   const bool has_any = write_txn(store_, catalog_, [&](Transaction& txn) {
     extended = is_heartbeat_due() ? std::optional(time()) : std::nullopt;
     subscribed::Ids leased;
-    for (auto one = under_way_.begin(); extended && one != under_way_.end(); ++one) leased.push_back(one->first);
+    for (auto one = open_leases_.begin(); extended && one != open_leases_.end(); ++one) leased.push_back(one->first);
     txn.load_progress(leased);
     const std::string& owner = context_.options.relay.claim.owner;
     for (const Id id : leased)
-      if (subscribed::holds(txn.progress(id), *under_way_.at(id), owner))
+      if (subscribed::holds(txn.progress(id), *open_leases_.at(id), owner))
         txn.change_progress(id).change_lease(owner).time = Lease::starting(txn.now, length);
     work(txn);
   });
   if (!has_any) extended = time();  // No subscription is left, and so no lease.
-  for (const auto& [id, lease] : under_way_)
+  for (const auto& [id, lease] : open_leases_)
     if (extended) lease->heartbeat_at = *extended + Lease::heartbeat_interval(length);
   return has_any;
 }
@@ -179,10 +186,11 @@ void SubscriptionRelay::Impl::update_watch() {
   if (auto destinations = workers_.take_destinations()) outages_.follow(std::move(*destinations));
 }
 
-// A run of failures may have ended without a delivery of this relay, which frees its retries and changes its status.
+// Call it when a gate's state has changed without a delivery by this relay. The end of a failure streak frees the
+// subscription's retries and changes its stored status.
 void SubscriptionRelay::Impl::follow_gates() {
   subscribed::Ids ceased;
-  workers_.look_at_busy_ones_now();
+  workers_.make_busy_workers_due();
   for (auto& [id, worker] : workers_.all())
     if (const DestinationState state = worker.gate().state(); state.has_ceased_failing && !state.failing_since)
       ceased.push_back(id);
@@ -207,7 +215,7 @@ void SubscriptionRelay::Impl::refresh_due_times(Transaction& txn) {
 // Returns whether there are outcomes to record.
 bool SubscriptionRelay::Impl::collect_due(bool all) {
   bool has_any = false;
-  for (const auto& [id, lease] : under_way_) {
+  for (const auto& [id, lease] : open_leases_) {
     RouteWindow& window = *lease->dispatcher->beside();
     (void)window.tend();
     if (all || window.has_due_outcomes()) lease->collect(time());
@@ -217,25 +225,25 @@ bool SubscriptionRelay::Impl::collect_due(bool all) {
 }
 
 // Finds out, without taking the write lock, whether there is anything to write.
-bool SubscriptionRelay::Impl::look(std::size_t room) {
+bool SubscriptionRelay::Impl::has_work_to_write(std::size_t room) {
   bool work = false;
   has_any_ = read_txn(store_, catalog_, [&](Transaction& txn) {
     follow(txn);
     refresh_due_times(txn);
-    work = (room > 0 && workers_.can_claim_any(txn.now)) || subscribed::has_news(txn);
+    work = (room > 0 && workers_.can_claim_any(txn.now)) || subscribed::has_fan_out_work(txn);
   });
   return work;
 }
 
-SubscriptionRelay::Step SubscriptionRelay::Impl::step(std::size_t room, bool works) {
-  const bool has_outcomes = collect_due(!works);
+SubscriptionRelay::Step SubscriptionRelay::Impl::step(std::size_t room, bool is_running) {
+  const bool has_outcomes = collect_due(!is_running);
   const Timestamp begun = store_.now();
   follow_clock(begun);
   if (is_heartbeat_due()) write_with_heartbeat([](Transaction&) {});
-  // Outages go before the outcomes, or a crash could leave a destination paused with no event left to probe it.
-  if (has_any_ && works && outages_.look(store_, time())) follow_gates();
-  if (has_any_ && !works) outages_.last_look(store_);
-  if (works && has_any_) {
+  // Outages are stored before outcomes, or a crash could leave a destination paused with no event left to probe it.
+  if (has_any_ && is_running && outages_.look(store_, time())) follow_gates();
+  if (has_any_ && !is_running) outages_.last_look(store_);
+  if (is_running && has_any_) {
     run_periodic_tasks();
     expire_some();
     scan();
@@ -245,19 +253,19 @@ SubscriptionRelay::Step SubscriptionRelay::Impl::step(std::size_t room, bool wor
   if (is_held) room = 0;
   Step step;
   workers_.count_slots();
-  if (has_outcomes || (works && (more_events_ || !found_.empty() || look(room)))) {
+  if (has_outcomes || (is_running && (more_events_ || !found_.empty() || has_work_to_write(room)))) {
     (void)collect_due(true);  // Those that are not due yet share the commit.
-    Exchange done;
-    has_any_ = write_with_heartbeat([&](Transaction& txn) { exchange(txn, done = {}, room, works); });
-    account(done, step);
+    ExchangeOutcome done;
+    has_any_ = write_with_heartbeat([&](Transaction& txn) { exchange(txn, done = {}, room, is_running); });
+    apply_committed(done, step);
   }
-  hand_out_blocking(room, works, step);
+  schedule_blocking_deliveries(room, is_running, step);
   update_watch();
   if (!has_any_) {
     workers_.clear();
     found_.clear();
   }
-  if (!works || !has_any_) return step;
+  if (!is_running || !has_any_) return step;
   // An exception here would drop the new deliveries. Their windows count them as running, so none would start again.
   const Timestamp now = store_time_or(store_, begun);
   set_next_due(step, room - std::min(room, step.deliveries.size()), now);
@@ -265,14 +273,14 @@ SubscriptionRelay::Step SubscriptionRelay::Impl::step(std::size_t room, bool wor
   return step;
 }
 
-void SubscriptionRelay::Impl::exchange(Transaction& txn, Exchange& done, std::size_t room, bool works) {
+void SubscriptionRelay::Impl::exchange(Transaction& txn, ExchangeOutcome& done, std::size_t room, bool is_running) {
   follow(txn);
-  subscribed::Leases leases(txn, context_.options.relay, under_way_, done);
-  leases.settle(!works);
+  subscribed::Leases leases(txn, context_.options.relay, open_leases_, done);
+  leases.settle(!is_running);
   for (const Id id : done.settled)
-    if (is_ahead(under_way_.at(id)->claim.time, txn.now)) periodic_at_ = Duration::min();
+    if (is_ahead(open_leases_.at(id)->claim.time, txn.now)) periodic_at_ = Duration::min();
   done.found = found_;
-  if (works) {
+  if (is_running) {
     refresh_due_times(txn);
     txn.head.ordered = txn.head.ordered || context_.options.relay.claim.ordering == Ordering::aggregate;
     done.more_events = subscribed::fan_out(txn, done.found);
@@ -288,7 +296,8 @@ void SubscriptionRelay::Impl::exchange(Transaction& txn, Exchange& done, std::si
   done.turn = txn.head.turn + (txn.changed ? 1 : 0);
 }
 
-void SubscriptionRelay::Impl::account(Exchange& done, Step& step) {
+// Applies a committed transaction's results to the relay's own state, and counts them in the metrics.
+void SubscriptionRelay::Impl::apply_committed(ExchangeOutcome& done, Step& step) {
   StepResult& result = step.result;
   ITelemetry& telemetry = context_.telemetry;
   for (const auto& [lease, place] : done.died)
@@ -309,7 +318,7 @@ void SubscriptionRelay::Impl::account(Exchange& done, Step& step) {
                                           " outcomes were recorded; they may be delivered again");
   }
   if (done.unwanted != 0) telemetry.count("events_unwanted_total", {}, done.unwanted);
-  for (const auto& [id, lease] : under_way_) {
+  for (const auto& [id, lease] : open_leases_) {
     if (has_any_ && !done.settled.contains(id)) continue;
     add(result, lease->done.counts);
     result.settled += lease->done.settlements.size();
@@ -320,7 +329,7 @@ void SubscriptionRelay::Impl::account(Exchange& done, Step& step) {
   for (auto& [id, change] : done.changes) renew(change, step);
   {
     const std::lock_guard lock(mutex_);
-    std::erase_if(under_way_, [](const auto& one) { return one.second->is_over(); });
+    std::erase_if(open_leases_, [](const auto& one) { return one.second->is_over(); });
   }
   turn_ = done.turn;
   more_events_ = done.more_events;
@@ -343,7 +352,7 @@ void SubscriptionRelay::Impl::renew(subscribed::LeaseChange& change, Step& step)
   {
     const std::lock_guard lock(mutex_);
     if (is_stopping_) lease.dispatcher->request_stop();
-    under_way_[lease.subscription] = change.lease;
+    open_leases_[lease.subscription] = change.lease;
   }
   if (events.empty()) return;
   step.result.claimed += events.size();
@@ -351,10 +360,10 @@ void SubscriptionRelay::Impl::renew(subscribed::LeaseChange& change, Step& step)
   lease.heartbeat_at = change.claimed_at + Lease::heartbeat_interval(context_.options.relay.claim.lease);
   const Timestamp now = lease.claim.time + (time() - lease.claimed_at);
   if (lease.dispatcher->take(std::move(events), std::move(change.passes), now, lease.done))
-    hand_out(lease.dispatcher, step);
+    schedule_delivery(lease.dispatcher, step);
 }
 
-void SubscriptionRelay::Impl::hand_out(const std::shared_ptr<Dispatcher>& dispatcher, Step& step) {
+void SubscriptionRelay::Impl::schedule_delivery(const std::shared_ptr<Dispatcher>& dispatcher, Step& step) {
   if (!subscribed::transport_of(*dispatcher).shares_thread())
     step.deliveries.emplace_back([dispatcher] {
       while (dispatcher->deliver(kInterruptLook)) continue;
@@ -363,12 +372,12 @@ void SubscriptionRelay::Impl::hand_out(const std::shared_ptr<Dispatcher>& dispat
     step.deliveries.emplace_back([this] { loop_.run(); });
 }
 
-// A webhook that sends batches shows only when it is opened that it needs a thread. If the relay has none for it, its
-// events go back, and its next claim waits for one.
-void SubscriptionRelay::Impl::hand_out_blocking(std::size_t room, bool works, Step& step) {
+// A webhook that sends batches needs a thread of its own, which shows only when it is opened. If the relay has no
+// thread to spare, the webhook's events are released, and its next claim waits for a thread.
+void SubscriptionRelay::Impl::schedule_blocking_deliveries(std::size_t room, bool is_running, Step& step) {
   for (const std::shared_ptr<Dispatcher>& dispatcher : loop_.take_blocking()) {
-    if (works && step.deliveries.size() < room) {
-      hand_out(dispatcher, step);
+    if (is_running && step.deliveries.size() < room) {
+      schedule_delivery(dispatcher, step);
       continue;
     }
     dispatcher->beside()->window().give_back();
@@ -376,12 +385,13 @@ void SubscriptionRelay::Impl::hand_out_blocking(std::size_t room, bool works, St
   }
 }
 
-// While fan_out() has work enough, scans take their longest pause, since they would mostly find what it is about to.
+// While fan_out() has enough work, scans take their longest pause, since they would mostly find events that it is about
+// to handle anyway.
 void SubscriptionRelay::Impl::scan() {
   commits_ = subscribed::tables_of(store_).commits();
   for_each_scan([&](auto& scan) {
     if (found_.empty() && (!more_events_ || scan.is_overdue()))
-      scan.step_if_due(store_, catalog_, commits_, !under_way_.empty(), found_);
+      scan.step_if_due(store_, catalog_, commits_, !open_leases_.empty(), found_);
   });
 }
 
@@ -424,7 +434,7 @@ void SubscriptionRelay::Impl::set_next_due(Step& step, std::size_t room, Timesta
   if (const auto look = outages_.next_look()) next = std::min(next, by_store_clock(*look));
   result.more = more_events_ || expiry_.has_work();
   workers_.count_slots();
-  for (const auto& [id, lease] : under_way_) {
+  for (const auto& [id, lease] : open_leases_) {
     lease->dispatcher->beside()->expect_more(workers_.work_at(id) <= now);
     next = std::min(next, by_store_clock(lease->heartbeat_at));
     if (const auto due = lease->dispatcher->step_due_in()) next = std::min(next, now + *due);
@@ -459,7 +469,7 @@ SubscriptionRelay::SubscriptionRelay(IEventRepository& repository, SubscriptionO
   for (const auto& [subscription, start] : options.configured) require_valid(subscription);
   (void)Dispatcher(std::vector<Route>(1), options.relay, random, telemetry, log);  // A Dispatcher checks the options.
   impl_ = std::make_unique<Impl>(
-      repository, subscribed::WorkerContext{std::move(options), subscribed::one_at_a_time(std::move(random)), telemetry,
+      repository, subscribed::WorkerContext{std::move(options), subscribed::with_mutex(std::move(random)), telemetry,
                                             std::move(log)});
 }
 

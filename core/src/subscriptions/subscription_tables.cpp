@@ -1,4 +1,5 @@
-// The defaults of the methods that serve many subscriptions with one call.
+// Default implementations of the methods of ISubscriptionTables that serve many subscriptions with one call. They
+// mostly loop over the methods for one subscription; a store overrides them to save round trips.
 
 #include "waybill/subscription_tables.hpp"
 

@@ -44,11 +44,11 @@ std::size_t change_deliveries(IEventRepository& store, std::string_view name, Ev
   std::size_t count = 0;
   Page page;
   for (bool more = !filter.statuses.empty(); more;) {
-    Found found;
+    DeliveryPage found;
     std::size_t changed = 0;
     write_txn(store, catalog, [&](Transaction& txn) {
       const Definition& definition = catalog.get(name);
-      found = find_some(txn, definition, filter, page, coming);
+      found = find_delivery_page(txn, definition, filter, page, coming);
       changed = change(txn, definition.id, ids_in(found.events));
     });
     count += changed;
@@ -113,7 +113,8 @@ bool Subscriptions::add(const Subscription& subscription, SubscriptionStart star
     if (!added) return;
     const Id id = txn.tables.insert({0, subscription.name, Definition{0, subscription, txn.now, start}.text()});
     Progress& progress = txn.change_progress(id);
-    // Until a store has a subscription, routes do not tell of the events that they finish without a mark.
+    // Until a store has a subscription, routes don't list the events that they claim as changed. So the first
+    // subscription must always catch up.
     if (std::exchange(txn.emptied, false) || start.from != SubscriptionStart::From::now)
       progress.catch_up_to = txn.head.tail.value_or(0);
     // A relay may still know a revision of subscriptions that were all removed; ids are not used twice.
@@ -183,7 +184,7 @@ std::vector<Delivery> Subscriptions::deliveries_of(const Event& event) {
   if (event.archived) return {};
   return collect<Delivery>(store_, [&](Transaction& txn, std::vector<Delivery>& deliveries) {
     Marks marks = marks_among(txn.tables, std::span(&event.id, 1));
-    for (const Definition* one : concerned_with(txn, std::span(&event, 1), marks)) {
+    for (const Definition* one : possible_recipients(txn, std::span(&event, 1), marks)) {
       auto known = deliveries_among(txn, *one, std::span(&event, 1), marks);
       if (known.empty()) continue;
       Delivery& delivery = deliveries.emplace_back(known[event.id]);
@@ -202,9 +203,9 @@ std::vector<Event> Subscriptions::query(std::string_view name, const EventFilter
   Page rest = page;
   std::optional<Ids> coming;
   for (bool more = true; more && has_room();) {
-    Found found;
+    DeliveryPage found;
     read_txn(store_, catalog,
-             [&](Transaction& txn) { found = find_some(txn, catalog.get(name), filter, rest, coming); });
+             [&](Transaction& txn) { found = find_delivery_page(txn, catalog.get(name), filter, rest, coming); });
     for (auto event = found.events.begin(); event != found.events.end() && has_room(); ++event) {
       if (page.payloads) {
         EventFilter one;
@@ -238,7 +239,7 @@ std::size_t Subscriptions::replay(std::string_view name, const EventFilter& filt
     std::size_t queued = 0;
     // The search takes no write lock, because only a few events among millions may match.
     page.payloads = !catalog.get(name).subscription.wants.members.empty();
-    std::vector<Event> events = store_.query(content_of(filter), page);
+    std::vector<Event> events = store_.query(without_state_conditions(filter), page);
     if (events.empty()) break;
     more = is_full(page, events) && !is_newer(events.back());
     page.after_id = events.back().id;
@@ -250,7 +251,7 @@ std::size_t Subscriptions::replay(std::string_view name, const EventFilter& filt
       const auto deliveries = deliveries_among(txn, definition, events, marks);
       std::erase_if(chosen, [&](Event event) {
         const auto delivery = deliveries.find(event.id);
-        if (delivery == deliveries.end()) return asks_for_state(filter);
+        if (delivery == deliveries.end()) return has_state_conditions(filter);
         show_delivery(event, delivery->second, definition.subscription);
         return !fits_state(filter, event, txn.now);
       });
@@ -278,7 +279,7 @@ std::size_t Subscriptions::cancel(std::string_view name, const EventFilter& filt
   const auto give_up = [&](Transaction& txn, Id id, const Ids& events) {
     const Ids queued = txn.tables.queued_among(id, events);
     const std::vector<Held> held = txn.tables.held_among(id, events);
-    Queue(txn, id).give_up(queued, held, Takers::Fate::cancelled, reason);
+    Queue(txn, id).give_up(queued, held, Recipients::Fate::cancelled, reason);
     return queued.size() + held.size();
   };
   return change_deliveries(store_, name, filter, transition(Command::cancel).from, give_up);

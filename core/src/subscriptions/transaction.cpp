@@ -25,8 +25,8 @@ void Catalog::refresh(Tables& tables, const Head& head) {
   places_ = std::move(places);
   revision_ = head.revision;
   filters_.rebuild(all_);
-  looks_into_events_ = std::any_of(all_.begin(), all_.end(),
-                                   [](const Definition& one) { return !one.subscription.wants.members.empty(); });
+  needs_payloads_ = std::any_of(all_.begin(), all_.end(),
+                                [](const Definition& one) { return !one.subscription.wants.members.empty(); });
   has_ordered_ = std::any_of(all_.begin(), all_.end(),
                              [](const Definition& one) { return one.subscription.order == Ordering::aggregate; });
 }
@@ -47,10 +47,10 @@ const Definition& Catalog::get(std::string_view name) const {
   throw StorageError(ErrorCode::invalid, "there is no subscription '" + utf8::for_message(name) + "'");
 }
 
-void Catalog::takers_of(const Event& event, Ids& takers) {
-  takers.clear();
+void Catalog::find_recipients(const Event& event, Ids& recipients) {
+  recipients.clear();
   for (const std::size_t at : filters_.matching(all_, event))
-    if (all_[at].reaches(event)) takers.push_back(all_[at].id);
+    if (all_[at].reaches(event)) recipients.push_back(all_[at].id);
 }
 
 const Progress* Transaction::progress(Id subscription) {
@@ -93,7 +93,7 @@ void Transaction::redefine(const Definition& definition) {
 Progress& Transaction::change_progress(Id subscription) {
   (void)progress(subscription);
   std::optional<Progress>& known = progresses[subscription];
-  progressed.insert(subscription);
+  changed_progresses.insert(subscription);
   changed = true;
   return known ? *known : known.emplace();
 }
@@ -121,7 +121,7 @@ std::optional<Transaction> open_txn(Tables& tables, Catalog& catalog, Timestamp 
 
 void save_progress(Transaction& txn) {
   Tables::BySubscription<std::string> states;
-  for (const Id id : txn.progressed) {
+  for (const Id id : txn.changed_progresses) {
     const Progress& progress = txn.change_progress(id);
     if (progress.catch_up_to)
       txn.tables.set_state(id, progress.text(), true);

@@ -1,5 +1,5 @@
 #pragma once
-// A Transaction holds the state of one transaction on the subscriptions of a store.
+// Transactions on the subscriptions of a store, and the cache of definitions that they use.
 
 #include <functional>
 #include <map>
@@ -11,7 +11,8 @@
 
 namespace waybill::subscribed {
 
-/// Caches the definitions of one revision. It may be kept from one transaction to the next.
+/// A cache of all subscriptions' definitions. Thread-compatible. Keep it from one transaction to the next: it reads the
+/// definitions again only when Head::revision has changed.
 class Catalog {
  public:
   /// Reads the definitions if the revision has changed.
@@ -21,30 +22,36 @@ class Catalog {
   [[nodiscard]] const Definition* find(Id id) const;
   /// Throws StorageError `invalid` for an unknown name.
   [[nodiscard]] const Definition& get(std::string_view name) const;
-  [[nodiscard]] bool looks_into_events() const noexcept { return looks_into_events_; }
+  /// Returns whether any filter has a condition on the payload or the headers, so that fan-out must read payloads.
+  [[nodiscard]] bool needs_payloads() const noexcept { return needs_payloads_; }
   /// Returns whether any subscription sets `order` to `aggregate` itself.
   [[nodiscard]] bool has_ordered() const noexcept { return has_ordered_; }
-  /// Sets `takers` to the subscriptions that want the event and whose start includes it.
-  void takers_of(const Event& event, Ids& takers);
+  /// Sets `recipients` to the subscriptions that want the event and whose start includes it.
+  void find_recipients(const Event& event, Ids& recipients);
 
  private:
   std::optional<std::int64_t> revision_;
   std::vector<Definition> all_;  ///< They are sorted by name.
-  bool looks_into_events_{false};
+  bool needs_payloads_{false};
   bool has_ordered_{false};
-  std::unordered_map<Id, std::size_t> places_;  ///< They index all_.
-  std::vector<Tables::Row> rows_;               ///< Each definition was parsed from the row at its place.
+  /// For each subscription's id, its index in all_.
+  std::unordered_map<Id, std::size_t> places_;
+  /// The stored rows from which all_ was parsed, in the same order.
+  std::vector<Tables::Row> rows_;
   FilterIndex filters_;
 };
 
+/// The state of one try at a transaction. It caches the subscriptions' states, and write_txn() saves the changed ones
+/// and the head at the end.
 struct Transaction {
   Tables& tables;
   Catalog& catalog;
   Head head;
   Timestamp now;
-  bool changed{false};            ///< Code that writes must set it, so that the head is saved.
-  std::set<Id> given{};           ///< These subscriptions have been given something to deliver.
-  std::size_t unwanted{0};        ///< No subscription wanted so many new events.
+  bool changed{false};   ///< Code that writes must set it, so that the head is saved.
+  std::set<Id> given{};  ///< These subscriptions have been given something to deliver.
+  /// The number of new events that no subscription wanted.
+  std::size_t unwanted{0};
   bool has_noted_changes{false};  ///< The list of changed events has grown, so fan_out() has work.
 
   /// Returns a comparison of event ids in the order of the queues.
@@ -64,7 +71,7 @@ struct Transaction {
   void redefine(const Definition& definition);
 
   std::map<Id, std::optional<Progress>> progresses{};
-  std::set<Id> progressed{};
+  std::set<Id> changed_progresses{};
   bool emptied{false};  ///< The store has no subscription at the end of this transaction.
 };
 
@@ -73,7 +80,7 @@ struct Transaction {
 
 using Work = std::function<void(Transaction&)>;
 /// Runs `work` in a transaction, perhaps more than once. If the store has no subscription, it returns false without
-/// running it, unless `first` is set.
+/// running `work`, unless `first` says that the first subscription is being added.
 bool read_txn(IEventRepository& store, Catalog& catalog, const Work& work, bool first = false);
 bool write_txn(IEventRepository& store, Catalog& catalog, const Work& work, bool first = false);
 /// Brings the catalog up to date. Returns false if the store has no subscription.

@@ -7,26 +7,27 @@
 namespace waybill::subscribed {
 namespace {
 
-/// One claim looks at so many further followers, and all claims together at ten times as many. Other writers wait for
-/// it, and each of them is remembered.
+/// Each claim looks at this many more followers than are known already, up to ten times as many in all. The limits
+/// exist because other writers wait for the claim's transaction, and each follower is kept in memory.
 constexpr std::size_t kFollowersAtOnce = 1000;
 constexpr std::size_t kMostFollowers = 10 * kFollowersAtOnce;
 
 }  // namespace
 
-void UnderWay::add(Id event, std::optional<Id> aggregate) {
+void InFlightDeliveries::add(Id event, std::optional<Id> aggregate) {
   events_.insert(event);
   if (aggregate && ordering_ == Ordering::aggregate) aggregates_.insert(*aggregate);
 }
 
-std::size_t UnderWay::followers_to_pass() const {
+std::size_t InFlightDeliveries::followers_to_skip() const {
   return aggregates_.empty() || known_.empty() ? 0 : std::min(known_.size() + kFollowersAtOnce, kMostFollowers);
 }
 
-std::size_t UnderWay::rows_for(std::size_t most) const { return most + events_.size() + followers_to_pass(); }
+std::size_t InFlightDeliveries::rows_for(std::size_t most) const { return most + events_.size() + followers_to_skip(); }
 
-UnderWay::Front UnderWay::first_queued(Tables& tables, std::vector<Tables::Queued> rows, std::size_t most) {
-  const std::size_t followers = followers_to_pass();
+InFlightDeliveries::Front InFlightDeliveries::first_queued(Tables& tables, std::vector<Tables::Queued> rows,
+                                                           std::size_t most) {
+  const std::size_t followers = followers_to_skip();
   const std::size_t asked = rows_for(most);
   Front front{std::move(rows), false, std::nullopt};
   std::vector<Tables::Queued>& queued = front.queued;
@@ -40,15 +41,15 @@ UnderWay::Front UnderWay::first_queued(Tables& tables, std::vector<Tables::Queue
   if (followers == kMostFollowers && front.last_seen)
     for (const Tables::Queued& one : queued)
       if (is_follower(one))
-        front.in_the_way.push_back({.event = one.event, .aggregate = known_.at(one.event), .queued = one.since});
+        front.followers_to_hold.push_back({.event = one.event, .aggregate = known_.at(one.event), .queued = one.since});
   if (followers > 0 ? std::erase_if(queued, is_follower) == 0 : !front.last_seen) known_ = {};
-  if (queued.size() >= most) front.in_the_way.clear();
+  if (queued.size() >= most) front.followers_to_hold.clear();
   front.has_more = queued.size() >= most || front.last_seen;
   queued.resize(std::min(queued.size(), most));
   return front;
 }
 
-void UnderWay::learn_aggregates(Tables& tables, std::span<const Tables::Queued> queued) {
+void InFlightDeliveries::learn_aggregates(Tables& tables, std::span<const Tables::Queued> queued) {
   KnownAggregates still_queued;
   Ids unknown;
   for (const Tables::Queued& one : queued)
@@ -62,7 +63,8 @@ void UnderWay::learn_aggregates(Tables& tables, std::span<const Tables::Queued> 
     if (event != nullptr) known_.emplace(event->id, aggregate_of(*event));
 }
 
-std::vector<Held> UnderWay::first_due(Tables& tables, Id subscription, Timestamp until, std::size_t most) const {
+std::vector<Held> InFlightDeliveries::first_due(Tables& tables, Id subscription, Timestamp until,
+                                                std::size_t most) const {
   const auto is_busy = [&](const Held& row) {
     return events_.contains(row.event) || aggregates_.contains(row.aggregate);
   };
@@ -74,7 +76,7 @@ std::vector<Held> UnderWay::first_due(Tables& tables, Id subscription, Timestamp
   return due;
 }
 
-bool UnderWay::holds_back(const Held& row) {
+bool InFlightDeliveries::holds_back(const Held& row) {
   if (!aggregates_.contains(row.aggregate)) return false;
   known_[row.event] = row.aggregate;
   return true;

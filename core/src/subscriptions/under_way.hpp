@@ -1,5 +1,5 @@
 #pragma once
-// What a claim must pass over while a subscription has deliveries under way.
+// What a claim must skip while a subscription has deliveries in flight.
 
 #include <unordered_map>
 #include <unordered_set>
@@ -9,35 +9,41 @@
 
 namespace waybill::subscribed {
 
-/// The aggregates of queued deliveries, by event. It spares claims reading the same followers again and again.
+/// Maps the event ids of queued deliveries to their aggregates. It is kept between claims, so that they need not read
+/// the same events again and again.
 using KnownAggregates = std::unordered_map<Id, Id>;
 
-/// A claim writes no row, so the tables can't tell which deliveries are under way, or wait for one that is.
-class UnderWay {
+/// The deliveries of one subscription that are in flight, at any relay, during one claim.
+///
+/// A claim writes no row, so the tables can't tell which deliveries are in flight, or which are followers: later
+/// deliveries of the same aggregate, which must wait. This class filters both out of the rows that the claim reads.
+/// Followers normally stay queued, since their wait is short. Only if there are too many to see past are they reported,
+/// so that the claim can make them held.
+class InFlightDeliveries {
  public:
   struct Front {
     std::vector<Tables::Queued> queued;
     bool has_more;
     std::optional<Id> last_seen;  ///< It is set if the queue goes on behind this event.
-    /// There are too many followers to see past them, so these must leave the queue.
-    std::vector<Held> in_the_way{};
+    /// Followers that must become held, because there are too many to see past them.
+    std::vector<Held> followers_to_hold{};
   };
 
-  UnderWay(Ordering ordering, KnownAggregates& known) : ordering_(ordering), known_(known) {}
-  /// The aggregate is unknown if the event is gone.
+  InFlightDeliveries(Ordering ordering, KnownAggregates& known) : ordering_(ordering), known_(known) {}
+  /// Adds a delivery that is in flight. Pass no aggregate if its event is gone.
   void add(Id event, std::optional<Id> aggregate);
 
   /// Returns how many rows of the queue must be read to find `most` deliveries that can go.
   [[nodiscard]] std::size_t rows_for(std::size_t most) const;
   /// Returns the first `most` of those rows that are not known to be under way, or to follow a delivery that is.
   [[nodiscard]] Front first_queued(Tables& tables, std::vector<Tables::Queued> rows, std::size_t most);
-  /// As ISubscriptionTables::held_by_time(), with the same exceptions.
+  /// Like ISubscriptionTables::held_by_time(), but leaves out deliveries that are in flight or follow one that is.
   [[nodiscard]] std::vector<Held> first_due(Tables& tables, Id subscription, Timestamp until, std::size_t most) const;
   /// Returns true, and remembers it, if the delivery follows one that is under way.
   [[nodiscard]] bool holds_back(const Held& row);
 
  private:
-  [[nodiscard]] std::size_t followers_to_pass() const;
+  [[nodiscard]] std::size_t followers_to_skip() const;
   void learn_aggregates(Tables& tables, std::span<const Tables::Queued> queued);
 
   Ordering ordering_;

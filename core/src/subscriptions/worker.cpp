@@ -11,10 +11,11 @@
 namespace waybill::subscribed {
 namespace {
 
-// A batch is kept small because hundreds may be under way at once.
+// The default limit on a claim's bytes. It is small because hundreds of claims may be in flight at once.
 constexpr std::size_t kWorkerClaimBytes = 1U << 20;
 
-/// In doubt it says yes.
+/// Returns whether the subscription has failed deliveries within `unit`. If it has too many held deliveries to check,
+/// the answer is true.
 bool has_failed_deliveries(IEventRepository& store, Id subscription, const FailureUnit& unit, bool counts_dead) {
   constexpr std::size_t kSample = 200;
   bool may_have = false;
@@ -122,7 +123,8 @@ const std::shared_ptr<Dispatcher>& Worker::dispatcher(Timestamp now) {
   return dispatcher_;
 }
 
-// A relay's policy that is made for five attempts would not last a webhook for days.
+// A webhook gets its own default policy unless the relay's policy sets the number of attempts. Delays that were chosen
+// for five attempts would not keep retrying for days.
 RetryPolicy Worker::retry_policy() const {
   const Subscription& one = subscription_;
   if (!one.retry.empty()) return RetryPolicy::parse(one.retry);

@@ -8,7 +8,7 @@
 
 namespace waybill::subscribed {
 
-/// All workers of a relay share this.
+/// The settings and services that all workers of a relay share.
 struct WorkerContext {
   SubscriptionOptions options;
   std::function<double()> random;  ///< The function must be thread-safe.
@@ -16,11 +16,12 @@ struct WorkerContext {
   LogSink log;
 };
 
-/// A Worker is confined to the relay's thread, but lends its dispatcher to one delivery at a time.
+/// A relay's state for one subscription: its gate, its dispatcher, and the time at which it next has work. A worker has
+/// no thread. It is confined to the relay's thread, but lends its dispatcher to one delivering thread at a time.
 class Worker {
  public:
   explicit Worker(const WorkerContext& context) : context_(context) {}
-  /// A batch that is under way begins no further event.
+  /// Pauses the gate, so that a batch that is being delivered begins no further event.
   ~Worker();
   Worker(const Worker&) = delete;
   Worker& operator=(const Worker&) = delete;
@@ -50,9 +51,12 @@ class Worker {
   Timestamp work_at{kNoWork};  ///< A claim before this time would find nothing.
   std::uint64_t turn{0};
   std::int64_t last_served{0};  ///< Head::turn at its last claim. The worker that has waited longest goes first.
-  bool is_troubled{false};      ///< Its last claim has met held deliveries, or a lease that had run out.
+  /// Its last claim met held deliveries or an expired lease, which need SQL statements for this subscription alone.
+  bool needs_separate_statements{false};
   KnownAggregates aggregates{};
-  bool looks_far{false};  ///< The last claim had Claim::has_put_aside.
+  /// The last claim had Claim::has_deferred_deliveries, so the next one examines a full batch even if the window has
+  /// less room.
+  bool examines_full_batch{false};
 
  private:
   [[nodiscard]] RetryPolicy retry_policy() const;
@@ -65,7 +69,8 @@ class Worker {
   bool served_{false};
   bool used_{false};
   std::uint64_t tries_{0};  ///< Definition::tries had this value when last seen.
-  std::size_t secrets_{0};  ///< The dispatcher signs with so many secrets.
+  /// The number of secrets with which the dispatcher signs.
+  std::size_t secrets_{0};
   std::shared_ptr<Gate> gate_;
   std::shared_ptr<Dispatcher> dispatcher_;
 };

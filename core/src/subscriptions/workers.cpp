@@ -53,7 +53,7 @@ void Workers::set_work_at(Id id, Timestamp when) {
     busy_.try_emplace(id, &worker->second);
 }
 
-void Workers::look_at_busy_ones_now() {
+void Workers::make_busy_workers_due() {
   for (auto& [id, worker] : busy_) worker->work_at = Timestamp{};
 }
 
@@ -62,7 +62,7 @@ void Workers::count_slots() {
   for (const auto& [id, lease] : open_) slots_.take(SharedSlots::used_by(*lease->dispatcher));
 }
 
-// The deliveries of a lease that was lost, or of an earlier definition, end before others begin.
+// The deliveries under a lost lease, or under an earlier definition, must end before new ones begin.
 bool Workers::has_room(Id id, const Worker& worker) const {
   const auto has_slots = [&](std::size_t own) { return !worker.shares_thread() || slots_.room(own) > 0; };
   const auto open = open_.find(id);
@@ -83,7 +83,7 @@ bool Workers::can_claim_any(Timestamp now) const {
 }
 
 // The subscriptions take turns, so one with a backlog gets no more claims than one with a single event.
-std::vector<Leases::Ready> Workers::next_to_claim(const Exchange& done, Timestamp now) const {
+std::vector<Leases::Ready> Workers::next_to_claim(const ExchangeOutcome& done, Timestamp now) const {
   using Ready = Leases::Ready;
   std::vector<Ready> due;
   for (const auto& [id, worker] : busy_)
@@ -91,14 +91,14 @@ std::vector<Leases::Ready> Workers::next_to_claim(const Exchange& done, Timestam
   std::stable_sort(due.begin(), due.end(),
                    [](const Ready& a, const Ready& b) { return a.worker->last_served < b.worker->last_served; });
   std::vector<Ready> chosen;
-  std::size_t troubled = 0;
+  std::size_t separate_count = 0;
   for (auto one = due.begin(); one != due.end() && chosen.size() < kMostClaims; ++one) {
-    if (one->worker->is_troubled && troubled == kMostTroubledClaims) continue;
+    if (one->worker->needs_separate_statements && separate_count == kMaxSeparateClaims) continue;
     const auto open = open_.find(one->id);
     const bool is_unsettled =
         open != open_.end() && !open->second->done.settlements.empty() && !done.settled.contains(one->id);
     if (is_unsettled || !can_claim(one->id, *one->worker, now)) continue;
-    troubled += one->worker->is_troubled ? 1 : 0;
+    separate_count += one->worker->needs_separate_statements ? 1 : 0;
     chosen.push_back(*one);
   }
   return chosen;

@@ -7,8 +7,10 @@
 
 namespace waybill::subscribed {
 
-/// It keeps the workers that may have work apart from the others. A step looks only at those, so an idle subscription
-/// costs it nothing. Thread-confined.
+/// Keeps one Worker for each stored subscription, and picks those that a transaction claims for. Thread-confined.
+///
+/// The workers that may have work are indexed apart from the others. A relay's step looks only at those, so an idle
+/// subscription costs it nothing.
 class Workers {
  public:
   /// The arguments must outlive it.
@@ -25,10 +27,10 @@ class Workers {
   [[nodiscard]] std::map<Id, Worker>& all() noexcept { return all_; }
   /// Returns the workers that may have work, now or later.
   [[nodiscard]] const std::map<Id, Worker*>& busy() const noexcept { return busy_; }
-  /// These three go through Worker::work_at. An unknown id has no work.
+  /// These three read or set Worker::work_at, and keep busy() in step with it. An unknown id has no work.
   [[nodiscard]] Timestamp work_at(Id id) const;
   void set_work_at(Id id, Timestamp when);
-  void look_at_busy_ones_now();
+  void make_busy_workers_due();
 
   /// Counts the slots that the open leases use now. The methods below go by that count.
   void count_slots();
@@ -36,8 +38,9 @@ class Workers {
   /// Returns whether the subscription's window, and its share of the slots, take more events.
   [[nodiscard]] bool has_room(Id id, const Worker& worker) const;
   [[nodiscard]] bool can_claim_any(Timestamp now) const;
-  /// Returns those that a transaction should claim for, after it has done this.
-  [[nodiscard]] std::vector<Leases::Ready> next_to_claim(const Exchange& done, Timestamp now) const;
+  /// Returns the subscriptions that a transaction should claim for, the longest waiting first. `done` is what it has
+  /// settled so far.
+  [[nodiscard]] std::vector<Leases::Ready> next_to_claim(const ExchangeOutcome& done, Timestamp now) const;
 
  private:
   [[nodiscard]] bool can_claim(Id id, const Worker& worker, Timestamp now) const;
@@ -45,7 +48,8 @@ class Workers {
   const WorkerContext& context_;
   const OpenLeases& open_;
   const Expiry& expiry_;
-  std::optional<std::int64_t> revision_;  ///< The workers were made from the definitions of this one.
+  /// The Head::revision from whose definitions the workers were made.
+  std::optional<std::int64_t> revision_;
   std::map<Id, Worker> all_;
   std::map<Id, Worker*> busy_;
   Ids reopened_;  ///< These are new, changed or resumed, and the store has yet to say if they have work.
