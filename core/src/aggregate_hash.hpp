@@ -1,5 +1,5 @@
 #pragma once
-// The key of an aggregate in a relay's memory.
+// The hash by which a relay identifies an aggregate in memory.
 
 #include "waybill/detail/hash.hpp"
 

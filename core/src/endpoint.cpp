@@ -1,3 +1,6 @@
+// Endpoints, and the quota that keeps one claim within the limits that flow control has set for them. EndpointQuota
+// counts what a claim has taken against each limit, and uses the limit's address as the key of that count.
+
 #include "waybill/endpoint.hpp"
 
 #include <algorithm>

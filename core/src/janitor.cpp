@@ -1,3 +1,10 @@
+// The retention cleaner works in steps, each followed by a pause in which other writers get the database. No fixed step
+// size would suit both a small device and a busy server, so take_steps() adapts the size to the time that a step takes.
+// A removal starts gently, and speeds up only if it turns out to have much to do.
+//
+// Cleaners with the same retention elect one of them through a lease in a metadata entry, which is called the turn. The
+// turn only avoids duplicate work. Nothing depends on it for safety.
+
 #include "waybill/janitor.hpp"
 
 #include <algorithm>
@@ -11,30 +18,32 @@
 namespace waybill {
 namespace {
 
-/// A step has at least so many events or pages. Smaller steps save nothing, as the commit then dominates.
-constexpr std::size_t kLeastOfAStep = 32;
-/// It is longer than SQLite's busy handler sleeps after it has waited for one step.
+/// A step covers at least this many events or pages. Smaller steps save nothing, as the commit then dominates.
+constexpr std::size_t kMinStepSize = 32;
+/// The shortest pause is longer than SQLite's busy handler sleeps after waiting for one step, so a waiting writer gets
+/// in.
 constexpr Duration kShortestRest = std::chrono::milliseconds{12};
 constexpr Duration kLongestRest = std::chrono::seconds{1};
 
-/// How large steps may become, and how long the janitor rests after each.
-struct Gait {
+/// How large steps may become, and how long the cleaner pauses after each.
+struct StepPace {
   std::size_t most;
-  Duration wanted_step;
+  Duration target_duration;
   int rest_percent;  ///< The rest is this share of the step's duration.
 
   [[nodiscard]] Duration rest_after(Duration took) const {
     return std::clamp(took * rest_percent / 100, kShortestRest, kLongestRest);
   }
 };
-/// The janitor works a quarter of the time, because above a third all of Waybill's SQLite writers pause for others.
-constexpr Gait kGentle{200, std::chrono::milliseconds{5}, 300};
-/// To remove an event costs about as much as to deliver it, so beside a busy relay the janitor must work most of the
-/// time. On a server it locks only finished rows. SQLite divides a step into short transactions, with pauses.
-constexpr Gait kCatchingUp{1000, std::chrono::seconds{1}, 5};
-/// A removal holds the lock that each batch of the subscriptions needs, so they get half of the time.
-constexpr Gait kCatchingUpBesideSubscriptions{1000, std::chrono::milliseconds{100}, 100};
-/// A removal that is not done after so many steps has to catch up.
+/// The cleaner works a quarter of the time, because above a third all of Waybill's SQLite writers pause for others.
+constexpr StepPace kGentlePace{200, std::chrono::milliseconds{5}, 300};
+/// Removing an event costs about as much as delivering it, so to keep up with a busy relay the cleaner must work most
+/// of the time. That is tolerable, because on a server it locks only finished rows, and SQLite divides a step into
+/// short transactions with pauses.
+constexpr StepPace kCatchUpPace{1000, std::chrono::seconds{1}, 5};
+/// A removal holds the lock that the subscriptions need for each batch, so it leaves them half of the time.
+constexpr StepPace kCatchUpPaceWithSubscriptions{1000, std::chrono::milliseconds{100}, 100};
+/// A removal that is not done after this many steps switches to a catch-up pace.
 constexpr int kGentleSteps = 10;
 constexpr Duration kLongestTurn = std::chrono::minutes{20};
 
@@ -47,28 +56,29 @@ std::optional<Duration> age_for(Removal removal, const Retention& retention) {
   return removal == Removal::purge ? retention.purge_after : retention.archive_after;
 }
 
-/// A turn is written `END OWNER`.
+/// Returns when a turn ends. Its stored text is `END OWNER`.
 Timestamp end_of_turn(const std::string& turn) {
   return parse_time(turn.substr(0, turn.find(' '))).value_or(Timestamp{});
 }
 
-/// Repeats `step` until it does nothing, or `rest` returns false. `gait` is read anew after each step.
-void take_steps(IDeliveryStore& clock, const Gait& gait, std::size_t& total, const Janitor::Rest& rest,
+/// Repeats `step` until it does nothing or `rest` returns false, and adds its results to `total`. Steps grow while they
+/// are quicker than the pace wants, and shrink otherwise. The caller may change `pace` between steps.
+void take_steps(IDeliveryStore& clock, const StepPace& pace, std::size_t& total, const Janitor::Rest& rest,
                 const std::function<std::size_t(std::size_t)>& step) {
-  for (std::size_t most = kLeastOfAStep;;) {
+  for (std::size_t most = kMinStepSize;;) {
     const Timestamp begun = clock.now();
     const std::size_t done = step(most);
     const Duration took = clock.now() - begun;
     total += done;
-    if (done == 0 || !rest(gait.rest_after(took))) return;
-    const std::size_t more = took < gait.wanted_step / 4 ? most : most / 4;
-    most = std::clamp(took < gait.wanted_step ? most + more : most - most / 4, kLeastOfAStep, gait.most);
+    if (done == 0 || !rest(pace.rest_after(took))) return;
+    const std::size_t more = took < pace.target_duration / 4 ? most : most / 4;
+    most = std::clamp(took < pace.target_duration ? most + more : most - most / 4, kMinStepSize, pace.most);
   }
 }
 
 }  // namespace
 
-Janitor::Janitor(IEventRepository& store, JanitorOptions options, Rest rest)
+Janitor::Janitor(IEventRepository& store, RetentionCleanerOptions options, Rest rest)
     : store_(store),
       care_(store.care()),
       options_(std::move(options)),
@@ -77,8 +87,8 @@ Janitor::Janitor(IEventRepository& store, JanitorOptions options, Rest rest)
   if (care_ != nullptr) care_->work_in_background();
 }
 
-JanitorReport Janitor::pass() {
-  JanitorReport report;
+RetentionCleanerReport Janitor::pass() {
+  RetentionCleanerReport report;
   ended_ = false;
   const auto attempt = [&](const auto& work) {
     try {
@@ -89,12 +99,12 @@ JanitorReport Janitor::pass() {
   };
   attempt([&] { ended_ = is_anothers(store_.note(note_).value_or("")); });
   if (!report.errors.empty()) return report;
-  // Purge first: what is old enough for it need not be moved, and a full disk gets room.
+  // Purge first: events that are old enough for that need not be archived, and a full disk gets room.
   attempt([&] { remove(Removal::purge, report.purged); });
   attempt([&] { remove(Removal::archive, report.archived); });
   const Rest rest = [this](Duration pause) { return go_on_after(pause); };
   const auto shrink = [this](std::size_t most) { return care_->return_space(most); };
-  if (care_ != nullptr) attempt([&] { take_steps(store_, kGentle, report.pages, rest, shrink); });
+  if (care_ != nullptr) attempt([&] { take_steps(store_, kGentlePace, report.pages, rest, shrink); });
   attempt([&] { count_days(report.days); });  // Last, because only this knows when its step is the last one.
   if (report.errors.empty()) return report;
   admin::note_failed_pass(store_, options_.retention, report.errors.front().what());
@@ -110,12 +120,14 @@ void Janitor::resign() {
   if (!turn_.empty()) (void)store_.replace_note(note_, std::exchange(turn_, {}), "");
 }
 
-// A turn that ends later than any turn can last was written under a wrong clock, and is ignored.
+// Returns whether another cleaner holds the turn. A turn that ends later than any turn can last was written under a
+// wrong clock, and is ignored.
 bool Janitor::is_anothers(const std::string& turn) {
   const Timestamp now = store_.now();
   return turn != turn_ && end_of_turn(turn) > now && !is_ahead(end_of_turn(turn), now + kLongestTurn);
 }
 
+// Takes or renews the turn. Returns false if another cleaner has it.
 bool Janitor::hold_turn() {
   const Duration length = std::min(2 * options_.every + kClockTolerance, kLongestTurn);
   const Timestamp end = store_.now() + length;
@@ -136,6 +148,8 @@ bool Janitor::go_on_after(Duration pause) {
   return !ended_;
 }
 
+// Returns the age at which events are removed under the store's present rules. It is never shorter than the cleaner's
+// own setting.
 std::optional<Duration> Janitor::age_now(Removal removal) {
   const std::optional<Duration> own = age_for(removal, options_.retention);
   if (!own) return std::nullopt;
@@ -155,13 +169,13 @@ void Janitor::remove(Removal removal, std::size_t& total) {
     ended_ = !hold_turn();
     if (ended_) return;
   }
-  Gait gait = kGentle;
+  StepPace pace = kGentlePace;
   int steps = 0;
   const Rest rest = [this](Duration pause) { return go_on_after(pause); };
   // The search above and each pause may take long. Meanwhile the rules may change, and the clock may be set back.
-  take_steps(store_, gait, total, rest, [&](std::size_t most) -> std::size_t {
+  take_steps(store_, pace, total, rest, [&](std::size_t most) -> std::size_t {
     if (++steps == kGentleSteps)
-      gait = store_.note(notes::kSubscriptions).value_or("").empty() ? kCatchingUp : kCatchingUpBesideSubscriptions;
+      pace = store_.note(notes::kSubscriptions).value_or("").empty() ? kCatchUpPace : kCatchUpPaceWithSubscriptions;
     const std::optional<Duration> age = age_now(removal);
     if (!age) return 0;
     const Timestamp still_before = std::min(before, store_.now() - *age);
@@ -178,7 +192,7 @@ void Janitor::count_days(std::size_t& total) {
       const RollupResult result = store_.rollup(kDaysAtOnce);
       const Duration took = store_.now() - begun;
       total += result.days;
-      if (result.more && go_on_after(kGentle.rest_after(took))) continue;
+      if (result.more && go_on_after(kGentlePace.rest_after(took))) continue;
       // A drain waits for the end of its pass, so no pause follows the last step.
       if (!result.more && result.days != 0) (void)hold_turn();
       return;

@@ -25,7 +25,8 @@ bool has_long_text(const Event& event) {
   return event.event_headers && event.event_headers->find(kOwnPrefix) != std::string::npos;
 }
 
-/// A header counts only if it is what the stored text was made of, so no producer gets past a filter with one.
+/// Puts the whole texts back, and removes Waybill's own headers. A header counts only if shortening it gives the stored
+/// text, so a producer can't use a forged one to get past a filter.
 void restore_long_texts(Event& event) {
   auto members = stored_members(*event.event_headers);
   if (!members) return;

@@ -12,9 +12,10 @@
 namespace waybill {
 namespace {
 
+// By default, a queue may use the available memory divided by this number.
 constexpr std::uint64_t kQueuesInMemory = 8;
 
-/// A group is held to the limits of all groups above it.
+/// Lowers `bytes` to the memory limit of the process's cgroup, and to those of all cgroups above it.
 std::uint64_t within_control_group(std::uint64_t bytes) {
   std::ifstream groups("/proc/self/cgroup");
   for (std::string line; std::getline(groups, line);) {

@@ -1,3 +1,8 @@
+// Stores events that were received from other senders. An event number is unique only within its sender's store, so two
+// senders may use the same one. Treating the second event as a duplicate would lose it. It gets a spare number instead,
+// which is derived from its own number and its sender, so that a repetition gets the same spare number and is still
+// recognized. The stored event that has a number is called its holder.
+
 #include "waybill/origin.hpp"
 
 #include <algorithm>
@@ -38,7 +43,7 @@ std::string spare_number(const NewEvent& event, std::string_view origin) {
 }
 
 /// Drops the content type, which is JSON however it is spelled, and the subject unless `other` has one.
-std::optional<std::string> without_form(const std::optional<std::string>& headers, std::string_view other) {
+std::optional<std::string> without_format_headers(const std::optional<std::string>& headers, std::string_view other) {
   auto members = headers ? stored_members(*headers) : std::nullopt;
   if (!members) return headers;
   const auto known = stored_members(other).value_or(std::vector<JsonMember>{});
@@ -66,11 +71,12 @@ std::string headers_as_texts(const std::optional<std::string>& headers) {
 bool has_headers_of(const NewEvent& holder, const NewEvent& event) {
   if (origin_of(holder).empty() != origin_of(event).empty() && holder.create_time == event.create_time) return true;
   const std::string kept = holder.event_headers.value_or("");
-  return same_json(headers_as_texts(without_form(holder.event_headers, kept)),
-                   headers_as_texts(without_form(event.event_headers, kept)));
+  return same_json(headers_as_texts(without_format_headers(holder.event_headers, kept)),
+                   headers_as_texts(without_format_headers(event.event_headers, kept)));
 }
 
-/// Looks up which stored events hold the numbers that a batch may get.
+/// Chooses the number under which each event of a batch is stored. It first reads the holders of all numbers that the
+/// batch may get.
 class NumberPlan {
  public:
   NumberPlan(IEventRepository& store, std::span<const NewEvent> events) {
@@ -130,8 +136,8 @@ class NumberPlan {
     std::string spare = spare_number(event, origin_of(event));
     if (holder_of(spare) != nullptr) return spare;
     if (holder == nullptr || same_sender(*holder, event)) return event.event_no;
-    std::string nameless = spare_number(event, "");
-    return holder_of(nameless) != nullptr ? nameless : spare;
+    std::string spare_without_origin = spare_number(event, "");
+    return holder_of(spare_without_origin) != nullptr ? spare_without_origin : spare;
   }
 
   std::unordered_map<std::string, NewEvent> stored_;
@@ -141,6 +147,7 @@ bool any_received(std::span<const NewEvent> events) {
   return std::any_of(events.begin(), events.end(), [](const NewEvent& event) { return receipt_of(event).has_value(); });
 }
 
+// A decorator whose append() keeps apart the events of different senders that have the same number.
 class ReceivingBySender final : public ForwardingRepository {
  public:
   using ForwardingRepository::ForwardingRepository;
@@ -185,6 +192,7 @@ class ReceivingBySender final : public ForwardingRepository {
   }
 };
 
+// A decorator whose append() identifies a received event by its number alone, whoever sent it.
 class ReceivingByNumber final : public ForwardingRepository {
  public:
   using ForwardingRepository::ForwardingRepository;
@@ -206,7 +214,8 @@ class ReceivingByNumber final : public ForwardingRepository {
     // The table has no column for headers. A sender can leave out its extensions, but a relay can't.
     for (std::size_t at = 0; at < events.size(); ++at)
       if (const auto receipt = receipt_of(events[at]))
-        plain[at].event_headers = receipt->origin.empty() ? without_form(plain[at].event_headers, "") : std::nullopt;
+        plain[at].event_headers =
+            receipt->origin.empty() ? without_format_headers(plain[at].event_headers, "") : std::nullopt;
     return inner_->append(plain);
   }
 };

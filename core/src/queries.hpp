@@ -1,5 +1,6 @@
 #pragma once
-// Ways to ask for events that the defaults of the ports and the operator's functions share.
+// Filters and helpers for reading events, shared by the default methods of the store interfaces and by the operator's
+// commands.
 
 #include <algorithm>
 

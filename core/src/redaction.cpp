@@ -1,3 +1,8 @@
+// Finds the secrets in URLs and messages, so that they can be replaced by stars. It can't use the URL parser, because
+// the URLs that end up in error messages are often malformed, as when a password has an unescaped character. So it cuts
+// any text the way a URL would be cut, and where in doubt hides too much. The add_* functions collect secrets as views
+// into the original text.
+
 #include "waybill/redaction.hpp"
 
 #include <algorithm>
@@ -33,22 +38,22 @@ std::string_view up_to(std::string_view text, std::string_view marks) {
 }
 
 /// Returns what follows the prefix `front` and the one separator after it.
-std::string_view behind_mark(std::string_view text, std::string_view front) {
+std::string_view after_separator(std::string_view text, std::string_view front) {
   return text.substr(std::min(front.size() + 1, text.size()));
 }
 
 Views pieces_between(std::string_view text, std::string_view marks) {
   Views pieces;
-  for (; !text.empty(); text = behind_mark(text, pieces.back())) pieces.push_back(up_to(text, marks));
+  for (; !text.empty(); text = after_separator(text, pieces.back())) pieces.push_back(up_to(text, marks));
   return pieces;
 }
 
 bool looks_random(std::string_view escaped);
 
-/// Cuts any text where a URL would be cut. All members are views into it.
+/// Any text, cut where a URL would be cut. All string_view members point into that text.
 struct UrlPieces {
   explicit UrlPieces(std::string_view whole)
-      : text(whole), scheme(up_to(whole, ":")), rest(behind_mark(whole, scheme)) {
+      : text(whole), scheme(up_to(whole, ":")), rest(after_separator(whole, scheme)) {
     if (rest.starts_with("//")) {
       has_authority = true;
       std::string_view authority = up_to(rest.substr(2), "/?#");
@@ -58,11 +63,11 @@ struct UrlPieces {
         authority.remove_prefix(at + 1);
       }
       host = authority.substr(0, authority.find(':', authority.starts_with('[') ? authority.find(']') : 0));
-      port = behind_mark(authority, host);
+      port = after_separator(authority, host);
       has_port = host.size() < authority.size();
     }
     path = up_to(rest, "?");
-    query = behind_mark(rest, path);
+    query = after_separator(rest, path);
   }
 
   [[nodiscard]] bool is_web() const { return is_web_scheme(scheme); }
@@ -147,13 +152,13 @@ bool has_only_user(const UrlPieces& url) {
   };
   const Views options = pieces_between(url.query, "&");
   const std::string_view user = up_to(url.login, ":");
-  return !user.empty() && behind_mark(url.login, user).empty() && !is_database_scheme(url.scheme) &&
+  return !user.empty() && after_separator(url.login, user).empty() && !is_database_scheme(url.scheme) &&
          std::none_of(options.begin(), options.end(), is_other_login);
 }
 
 void add_login(const UrlPieces& url, Views& secrets) {
   const std::string_view user = up_to(url.login, ":");
-  const std::string_view password = behind_mark(url.login, user);
+  const std::string_view password = after_separator(url.login, user);
   const bool is_bare = takes_bare_secret(url.scheme) && user.size() == url.login.size();
   const bool is_token = url.is_web() ? !user.empty() && (password.empty() || looks_random(user))
                                      : has_only_user(url) && (is_bare || looks_random(user));
@@ -183,7 +188,7 @@ void add_inner_login(std::string_view query, Views& secrets) {
   const char* begin = nullptr;
   for (const std::string_view option : pieces_between(query, "&")) {
     const std::string_view key = up_to(option, "=");
-    const std::string_view value = behind_mark(option, key);
+    const std::string_view value = after_separator(option, key);
     if (key.ends_with("_file") || key == "socket" || key == "query") continue;
     const UrlPieces inner{value};
     if (inner.has_bad_port()) add_possible_password(inner, secrets);
@@ -206,11 +211,11 @@ void add_credentials(const UrlPieces& url, Views& secrets) {
 
 void add_secret_path(const UrlPieces& url, Views& secrets) {
   if (!url.is_web() || url.path.size() < 2) return;
-  std::string_view wish = "auto";
+  std::string_view hide_path = "auto";
   for (const std::string_view option : pieces_between(url.query, "&"))
-    if (const std::string_view key = up_to(option, "="); key == "hide_path") wish = behind_mark(option, key);
-  if (wish == "no") return;
-  if (wish != "auto") secrets.push_back(url.path.substr(1));  // A mistyped yes hides it too.
+    if (const std::string_view key = up_to(option, "="); key == "hide_path") hide_path = after_separator(option, key);
+  if (hide_path == "no") return;
+  if (hide_path != "auto") secrets.push_back(url.path.substr(1));  // A mistyped yes hides it too.
   for (const std::string_view segment : pieces_between(url.path, "/"))
     if (looks_random(segment)) secrets.push_back(segment);
 }
@@ -221,7 +226,7 @@ void add_unknown_options(std::string_view query, const std::function<bool(std::s
   for (const std::string_view option : pieces_between(query, "&")) {
     const std::string_view key = up_to(option, "=");
     if (is_known(key)) continue;
-    const std::string_view secret = looks_random(key) ? option : behind_mark(option, key);
+    const std::string_view secret = looks_random(key) ? option : after_separator(option, key);
     if (!secret.empty()) secrets.push_back(secret);
   }
 }
@@ -253,7 +258,7 @@ std::string without_unknown_values(std::string_view text, std::span<const Option
     return std::any_of(known.begin(), known.end(), [key](const OptionSpec& spec) { return spec.name == key; });
   };
   Views secrets = secrets_of_url(text);
-  add_unknown_options(behind_mark(text, up_to(text, "?")), is_known, secrets);
+  add_unknown_options(after_separator(text, up_to(text, "?")), is_known, secrets);
   // Without options, the scheme may be unknown too, as `tls://TOKEN@host` is.
   if (const UrlPieces url{text}; known.empty() && has_only_user(url)) secrets.push_back(url.login);
   return with_stars(text, std::move(secrets));

@@ -1,3 +1,7 @@
+// Detects leases and retry delays that began before the clock was set back. Such a wait seems to begin in the future,
+// and would last too long if its end were trusted. A row does not store when its wait began, so that is inferred from
+// the times of its last change and its last claim. See docs/concepts/clocks.md.
+
 #include "waybill/wait.hpp"
 
 #include <algorithm>

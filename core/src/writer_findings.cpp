@@ -7,8 +7,8 @@ namespace waybill {
 
 std::vector<Finding> writer_findings(IEventUpkeep& store) {
   try {
-    IStoreMaintenance* care = store.care();
-    return care != nullptr ? care->writer_findings() : std::vector<Finding>{};
+    IStoreMaintenance* maintenance = store.care();
+    return maintenance != nullptr ? maintenance->writer_findings() : std::vector<Finding>{};
   } catch (const StorageError& error) {
     if (error.code() != ErrorCode::denied) throw;
     return {};
@@ -22,7 +22,7 @@ void log_writer_findings(IEventUpkeep& store, const LogSink& log) {
       log(finding.level == Finding::Level::error ? LogLevel::error : LogLevel::warning,
           finding.detail + " -> " + finding.advice);
   } catch (const StorageError&) {
-    // A relay that could start without this look still starts.
+    // The findings are only advice, so a failure to read them must not keep a relay from starting.
   }
 }
 

@@ -15,7 +15,8 @@ using RuleType = RuleSpec::Type;
 constexpr RuleSpec::Force kBinding = RuleSpec::Force::binding;
 constexpr RuleSpec::Force kFallback = RuleSpec::Force::fallback;
 
-// An earlier release can't read it, and takes its own default. So no relay uses these short waits with five attempts.
+// The presets' retry policy. An earlier release can't parse it and uses its own default, so no relay combines these
+// short waits with only five attempts.
 constexpr std::string_view kLongRetry = "exponential:500ms,1.5,6h;attempts=40";
 
 // docs/concepts/rules.md gives the reason for each value of a preset, and a test compares its table with this one.

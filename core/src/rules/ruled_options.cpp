@@ -8,13 +8,13 @@
 namespace waybill {
 namespace {
 
-/// Weighs the options of one process against the rules.
+/// Decides between a process's own value of an option and the store's rule for it.
 class OptionResolver {
  public:
   OptionResolver(const StoreRules& rules, std::span<const std::string> named, const LogSink& log)
       : rules_(rules), named_(named), log_(log) {}
 
-  /// Takes and returns a value as a rule spells it.
+  /// Returns the value that applies. Both `own` and the result are spelled as in a rule.
   [[nodiscard]] std::string operator()(std::string_view name, const std::string& own) const {
     const bool is_asked = own != detail::find_rule_spec(name)->by_default ||
                           std::find(named_.begin(), named_.end(), name) != named_.end();
@@ -28,8 +28,9 @@ class OptionResolver {
   const LogSink& log_;
 };
 
-/// Whoever says how often to look means that for an idle relay too.
-bool sets_own_pace(const ServiceOptions& options) {
+/// Returns whether the process has set any polling interval itself. That setting is then meant for an idle relay too,
+/// so the rule `idle-poll` is ignored.
+bool sets_own_polling(const ServiceOptions& options) {
   const ServiceOptions usual;
   const auto is_pace = [](const std::string& name) { return name == "poll" || name == "recovery"; };
   return options.idle_poll != usual.idle_poll || options.poll != usual.poll || options.recovery != usual.recovery ||
@@ -67,7 +68,7 @@ ServiceOptions options_by(const StoreRules& rules, ServiceOptions options, const
   options.waits_while_failing = resolve("on-failing", options.waits_while_failing ? "wait" : "count") == "wait";
   options.probes_in_proportion =
       resolve("probes", options.probes_in_proportion ? "proportional" : "doubling") == "proportional";
-  if (!sets_own_pace(options)) options.idle_poll = parse_duration(rules.value("idle-poll")).value_or(Duration{0});
+  if (!sets_own_polling(options)) options.idle_poll = parse_duration(rules.value("idle-poll")).value_or(Duration{0});
   const std::string own_batch = std::to_string(options.batch);
   if (const std::string batch = resolve("batch", own_batch); batch != own_batch) {
     const detail::BatchRange range = detail::parse_batch_range(batch);

@@ -9,12 +9,14 @@
 
 namespace waybill {
 
-// An option counts as a wish of the process if it differs from its default, or if its rule's name is among `named`.
+// A process counts as having asked for an option's value if that differs from the default, or if the rule's name is
+// among `named`. Otherwise the store's rule applies. StoreRules::resolve() decides between a rule and a value that was
+// asked for.
 
-/// Sets `ordering` and `dead_head`.
+/// Sets `ordering` and `dead_head` to the values that apply under the rules.
 void apply_order_rules(const StoreRules& rules, Ordering& ordering, DeadHead& dead_head,
                        std::span<const std::string> named, const LogSink& log);
-/// Returns the options without their stores.
+/// Returns the options with the rules applied, and with an empty list of stores.
 [[nodiscard]] ServiceOptions options_by(const StoreRules& rules, ServiceOptions options, const LogSink& log);
 
 }  // namespace waybill

@@ -20,7 +20,7 @@ namespace {
 
 constexpr std::array<std::string_view, 4> kRuleOrigins{"url", "preset", "init", "command"};
 
-/// An origin of a later release counts as the strongest.
+/// Parses where a rule came from. An unknown origin, written by a later release, counts as the strongest.
 Rule::Origin origin_named(std::string_view name) {
   const auto* found = std::find(kRuleOrigins.begin(), kRuleOrigins.end(), name);
   return found == kRuleOrigins.end() ? Rule::Origin::command : static_cast<Rule::Origin>(found - kRuleOrigins.begin());
@@ -39,8 +39,9 @@ bool has_rule(const StoreTraits& store, const RuleSpec& spec) {
          (store.is_in_memory && (spec.name == "max_events" || spec.name == "on_full" || spec.name == "drop_order"));
 }
 
-/// A preset deletes no row of the user's own table, and leaves it readable for the user's own sender. In memory a
-/// claim is cheaper than the records of write-once delivery.
+/// Returns whether a preset sets this rule in such a store. In an existing table it sets neither `purge-after` nor
+/// `write-once`: no row of the user's may be deleted, and the user's own sender must be able to trust the rows. In
+/// memory, a claim is cheaper than a delivery record.
 bool is_for_store(const RuleSpec& spec, const StoreTraits& store) {
   if (store.has_existing_table && (spec.name == "purge-after" || spec.name == "write-once")) return false;
   if (store.is_in_memory && spec.name == "write-once") return false;
@@ -54,7 +55,8 @@ std::string_view preset_value(const RuleSpec& spec, std::string_view preset, con
   return preset == "device" ? spec.device : spec.production;
 }
 
-/// Says what a store would gain from today's values of its preset. A rule that somebody has set is left alone.
+/// If the store has its preset's values from an earlier release, adds to the last finding what the present values would
+/// bring. Rules that somebody has set explicitly are left out.
 void add_gains_of_preset(const StoreRules& rules, const StoreTraits& store, std::vector<Finding>& findings) {
   std::string gains;
   std::string command = "waybill rules";
@@ -71,7 +73,7 @@ void add_gains_of_preset(const StoreRules& rules, const StoreTraits& store, std:
     findings.back().detail += ", with the values of an earlier release. After `" + command + "`, " + gains;
 }
 
-/// An application may also have made biz_outbox_event, which its store then does not count as an existing table.
+/// Returns the store's traits, but counts biz_outbox_event as an existing table if the application has created it.
 StoreTraits traits_for_rules(IEventQueries& store) {
   StoreTraits traits = store.store_traits();
   traits.has_existing_table = traits.has_existing_table || store.note(notes::kApplicationsOutbox).has_value();
@@ -124,7 +126,7 @@ std::string StoreRules::value(std::string_view name) const {
 bool StoreRules::binds(std::string_view name) const {
   const Rule* rule = find(name);
   if (rule == nullptr || rule->origin == Rule::Origin::url) return false;
-  // Whoever brings the only limit also says what happens at it.
+  // If the store has no limit of its own, a process that brings one also decides what happens when it is reached.
   const auto limits = [&](std::string_view limit) { return !value(limit).empty() && value(limit) != "0"; };
   if ((name == "on_full" || name == "drop_order") && !limits("max_events") && !limits("max_bytes")) return false;
   return require_rule_spec(name).force == RuleSpec::Force::binding;
@@ -189,6 +191,8 @@ StoreRules read_rules(IEventQueries& store) try {
   return {};  // A store of the user's need not keep notes.
 }
 
+// Unlike read_rules(), this throws if the rules are unreadable or in doubt. Taking them for absent could delete events
+// that a rule keeps.
 StoreRules read_removal_rules(IEventQueries& store) {
   const auto refuse = [](const std::string& why) {
     throw StorageError(ErrorCode::schema, "no event is purged or archived, because " + why);

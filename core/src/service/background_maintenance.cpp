@@ -1,3 +1,6 @@
+// Runs the retention cleaner (waybill/janitor.hpp) on a background thread, and keeps its settings in line with the
+// store's rules.
+
 #include "waybill/detail/background_maintenance.hpp"
 
 #include <algorithm>
@@ -12,9 +15,10 @@ namespace {
 
 bool removes_events(const Retention& retention) { return retention.archive_after || retention.purge_after; }
 
-/// No event stays more than a tenth longer than it should. Passes are rare on flash, which each of them wears.
+/// Returns the time between passes, chosen so that no event stays more than a tenth longer than it should. Passes are
+/// rarer on flash storage, which each of them wears.
 Duration maintenance_interval(const Retention& retention, bool spares_flash) {
-  Duration every = spares_flash ? Duration{std::chrono::hours{6}} : JanitorOptions{}.every;
+  Duration every = spares_flash ? Duration{std::chrono::hours{6}} : RetentionCleanerOptions{}.every;
   for (const auto& age : {retention.archive_after, retention.purge_after})
     if (age) every = std::clamp<Duration>(*age / 10, std::chrono::seconds{1}, every);
   return every;
@@ -37,12 +41,13 @@ void check_retention(const Retention& retention, IEventRepository& store) {
   require_consistent(retention);
   const char* setting = "archive-after";
   try {
-    IStoreCare* care = store.care();
-    if (care != nullptr && retention.archive_after) (void)care->count_due(Removal::archive, store.now(), 0);
+    IStoreMaintenance* maintenance = store.care();
+    if (maintenance != nullptr && retention.archive_after)
+      (void)maintenance->count_due(Removal::archive, store.now(), 0);
     setting = "purge-after";
-    if (care != nullptr && retention.purge_after) (void)care->count_due(Removal::purge, store.now(), 0);
+    if (maintenance != nullptr && retention.purge_after) (void)maintenance->count_due(Removal::purge, store.now(), 0);
   } catch (const StorageError& error) {
-    // Whatever else is wrong with the store is told by those who need it sooner.
+    // Other errors of the store are left to the code that runs into them first.
     if (error.code() == ErrorCode::invalid) throw ConfigError(std::string{setting} + ": " + error.what());
   }
 }
@@ -70,7 +75,7 @@ BackgroundMaintenance::BackgroundMaintenance(const MaintenanceOptions& options, 
   check_retention(options_.retention, store_);
   if (options_.every == Duration{0} || (own_.only_for_retention && !removes_events(options_.retention))) stop();
   if (draining || stop_.is_stopped()) return;
-  // A pass that nobody asked for leaves the first moments to the backlog.
+  // If maintenance was not requested, the first pass waits a little, so that the backlog is delivered first.
   passes_.start(
       [this](bool /*woken*/) {
         pass();
@@ -81,15 +86,16 @@ BackgroundMaintenance::BackgroundMaintenance(const MaintenanceOptions& options, 
 
 bool BackgroundMaintenance::is_asked_for() const { return removes_events(options_.retention) || own_.every; }
 
-// A new rule may contradict one of the process's own ages. It would not have started so, and now it removes nothing.
+// Throws ConfigError if a new rule contradicts one of the process's own ages. The process would not have started with
+// that combination, so it removes nothing now.
 Retention BackgroundMaintenance::retention_under(const StoreRules& rules) const {
   const Retention retention = retention_by(rules, own_.retention, named_, {});
   require_consistent(retention);
   return retention;
 }
 
-// Cleaners take turns by their retention, so another retention needs another cleaner. Rules that are in doubt stop only
-// its removals, not its other work.
+// Replaces the cleaner if the rules have changed the retention, because cleaners with the same retention share one
+// lease. Rules that can't be read don't fail here: they stop only the cleaner's removals, and not its other work.
 void BackgroundMaintenance::follow_rules() try {
   const Retention now = retention_under(read_rules(connection_->get()));
   if (now.archive_after == options_.retention.archive_after && now.purge_after == options_.retention.purge_after)
@@ -137,7 +143,7 @@ void BackgroundMaintenance::pass() noexcept {
     const std::lock_guard turn(*connection_);
     follow_rules();
     if (!janitor_) janitor_.emplace(connection_->get(), options_, [this](Duration time) { return rest(time); });
-    const JanitorReport report = janitor_->pass();
+    const RetentionCleanerReport report = janitor_->pass();
     if (report.archived + report.purged != 0)
       log_(LogLevel::info, "maintenance: " + counted(report.archived, "event") + " archived, " +
                                std::to_string(report.purged) + " purged, " + counted(report.days, "day") +
@@ -151,7 +157,8 @@ void BackgroundMaintenance::pass() noexcept {
   }
 }
 
-// A complaint is no warning unless maintenance was asked for: a database user may have the right to deliver only.
+// Logs an error unless it is the same as last time. It is a warning only if maintenance was requested, since a database
+// user may have only the privileges for delivery.
 void BackgroundMaintenance::complain(const std::string& complaint) {
   if (!complaint.empty() && complaint != complaint_)
     log_(is_asked_for() ? LogLevel::warning : LogLevel::info,

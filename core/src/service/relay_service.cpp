@@ -13,6 +13,9 @@
 
 namespace waybill {
 
+// Runs one StoreSupervisor for each store, and sums up their reports. A single unnamed store runs on the caller's
+// thread, and its errors at opening reach the caller. Named stores get a thread each, so that one which is down or
+// hangs does not hold up the others.
 class RelayService::Impl {
  public:
   Impl(ServiceOptions options, Connectors connectors)
@@ -53,9 +56,9 @@ class RelayService::Impl {
   void run_in_background() {
     const std::lock_guard lock(mutex_);
     background_ = detail::start_thread([this] {
-      Ending ending = run_and_log();
+      RunResult result = run_and_log();
       const std::lock_guard at_end(mutex_);
-      ending_ = std::move(ending);
+      run_result_ = std::move(result);
       changed_.notify_all();
     });
   }
@@ -63,9 +66,9 @@ class RelayService::Impl {
   ServiceReport wait() {
     std::unique_lock lock(mutex_);
     if (!background_.joinable()) throw ConfigError("the service does not run in the background; call start() first");
-    changed_.wait(lock, [this] { return ending_.has_value(); });
-    if (ending_->error) std::rethrow_exception(ending_->error);
-    return ending_->report;
+    changed_.wait(lock, [this] { return run_result_.has_value(); });
+    if (run_result_->error) std::rethrow_exception(run_result_->error);
+    return run_result_->report;
   }
 
   void stop(bool now) {
@@ -100,28 +103,28 @@ class RelayService::Impl {
   using Phase = StoreSupervisor::Phase;
   using State = StoreSupervisor::State;
   using Moment = std::chrono::steady_clock::time_point;
-  static constexpr std::chrono::seconds kToSettleAndClose{5};
+  static constexpr std::chrono::seconds kSettleAndCloseTime{5};
 
   /// What a run in the background has returned or thrown.
-  struct Ending {
+  struct RunResult {
     ServiceReport report{};
     std::exception_ptr error{};
   };
 
-  /// The reason goes to the log too, since nobody may wait for it.
-  Ending run_and_log() {
-    Ending ending;
+  /// Calls run(), and logs why it has ended if something went wrong, since nobody may ever call wait().
+  RunResult run_and_log() {
+    RunResult result;
     std::string why;
     try {
-      ending.report = run();
-      const RunSummary& summary = ending.report.summary;
+      result.report = run();
+      const RunSummary& summary = result.report.summary;
       why = summary.finished.empty() ? summary.store_error : summary.finished;
     } catch (const std::exception& error) {
-      ending.error = std::current_exception();
+      result.error = std::current_exception();
       why = error.what();
     }
-    if ((ending.error || !why.empty()) && options_.log) options_.log(LogLevel::error, "the service has ended: " + why);
-    return ending;
+    if ((result.error || !why.empty()) && options_.log) options_.log(LogLevel::error, "the service has ended: " + why);
+    return result;
   }
 
   [[nodiscard]] bool has_one_unnamed_store() const { return plans_.front().served.name.empty(); }
@@ -130,12 +133,13 @@ class RelayService::Impl {
     return std::any_of(supervisors_.begin(), supervisors_.end(), [&](const auto& one) { return is_it(one->state()); });
   }
 
-  /// After a stop it waits neither for a store that is being opened, nor for long for one that hangs.
+  /// Runs all stores until they have ended. After a stop, it does not wait for a store that is being opened, and waits
+  /// only until a deadline for one that hangs.
   void run_on_threads(bool drain) {
     for (const auto& supervisor : supervisors_)
       threads_.push_back(detail::start_thread([&one = *supervisor, drain] { one.run(drain); }));
     const auto is_awaited = [this](const State& state) {
-      return state.phase != Phase::ended && !(give_up_ && state.phase == Phase::opening);
+      return state.phase != Phase::ended && !(stop_deadline_ && state.phase == Phase::opening);
     };
     const auto ends_all = [drain](const State& state) {
       const bool has_drained_sources = drain && !state.report.sources.empty();
@@ -143,18 +147,19 @@ class RelayService::Impl {
     };
     std::unique_lock lock(mutex_);
     while (any_state(is_awaited)) {
-      if (!give_up_ && any_state(ends_all))
+      if (!stop_deadline_ && any_state(ends_all))
         stop_all(false);
-      else if (!give_up_)
+      else if (!stop_deadline_)
         changed_.wait(lock);
-      else if (changed_.wait_until(lock, *give_up_) == std::cv_status::timeout)
+      else if (changed_.wait_until(lock, *stop_deadline_) == std::cv_status::timeout)
         return;
     }
   }
 
   /// The caller holds the mutex.
   void stop_all(bool now) {
-    if (!give_up_) give_up_ = std::chrono::steady_clock::now() + options_.shutdown_deadline + kToSettleAndClose;
+    if (!stop_deadline_)
+      stop_deadline_ = std::chrono::steady_clock::now() + options_.shutdown_deadline + kSettleAndCloseTime;
     for (const auto& supervisor : supervisors_) supervisor->stop(now);
     for (const StorePlan& plan : plans_)
       for (const auto& destination : plan.destinations) destination->end_turns();
@@ -217,8 +222,8 @@ class RelayService::Impl {
   bool begun_{false};
   std::mutex mutex_;
   std::condition_variable changed_;
-  std::optional<Moment> give_up_;  ///< The deadline is set by the first stop.
-  std::optional<Ending> ending_;
+  std::optional<Moment> stop_deadline_;  ///< The deadline is set by the first stop.
+  std::optional<RunResult> run_result_;
   std::vector<std::unique_ptr<StoreSupervisor>> supervisors_;
   std::vector<std::thread> threads_;
   std::thread background_;

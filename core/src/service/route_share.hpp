@@ -1,5 +1,5 @@
 #pragma once
-// What a store must know for itself about routes whose gates it shares with other stores.
+// Tracks one store's view of the routes that it shares with other stores.
 
 #include <memory>
 #include <mutex>
@@ -10,33 +10,39 @@
 
 namespace waybill {
 
-/// One store's part in its routes. Thread-safe; it must outlive the connections that it gives out.
+/// Tells one store's service what it would otherwise miss because a route's gate is shared. Thread-safe; it must
+/// outlive the connections that it gives out.
+///
+/// When several stores deliver to one destination, a worker of another store may hold the gate, or may be the one to
+/// find that the destination is down. This store's runner would then end a drain too early, or never record the outage.
 class RouteShare {
  public:
   /// The plan must outlive it.
   explicit RouteShare(const StorePlan& plan);
 
-  /// Returns a worker's connection whose claims it keeps track of.
+  /// Wraps a worker's connection, so that this object sees its claims and settlements.
   [[nodiscard]] std::unique_ptr<IEventRepository> watch(std::unique_ptr<IEventRepository> store);
-  /// Whether a route that is up and not paused has not been found empty since events last moved. A runner takes a gate
-  /// that another store's worker held for a moment for the end of its drain.
+  /// Returns whether a drain must go on: a shared route is up and not paused, and no claim has found it empty since the
+  /// last settlement. The runner itself stops when it finds the gate closed, even if another store's worker only held
+  /// it for a moment.
   [[nodiscard]] bool may_have_more() const;
-  /// Whether a destination has gone down or come back since the last call, which another store may have found out.
-  [[nodiscard]] bool has_news();
+  /// Returns whether a shared destination has gone down or come back since the last call, even if another store found
+  /// that out.
+  [[nodiscard]] bool has_availability_changed();
 
  private:
-  class Claims;
-  void note_move();
+  class ClaimObserver;
+  void note_settlement();
   void note_claim(const ClaimRequest& request, const ClaimResult& result);
 
   const StorePlan& plan_;
-  struct Seen {
+  struct SharedRoute {
     std::size_t place{0};  ///< The route's position in the plan.
     bool empty{false};
     bool down{false};
   };
   mutable std::mutex mutex_;
-  std::vector<Seen> seen_;  ///< There is one for each route that is shared.
+  std::vector<SharedRoute> shared_routes_;  ///< There is one for each route that is shared.
 };
 
 }  // namespace waybill

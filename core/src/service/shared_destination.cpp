@@ -8,14 +8,16 @@
 namespace waybill {
 namespace {
 
-bool knows_no_store(std::string_view url) {
+// Returns whether this kind of transport sends nothing that identifies its store, so that stores can share it.
+bool is_store_independent(std::string_view url) {
   return url.starts_with("stdout:") || url.starts_with("exec:") || url.starts_with("zmq+");
 }
 
 }  // namespace
 
-/// Lets a store's own sender begin a delivery only in a slot that is free among all stores. Those who were refused
-/// one are served in the order of their arrival, so that a store with a backlog can't keep a quiet one out.
+/// A decorator of one store's sender that lets it begin a delivery only if one of the slots that all stores share is
+/// free. Senders that were refused a slot are served in the order of their arrival, so that a store with a backlog
+/// can't starve a quiet one.
 class SharedDestination::SlotSharer final : public ForwardingSender {
  public:
   SlotSharer(SharedDestination& destination, ISender& own)
@@ -28,7 +30,8 @@ class SharedDestination::SlotSharer final : public ForwardingSender {
   SlotSharer(const SlotSharer&) = delete;
   SlotSharer& operator=(const SlotSharer&) = delete;
 
-  // A sender is in the queue only during this call, since no further call may come. It keeps its ticket for one.
+  // A sender stays in the queue only during this call: if no further call came, it would block the others. It keeps its
+  // ticket, and so gets its place back in the next call.
   void advance(IWindow& window, Duration wait) override {
     has_ended_one_ = false;
     ForwardingSender::advance(window, wait);
@@ -93,7 +96,8 @@ class SharedDestination::SlotSharer final : public ForwardingSender {
     free_slots(1);
   }
 
-  /// The first of the queue keeps its place while slots are free and it has room, so that a broker gets many at once.
+  /// Takes a slot, or joins the queue and returns false. The first in the queue keeps its place while slots are free
+  /// and it has room, so that a broker gets many events at once.
   bool take_slot() {
     const std::lock_guard lock(shared_.mutex_);
     if (!may_take()) {
@@ -107,7 +111,7 @@ class SharedDestination::SlotSharer final : public ForwardingSender {
     return true;
   }
 
-  // The rest needs the lock.
+  // The caller of the following methods must hold the destination's mutex.
 
   [[nodiscard]] bool has_free_slot() const { return shared_.slots_taken_ < shared_.workers_ * own_slots_; }
 
@@ -117,17 +121,17 @@ class SharedDestination::SlotSharer final : public ForwardingSender {
   }
 
   void leave_queue() {
-    if (shared_.slot_queue_.erase(ticket_) != 0) call_next();
+    if (shared_.slot_queue_.erase(ticket_) != 0) wake_next_waiter();
   }
 
   void free_slots(std::size_t count) {
     const bool were_all_taken = !has_free_slot();
     taken_ -= count;
     shared_.slots_taken_ -= count;
-    if (were_all_taken) call_next();
+    if (were_all_taken) wake_next_waiter();
   }
 
-  void call_next() const {
+  void wake_next_waiter() const {
     if (shared_.slot_queue_.empty() || !has_free_slot()) return;
     SlotSharer& next = *shared_.slot_queue_.begin()->second;
     if (&next == this) return;
@@ -144,19 +148,21 @@ class SharedDestination::SlotSharer final : public ForwardingSender {
   std::condition_variable called_;
 };
 
-class SharedDestination::Borrower final : public ITransport {
+// The transport of a worker whose destination is shared. It waits for a turn, and then delivers with its own transport
+// or with one from the pool.
+class SharedDestination::TurnTakingTransport final : public ITransport {
  public:
-  Borrower(SharedDestination& destination, std::unique_ptr<ITransport> own)
+  TurnTakingTransport(SharedDestination& destination, std::unique_ptr<ITransport> own)
       : destination_(destination), own_(std::move(own)) {}
 
-  // The wait takes nothing from the budget, or a crowd would make deliveries time out and count as attempts. The
-  // heartbeat extends the leases meanwhile.
+  // The wait for a turn does not count against the budget, or contention would make deliveries time out and use up
+  // attempts. The heartbeat extends the leases meanwhile.
   [[nodiscard]] std::vector<Outcome> deliver(std::span<const Event> events, Duration budget) override {
     const bool was_down = destination_.gate_->is_down();
-    Lent lent;
+    PooledTransport lent;
     if (!destination_.take_turn(ticket_, lent)) return untried(events);
     try {
-      // Those who queued before an outage need not each find it out.
+      // If the destination went down during the wait, there is no need for every waiting worker to find that out.
       const bool went_down = !was_down && destination_.gate_->is_down();
       std::vector<Outcome> outcomes = went_down ? untried(events) : (own_ ? own_ : lent)->deliver(events, budget);
       destination_.give_back(std::move(lent));
@@ -187,11 +193,11 @@ class SharedDestination::Borrower final : public ITransport {
   std::uint64_t ticket_{0};
 };
 
-SharedDestination::SharedDestination(const RouteOptions& route, unsigned workers, Duration patience)
+SharedDestination::SharedDestination(const RouteOptions& route, unsigned workers, Duration max_wait)
     : route_(route),
       workers_(workers),
-      patience_(patience),
-      is_pooled_(knows_no_store(route.url)),
+      max_wait_(max_wait),
+      is_pooled_(is_store_independent(route.url)),
       gate_(route.policy.make_gate()) {}
 
 bool SharedDestination::serves(const RouteOptions& route) const {
@@ -218,7 +224,7 @@ void SharedDestination::fill_pool(const Open& open) {
 
 std::unique_ptr<ITransport> SharedDestination::connect(const Open& open_own) {
   if (!is_shared()) return open_own();
-  return std::make_unique<Borrower>(*this, is_pooled_ ? nullptr : open_own());
+  return std::make_unique<TurnTakingTransport>(*this, is_pooled_ ? nullptr : open_own());
 }
 
 void SharedDestination::end_turns() {
@@ -233,12 +239,12 @@ void SharedDestination::close_pool() {
 }
 
 // Turns go by the order of arrival, so that a store with a backlog can't keep a quiet one out.
-bool SharedDestination::take_turn(std::uint64_t& ticket, Lent& lent) {
+bool SharedDestination::take_turn(std::uint64_t& ticket, PooledTransport& lent) {
   std::unique_lock lock(mutex_);
   if (ticket == 0) ticket = ++tickets_;
   queue_.insert(std::lower_bound(queue_.begin(), queue_.end(), ticket), ticket);
   const auto is_next = [&] { return !free_.empty() && queue_.front() == ticket; };
-  const bool has_turn = changed_.wait_for(lock, patience_, [&] { return ended_ || is_next(); }) && !ended_;
+  const bool has_turn = changed_.wait_for(lock, max_wait_, [&] { return ended_ || is_next(); }) && !ended_;
   queue_.erase(std::lower_bound(queue_.begin(), queue_.end(), ticket));
   if (has_turn) {
     ticket = 0;
@@ -249,16 +255,16 @@ bool SharedDestination::take_turn(std::uint64_t& ticket, Lent& lent) {
   return has_turn;
 }
 
-void SharedDestination::give_back(Lent lent) {
+void SharedDestination::give_back(PooledTransport lent) {
   const std::lock_guard lock(mutex_);
   free_.push_back(std::move(lent));
   changed_.notify_all();
 }
 
-// A transport that is lent is asked when its borrower's step ends.
+// Only the idle transports are asked. One that is lent out is asked when its borrower's step ends.
 std::string SharedDestination::finished() const {
   const std::lock_guard lock(mutex_);
-  for (const Lent& transport : free_)
+  for (const PooledTransport& transport : free_)
     if (std::string why = transport->finished(); !why.empty()) return why;
   return {};
 }

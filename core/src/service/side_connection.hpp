@@ -1,5 +1,6 @@
 #pragma once
-// A service may run one relay in each of its processes, so each connection that a relay keeps counts many times.
+// One database connection for all of a relay's background work. An application may run a relay in each of its
+// processes, so every connection that a relay keeps open counts many times against the server's limit.
 
 #include <condition_variable>
 #include <functional>
@@ -11,18 +12,18 @@
 
 namespace waybill {
 
-/// The connection for the work beside deliveries: the relay's status, maintenance, and questions about health. Workers
-/// and their heartbeat never wait for it. Thread-safe.
+/// The connection for the work other than deliveries: the relay's status, maintenance, and questions about health.
+/// Workers and their heartbeat never wait for it. Thread-safe, and usable with std::lock_guard.
 class SideConnection {
  public:
   /// Throws StorageError.
   explicit SideConnection(Store store) : store_(std::move(store)), connection_(store_.connect()) {}
 
-  /// Runs `work` in its turn. One search of maintenance may take minutes, in which the relay must still renew its
-  /// entry and answer, so after a wait the work gets a spare connection, of which there is one at a time. Throws
-  /// StorageError if that can't be opened.
+  /// Runs `work` with the connection locked. One query of maintenance may take minutes, during which the relay must
+  /// still renew its entry and answer questions. So after a short wait, `work` gets a temporary connection instead, of
+  /// which there is one at a time. Throws StorageError if that can't be opened.
   void use(const std::function<void(IEventRepository&)>& work) {
-    if (!try_lock_for(kPatience)) {
+    if (!try_lock_for(kMaxLockWait)) {
       const std::lock_guard spare(spare_);
       return work(*store_.connect());
     }
@@ -33,7 +34,7 @@ class SideConnection {
   /// The caller holds the lock, or no other thread knows this object yet.
   [[nodiscard]] IEventRepository& get() const noexcept { return *connection_; }
   void lock() {
-    while (!try_lock_for(kPatience)) continue;
+    while (!try_lock_for(kMaxLockWait)) continue;
   }
   void unlock() {
     const std::lock_guard guard(mutex_);
@@ -42,7 +43,7 @@ class SideConnection {
   }
 
  private:
-  static constexpr Duration kPatience = std::chrono::seconds{1};
+  static constexpr Duration kMaxLockWait = std::chrono::seconds{1};
 
   [[nodiscard]] bool try_lock_for(Duration time) {
     std::unique_lock guard(mutex_);

@@ -13,7 +13,8 @@
 
 namespace waybill {
 
-/// start(), wait() and finish() are for one thread; the other methods are thread-safe.
+/// Runs each source of a store on a thread of its own, and keeps the first error that ends one. Only one thread may
+/// call start(), wait() and finish(); the other methods are thread-safe.
 class SourceThreads {
  public:
   /// Opens the sources, and throws what that throws.

@@ -25,8 +25,9 @@ std::vector<ListedSource> listed_sources(const std::vector<SourceStatus>& source
   return all;
 }
 
-/// PostgreSQL frees its log by files of 16 MB, so a smaller change is not worth a write.
-bool holds_other_log(const SourceStatus& one, const SourceStatus& other) {
+/// Returns whether the amount of log that a source retains has changed enough to be worth a write. PostgreSQL frees its
+/// log in files of 16 MB.
+bool has_retained_log_changed(const SourceStatus& one, const SourceStatus& other) {
   return one.held_bytes.value_or(0) >> 24U != other.held_bytes.value_or(0) >> 24U;
 }
 
@@ -34,10 +35,10 @@ bool holds_other_log(const SourceStatus& one, const SourceStatus& other) {
 
 StatusWriter::StatusWriter(Parts parts) : parts_(parts) {
   if (!parts_.drains) return;
-  // Most drains are over before anybody could ask.
-  for (ThrottledTask* task : {&signing_, &counting_, &history_, &holdup_search_})
+  // Most drains end before anybody could ask for their status, so these tasks start late.
+  for (ThrottledTask* task : {&registration_task_, &counting_, &history_, &holdup_search_})
     task->want_in(std::chrono::seconds{2});
-  if (parts_.registration.must_be_listed()) signing_.want_in(Duration{0});
+  if (parts_.registration.must_be_listed()) registration_task_.want_in(Duration{0});
 }
 
 void StatusWriter::open(IEventRepository& store) noexcept {
@@ -45,32 +46,34 @@ void StatusWriter::open(IEventRepository& store) noexcept {
     attempt(at_once, [&] {
       for (const SourceStatus& source : parts_.sources.status()) (void)forget_source(store, source.name);
     });
-  sign(store);
-  note_states(store);
+  register_relay(store);
+  write_route_states(store);
   warn_of_conflicts();
 }
 
-// A single deadlock or lost connection is no news. Only the beginning and the end of a lasting error cause a write.
+// A single deadlock or lost connection is not worth reporting. Only the beginning and the end of a lasting error cause
+// a write.
 void StatusWriter::note_store_error(const std::string& error) {
   const Duration now = steady_time();
   failing_since_ = error.empty() ? std::nullopt : std::optional{failing_since_.value_or(now)};
   const bool lasts = failing_since_ && now - *failing_since_ >= kLastingError;
-  if (lasts == lasting_error_.empty()) signing_.want_in(Duration{0});
+  if (lasts == lasting_error_.empty()) registration_task_.want_in(Duration{0});
   lasting_error_ = lasts ? utf8::for_message(error, kLongestNotedError) : std::string{};
 }
 
-std::optional<Duration> StatusWriter::look(IEventRepository& store, bool woken) noexcept {
+std::optional<Duration> StatusWriter::update(IEventRepository& store, bool woken) noexcept {
   if (woken)
-    for (ThrottledTask* task : {&states_, &counting_, &unroutable_, &others_, &holdup_search_}) task->want();
+    for (ThrottledTask* task : {&states_, &counting_, &unroutable_, &other_relays_task_, &holdup_search_}) task->want();
   watch_sources(store);
-  sign(store);
+  register_relay(store);
   watch_expiries();
-  note_states(store);
+  write_route_states(store);
   warn_unroutable(store);
   warn_of_holdups(store);
-  note_history(store);
-  // A relay that renews its entry reads the list anyway. Any other reads it only while there are events to repeat.
-  attempt(others_, [&] {
+  write_history(store);
+  // Check for conflicting relays. A relay that renews its entry reads the list anyway; any other reads it here, and
+  // only after activity.
+  attempt(other_relays_task_, [&] {
     if (!parts_.registration.must_renew() && !parts_.routes.empty()) (void)parts_.registration.others(store);
   });
   warn_of_conflicts();
@@ -78,19 +81,22 @@ std::optional<Duration> StatusWriter::look(IEventRepository& store, bool woken) 
   wait = sooner(wait, expiries_.wait());
   if (failing_since_) wait = sooner(wait, kLastingError / 2);  // Nothing announces the end of an error.
   if (parts_.spares_flash) return wait;
-  const std::optional<Duration> listing = sooner(sooner(signing_.wait(), others_.wait()), sources_.wait());
+  const std::optional<Duration> listing =
+      sooner(sooner(registration_task_.wait(), other_relays_task_.wait()), sources_.wait());
   return parts_.routes.empty() ? listing : sooner(sooner(wait, listing), sooner(counting_.wait(), history_.wait()));
 }
 
 void StatusWriter::close(IEventRepository& store) noexcept {
   closing_ = true;
-  for (ThrottledTask* task : {&signing_, &states_, &counting_, &history_, &unroutable_}) task->want_in(Duration{0});
+  for (ThrottledTask* task : {&registration_task_, &states_, &counting_, &history_, &unroutable_})
+    task->want_in(Duration{0});
   last_warning_.clear();
-  note_states(store);
+  write_route_states(store);
   warn_unroutable(store);
-  note_history(store);
-  attempt(signing_, [&] {
-    // In this order no view finds a source unread without knowing since when.
+  write_history(store);
+  attempt(registration_task_, [&] {
+    // The sources are recorded before the relay leaves the list, so that no reader finds a source unread without
+    // knowing since when.
     if (!parts_.plan.served.sources.empty()) remember_sources(store, parts_.sources.status(), true);
     parts_.registration.leave(store);
   });
@@ -108,28 +114,32 @@ void StatusWriter::attempt(ThrottledTask& task, const std::function<void()>& wor
   }
 }
 
-void StatusWriter::sign(IEventRepository& store) noexcept {
+// Adds or renews the relay's entry in the store's list of relays.
+void StatusWriter::register_relay(IEventRepository& store) noexcept {
   if (parts_.spares_flash && !parts_.registration.writes_once()) return;
-  attempt(signing_, [&] {
-    signed_ = parts_.sources.status();
-    if (parts_.registration.sign(store, listed_sources(signed_, store), lasting_error_)) {
-      noted_.clear();  // Other relays keep only the routes of those that are listed.
+  attempt(registration_task_, [&] {
+    written_sources_ = parts_.sources.status();
+    if (parts_.registration.sign(store, listed_sources(written_sources_, store), lasting_error_)) {
+      written_routes_.clear();  // Other relays keep only the routes of those that are listed.
       states_.want();
     }
-    if (!parts_.spares_flash && !signed_.empty()) remember_sources(store, signed_, false);
+    if (!parts_.spares_flash && !written_sources_.empty()) remember_sources(store, written_sources_, false);
   });
-  if (parts_.registration.must_renew()) signing_.want();
+  if (parts_.registration.must_renew()) registration_task_.want();
 }
 
-// Trouble is written down at once. A lag waits for the next renewal, except in memory, where a write costs nothing.
+// Schedules a renewal of the relay's entry when a source's status has changed. An error is written at once. A lag waits
+// for the next regular renewal, except in a store in memory, where a write costs nothing.
 void StatusWriter::watch_sources(IEventRepository& store) noexcept {
   attempt(sources_, [&] {
     const std::vector<SourceStatus> sources = parts_.sources.status();
-    for (std::size_t at = 0; at < signed_.size(); ++at) {
+    for (std::size_t at = 0; at < written_sources_.size(); ++at) {
       const bool is_behind = sources[at].behind_for > Duration{0};
-      if (sources[at].trouble != signed_[at].trouble) signing_.want_in(Duration{0});
-      if (!is_behind && signed_[at].behind_for == Duration{0} && !holds_other_log(sources[at], signed_[at])) continue;
-      store.store_traits().is_in_memory ? signing_.want_in(Duration{0}) : signing_.want();
+      if (sources[at].trouble != written_sources_[at].trouble) registration_task_.want_in(Duration{0});
+      if (!is_behind && written_sources_[at].behind_for == Duration{0} &&
+          !has_retained_log_changed(sources[at], written_sources_[at]))
+        continue;
+      store.store_traits().is_in_memory ? registration_task_.want_in(Duration{0}) : registration_task_.want();
     }
   });
   if (!parts_.plan.served.sources.empty()) sources_.want();
@@ -137,46 +147,47 @@ void StatusWriter::watch_sources(IEventRepository& store) noexcept {
 
 // A stale backlog expires in many batches, and each must not cost a write of its own.
 void StatusWriter::watch_expiries() noexcept {
-  if (parts_.sampler.expired() != noted_expiries_) expiries_.want();
+  if (parts_.sampler.expired() != written_expiries_) expiries_.want();
   attempt(expiries_, [&] {
-    if (parts_.sampler.expired() == noted_expiries_) return;
-    noted_.clear();
+    if (parts_.sampler.expired() == written_expiries_) return;
+    written_routes_.clear();
     states_.want();
   });
 }
 
-void StatusWriter::note_states(IEventRepository& store) noexcept {
+void StatusWriter::write_route_states(IEventRepository& store) noexcept {
   attempt(states_, [&] {
     std::vector<RouteState> routes = parts_.routes;
-    bool changed = noted_.empty() || closing_;
+    bool changed = written_routes_.empty() || closing_;
     std::map<std::string, std::uint64_t> expiries = parts_.sampler.expired();
     for (std::size_t at = 0; at < routes.size(); ++at) {
       routes[at].destination = parts_.plan.gates[at]->state();
       if (const auto its = expiries.find(routes[at].pattern.to_string()); its != expiries.end())
-        routes[at].expired = its->second - noted_expiries_[its->first];
+        routes[at].expired = its->second - written_expiries_[its->first];
       if (closing_) routes[at].longest_pause = Duration{0};
-      changed = changed || is_news(routes[at], noted_[at].destination);
+      changed = changed || is_worth_writing(routes[at], written_routes_[at].destination);
     }
     if (!changed || routes.empty()) return;
     save_routes(store, routes, {parts_.registration.id(), [&] { return parts_.registration.others(store); }, closing_});
-    noted_ = std::move(routes);
-    noted_expiries_ = std::move(expiries);
+    written_routes_ = std::move(routes);
+    written_expiries_ = std::move(expiries);
   });
 }
 
-// One more probe that fails in the same way is no news, unless somebody has asked for it.
-bool StatusWriter::is_news(const RouteState& route, const DestinationState& noted) const {
+// Returns whether the route's state differs enough from the stored one to be written. One more probe that fails in the
+// same way does not count, unless an operator has asked for that probe.
+bool StatusWriter::is_worth_writing(const RouteState& route, const DestinationState& noted) const {
   const DestinationState& state = route.destination;
   if (state == noted) return false;
   if (!state.down_since && state.endpoints_paused == 0 && !parts_.spares_flash) return true;
   const Timestamp asked = parts_.commands.last_try();
   const bool is_answer = noted.last_error_time < asked && state.last_error_time >= asked;
-  const bool has_wished = state.next_try != noted.next_try &&
-                          state.next_try > state.last_error_time.value_or(Timestamp{}) + route.longest_pause;
+  const bool has_new_retry_after = state.next_try != noted.next_try &&
+                                   state.next_try > state.last_error_time.value_or(Timestamp{}) + route.longest_pause;
   const auto is_same = [](const PausedEndpoint& a, const PausedEndpoint& b) {
     return a.name == b.name && a.since == b.since && kind_of_error(a.error) == kind_of_error(b.error);
   };
-  return is_answer || has_wished || state.down_since != noted.down_since ||
+  return is_answer || has_new_retry_after || state.down_since != noted.down_since ||
          state.failing_since != noted.failing_since || state.has_ceased_failing != noted.has_ceased_failing ||
          (state.success_percent > 0U) != (noted.success_percent > 0U) ||
          state.endpoints_paused != noted.endpoints_paused || state.limits.size() != noted.limits.size() ||
@@ -185,10 +196,10 @@ bool StatusWriter::is_news(const RouteState& route, const DestinationState& note
          kind_of_error(state.last_error) != kind_of_error(noted.last_error);
 }
 
-void StatusWriter::note_history(IEventRepository& store) noexcept {
+void StatusWriter::write_history(IEventRepository& store) noexcept {
   if (parts_.spares_flash || parts_.routes.empty()) return;
   const auto keep = [this](const RouteSamples& samples) {
-    for (const auto& [pattern, sample] : samples) unwritten_[pattern].add(sample);
+    for (const auto& [pattern, sample] : samples) unwritten_samples_[pattern].add(sample);
     if (!samples.empty()) history_.want();
   };
   keep(parts_.sampler.take());
@@ -200,11 +211,13 @@ void StatusWriter::note_history(IEventRepository& store) noexcept {
                           ? std::vector<ChannelBacklog>{{{}, {}, store.backlog().depth()}}
                           : store.backlog_by_channel();
     const std::vector<std::uint64_t> counts = backlog_by_route(rows, filter);
-    if (std::exchange(backlog_, counts) != counts || !unwritten_.empty()) keep(backlog_samples(parts_.routes, counts));
+    if (std::exchange(backlog_, counts) != counts || !unwritten_samples_.empty())
+      keep(backlog_samples(parts_.routes, counts));
   });
   // Samples that fail are dropped: a part of them may have been written.
-  attempt(history_, [&] { add_to_history(store, store.now(), std::exchange(unwritten_, {})); });
-  // Workers that claim nothing hear nothing of new events.
+  attempt(history_, [&] { add_to_history(store, store.now(), std::exchange(unwritten_samples_, {})); });
+  // If all routes are paused or down, no worker claims, so nothing wakes this writer for new events. Count on a timer
+  // then.
   const auto is_shut = [](const auto& gate) { return gate->is_paused() || gate->is_down(); };
   if (std::all_of(parts_.plan.gates.begin(), parts_.plan.gates.end(), is_shut) && !counting_.wait())
     counting_.want_in(kByMinute.step);
@@ -215,14 +228,15 @@ void StatusWriter::warn_unroutable(IEventRepository& store) noexcept {
     const RouteFilter routes = filter_of(parts_.routes);
     if (!parts_.plan.options.warn_of_unroutable || accepts_all(routes)) return;
     const std::uint64_t count = count_unroutable(store, routes);
-    const bool is_told = std::exchange(unroutable_told_, count) == count;
-    if (count > 0 && !(closing_ && is_told))
+    const bool is_logged = std::exchange(unroutable_logged_, count) == count;
+    if (count > 0 && !(closing_ && is_logged))
       parts_.plan.log(LogLevel::warning,
                       admin::with_cure(admin::unroutable_problem(count, store.backlog_by_channel(), routes, false)));
   });
 }
 
-// What is down or paused is logged when it happens. These are the reasons that no delivery comes across.
+// Logs blocked events and stale leases. They need a search, because no delivery runs into them, whereas a destination
+// that is down or paused is logged when that happens.
 void StatusWriter::warn_of_holdups(IEventRepository& store) noexcept {
   attempt(holdup_search_, [&] {
     if (parts_.routes.empty()) return;

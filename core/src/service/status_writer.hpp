@@ -1,6 +1,5 @@
 #pragma once
-// What a running service tells about itself, its routes and their history through notes in the store. It also warns of
-// events that are held up or that no route takes, and of relays that may deliver its events too.
+// Publishes a running service's status in the store's metadata entries.
 
 #include <cstdint>
 #include <functional>
@@ -16,7 +15,14 @@
 
 namespace waybill {
 
-/// Writes only what has changed, and logs what it can't read or write. Thread-compatible.
+/// Records a relay's entry in the list of relays, the state of its routes, and their history. It also logs warnings
+/// about events that are held up or unroutable, and about other relays that may deliver the same events.
+/// Thread-compatible.
+///
+/// Commands such as `waybill stats` run in other processes, and can learn about a relay only from the store. But each
+/// write costs a commit, and some of the figures need a scan of the backlog. So every kind of work has a throttle of
+/// its own, and a state is written only when it has changed. Errors are logged and never thrown, because status must
+/// not stop deliveries.
 class StatusWriter {
  public:
   struct Parts {
@@ -33,42 +39,45 @@ class StatusWriter {
 
   /// Must precede the first claim, because `stats` and `show` need the routes from the first event on.
   void open(IEventRepository& store) noexcept;
-  /// Takes the error at which deliveries fail now, or an empty text. Call it before each look().
+  /// Sets the store's error that deliveries currently fail with, or an empty text if there is none. Call it before each
+  /// update().
   void note_store_error(const std::string& error);
-  /// Serves as a PeriodicTask::Task.
-  [[nodiscard]] std::optional<Duration> look(IEventRepository& store, bool woken) noexcept;
-  /// Takes a last look, and signs off.
+  /// Does the work that is due, and returns how long until there is more. It serves as a PeriodicTask::Task.
+  [[nodiscard]] std::optional<Duration> update(IEventRepository& store, bool woken) noexcept;
+  /// Writes the final status, and takes the relay off the list.
   void close(IEventRepository& store) noexcept;
 
  private:
   void attempt(ThrottledTask& task, const std::function<void()>& work) noexcept;
-  void sign(IEventRepository& store) noexcept;
+  void register_relay(IEventRepository& store) noexcept;
   void watch_sources(IEventRepository& store) noexcept;
   void watch_expiries() noexcept;
-  void note_states(IEventRepository& store) noexcept;
-  [[nodiscard]] bool is_news(const RouteState& route, const DestinationState& noted) const;
-  void note_history(IEventRepository& store) noexcept;
+  void write_route_states(IEventRepository& store) noexcept;
+  [[nodiscard]] bool is_worth_writing(const RouteState& route, const DestinationState& noted) const;
+  void write_history(IEventRepository& store) noexcept;
   void warn_unroutable(IEventRepository& store) noexcept;
   void warn_of_holdups(IEventRepository& store) noexcept;
   void warn_of_conflicts() noexcept;
 
   const Parts parts_;
   bool closing_{false};
-  std::vector<RouteState> noted_;       ///< The routes as last written; empty when they have to be written again.
-  std::vector<std::uint64_t> backlog_;  ///< The last count of each route.
-  std::vector<SourceStatus> signed_;    ///< The sources as last written.
-  RouteSamples unwritten_;
-  std::map<std::string, std::uint64_t> noted_expiries_;  ///< RouteSampler::expired() as last written.
+  std::vector<RouteState> written_routes_;  ///< The routes as last written; empty when they have to be written again.
+  std::vector<std::uint64_t> backlog_;      ///< The last count of each route.
+  std::vector<SourceStatus> written_sources_;  ///< The sources as last written.
+  RouteSamples unwritten_samples_;
+  std::map<std::string, std::uint64_t> written_expiries_;  ///< RouteSampler::expired() as last written.
   std::string last_warning_;
-  std::optional<Duration> failing_since_;  ///< Each look since this steady time has found an error of the store.
+  /// The steady time since which every update has found an error of the store.
+  std::optional<Duration> failing_since_;
   std::string lasting_error_;
-  std::uint64_t unroutable_told_{0};
-  std::vector<std::string> holdups_;  ///< Those that were logged, and have lasted since.
-  ThrottledTask signing_{RelayRegistration::kRenewEvery};
+  std::uint64_t unroutable_logged_{0};
+  /// The keys of the problems that were logged and still last, so that each is logged once.
+  std::vector<std::string> holdups_;
+  ThrottledTask registration_task_{RelayRegistration::kRenewEvery};
   ThrottledTask sources_{std::chrono::seconds{2}};
   ThrottledTask states_{Duration{0}};
   ThrottledTask expiries_{std::chrono::seconds{5}};
-  ThrottledTask others_{std::chrono::seconds{2}};
+  ThrottledTask other_relays_task_{std::chrono::seconds{2}};
   ThrottledTask counting_{Pacing{100, std::chrono::seconds{5}, std::chrono::minutes{10}}};
   ThrottledTask history_{std::chrono::seconds{15}};
   ThrottledTask holdup_search_{Pacing{200, std::chrono::seconds{5}, std::chrono::minutes{10}}};

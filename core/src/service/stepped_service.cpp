@@ -10,8 +10,9 @@
 namespace waybill::detail {
 namespace {
 
-/// A test may change its handlers at any time, so claims can't pass over the other types as a service's do. Such an
-/// event waits for a handler all the same.
+/// Forwards to a transport that a test owns. A real service does not claim event types that it has no handler for, but
+/// a test may change its handlers at any time. So with `awaits_handlers`, the rejection of such an event is turned into
+/// a wait for a handler.
 class BorrowedTransport final : public ITransport {
  public:
   BorrowedTransport(ITransport& inner, bool awaits_handlers) : inner_(inner), awaits_handlers_(awaits_handlers) {}
@@ -40,7 +41,8 @@ OutageWatch::Destination watched_route(const StorePlan& plan) {
 
 }  // namespace
 
-// The plans are those of a RelayService, so that no rule is translated twice.
+// A service without threads, for tests, which call step() themselves. It uses the same plans as a RelayService, so that
+// both interpret the store's rules alike.
 class SteppedService::Impl {
  public:
   Impl(ServiceOptions options, ITransport& destination)
@@ -80,7 +82,8 @@ class SteppedService::Impl {
     const auto [archive_after, purge_after] = ruled_->plan().options.maintenance.retention;
     const std::optional<Duration> shortest = archive_after ? archive_after : purge_after;
     const Timestamp now = store_->now();
-    if (!shortest || std::chrono::abs(now - last_pass_) < std::min(*shortest / 10, JanitorOptions{}.every)) return;
+    if (!shortest || std::chrono::abs(now - last_pass_) < std::min(*shortest / 10, RetentionCleanerOptions{}.every))
+      return;
     last_pass_ = now;
     if (purge_after) (void)store_->purge(now - *purge_after, SIZE_MAX);
     if (archive_after) (void)store_->archive(now - *archive_after, SIZE_MAX);

@@ -28,6 +28,7 @@ const char* outcome_word(Outcome::Kind kind) {
   return "not attempted";
 }
 
+// A decorator that writes each delivery and its outcome to the debug log.
 class LoggedTransport final : public ITransport {
  public:
   LoggedTransport(std::unique_ptr<ITransport> inner, std::string route, std::function<void(std::string_view)> debug)
@@ -140,8 +141,8 @@ bool StorePlan::shares_a_route() const {
   return std::any_of(destinations.begin(), destinations.end(), [](const auto& one) { return one->is_shared(); });
 }
 
-// Relays that claim have a group of their own, since write-once relays do not share partitions with them but yield.
-// So have those with other event types: a relay would hold partitions whose events only another can deliver.
+// Relays that claim get another group than write-once relays, which yield to them instead of sharing partitions. Relays
+// with other event types get another group too, or one would hold partitions whose events only another can deliver.
 std::string StorePlan::partition_group(bool writes_once) const {
   if (!writes_once && !options.partitions) return {};
   std::string patterns;
@@ -183,7 +184,7 @@ OpenContext StorePlan::transport_context() const {
   OpenContext context;
   context.log = log;
   if (options.debug) context.debug = [this](std::string_view line) { options.debug(prefix().append(line)); };
-  context.open_store = of_transports;
+  context.open_store = transport_store;
   return context;
 }
 
@@ -207,7 +208,7 @@ std::vector<Route> StorePlan::open_routes(std::size_t only, const std::optional<
   OpenContext context = transport_context();
   if (write_once)
     context.open_store = detail::TransportStore{
-        [mode = *write_once, store = served.store] { return mode.wrap(store.connect()); }, of_transports.shared};
+        [mode = *write_once, store = served.store] { return mode.wrap(store.connect()); }, transport_store.shared};
   std::vector<Route> routes;
   for (const RouteOptions& given : served.routes) {
     if (!context.routes.empty()) context.routes.back().take = false;  // An earlier route takes those events.

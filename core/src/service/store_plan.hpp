@@ -12,7 +12,8 @@
 
 namespace waybill {
 
-/// One store with its routes. It is thread-safe, because nothing changes it after plan_stores().
+/// The settings for serving one store: its routes, with their gates and destinations. It is thread-safe, because
+/// nothing changes it after plan_stores().
 struct StorePlan {
   const ServiceOptions& options;
   const Connectors& connectors;
@@ -21,11 +22,13 @@ struct StorePlan {
   // For each route:
   std::vector<unsigned> workers{};
   std::vector<std::shared_ptr<SharedDestination>> destinations{};
-  std::vector<std::shared_ptr<Gate>> gates{};  ///< Those of the destinations, but with a pause for this store alone.
-  std::shared_ptr<void> listening{};           ///< The store's own warnings go to the log while this lives.
-  StoreRules rules{};                          ///< They are empty until RuledPlan has read them.
-  /// Each RuledPlan has its own, so that a relay which starts anew reads the store's origin anew.
-  detail::TransportStore of_transports{[store = served.store] { return store.connect(); }};
+  /// The destinations' gates, wrapped so that a pause applies to this store alone.
+  std::vector<std::shared_ptr<Gate>> gates{};
+  std::shared_ptr<void> listening{};  ///< The store's own warnings go to the log while this lives.
+  StoreRules rules{};                 ///< They are empty until RuledPlan has read them.
+  /// How transports reach the store. Each RuledPlan has its own, so that a restarted relay reads the store's origin
+  /// again.
+  detail::TransportStore transport_store{[store = served.store] { return store.connect(); }};
 
   /// Returns `store NAME: `, or nothing for a store without a name.
   [[nodiscard]] std::string prefix() const { return served.name.empty() ? "" : "store " + served.name + ": "; }
@@ -43,11 +46,12 @@ struct StorePlan {
   /// Serves as RelayRunner::OpenRoutes.
   /// Transports that read the store do so through `write_once`, if it is given.
   [[nodiscard]] std::vector<Route> open_routes(std::size_t only, const std::optional<WriteOnce>& write_once = {}) const;
-  /// Returns them without an owner and without `has_rival`.
+  /// Returns the options for WriteOnce. The caller must still set `owner` and `has_rival`.
   [[nodiscard]] WriteOnceOptions write_once_options() const;
 };
 
-/// A plan under the rules that its store has now. It can't be copied, since its plan refers to its options.
+/// A copy of a StorePlan with the store's present rules applied. Rules can change while a service runs, so each run
+/// makes a new one. It can't be copied, since its plan refers to its own options.
 class RuledPlan {
  public:
   /// The given plan must outlive this one. Throws StorageError.

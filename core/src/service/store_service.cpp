@@ -30,7 +30,8 @@ std::vector<OutageWatch::Destination> watched_routes(const StorePlan& plan) {
   for (const RouteOptions& route : plan.served.routes) {
     watched.push_back(
         {Outage::key_of_route(route.pattern), route.name(), plan.gates[watched.size()], route.policy.pause_after});
-    // A destination that loses every event leaves none behind, and is failing all the same.
+    // If dead events are cancelled, a failing destination leaves no failed events behind, so their absence proves
+    // nothing.
     if (route.policy.cancel_dead || !plan.options.cancel_dead.empty()) continue;
     watched.back().has_failed_events = [pattern = route.pattern](IEventRepository& store, const FailureUnit& unit,
                                                                  bool dead) {
@@ -75,7 +76,7 @@ StoreService::StoreService(const StorePlan& given, bool drain)
       writer_({plan_, routes_, commands_, sampler_, registration_, sources_, traits_.spares_flash, drain}),
       runner_(open_runner()) {
   require_addresses(plan_, traits_.fixed_fields);
-  subscriptions_ = subscriptions_of(plan_, sampler_, writing_, sources_);
+  subscriptions_ = subscriptions_of(plan_, sampler_, status_thread_, sources_);
   warn_of_clock();
   if (plan_.options.write_once && runner_ && !write_once_)
     plan_.log(LogLevel::warning,
@@ -90,33 +91,33 @@ StoreService::StoreService(const StorePlan& given, bool drain)
   writer_.open(*store_);
   follows_write_once_ = may_write_once_ && finds_write_once_relays(*store_, registration_);
   reading_rules_.run_if_due([] {});  // They have just been read.
-  writing_.start([this](bool woken) { return look_after_status(woken); });
+  status_thread_.start([this](bool woken) { return update_status(woken); });
 }
 
-std::optional<Duration> StoreService::look_after_status(bool woken) noexcept {
+std::optional<Duration> StoreService::update_status(bool woken) noexcept {
   writer_.note_store_error(store_error());
   std::optional<Duration> wait;
-  const auto look = [&](IEventRepository& store) {
-    wait = writer_.look(store, woken);
+  const auto update = [&](IEventRepository& store) {
+    wait = writer_.update(store, woken);
     wait = sooner(wait, watch_rules(store, woken));
   };
   try {
-    side_->use(look);
+    side_->use(update);
   } catch (const std::exception&) {
-    // The server gives no further connection, so the look has to wait for its turn.
+    // The server refuses a temporary connection, so wait for the shared one.
     const std::lock_guard turn(*side_);
-    look(*store_);
+    update(*store_);
   }
   return wait;
 }
 
-// It needs no timer of its own: a commit to a SQLite file wakes the status writer, and on a server that renews the
-// relay's entry anyway.
+// Ends the run if the store's rules have changed. This needs no timer of its own: a commit to a SQLite file wakes the
+// status writer, and on a server the writer runs anyway to renew the relay's entry.
 std::optional<Duration> StoreService::watch_rules(IEventRepository& store, bool woken) noexcept {
   if (drain_ || !runner_ || has_old_rules_) return std::nullopt;
   if (woken || registration_.must_renew()) reading_rules_.want();
   try {
-    // This is no read_rules(), for which a right that is gone would mean that the rules are.
+    // read_rules() is not used here, because it would report a revoked privilege as a store without rules.
     reading_rules_.run_if_due(
         [&] { has_old_rules_ = StoreRules::from_note(store.note(notes::kRules).value_or("")) != plan_.rules; });
   } catch (const std::exception&) {
@@ -124,7 +125,7 @@ std::optional<Duration> StoreService::watch_rules(IEventRepository& store, bool 
   }
   if (!has_old_rules_) return registration_.must_renew() ? std::nullopt : reading_rules_.wait();
   plan_.log(LogLevel::info, "the store's rules have changed; the relay finishes what is under way, and follows them");
-  stop_side_work(false);
+  stop_background_work(false);
   runner_->stop_within(std::chrono::days{365});  // Nobody waits for this end, so no delivery is cut short.
   return std::nullopt;
 }
@@ -137,9 +138,9 @@ std::optional<WriteOnce> StoreService::open_write_once() {
   return WriteOnce(std::move(options));
 }
 
-// A claim that only passes over events counts as no activity, nor does a delivery that hangs. So nothing else would
-// wake the status writer.
-bool StoreService::has_news_of_types() {
+// A claim that only skips events counts as no activity, nor does a delivery that hangs. Without this check, nothing
+// would wake the status writer to record them.
+bool StoreService::have_waiting_types_changed() {
   std::size_t waiting = 0;
   for (std::size_t at = 0; at < plan_.gates.size(); ++at)
     waiting += plan_.served.routes[at].event_types.empty() ? LockedGate(*plan_.gates[at]).hanging().size()
@@ -165,14 +166,14 @@ std::unique_ptr<RelayRunner> StoreService::open_runner() {
   options.trust_wakeups = traits_.wakes_for_all_work;
   if (traits_.spares_flash) options.relay.record_within *= 4;
   options.steer = [this](IEventRepository& own) {
-    subscriptions_->notice(own);
-    const bool has_news = share_.has_news();
+    subscriptions_->start_if_needed(own);
+    const bool availability_changed = share_.has_availability_changed();
     const bool has_work = outages_.look(own, steady_time());
-    const bool has_types = has_news_of_types();
-    return commands_.follow(own) || has_news || has_work || has_types;
+    const bool has_types = have_waiting_types_changed();
+    return commands_.follow(own) || availability_changed || has_work || has_types;
   };
   if (options.relay.waits_while_failing) options.relay.on_claim = [this] { outages_.expect_news(); };
-  options.on_activity = [this] { writing_.wake(); };
+  options.on_activity = [this] { status_thread_.wake(); };
   const auto connect = [this] {
     std::unique_ptr<IEventRepository> store = plan_.served.store.connect();
     if (write_once_) store = write_once_->wrap(std::move(store));
@@ -185,7 +186,8 @@ std::unique_ptr<RelayRunner> StoreService::open_runner() {
   return runner;
 }
 
-// A gate goes by the clock of whichever store asks it, and takes a step of more than a second for time that has passed.
+// Warns if the store's clock is off. A shared gate uses the clock of whichever store asks it, and would take a
+// difference of more than a second for elapsed time.
 void StoreService::warn_of_clock() {
   if (!plan_.shares_a_route()) return;
   const Timestamp time = store_->now();
@@ -196,7 +198,8 @@ void StoreService::warn_of_clock() {
                   "; the rates and breakers that it shares with other stores need clocks that agree");
 }
 
-// After a burst, writing all rows would outlast a service manager's patience. The records keep until the next start.
+// Gives up the partitions, and writes the rows of delivery records for a few seconds at most. After a burst, writing
+// all of them could outlast a service manager's stop timeout. The next relay writes the rest.
 void StoreService::end_write_once() {
   constexpr Duration kLongest = std::chrono::seconds{3};
   const Duration until = steady_time() + std::min(kLongest, plan_.options.shutdown_deadline);
@@ -232,7 +235,7 @@ StoreReport StoreService::run() {
 }
 
 std::optional<std::uint64_t> StoreService::close() {
-  writing_.end();
+  status_thread_.end();
   maintenance_->end();
   const std::lock_guard turn(*side_);
   if (write_once_) end_write_once();
@@ -247,7 +250,7 @@ std::optional<std::uint64_t> StoreService::close() {
   }
 }
 
-void StoreService::stop_side_work(bool now) {
+void StoreService::stop_background_work(bool now) {
   stop_.stop();
   maintenance_->stop();  // Maintenance comes first, or a drain that is stopped might still begin its pass.
   sources_.stop();
@@ -255,7 +258,7 @@ void StoreService::stop_side_work(bool now) {
 }
 
 void StoreService::stop(bool now) {
-  stop_side_work(now);
+  stop_background_work(now);
   if (runner_) now ? runner_->stop_now() : runner_->stop();
 }
 

@@ -1,5 +1,5 @@
 #pragma once
-// The work on one store: the runner of its routes, and all that goes on beside it.
+// Wires together everything that a service runs for one store.
 
 #include <atomic>
 #include <exception>
@@ -16,21 +16,28 @@
 
 namespace waybill {
 
-/// One run on one store: call run() and then close(), once each. The other methods are thread-safe, and never wait for
-/// the store.
+/// One run of a service on one store. It owns the runner of the routes, the subscriptions, the sources, maintenance and
+/// the status writer, and starts and stops them in the right order.
+///
+/// Its settings are fixed at construction. If the store's rules change, it finishes the deliveries in flight and
+/// returns from run(), and StoreSupervisor makes a new one. That spares all parts from having to change settings while
+/// they run.
+///
+/// Call run() and then close(), once each. The other methods are thread-safe, and never wait for the store.
 class StoreService {
  public:
-  /// Opens connections, destinations and sources, and starts the work on the side. The plan must outlive it. Throws as
-  /// RelayRunner::open().
+  /// Opens connections, destinations and sources, and starts the background work. The plan must outlive this object.
+  /// Throws as RelayRunner::open().
   StoreService(const StorePlan& given, bool drain);
-  /// No order of the members can do this: the writer's thread uses the runner, and the runner wakes that thread.
-  ~StoreService() { writing_.end(); }
+  /// Ends the status writer's thread first. No order of the members could do that, because that thread uses the runner,
+  /// and the runner wakes that thread.
+  ~StoreService() { status_thread_.end(); }
   StoreService(const StoreService&) = delete;
   StoreService& operator=(const StoreService&) = delete;
 
   /// Returns a report without `left`.
   [[nodiscard]] StoreReport run();
-  /// Ends the work on the side, takes a last look at the store, and returns StoreReport::left.
+  /// Ends the background work, writes the final status, and returns StoreReport::left.
   [[nodiscard]] std::optional<std::uint64_t> close();
   /// After run(): the exception that has ended a source, if one did.
   [[nodiscard]] std::exception_ptr error() const { return error_; }
@@ -51,13 +58,13 @@ class StoreService {
   void warn_of_clock();
   /// Returns the error of the store at which the routes or the subscriptions fail now, if any. Thread-safe.
   [[nodiscard]] std::string store_error() const;
-  [[nodiscard]] std::optional<Duration> look_after_status(bool woken) noexcept;
+  [[nodiscard]] std::optional<Duration> update_status(bool woken) noexcept;
   [[nodiscard]] std::optional<Duration> watch_rules(IEventRepository& store, bool woken) noexcept;
   void end_write_once();
   /// Returns whether the number of event types that wait for another relay has changed. Thread-safe.
-  [[nodiscard]] bool has_news_of_types();
-  /// Stops all but the runner.
-  void stop_side_work(bool now);
+  [[nodiscard]] bool have_waiting_types_changed();
+  /// Stops maintenance, sources and subscriptions, but not the runner of the routes.
+  void stop_background_work(bool now);
 
   const bool drain_;
   const std::shared_ptr<SideConnection> side_;
@@ -80,7 +87,7 @@ class StoreService {
   ThrottledTask reading_rules_{std::chrono::seconds{5}};
   std::atomic<bool> has_old_rules_{false};
   std::atomic<std::size_t> waiting_types_{0};
-  PeriodicTask writing_;
+  PeriodicTask status_thread_;
   std::unique_ptr<SubscriptionService> subscriptions_;
   std::unique_ptr<RelayRunner> runner_;  ///< The runner is empty when the store has only sources.
   std::optional<BackgroundMaintenance> maintenance_;

@@ -12,10 +12,10 @@ void StoreSupervisor::open(bool drain) {
   service_ = std::move(opened);
   state_.phase = Phase::running;
   if (stop_.is_stopped()) service_->stop(false);
-  const bool was_away = !std::exchange(failure_, {}).empty();
+  const bool had_failed = !std::exchange(failure_, {}).empty();
   lock.unlock();
   backoff_.reset();
-  if (was_away) plan_.log(LogLevel::info, "it is open now");
+  if (had_failed) plan_.log(LogLevel::info, "it is open now");
 }
 
 void StoreSupervisor::run(bool drain) {
@@ -78,23 +78,24 @@ bool StoreSupervisor::try_once(bool drain, bool is_first) {
     if (state().phase != Phase::running) open(drain);
     return serve(drain);
   } catch (const ConfigError& error) {
-    // Later on the other stores are at work, and a port that is taken now must not end that.
+    // Wrong settings end the whole service only at the first try. Later the other stores are at work, and an error such
+    // as a port in use must not stop them.
     return note_failure(error.what(), drain, is_first);
   } catch (const std::exception& error) {
     return note_failure(error.what(), drain, false);
   }
 }
 
-bool StoreSupervisor::note_failure(const std::string& why, bool drain, bool is_refusal) {
+bool StoreSupervisor::note_failure(const std::string& why, bool drain, bool is_fatal) {
   std::unique_lock lock(mutex_);
   const std::unique_ptr<StoreService> broken = std::move(service_);
-  const bool is_news = std::exchange(failure_, why) != why;
-  if (is_refusal) state_.error = std::make_exception_ptr(ConfigError(plan_.prefix() + why));
+  const bool is_new_error = std::exchange(failure_, why) != why;
+  if (is_fatal) state_.error = std::make_exception_ptr(ConfigError(plan_.prefix() + why));
   if (drain) state_.report.summary.store_error = why;
   lock.unlock();
   plan_.served.telemetry->count("store_errors_total", {}, 1);
-  if (is_refusal || drain) return true;
-  if (is_news) plan_.log(LogLevel::error, why + "; it is tried again, the other stores go on");
+  if (is_fatal || drain) return true;
+  if (is_new_error) plan_.log(LogLevel::error, why + "; it is tried again, the other stores go on");
   return false;
 }
 

@@ -1,5 +1,5 @@
 #pragma once
-// Keeps the work on one store going: it begins whenever the store can be opened.
+// Keeps a service running on one store.
 
 #include <exception>
 #include <functional>
@@ -12,8 +12,11 @@
 
 namespace waybill {
 
-/// A store that can't be opened is tried again until stop(), but not in a drain. Once it is open, its runner waits
-/// outages out. Thread-safe. The destructor waits for a delivery that is stuck.
+/// Opens a StoreService, runs it, and replaces it when it fails or the store's rules change. Thread-safe. The
+/// destructor waits for a delivery that is stuck.
+///
+/// One store that can't be opened must not keep a service from serving its other stores. So opening is retried with
+/// backoff until stop(), except in a drain. Once the store is open, its runner waits out outages by itself.
 class StoreSupervisor {
  public:
   enum class Phase { opening, waiting, running, ended };
@@ -41,7 +44,7 @@ class StoreSupervisor {
   /// These return false when the store is to be tried again.
   [[nodiscard]] bool try_once(bool drain, bool is_first);
   [[nodiscard]] bool serve(bool drain);
-  [[nodiscard]] bool note_failure(const std::string& why, bool drain, bool is_refusal);
+  [[nodiscard]] bool note_failure(const std::string& why, bool drain, bool is_fatal);
   void enter(Phase phase);
 
   const StorePlan& plan_;

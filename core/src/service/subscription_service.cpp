@@ -15,6 +15,8 @@
 namespace waybill {
 namespace {
 
+// Runs a SubscriptionRunner on a thread of its own, which starts only once the store or the configuration has a
+// subscription.
 class SubscriptionThread final : public SubscriptionService {
  public:
   SubscriptionThread(const StorePlan& plan, ITelemetry& telemetry, std::function<void()> on_error,
@@ -36,10 +38,10 @@ class SubscriptionThread final : public SubscriptionService {
     if (runner_ != nullptr) start();
   }
 
-  void notice(IEventRepository& store) override {
+  void start_if_needed(IEventRepository& store) override {
     const Duration now = steady_time();
-    if (started_ || now < look_again_.load()) return;
-    look_again_ = now + std::chrono::milliseconds{500};
+    if (started_ || now < next_check_at_.load()) return;
+    next_check_at_ = now + std::chrono::milliseconds{500};
     if (!has_readable_subscriptions(store)) return;
     std::unique_ptr<SubscriptionRunner> runner = open_runner();
     const std::lock_guard lock(mutex_);
@@ -102,7 +104,7 @@ class SubscriptionThread final : public SubscriptionService {
   ITelemetry& telemetry_;
   std::function<void()> on_error_;
   std::function<bool()> may_deliver_;
-  std::atomic<Duration> look_again_{Duration{0}};
+  std::atomic<Duration> next_check_at_{Duration{0}};
   std::atomic<bool> started_{false};
   std::mutex mutex_;
   std::unique_ptr<SubscriptionRunner> runner_;

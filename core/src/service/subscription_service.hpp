@@ -9,16 +9,17 @@
 
 namespace waybill {
 
-/// Runs beside the routes of a store. This base class does nothing, for a service without subscriptions.
+/// Delivers to a store's subscriptions, in parallel with its routes. This base class does nothing, and serves a service
+/// without subscriptions.
 class SubscriptionService {
  public:
   virtual ~SubscriptionService() = default;
 
   /// Is called before the routes run.
   virtual void begin() {}
-  /// Is called by workers with their connections, so that a store without subscriptions costs no thread and no
-  /// connection.
-  virtual void notice(IEventRepository& /*store*/) {}
+  /// Starts delivering if the store has got its first subscription. The routes' workers call it with their own
+  /// connections, so that a store without subscriptions costs no thread and no connection.
+  virtual void start_if_needed(IEventRepository& /*store*/) {}
   /// Is called when the routes have ended. Drains or stops, adds what was done, and returns how many deliveries died.
   virtual std::size_t end(RunSummary& /*summary*/, bool /*drain*/) { return 0; }
   /// Thread-safe.
@@ -32,8 +33,8 @@ class SubscriptionService {
                                                                        std::function<void()> on_error,
                                                                        std::function<bool()> may_deliver);
 
-/// For a store without routes, returns the route `subscriptions:`, or none when nothing speaks of subscriptions. Throws
-/// ConfigError when that route would finish events for which other relays have routes.
+/// For a store without routes, returns the route `subscriptions:`, or none if neither the store nor the options have
+/// subscriptions. Throws ConfigError if that route would finish events for which other relays have routes.
 [[nodiscard]] std::vector<RouteOptions> route_for_subscriptions(const StorePlan& plan);
 
 }  // namespace waybill
