@@ -1,4 +1,5 @@
-// The relay does not use this class. It is kept for programs that do.
+// Implements Breaker, a circuit breaker for one destination. It is a released class, kept for programs that deliver by
+// themselves. The relay uses FlowControl (relay/flow_control.hpp) instead.
 
 #include "waybill/breaker.hpp"
 
@@ -11,12 +12,14 @@ namespace {
 
 constexpr std::size_t kEndOfRamp = 1024;  // from here on a batch is not shortened any more
 constexpr Duration kLongestAskedPause = std::chrono::hours{24};
-constexpr int kPausesOfTrouble = 5;
+/// A proportional pause is the length of the trouble so far, divided by this.
+constexpr int kTroubleToPauseRatio = 5;
 /// A round has several probes, so that a few bad events can't keep a destination shut. It ends before they are due
 /// again.
 constexpr std::size_t kProbesOfRound = 5;
 constexpr Duration kLongestRound = std::chrono::milliseconds{400};
-/// A receiver that fails every other request fails so many in a row once in 65,000, and so keeps its pace.
+/// After this many failures in a row, Probing::trickles throttles the destination to three events a second. A receiver
+/// that fails half of its requests at random produces such a streak only once in 65,000 tries.
 constexpr std::size_t kFailuresBeforeTrickle = 16;
 constexpr Duration kTrickleStep = std::chrono::milliseconds{333};
 constexpr Duration kTrickleAhead = 5 * kTrickleStep;
@@ -56,12 +59,13 @@ void Breaker::succeeded() noexcept {
   pause_ = Duration{0};
 }
 
-void Breaker::unavailable(Timestamp now, Duration wish) noexcept { refused(now, wish, {}, false); }
+void Breaker::unavailable(Timestamp now, Duration retry_after) noexcept { refused(now, retry_after, {}, false); }
 
-void Breaker::refused(Timestamp now, Duration wish, Probing probing, bool in_doubt) noexcept {
+void Breaker::refused(Timestamp now, Duration retry_after, Probing probing, bool in_doubt) noexcept {
   forget_delivery_after(now);
   Duration pause = std::min(is_down() ? pause_ * 2 : options_.first_pause, options_.max_pause);
-  // An answer in between ends no outage unless an event has arrived: a gateway may refuse a bad one by itself.
+  // A response between two refusals does not end the outage unless an event was delivered, since a gateway may reject a
+  // bad event by itself while the receiver behind it is down.
   const bool goes_on = is_down() || (delivered_at_ < down_since_ && now - open_until_ <= options_.max_pause);
   if (!goes_on || now < down_since_) down_since_ = now;
   if (run_) run_->joined = std::max(run_->joined, down_since_);
@@ -70,17 +74,17 @@ void Breaker::refused(Timestamp now, Duration wish, Probing probing, bool in_dou
   in_doubt_ = probing.in_proportion && in_doubt;
   if (in_proportion) pause = in_doubt_ ? options_.first_pause : proportional_pause(now);
   if (in_doubt_ && (now >= next_round_ || next_round_ - now > proportional_pause(now))) rest_from_probes(now);
-  pause_ = std::max(pause, std::min(wish, kLongestAskedPause));
+  pause_ = std::max(pause, std::min(retry_after, kLongestAskedPause));
   open_until_ = now + pause_;
 }
 
-void Breaker::prolong(Timestamp now, Duration wish) noexcept {
-  wish = std::min(wish, kLongestAskedPause);
-  if (wish <= Duration{0} || (state(now) == State::open && now + wish <= open_until_)) return;
+void Breaker::prolong(Timestamp now, Duration retry_after) noexcept {
+  retry_after = std::min(retry_after, kLongestAskedPause);
+  if (retry_after <= Duration{0} || (state(now) == State::open && now + retry_after <= open_until_)) return;
   if (!is_down()) down_since_ = now;
   signal(DestinationSignal::unavailable);
-  pause_ = std::max(pause_, wish);
-  open_until_ = now + wish;
+  pause_ = std::max(pause_, retry_after);
+  open_until_ = now + retry_after;
 }
 
 void Breaker::end_pause(Timestamp now) noexcept {
@@ -121,7 +125,7 @@ void Breaker::failed(const Failure& failure, Timestamp now) noexcept {
     rest_from_probes(now);
 }
 
-// A destination that answers again goes on with the failures that it had before it was down.
+// A destination that answers again returns to the condition that its run of failures implies.
 void Breaker::follow_run() noexcept {
   if (run_) signal(DestinationSignal::failed);
   if (run_ && run_->is_failing) signal(DestinationSignal::third_failed);
@@ -163,7 +167,7 @@ bool Breaker::lacks_probe(Timestamp now) const noexcept {
 
 Duration Breaker::proportional_pause(Timestamp now) const noexcept {
   const Timestamp since = is_down() ? down_since_ : run_.value_or(FailureRun{now, now}).joined;
-  return std::min(std::max((now - since) / kPausesOfTrouble, options_.first_pause), options_.max_pause);
+  return std::min(std::max((now - since) / kTroubleToPauseRatio, options_.first_pause), options_.max_pause);
 }
 
 void Breaker::rest_from_probes(Timestamp now) noexcept { next_round_ = now + proportional_pause(now); }

@@ -1,4 +1,8 @@
-// The relay does not use this class. It is kept for programs that do.
+// Implements EndpointBreakers, which keeps one Breaker for each endpoint in trouble. It is a released class, kept for
+// programs that deliver by themselves. The relay uses DestinationFlow (relay/destination_flow.hpp) instead.
+//
+// Endpoints that give no answer at all (Outcome::maybe_all) may share a host that is down. Probing each on its own
+// schedule would flood that host, so they take turns, paced by the one breaker `turns_`.
 
 #include "waybill/endpoint_breakers.hpp"
 
@@ -12,10 +16,13 @@ namespace waybill {
 namespace {
 
 constexpr std::size_t kPausedShown = 20;
+/// When this many endpoints give no answer, the whole host is taken to be down.
 constexpr std::size_t kSilentForHost = 16;
-constexpr Duration kLongestOwnProbe = std::chrono::minutes{1};  // a worker that hangs must not keep the others out
-constexpr Duration kForgottenAfter = std::chrono::minutes{10};  // if no event came for it while it could have had one
-/// For a step of the ramp, and for a probe that may hang by its own fault.
+/// A probe keeps other workers from its endpoint for this long at most, in case it hangs.
+constexpr Duration kLongestOwnProbe = std::chrono::minutes{1};
+/// An endpoint is forgotten if it has had no event for this long, although it could have had one.
+constexpr Duration kForgottenAfter = std::chrono::minutes{10};
+/// Replaces kLongestOwnProbe for a step of the ramp, and for a probe that may hang through the event's own fault.
 constexpr Duration kLongestStep = std::chrono::seconds{1};
 
 bool pauses_endpoint(const Outcome& outcome) {
@@ -26,6 +33,7 @@ Breaker::Failure failure_of(const Event& event, const Outcome& outcome, FailureW
   return {event.id, weight, is_retry(event), outcome.kind == Outcome::Kind::rejected};
 }
 
+/// Returns whether the endpoint has given an answer about the event itself, which shows that it is reachable.
 bool is_dealt_with(const Outcome& outcome) {
   return outcome.kind != Outcome::Kind::unavailable && outcome.kind != Outcome::Kind::not_attempted &&
          !pauses_endpoint(outcome);
@@ -160,11 +168,11 @@ void EndpointBreakers::pause(const Endpoint& endpoint, const Outcome& outcome, T
     found = entries_.emplace(endpoint, Entry{Breaker{options_}}).first;
   }
   Entry& entry = found->second;
-  const Duration wish = outcome.retry_after.value_or(Duration{0});
+  const Duration retry_after = outcome.retry_after.value_or(Duration{0});
   if (entry.breaker.state(now) == Breaker::State::open)
-    entry.breaker.prolong(now, wish);
+    entry.breaker.prolong(now, retry_after);
   else
-    entry.breaker.refused(now, wish, probing_, outcome.in_doubt);
+    entry.breaker.refused(now, retry_after, probing_, outcome.in_doubt);
   entry.error = outcome.reason;
   entry.maybe_all = outcome.maybe_all;
   entry.heard = now;

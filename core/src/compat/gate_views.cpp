@@ -1,4 +1,5 @@
-// The methods of Gate with which a program delivers by itself, or looks at breakers. The relay uses none of them.
+// The released methods of Gate that the relay itself does not use. They serve programs that deliver by themselves or
+// inspect breakers, and translate between that interface and the gate's FlowControl objects.
 
 #include "relay/failure.hpp"
 #include "relay/gate_state.hpp"
@@ -9,6 +10,7 @@ class DoubtfulFailures {};
 
 namespace {
 
+/// Returns a Breaker whose condition and times mirror those of the flow control.
 Breaker as_breaker(const FlowControl& flow, const LockedGate& gate) {
   Breaker breaker(gate.settings().pauses);
   if (const std::optional<Timestamp> delivered = flow.delivered_at()) breaker.delivered(gate.to_store(*delivered), {});

@@ -12,7 +12,7 @@ constexpr std::size_t kMostAgesKnown = 10'000;
 }  // namespace
 
 // The first setting of a clock is left out of the sum, because start_of() recognises the times from before it.
-void AgeLimit::see(Timestamp now, Duration stopwatch) {
+void AgeLimit::observe_clock(Timestamp now, Duration stopwatch) {
   const Duration step = now - stopwatch - zero_.value_or(now - stopwatch);
   zero_ = now - stopwatch;
   if (step <= kClockTolerance || (now - step < kEarliestSetClock && now >= kEarliestSetClock)) return;
@@ -22,16 +22,17 @@ void AgeLimit::see(Timestamp now, Duration stopwatch) {
 
 Timestamp AgeLimit::start_of(const Event& event, Timestamp now) const {
   // Nobody knows the age of an event from the future, or from before the clock was set, so it starts now.
-  const auto believed = [now](Timestamp time, Duration doubt) {
+  const auto trusted_start = [now](Timestamp time, Duration margin) {
     const bool was_unset = time < kEarliestSetClock && now >= kEarliestSetClock;
-    return was_unset || time >= now - doubt ? now : time + doubt;
+    return was_unset || time >= now - margin ? now : time + margin;
   };
-  Timestamp start = believed(std::max(event.create_time, event.next_retry_time.value_or(event.create_time)), doubt_);
+  Timestamp start =
+      trusted_start(std::max(event.create_time, event.next_retry_time.value_or(event.create_time)), zone_margin_);
   if (const auto found = known_.find(event.id); found != known_.end()) {
     const Known& known = found->second;
     if (known.created == event.create_time && known.published == event.published_time &&
         known.failures <= event.retry_count && event.fail_reason != kOlderThanMaxAge)
-      start = std::min(start, believed(known.start, Duration{0}));
+      start = std::min(start, trusted_start(known.start, Duration{0}));
   }
   return start;
 }
@@ -41,9 +42,9 @@ void AgeLimit::note(const Event& event, const Settlement& settlement, Timestamp 
     known_.erase(event.id);
     return;
   }
-  const bool is_charged = is_failure(settlement.command) && settlement.charge.value_or(AttemptCharge{}).attempts > 0;
+  const bool costs_attempt = is_failure(settlement.command) && settlement.charge.value_or(AttemptCharge{}).attempts > 0;
   const Known known{start_of(event, now), event.create_time, event.published_time,
-                    event.retry_count + (is_charged ? 1 : 0)};
+                    event.retry_count + (costs_attempt ? 1 : 0)};
   if (known_.size() >= kMostAgesKnown) known_.clear();  // Events that others have finished would stay for ever.
   known_.insert_or_assign(event.id, known);
 }

@@ -14,16 +14,17 @@ namespace waybill {
 
 /// This reason is recorded for an event that has expired.
 inline constexpr std::string_view kOlderThanMaxAge = "expired: it waited longer than max_age";
-/// A time of an unknown zone may seem so much earlier than it is.
+/// A time that was written in an unknown time zone may seem earlier than it is, by this much at most.
 inline constexpr Duration kLocalTimeDoubt = std::chrono::hours{14};
 
-/// Thread-compatible.
+/// Computes a lower bound of each event's age, as described at the top of this file. Thread-compatible.
 class AgeLimit {
  public:
-  explicit AgeLimit(const StoreTraits& store) : doubt_(store.may_have_local_times ? kLocalTimeDoubt : Duration{0}) {}
+  explicit AgeLimit(const StoreTraits& store)
+      : zone_margin_(store.may_have_local_times ? kLocalTimeDoubt : Duration{0}) {}
 
-  /// Notes a reading of the store's clock beside one of a stopwatch, so that a step forward ages no event.
-  void see(Timestamp now, Duration stopwatch);
+  /// Compares the store's clock with a stopwatch to detect steps forward, which must not make events older.
+  void observe_clock(Timestamp now, Duration stopwatch);
   /// Returns how old the claimed event is at least.
   [[nodiscard]] Duration age_of(const Event& event, Timestamp now) const;
   /// Call it with each settlement of an event that has a limit.
@@ -40,10 +41,10 @@ class AgeLimit {
 
   [[nodiscard]] Timestamp start_of(const Event& event, Timestamp now) const;
 
-  Duration doubt_;
+  Duration zone_margin_;           ///< The margin for times in an unknown zone, or 0.
   std::optional<Timestamp> zero_;  ///< The clock showed this when the stopwatch showed 0.
-  Duration skipped_{0};            ///< The clock has skipped so much in all its steps forward.
-  Timestamp stepped_to_{};         ///< It showed this after the last of them.
+  Duration skipped_{0};            ///< The sum of the clock's steps forward.
+  Timestamp stepped_to_{};         ///< The clock's time after its last step forward.
   std::unordered_map<std::int64_t, Known> known_;
 };
 

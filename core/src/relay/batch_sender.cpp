@@ -8,8 +8,9 @@
 namespace waybill {
 namespace {
 
-/// The next round gets only part of the rest, because a transport may encode or send all that it is given. If it held
-/// events back although nothing failed, it would do so again, so no round follows.
+/// Returns how many of the unsent events the next batch may have: twice as many as were answered in this one. It does
+/// not get all, because a transport may encode or send all that it is given. If the transport left events unsent
+/// although nothing failed, it would do so again, so the result is 0.
 std::size_t size_of_next_round(std::span<const Outcome> outcomes) {
   std::size_t answered = 0;
   bool has_failed = false;
@@ -31,8 +32,8 @@ void BatchSender::advance(IWindow& /*window*/, Duration /*wait*/) {
   window_.end_together(batch, std::move(outcomes), next);
 }
 
-// After a batch has made the transport throw, events are sent one by one, so that only the guilty one loses an attempt.
-// Later batches are sent the same way, until one of them is finished within its time.
+// After a batch has made the transport throw, its events are sent one by one, so that only the event that causes the
+// exception loses an attempt. Later batches are sent the same way, until one of them is finished within its time.
 std::vector<Outcome> BatchSender::attempt(std::span<BegunEvent* const> batch, Duration budget) {
   std::vector<Event> copies;
   if (static_cast<std::size_t>(batch.back()->event - batch.front()->event) >= batch.size())

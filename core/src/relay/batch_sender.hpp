@@ -1,21 +1,24 @@
 #pragma once
-// The sender of a transport that has none of its own.
+// Lets a Window use a transport that only implements ITransport::deliver().
 
 #include "relay/window.hpp"
 #include "waybill/relay.hpp"
 
 namespace waybill {
 
-/// Gives the waiting events of a claim to ITransport::deliver(), as one delivery in its only slot. A transport holds
-/// back the events behind a failure. Those that the store would hand out again at once wait for another turn instead,
-/// which saves two writes. Thread-compatible.
+/// An ISender with one slot, which passes the waiting events of a claim to ITransport::deliver() as one batch.
+/// Thread-compatible.
+///
+/// After a failure, a transport may leave the rest of its batch unsent. Releasing those events would cost two writes
+/// each, only for the store to hand them out again at once. So they stay in the window for a further batch, unless they
+/// must wait for the event that failed.
 class BatchSender final : public ISender {
  public:
   /// The arguments must outlive it.
   BatchSender(Route& route, Window& window, const LogSink& log) : route_(route), window_(window), log_(log) {}
 
   [[nodiscard]] std::size_t slots() const override { return 1; }
-  /// It knows its window, and takes events from it many at a time.
+  /// Sends one batch. It ignores both arguments, since it needs the batch methods of the Window that it was given.
   void advance(IWindow& window, Duration wait) override;
 
  private:

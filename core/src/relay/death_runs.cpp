@@ -1,3 +1,5 @@
+// Counts the events that die in a row, for a route and for each endpoint, and words a warning at 5, 50, 500 and so on.
+
 #include "waybill/death_runs.hpp"
 
 #include "utf8.hpp"
@@ -5,7 +7,7 @@
 namespace waybill {
 namespace {
 
-constexpr std::size_t kMostDeathRuns = 1000;  // With more endpoints than this, all counts start again.
+constexpr std::size_t kMostCountedEndpoints = 1000;  // With more endpoints than this, all counts start again.
 constexpr std::size_t kReasonInWarning = 300;
 
 bool is_worth_a_warning(std::size_t run) {
@@ -27,7 +29,7 @@ std::string DeathRuns::died(const Event& event, const Outcome& outcome) {
   };
   ++of_route_;
   if (outcome.endpoint.any()) {
-    if (by_endpoint_.size() >= kMostDeathRuns) by_endpoint_.clear();
+    if (by_endpoint_.size() >= kMostCountedEndpoints) by_endpoint_.clear();
     fields_ = outcome.endpoint;
     const Endpoint endpoint = Endpoint::of(fields_, event);
     const std::size_t run = ++by_endpoint_[endpoint];

@@ -1,4 +1,5 @@
-// ITransport::deliver() for a transport that has a sender.
+// Implements ITransport::deliver() for a transport that has a sender, by running the sender on a temporary Window until
+// every event has an outcome.
 
 #include <set>
 #include <utility>
@@ -10,9 +11,9 @@
 namespace waybill {
 namespace {
 
-/// A relay's flow control sees only whole batches of such a transport, so a batch gives up by itself after so many
-/// doubtful failures in a row.
-constexpr int kDoubtsOfBatch = 16;
+/// A batch begins no further event after this many ambiguous failures in a row, such as timeouts. The relay's flow
+/// control can't stop it, because it sees the outcomes only when the whole batch has ended.
+constexpr int kMostAmbiguousFailures = 16;
 
 /// Gives each delivery what is left of the batch's time, and begins none for an endpoint that is unavailable.
 class BatchDeadline final : public ForwardingSender {
@@ -20,9 +21,9 @@ class BatchDeadline final : public ForwardingSender {
   BatchDeadline(ISender& inner, Duration end, Duration timeout)
       : ForwardingSender(inner), end_(end), timeout_(timeout) {}
 
-  /// Where the endpoint has dealt with other events of the batch, a doubtful failure is the event's own.
-  void settle_doubt(const Event& event, Outcome& outcome) const {
-    if (!is_doubtful(outcome) || !answered_.contains(Endpoint::of(outcome.endpoint, event))) return;
+  /// Turns an ambiguous failure into `retry` if the endpoint has answered for other events of the batch, and so is up.
+  void resolve_ambiguous_failure(const Event& event, Outcome& outcome) const {
+    if (!is_ambiguous_failure(outcome) || !answered_.contains(Endpoint::of(outcome.endpoint, event))) return;
     outcome.kind = Outcome::Kind::retry;
     outcome.maybe_all = false;
   }
@@ -35,18 +36,18 @@ class BatchDeadline final : public ForwardingSender {
     return limited(next);
   }
   [[nodiscard]] bool is_closed(const Event& event) const {
-    return is_down_ || doubts_ >= kDoubtsOfBatch ||
+    return is_down_ || ambiguous_failures_ >= kMostAmbiguousFailures ||
            (!closed_.empty() && closed_.contains(Endpoint::of(fields_, event)));
   }
   void note(const Event& event, const Outcome& outcome) {
     if (outcome.endpoint.any()) fields_ = outcome.endpoint;
-    if (is_doubtful(outcome)) {
-      ++doubts_;
+    if (is_ambiguous_failure(outcome)) {
+      ++ambiguous_failures_;
     } else if (outcome.kind == Outcome::Kind::unavailable) {
       is_down_ = is_down_ || !outcome.endpoint.any();
       closed_.insert(Endpoint::of(fields_, event));
     } else if (outcome.kind != Outcome::Kind::not_attempted) {
-      doubts_ = 0;
+      ambiguous_failures_ = 0;
       answered_.insert(Endpoint::of(fields_, event));
     }
   }
@@ -70,12 +71,12 @@ class BatchDeadline final : public ForwardingSender {
   Duration end_;
   Duration timeout_;
   bool has_ended_any_{false};
-  std::set<const BegunEvent*> cut_short_;
+  std::set<const BegunEvent*> cut_short_;  ///< The deliveries that got less time than the transport's timeout.
   EndpointFields fields_{shared_by()};
-  std::set<Endpoint> closed_;
+  std::set<Endpoint> closed_;  ///< The endpoints that were found unavailable.
   std::set<Endpoint> answered_;
   bool is_down_{false};
-  int doubts_{0};
+  int ambiguous_failures_{0};
 };
 
 }  // namespace
@@ -99,7 +100,7 @@ std::vector<Outcome> deliver_batch(ISender& sender, std::span<const Event> event
     throw;
   }
   std::vector<Outcome> outcomes = std::move(window.take_ended().front().outcomes);
-  for (std::size_t at = 0; at < events.size(); ++at) limited.settle_doubt(events[at], outcomes[at]);
+  for (std::size_t at = 0; at < events.size(); ++at) limited.resolve_ambiguous_failure(events[at], outcomes[at]);
   return outcomes;
 }
 

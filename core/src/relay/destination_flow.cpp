@@ -12,10 +12,11 @@ using namespace std::chrono_literals;
 
 constexpr std::size_t kMostEndpoints = 10'000;
 constexpr std::size_t kEndpointsShown = 20;
-constexpr std::size_t kSpreadOfWhole = 16;
+/// When this many different endpoints fail with no delivery in between, the destination as a whole is in trouble.
+constexpr std::size_t kFailingEndpointsOfOutage = 16;
 constexpr Duration kSlow = 1s;
 constexpr Duration kSlowEndpointLasts = 30s;
-/// An endpoint that has had no event for so long begins anew, unless other relays may be probing it.
+/// The state of an endpoint that has had no event for this long is reset, unless other relays may be probing it.
 constexpr Duration kForgetAfter = 10min;
 
 }  // namespace
@@ -50,7 +51,7 @@ DestinationFlow::Entries::value_type* DestinationFlow::entry_of(const Endpoint& 
   return &*entries_.try_emplace(endpoint).first;
 }
 
-void DestinationFlow::list(Entries::value_type& one) {
+void DestinationFlow::mark_troubled(Entries::value_type& one) {
   if (!std::exchange(one.second.is_listed, true)) troubled_.push_back(&one);
 }
 
@@ -59,7 +60,7 @@ FlowControl* DestinationFlow::open(const FailureUnit& unit) {
   if (!fields_.any()) set_fields(unit.fields);
   Entries::value_type* const one = unit.fields == fields_ ? entry_of(unit.endpoint) : nullptr;
   if (one == nullptr) return nullptr;
-  list(*one);
+  mark_troubled(*one);
   return &one->second.flow;
 }
 
@@ -82,37 +83,38 @@ void DestinationFlow::record(const Event& event, const Outcome& outcome, const T
     is_new_trouble = !entry.flow.has_failed_last();
     entry.flow.record(event, outcome, {tried.begun, load, tried.slots, tried.is_paced}, now, settings, weight);
     is_new_trouble = is_new_trouble && entry.flow.has_failed_last();
-    entry.heard = now.time;
+    entry.last_outcome_at = now.time;
     if (!is_delivered) entry.error = outcome.reason;
     if (now.time - tried.begun.time >= kSlow) entry.slow_until = now.time + kSlowEndpointLasts;
-    if (!was_down && entry.flow.down_since() && !nothing_since_) nothing_since_ = now.time;
-    if (!entry.flow.is_calm() || now.time < entry.slow_until) list(*one);
+    if (!was_down && entry.flow.down_since() && !unavailable_since_) unavailable_since_ = now.time;
+    if (!entry.flow.is_calm() || now.time < entry.slow_until) mark_troubled(*one);
   } else if (FlowControl* const own = find(event)) {
     own->cancel(tried);
   }
-  spread_ = is_delivered ? 0 : spread_ + (is_new_trouble ? 1 : 0);
+  newly_failing_endpoints_ = is_delivered ? 0 : newly_failing_endpoints_ + (is_new_trouble ? 1 : 0);
   has_failed_ = has_failed_ || !is_delivered;
-  if (!is_unavailable) nothing_since_.reset();
+  if (!is_unavailable) unavailable_since_.reset();
 
   if (!is_unavailable || !named.any()) return whole_.record(event, outcome, tried, now, of_whole(settings), weight);
   whole_.cancel(tried);
   if (!outcome.maybe_all) return whole_.note_answer(tried, now);
-  // An event that is not in doubt keeps its place, and so would be each probe of the whole.
-  if (spread_ < kSpreadOfWhole || !(is_new_trouble || outcome.in_doubt)) return;
+  // An endpoint that is known to be unreachable is not held against the whole destination again. Its event keeps its
+  // place in the queue, and so would be every probe of the destination.
+  if (newly_failing_endpoints_ < kFailingEndpointsOfOutage || !(is_new_trouble || outcome.in_doubt)) return;
   Outcome silence = Outcome::unavailable({});
   silence.in_doubt = true;
   whole_.record(event, silence, tried, now, settings, weight);
 }
 
 FlowSettings DestinationFlow::of_whole(FlowSettings settings) const noexcept {
-  if (fields_.any() && spread_ < kSpreadOfWhole) settings.probing.while_failing = false;
+  if (fields_.any() && newly_failing_endpoints_ < kFailingEndpointsOfOutage) settings.probing.while_failing = false;
   return settings;
 }
 
 bool DestinationFlow::gives_way(Timestamp now, const FlowSettings& settings) const {
   const auto gives_way = [&](const auto* one) { return one->second.flow.gives_way(now, settings); };
   return whole_.gives_way(now, of_whole(settings)) ||
-         (spread_ > 0 && std::any_of(troubled_.begin(), troubled_.end(), gives_way));
+         (newly_failing_endpoints_ > 0 && std::any_of(troubled_.begin(), troubled_.end(), gives_way));
 }
 
 void DestinationFlow::note_claim(Timestamp now, const FlowSettings& settings) {
@@ -131,13 +133,13 @@ std::shared_ptr<const EndpointLimits> DestinationFlow::limit_endpoints(std::size
   for (const auto& [endpoint, held] : use.endpoints)
     if (auto* const one = use.share != 0 && held.longest >= kSlow ? entry_of(endpoint) : nullptr) {
       one->second.slow_until = now + kSlowEndpointLasts;
-      list(*one);
+      mark_troubled(*one);
     }
   EndpointLimits limits{fields_, {}, std::max<std::size_t>(1, batch / 4)};
   std::erase_if(troubled_, [&](Entries::value_type* one) {
     Entry& entry = one->second;
     const FlowControl& flow = entry.flow;
-    if (!flow.is_calm() && !flow.run() && now - std::max(entry.heard, flow.next_try({})) > kForgetAfter)
+    if (!flow.is_calm() && !flow.run() && now - std::max(entry.last_outcome_at, flow.next_try({})) > kForgetAfter)
       entry.flow = {};
     // At its concurrency, as many again may wait for a slot.
     std::size_t most = std::min({flow.most_events(now), flow.begins_within(use.ahead),
@@ -146,16 +148,16 @@ std::shared_ptr<const EndpointLimits> DestinationFlow::limit_endpoints(std::size
     const auto held = use.endpoints.find(one->first);
     if (most != kUnlimited && held != use.endpoints.end()) most -= std::min(most, held->second.events);
     if (most != kUnlimited) limits.most.emplace(one->first, most);
-    // A store that searched its backlog anew for each probe would never get past it.
-    if (std::exchange(entry.last_most, most) < most && !flow.is_probed()) ++recoveries_;
-    entry.is_listed = !flow.is_calm() || now < entry.slow_until || entry.is_told_down || entry.is_told_failing;
+    // A probe is no recovery: a store that searched its backlog anew for each probe would never get to the end of it.
+    if (std::exchange(entry.last_limit, most) < most && !flow.is_probed()) ++recoveries_;
+    entry.is_listed = !flow.is_calm() || now < entry.slow_until || entry.is_reported_down || entry.is_reported_failing;
     return !entry.is_listed;
   });
   limits.recoveries = recoveries_;
   return limits.most.empty() ? nullptr : std::make_shared<const EndpointLimits>(std::move(limits));
 }
 
-// Until something fails, claims go without limits, which are work for a store.
+// Limits make a claim more costly for the store, so retries get no fixed share until something has failed.
 std::shared_ptr<const RetryLimits> DestinationFlow::limit_retries(const WindowUse& use, Timestamp now,
                                                                   const FlowSettings& settings) {
   RetryLimits limits{whole_.most_retries(now, of_whole(settings)), fields_};
@@ -180,25 +182,25 @@ std::optional<Timestamp> DestinationFlow::next_probe(Timestamp now, const FlowSe
   return next;
 }
 
-PausedEndpoint DestinationFlow::shown(const Entries::value_type& one, const FlowSettings& settings) const {
+PausedEndpoint DestinationFlow::as_paused_endpoint(const Entries::value_type& one, const FlowSettings& settings) const {
   const Entry& entry = one.second;
-  return {one.first.name(fields_), entry.flow.down_since().value_or(entry.heard) - settings.clock_offset,
+  return {one.first.name(fields_), entry.flow.down_since().value_or(entry.last_outcome_at) - settings.clock_offset,
           entry.flow.next_try(settings) - settings.clock_offset, entry.error};
 }
 
 // Without a preset, only the whole is called failing.
-void DestinationFlow::tell(EndpointBreakers::News& news, const FlowSettings& settings) {
+void DestinationFlow::report_changes(EndpointBreakers::News& news, const FlowSettings& settings) {
   for (auto* const one : troubled_) {
     Entry& entry = one->second;
     const bool is_down = entry.flow.down_since().has_value();
-    if (std::exchange(entry.is_told_down, is_down) != is_down) {
-      if (is_down) news.paused.push_back(shown(*one, settings));
+    if (std::exchange(entry.is_reported_down, is_down) != is_down) {
+      if (is_down) news.paused.push_back(as_paused_endpoint(*one, settings));
       if (!is_down) news.back.push_back(one->first.name(fields_));
     }
     const bool is_failing =
         entry.flow.is_failing() && (settings.probing.while_failing || settings.probing.in_proportion);
-    if (std::exchange(entry.is_told_failing, is_failing) != is_failing) {
-      if (is_failing) news.failing.push_back(shown(*one, settings));
+    if (std::exchange(entry.is_reported_failing, is_failing) != is_failing) {
+      if (is_failing) news.failing.push_back(as_paused_endpoint(*one, settings));
       if (!is_failing) news.recovered.push_back(one->first.name(fields_));
     }
   }
@@ -219,12 +221,12 @@ void DestinationFlow::describe(DestinationState& state, const FlowSettings& sett
       state.failing_endpoint = one->first.name(fields_);
     }
     if (!flow.down_since()) continue;
-    if (++state.endpoints_paused <= kEndpointsShown) state.endpoints.push_back(shown(*one, settings));
+    if (++state.endpoints_paused <= kEndpointsShown) state.endpoints.push_back(as_paused_endpoint(*one, settings));
     next = std::min(next, flow.next_try(settings));
   }
   if (whole_.is_failing()) state.failing_since = whole_.run()->since - offset;
   if (whole_.down_since()) next = whole_.next_try(of_whole(settings));
-  const std::optional<Timestamp> since = whole_.down_since() ? whole_.down_since() : nothing_since_;
+  const std::optional<Timestamp> since = whole_.down_since() ? whole_.down_since() : unavailable_since_;
   if (!since || next == Timestamp::max()) return;
   state.down_since = *since - offset;
   state.next_try = next - offset;

@@ -7,42 +7,48 @@
 
 namespace waybill {
 
-/// What a window holds when it makes a claim.
+/// What a window already holds when it makes a claim. The limits for the claim take that into account.
 struct WindowUse {
   struct OfEndpoint {
     std::size_t events{0};
-    Duration longest{0};  ///< One of them has been under way for so long.
+    Duration longest{0};  ///< The longest time for which one of them has been under way.
   };
   std::size_t slots{kUnlimited};
   std::size_t retries{0};
-  Duration ahead{0};     ///< It takes the work of so long.
-  std::size_t share{0};  ///< Unless it is 0, a slow endpoint gets no more of the window than this.
+  Duration ahead{0};     ///< The window claims the work for this much time in advance.
+  std::size_t share{0};  ///< The most events that the window may hold for one slow endpoint; 0 for no limit.
   std::map<Endpoint, OfEndpoint> endpoints{};
 };
 
-/// Hands each outcome to those whom it concerns, and gathers their limits for a claim. Thread-compatible.
+/// Passes each outcome to the FlowControl objects that it concerns, and combines their limits for a claim.
+/// Thread-compatible.
 ///
-/// The whole hears of all deliveries and answers. But trouble at fewer than 16 endpoints holds nothing back there,
-/// since the others may be well.
+/// With a single FlowControl, one broken address or topic would hold up the healthy ones. With only one for each
+/// endpoint, a host that is down would be probed once for each of thousands of addresses. So there are both. The whole
+/// destination learns of all deliveries and failed attempts, but it holds events back for failures at its endpoints
+/// only once 16 different endpoints have begun to fail with no delivery in between.
 class DestinationFlow {
  public:
   [[nodiscard]] FlowControl& whole() noexcept { return whole_; }
+  /// Returns the fields of an event that select its endpoint. None is set if the destination has only one endpoint.
   [[nodiscard]] EndpointFields fields() const noexcept { return fields_; }
   /// Returns nullptr if the destination has one endpoint, or the event's is not remembered.
   [[nodiscard]] FlowControl* find(const Event& event);
-  /// Returns the one that judges this outcome.
+  /// Returns the FlowControl that decides what this outcome costs: that of the event's endpoint if the outcome names
+  /// one that is remembered, and otherwise that of the whole destination.
   [[nodiscard]] FlowControl& judge_of(const Event& event, const Outcome& outcome);
-  /// Remembers the endpoint if there is room. Returns nullptr if not, or if the unit is that of an earlier URL.
+  /// Returns the unit's FlowControl, and creates it if needed. Returns nullptr if too many endpoints are in trouble, or
+  /// if the unit was recorded for an earlier URL of the route.
   [[nodiscard]] FlowControl* open(const FailureUnit& unit);
   void set_fields(EndpointFields fields);
 
-  /// `load` is the try's load at its endpoint.
+  /// Records one outcome. `load` is the number of deliveries that were under way to the event's endpoint when it began.
   void record(const Event& event, const Outcome& outcome, const Try& tried, std::size_t load, Moment now,
               const FlowSettings& settings, std::optional<FailureWeight> weight = {});
   void note_claim(Timestamp now, const FlowSettings& settings);
   void try_now(Timestamp now);
 
-  /// These two return nullptr if they limit nothing.
+  /// These two return the limits for the next claim, or nullptr if there are none.
   [[nodiscard]] std::shared_ptr<const EndpointLimits> limit_endpoints(std::size_t batch, const WindowUse& use,
                                                                       Timestamp now);
   [[nodiscard]] std::shared_ptr<const RetryLimits> limit_retries(const WindowUse& use, Timestamp now,
@@ -54,10 +60,10 @@ class DestinationFlow {
   /// Returns the next time at which a claim may take more, or has a condition to end.
   [[nodiscard]] std::optional<Timestamp> next_probe(Timestamp now, const FlowSettings& settings) const;
 
-  /// Adds what has changed at the endpoints since the last call.
-  void tell(EndpointBreakers::News& news, const FlowSettings& settings);
+  /// Adds to `news` the endpoints that have gone down, begun to fail or recovered since the last call.
+  void report_changes(EndpointBreakers::News& news, const FlowSettings& settings);
   void describe(DestinationState& state, const FlowSettings& settings) const;
-  /// Shows the whole, and each endpoint that is not calm.
+  /// Calls `visit` for the whole destination, and for each endpoint in `troubled_`.
   void for_each(const std::function<void(const FailureUnit&, const FlowControl&)>& visit) const;
   [[nodiscard]] bool has_trouble_at_endpoints() const noexcept { return !troubled_.empty(); }
 
@@ -65,27 +71,30 @@ class DestinationFlow {
   struct Entry {
     FlowControl flow{};
     std::string error{};
-    Timestamp heard{};
+    Timestamp last_outcome_at{};  ///< The time of its last outcome.
     Timestamp slow_until{};
-    std::size_t last_most{kUnlimited};  ///< The last claim could take so many.
-    bool is_listed{false};              ///< In `troubled_`.
-    bool is_told_down{false};
-    bool is_told_failing{false};
+    std::size_t last_limit{kUnlimited};  ///< Its limit in the last claim.
+    bool is_listed{false};               ///< It is in `troubled_`.
+    bool is_reported_down{false};
+    bool is_reported_failing{false};
   };
   using Entries = std::map<Endpoint, Entry>;
 
   [[nodiscard]] Entries::value_type* entry_of(const Endpoint& endpoint);
-  void list(Entries::value_type& one);
-  [[nodiscard]] PausedEndpoint shown(const Entries::value_type& one, const FlowSettings& settings) const;
+  void mark_troubled(Entries::value_type& one);
+  [[nodiscard]] PausedEndpoint as_paused_endpoint(const Entries::value_type& one, const FlowSettings& settings) const;
 
   FlowControl whole_;
   EndpointFields fields_;
   Entries entries_;
-  std::vector<Entries::value_type*> troubled_;  ///< Claims and views walk only these.
-  std::size_t spread_{0};  ///< So many endpoints have begun to fail since the last delivery to any.
+  /// The endpoints that fail, are limited or are slow. Claims and views visit only these.
+  std::vector<Entries::value_type*> troubled_;
+  std::size_t newly_failing_endpoints_{
+      0};  ///< The number of endpoints that have begun to fail since the last delivery to any.
   bool has_failed_{false};
-  std::uint64_t recoveries_{0};
-  std::optional<Timestamp> nothing_since_;  ///< An endpoint went down then, and none has dealt with an event since.
+  std::uint64_t recoveries_{0};  ///< Rises when a limit is eased, so that the store reconsiders events that it skipped.
+  /// When an endpoint went down, if all outcomes since then were `unavailable`.
+  std::optional<Timestamp> unavailable_since_;
 };
 
 }  // namespace waybill

@@ -28,7 +28,7 @@ Dispatcher::Dispatcher(std::vector<Route> routes, RelayOptions options, std::fun
                        ITelemetry& telemetry, LogSink log, Clock store_clock, const StoreTraits& store)
     : routes_(std::move(routes)),
       options_(std::move(options)),
-      credit_(static_cast<double>(options_.claim.limit)),
+      claim_size_bound_(static_cast<double>(options_.claim.limit)),
       random_(std::move(random)),
       log_(std::move(log)),
       store_clock_(std::move(store_clock)),
@@ -54,11 +54,11 @@ Dispatcher::Dispatcher(std::vector<Route> routes, RelayOptions options, std::fun
   const bool is_of_subscription = !store_clock_;
   if (is_of_subscription || (options_.on_work && std::count_if(routes_.begin(), routes_.end(), has_transport) == 1 &&
                              (options_.overlap || own->transport->window_sender() != nullptr)))
-    beside_ = own == routes_.end() ? 0 : static_cast<std::size_t>(own - routes_.begin());
-  options_.overlap = options_.overlap && beside_ && !is_of_subscription;
+    async_route_ = own == routes_.end() ? 0 : static_cast<std::size_t>(own - routes_.begin());
+  options_.overlap = options_.overlap && async_route_ && !is_of_subscription;
   const RouteWindow::Setting setting{
-      options_, stop_, log_, beside_ ? options_.stopwatch : [this] { return store_clock_().time_since_epoch(); },
-      beside_ && options_.on_outcomes};
+      options_, stop_, log_, async_route_ ? options_.stopwatch : [this] { return store_clock_().time_since_epoch(); },
+      async_route_ && options_.on_outcomes};
   for (Route& route : routes_) {
     // A program's own store, or its wrapper, would let events die after the first few waits of such a policy.
     if (route.retry.attempts() != 0 && !store.holds_retries) route.retry = RetryPolicy::parse(kRetryOfFiveAttempts);
@@ -66,7 +66,7 @@ Dispatcher::Dispatcher(std::vector<Route> routes, RelayOptions options, std::fun
                          Judge::Setting{options_, random_, telemetry, log_, store.holds_retries});
     windows_.emplace_back(route, setting);
   }
-  if (beside_ && !is_of_subscription) windows_[*beside_].find_sender();
+  if (async_route_ && !is_of_subscription) windows_[*async_route_].find_sender();
 }
 
 void Dispatcher::set_next_due(StepResult& result, Timestamp now) {
@@ -85,8 +85,9 @@ void Dispatcher::set_next_due(StepResult& result, Timestamp now) {
 Dispatcher::Passes Dispatcher::admit(ClaimRequest& request, Timestamp now) {
   Passes passes(routes_.size());
   std::size_t most = 0;
-  credit_ = std::clamp(credit_, 1.0, 2 * static_cast<double>(options_.claim.limit));
-  if (credit_ < static_cast<double>(request.limit)) request.limit = static_cast<std::size_t>(credit_);
+  claim_size_bound_ = std::clamp(claim_size_bound_, 1.0, 2 * static_cast<double>(options_.claim.limit));
+  if (claim_size_bound_ < static_cast<double>(request.limit))
+    request.limit = static_cast<std::size_t>(claim_size_bound_);
   request.routes.clear();
   request.probe = true;
   was_held_ = stop_.is_held();
@@ -143,7 +144,7 @@ bool Dispatcher::take(std::vector<Event> claimed, Passes passes, Timestamp now, 
     cancel_too_old(at, by_route[at], now, done);
     passes[at].reduce(by_route[at].size());
   }
-  if (has_suspect_in_company(by_route, count, passes, now)) {
+  if (must_release_to_isolate_suspect(by_route, count, passes, now)) {
     for (const std::vector<Event>& events : by_route)
       for (const Event& event : events) done.release(event);
     return false;
@@ -158,18 +159,18 @@ bool Dispatcher::take(std::vector<Event> claimed, Passes passes, Timestamp now, 
     events.resize(std::min(events.size(), passes[at].events()));
     if (events.empty()) continue;
     set_attempts(routes_[at], events);
-    if (!beside_) now = store_clock_();
+    if (!async_route_) now = store_clock_();
     const Duration left = options_.delivery_budget - std::max(Duration{0}, now - started);
     needs_delivery = windows_[at].add(std::move(events), std::move(passes[at]), now, left);
-    if (beside_) continue;
+    if (async_route_) continue;
     while (windows_[at].deliver(Duration{0}).goes_on) continue;
     collect_from(at, Timestamp{}, done);
   }
-  return beside_ && needs_delivery;
+  return async_route_ && needs_delivery;
 }
 
 void Dispatcher::watch_clock(Timestamp now) {
-  if (ages_ && options_.stopwatch) ages_->see(now, options_.stopwatch());
+  if (ages_ && options_.stopwatch) ages_->observe_clock(now, options_.stopwatch());
 }
 
 // The event is rejected and cancelled in one step, as with `cancel_dead`. That counts an attempt, which is how
@@ -197,9 +198,10 @@ void Dispatcher::set_attempts(const Route& route, std::vector<Event>& events) co
       event.max_retry_count = attempts;
 }
 
-// A crash costs an attempt of all events that are claimed, also of those that nobody has begun.
-bool Dispatcher::has_suspect_in_company(const std::vector<std::vector<Event>>& by_route, std::size_t claimed,
-                                        Passes& passes, Timestamp now) {
+// A crash costs every claimed event an attempt, even one that has not begun. So an event that may be the cause of
+// crashes must be the only one claimed.
+bool Dispatcher::must_release_to_isolate_suspect(const std::vector<std::vector<Event>>& by_route, std::size_t claimed,
+                                                 Passes& passes, Timestamp now) {
   for (std::size_t at = 0; at < routes_.size(); ++at)
     if (std::any_of(by_route[at].begin(), by_route[at].end(), is_suspect)) {
       const bool has_gate = routes_[at].gate->isolate(passes[at], now);
@@ -210,11 +212,11 @@ bool Dispatcher::has_suspect_in_company(const std::vector<std::vector<Event>>& b
 
 void Dispatcher::release(const Event& event, Outcomes& done) {
   done.release(event);
-  --credit_;
+  --claim_size_bound_;
 }
 
 void Dispatcher::collect(Timestamp now, Outcomes& done) {
-  if (beside_) collect_from(*beside_, now - windows_[*beside_].window().time(), done);
+  if (async_route_) collect_from(*async_route_, now - windows_[*async_route_].window().time(), done);
 }
 
 void Dispatcher::collect_from(std::size_t route, Timestamp zero, Outcomes& done) {
@@ -222,7 +224,7 @@ void Dispatcher::collect_from(std::size_t route, Timestamp zero, Outcomes& done)
   done.settlements.reserve(done.settlements.size() + count);
   done.origins.reserve(done.origins.size() + count);
   for (EndedEvents& ended : windows_[route].window().take_ended()) {
-    for (const Outcome& outcome : ended.outcomes) credit_ += is_untried(outcome) ? -1 : 0.5;
+    for (const Outcome& outcome : ended.outcomes) claim_size_bound_ += is_untried(outcome) ? -1 : 0.5;
     const std::size_t first = done.settlements.size();
     judges_[route].judge(ended, zero, done);
     if (!ages_ || !routes_[route].max_age) continue;
@@ -232,14 +234,14 @@ void Dispatcher::collect_from(std::size_t route, Timestamp zero, Outcomes& done)
 }
 
 bool Dispatcher::deliver(Duration wait) {
-  if (!beside_) return false;
-  const Window::Turn turn = windows_[*beside_].deliver(wait);
-  if (turn.has_news && options_.on_outcomes) options_.on_outcomes();
+  if (!async_route_) return false;
+  const Window::Turn turn = windows_[*async_route_].deliver(wait);
+  if (turn.must_wake_worker && options_.on_outcomes) options_.on_outcomes();
   return turn.goes_on;
 }
 
 std::optional<Duration> Dispatcher::step_due_in() {
-  const std::optional<Duration> due = beside_ ? windows_[*beside_].next_step() : std::nullopt;
+  const std::optional<Duration> due = async_route_ ? windows_[*async_route_].next_step() : std::nullopt;
   return due ? std::optional(std::max(Duration{0}, *due - options_.stopwatch())) : std::nullopt;
 }
 

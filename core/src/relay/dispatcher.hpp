@@ -1,6 +1,5 @@
 #pragma once
-// The dispatcher stands between the store and a relay's routes: it sizes claims, puts their events into the routes'
-// windows, and returns settlements.
+// The part of a relay between the store and the routes.
 
 #include <deque>
 
@@ -10,8 +9,17 @@
 
 namespace waybill {
 
-/// A dispatcher never uses the store. Thread-compatible, but one other thread at a time may call deliver(), and any
-/// may call request_stop(), interrupt() and the const methods.
+/// Sizes each claim by what the routes can take (admit()), puts the claimed events into the routes' windows (take()),
+/// and turns their outcomes into settlements (collect()). It never uses the store, so the same code serves a Relay and
+/// a subscription, which keep their state in different tables.
+///
+/// It delivers in one of two ways. Synchronously, take() runs the transports itself, and returns when all events have
+/// an outcome. Asynchronously, take() only fills the window, and another thread calls deliver() while further steps
+/// claim and record. Subscriptions always work asynchronously. A relay does so if it has RelayOptions::on_work and
+/// exactly one transport, and either that transport has a sender or RelayOptions::overlap is set.
+///
+/// Thread-compatible, but one other thread at a time may call deliver(), and any thread may call request_stop(),
+/// interrupt() and the const methods.
 class Dispatcher {
  public:
   using Passes = std::vector<Gate::Pass>;    ///< The list has one element for each route.
@@ -26,15 +34,16 @@ class Dispatcher {
 
   /// Narrows a claim to the routes that accept events now, and its limit to the most that one of them accepts.
   [[nodiscard]] Passes admit(ClaimRequest& request, Timestamp now);
-  /// Takes at least one event. Without a window beside(), it delivers them, and adds a settlement for each to `done`,
-  /// which must be empty. Otherwise it adds only releases and expiries, and returns whether to call deliver().
+  /// Takes the events of a claim, of which there must be at least one. `done` must be empty. Synchronous delivery adds
+  /// a settlement for each event to `done`. Asynchronous delivery adds settlements only for events that are released or
+  /// too old, and returns whether the caller must have deliver() called.
   [[nodiscard]] bool take(std::vector<Event> claimed, Passes passes, Timestamp now, Outcomes& done);
 
-  /// Returns the window that delivers beside the steps, or nullptr.
-  [[nodiscard]] RouteWindow* beside() noexcept { return beside_ ? &windows_[*beside_] : nullptr; }
-  /// Returns how many events that window holds.
-  [[nodiscard]] std::size_t held() { return beside_ ? beside()->window().load().held() : 0; }
-  /// Adds a settlement for each event of it that has ended.
+  /// Returns the window that is delivered asynchronously, beside the steps, or nullptr if delivery is synchronous.
+  [[nodiscard]] RouteWindow* beside() noexcept { return async_route_ ? &windows_[*async_route_] : nullptr; }
+  /// Returns how many events the asynchronous window holds.
+  [[nodiscard]] std::size_t held() { return async_route_ ? beside()->window().load().held() : 0; }
+  /// Adds a settlement for each event that has ended in the asynchronous window.
   void collect(Timestamp now, Outcomes& done);
   // As in Relay.
   [[nodiscard]] bool deliver(Duration wait);
@@ -56,34 +65,37 @@ class Dispatcher {
   [[nodiscard]] std::string_view name_of(std::size_t route) const;
 
  private:
-  [[nodiscard]] bool is_delivering() { return beside_ && beside()->window().is_delivering(); }
+  [[nodiscard]] bool is_delivering() { return async_route_ && beside()->window().is_delivering(); }
   [[nodiscard]] std::vector<std::vector<Event>> split(std::vector<Event> claimed, Outcomes& done);
   void release(const Event& event, Outcomes& done);
   void watch_clock(Timestamp now);
   /// Takes out the events that are older than the route's max_age, and cancels them.
   void cancel_too_old(std::size_t route, std::vector<Event>& events, Timestamp now, Outcomes& done);
-  /// Returns whether the claim must be released untried, because it has a suspect that would not go alone.
-  [[nodiscard]] bool has_suspect_in_company(const std::vector<std::vector<Event>>& by_route, std::size_t claimed,
-                                            Passes& passes, Timestamp now);
+  /// Returns whether the whole claim must be released unsent, because one of its events may crash the relay (see
+  /// is_suspect()) and would not be delivered alone.
+  [[nodiscard]] bool must_release_to_isolate_suspect(const std::vector<std::vector<Event>>& by_route,
+                                                     std::size_t claimed, Passes& passes, Timestamp now);
+  /// Raises each event's limit of attempts to that of the route's retry policy, if the event has the column's default.
   void set_attempts(const Route& route, std::vector<Event>& events) const;
   void collect_from(std::size_t route, Timestamp zero, Outcomes& done);
 
   std::vector<Route> routes_;
   RelayOptions options_;
-  /// A claim takes no more events than this. One that is released untried is written twice for nothing, and the next
-  /// claim would often do the same. It costs 1, and each try earns a half, so at most a third of the claims are wasted.
-  double credit_;
+  /// An upper bound on the size of the next claim. An event that is claimed and then released unsent costs two writes
+  /// for nothing, and the next claim would often do the same. So each such event lowers the bound by 1, and each event
+  /// that is sent raises it by a half. In the long run, at most a third of the claimed events are wasted.
+  double claim_size_bound_;
   std::function<double()> random_;
   LogSink log_;
   Clock store_clock_;
   std::vector<std::int32_t> default_attempts_;  ///< See StoreTraits.
   std::optional<AgeLimit> ages_;                ///< It is set if a route has a max_age.
   StopRequest stop_;
-  bool was_held_{false};             ///< RelayOptions::may_deliver has forbidden the last claim.
-  std::deque<Judge> judges_;         ///< There is one for each route.
-  std::deque<RouteWindow> windows_;  ///< There is one for each route.
-  std::optional<std::size_t> beside_;
-  std::size_t turn_{0};  ///< The turn decides which route's batch goes first.
+  bool was_held_{false};                    ///< RelayOptions::may_deliver has forbidden the last claim.
+  std::deque<Judge> judges_;                ///< There is one for each route.
+  std::deque<RouteWindow> windows_;         ///< There is one for each route.
+  std::optional<std::size_t> async_route_;  ///< The index of the route that is delivered asynchronously.
+  std::size_t turn_{0};                     ///< The turn decides which route's batch goes first.
 };
 
 }  // namespace waybill

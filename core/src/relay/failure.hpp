@@ -1,5 +1,5 @@
 #pragma once
-// The kinds of events and outcomes that the relay tells apart.
+// Predicates that classify events and outcomes for the relay. The flags of an Outcome are explained in transport.hpp.
 
 #include "waybill/transport.hpp"
 
@@ -7,7 +7,7 @@ namespace waybill {
 
 /// This reason is recorded for the attempt that a lease costs when it runs out.
 inline constexpr std::string_view kLeaseExpired = "lease expired";
-/// Where no limit of attempts can be raised, these four waits have to span three days.
+/// The retry policy for a store that can't raise an event's limit of five attempts. Its four delays span three days.
 inline constexpr std::string_view kRetryOfFiveAttempts = "10s,10m,6h,3d";
 
 /// Returns whether a claimed event has failed before.
@@ -24,13 +24,14 @@ inline constexpr std::string_view kRetryOfFiveAttempts = "10s,10m,6h,3d";
   return outcome.kind == Outcome::Kind::retry || outcome.kind == Outcome::Kind::rejected;
 }
 
-/// Returns whether the endpoint was unavailable, but perhaps only for this event.
+/// Returns whether the endpoint was unavailable, but perhaps only for this event, as with HTTP 429, 502 or a timeout.
 [[nodiscard]] inline bool may_concern_event(const Outcome& outcome) noexcept {
   return outcome.kind == Outcome::Kind::unavailable && (outcome.in_doubt || outcome.never_counts);
 }
 
-/// Returns whether the outcome is a failed attempt unless the endpoint is down.
-[[nodiscard]] inline bool is_doubtful(const Outcome& outcome) noexcept {
+/// Returns whether the outcome, such as a 502 or a timeout, costs an attempt unless the endpoint turns out to be down.
+/// A 429 is not among these, because it never costs one.
+[[nodiscard]] inline bool is_ambiguous_failure(const Outcome& outcome) noexcept {
   return may_concern_event(outcome) && !outcome.never_counts;
 }
 
@@ -39,6 +40,7 @@ inline constexpr std::string_view kRetryOfFiveAttempts = "10s,10m,6h,3d";
   return outcome.kind == Outcome::Kind::not_attempted && outcome.retry_after;
 }
 
+/// Returns whether the event goes back to the store unsent, with its due time unchanged.
 [[nodiscard]] inline bool is_untried(const Outcome& outcome) noexcept {
   return outcome.kind == Outcome::Kind::not_attempted && !outcome.retry_after;
 }

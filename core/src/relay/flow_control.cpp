@@ -1,3 +1,5 @@
+// The rules, and the path of an event that gets a 429, are at the top of flow_control.hpp.
+
 #include "relay/flow_control.hpp"
 
 #include <algorithm>
@@ -12,18 +14,18 @@ using namespace flow_constants;
 using Seconds = std::chrono::duration<double>;
 using Kind = Outcome::Kind;
 
-/// Returns whether the policy sets the event's limit of attempts, so that they count only with a witness: another event
-/// that has arrived since its last failure.
-bool needs_witness(const Event& event, const FlowSettings& settings) {
+/// Returns whether a repeated failure costs this event an attempt only if another event was delivered in between. That
+/// is so if the event's limit of attempts is the retry policy's, and not one that its producer has chosen.
+bool needs_success_between_failures(const Event& event, const FlowSettings& settings) {
   return settings.probing.while_suspect && settings.retry != nullptr &&
          event.max_retry_count == settings.retry->attempts();
 }
 
 bool is_proven_bad(const Event& event, const FlowSettings& settings) {
-  return needs_witness(event, settings) && event.retry_count >= kAttemptsAsProof;
+  return needs_success_between_failures(event, settings) && event.retry_count >= kAttemptsThatProveBad;
 }
 
-/// Without a preset, one refusal is enough.
+/// Returns whether this one outcome pauses the endpoint: it can't be reached, or it refuses and there is no preset.
 bool pauses_at_once(const Outcome& outcome, const FlowSettings& settings) {
   return outcome.kind == Kind::unavailable &&
          (!outcome.in_doubt || (outcome.never_counts && !settings.probing.in_proportion));
@@ -43,7 +45,8 @@ std::size_t FlowControl::most_events(Timestamp now) const noexcept {
 }
 
 bool FlowControl::holds_retries(const FlowSettings& settings) const noexcept {
-  return (settings.probing.while_failing && (streak_ >= kStreak || (is_run_noted_ && is_failing()))) ||
+  return (settings.probing.while_failing &&
+          (failure_streak_ >= kLongFailureStreak || (is_run_noted_ && is_failing()))) ||
          (settings.probing.in_proportion && down_since_ && !is_unreachable());
 }
 
@@ -66,7 +69,8 @@ std::size_t FlowControl::take_share_of_retries(std::size_t slots, std::size_t he
   return quarter - std::min(quarter, held) + std::exchange(room_for_retries_, 0);
 }
 
-// A receiver that is far behind answers nothing in time, so there is no delivery by which its queue would show.
+// A receiver that is far behind answers nothing in time, so no delivery can reveal its queue. Long streaks of timeouts
+// therefore lower the concurrency too.
 std::size_t FlowControl::concurrency() const noexcept {
   std::size_t most = concurrency_ == kNoLimit ? kUnlimited : static_cast<std::size_t>(concurrency_);
   if (timeouts_ / kRoundsOfTimeouts > slots_) most = std::min(most, kRoundsOfTimeouts * slots_ * slots_ / timeouts_);
@@ -82,22 +86,23 @@ std::size_t FlowControl::begins_within(Duration time) const noexcept {
   return rate_ == kNoLimit ? kUnlimited : 1 + static_cast<std::size_t>(rate_ * Seconds{time}.count());
 }
 
-// Only its own failures count: the run that it has adopted may be that of the relay which is refused.
+// Only this relay's own failures count. A run adopted from the store may be that of another relay, which alone fails.
 bool FlowControl::gives_way(Timestamp now, const FlowSettings& settings) const noexcept {
-  return (down_since_ && most_events(now) == 0) || ((down_since_ || streak_ >= kStreak) && next_round(now, settings));
+  return (down_since_ && most_events(now) == 0) ||
+         ((down_since_ || failure_streak_ >= kLongFailureStreak) && next_round(now, settings));
 }
 
 // What happens
 
 void FlowControl::begin(const Event& event, bool is_alone, Timestamp now, const FlowSettings& settings) noexcept {
   idle_since_.reset();
-  if (is_alone) unqueued_ = Duration::max();
+  if (is_alone) fastest_since_idle_ = Duration::max();
   if (is_alone && down_since_) slow_start_ = 1;
-  if (is_alone) slow_start_until_ = now + kLately;
+  if (is_alone) slow_start_until_ = now + kShortestOutage;
   if (is_probed()) probe_until_ = now + (is_unreachable() ? kLongestProbe : settings.pauses.first_pause);
   if (is_retry(event) && holds_retries(settings)) next_round_ = now + pause(now, settings);
   if (rate_ != kNoLimit)
-    next_begin_ = std::max(next_begin_, now - kSlackOfPace) + std::chrono::ceil<Duration>(Seconds{1 / rate_});
+    next_begin_ = std::max(next_begin_, now - kPacingSlack) + std::chrono::ceil<Duration>(Seconds{1 / rate_});
 }
 
 void FlowControl::cancel(const Try& tried) noexcept {
@@ -114,7 +119,8 @@ void FlowControl::record(const Event& event, const Outcome& outcome, const Try& 
     open_gap(tried, now);
   } else {
     fastest_ = std::min(fastest_, now.time - tried.begun.time);
-    close_gap(is_retry(event) || is_probed() || (doubts_ >= kStreak && timeouts_ == 0), tried, now);
+    close_gap(is_retry(event) || is_probed() || (ambiguous_failures_ >= kLongFailureStreak && timeouts_ == 0), tried,
+              now);
     note_answer(tried, now);
   }
   if (outcome.kind == Kind::delivered)
@@ -125,7 +131,7 @@ void FlowControl::record(const Event& event, const Outcome& outcome, const Try& 
 
 void FlowControl::note_answer(const Try& tried, Moment now) noexcept {
   // An answer to an earlier request does not take back what the endpoint has said since.
-  if (tried.begun.number < paused_at_ && probes_ != Probes::of_doubtful) return;
+  if (tried.begun.number < paused_at_ && probes_ != Probes::after_ambiguous_failure) return;
   if (is_probed() || (ramp_ != kUnlimited && tried.begun.number > ramped_at_)) {
     ramp_ = is_probed() ? 2 : 2 * ramp_ < kRampEnd ? 2 * ramp_ : kUnlimited;
     ramped_at_ = now.number;
@@ -139,83 +145,89 @@ void FlowControl::end_pause() noexcept {
   probes_ = Probes::none;
   pause_ = 0s;
   pause_end_ = probe_until_ = retry_after_end_ = {};
-  paused_at_ = doubts_ = doubts_for_pause_ = 0;
+  paused_at_ = ambiguous_failures_ = pause_threshold_ = 0;
 }
 
 void FlowControl::note_delivery(const Event& event, const Try& tried, Moment now, const FlowSettings& settings) {
   const Duration took = now.time - tried.begun.time;
   deliveries_ = recent_deliveries(now.time) + 1;
   delivered_ = now;
-  unqueued_ = std::min(unqueued_, took);
-  if (!has_queued(tried, settings) || took <= 2 * unqueued_)
+  fastest_since_idle_ = std::min(fastest_since_idle_, took);
+  if (!has_queued(tried, settings) || took <= 2 * fastest_since_idle_)
     raise_limits(tried, now.time);
   else if (tried.begun.number > concurrency_cut_at_)
     cut_concurrency(tried.load, "queueing", now);
   latest_begun_ = std::max(latest_begun_, tried.begun.time);
   if (is_retry(event)) room_for_retries_ += 2;
-  if (!refused_.empty() && refused_.erase(event.id) != 0) refused_arrived_at_ = now.number;
+  if (!refused_.empty() && refused_.erase(event.id) != 0) refused_delivered_at_ = now.number;
   end_run(is_run_noted_ ? now.time + 1us : emptied_at_);  // A test's clock may not have moved since the run began.
 }
 
 void FlowControl::note_failure(const Event& event, const Outcome& outcome, const Try& tried, Moment now,
                                const FlowSettings& settings, std::optional<FailureWeight> weight) {
-  const bool is_own = may_concern_event(outcome) && remember(event, outcome, tried.is_paced ? now : tried.begun,
-                                                             now.time - tried.begun.time >= kLately);
+  const bool is_event_specific =
+      may_concern_event(outcome) &&
+      track_refusal(event, outcome, tried.is_paced ? now : tried.begun, now.time - tried.begun.time >= kShortestOutage);
   const bool has_timed_out = settings.timeout > 0s && now.time - tried.begun.time > settings.timeout / 2;
   if (is_failed_attempt(outcome) && !has_timed_out) raise_limits(tried, now.time);
   if (outcome.overloaded && retry_after_of(outcome) <= kLongestRetryAfterOfRate)
-    note_overload(is_own ? repeats_of(event) : 0, tried, now);
+    note_overload(is_event_specific ? repeats_of(event) : 0, tried, now);
   // A queue that has outgrown the timeout shows no more, but must still be given the time to shrink.
   const bool is_still_behind = concurrency_ != kNoLimit && delivered_.number < tried.begun.number;
   if (has_timed_out && (is_still_behind || has_queued(tried, settings)) && tried.begun.number > concurrency_cut_at_)
     cut_concurrency(tried.load, "queueing", now);
-  if (pauses_at_once(outcome, settings) && !is_own) {
-    begin_pause(outcome.never_counts ? Probes::of_refusing : Probes::of_unreachable, outcome, tried, now, settings);
+  if (pauses_at_once(outcome, settings) && !is_event_specific) {
+    begin_pause(outcome.never_counts ? Probes::after_refusal : Probes::after_unreachable, outcome, tried, now,
+                settings);
     if (!outcome.never_counts) return;
   }
   if (!weight) weight = weigh(event, outcome, settings);
+  // The failure says nothing about the endpoint if another event was delivered meanwhile, or this one is known as bad.
   if (delivered_.number > tried.begun.number || weight == FailureWeight::none) return;
 
-  if (streak_++ == 0) streak_since_ = now.time;
+  if (failure_streak_++ == 0) streak_since_ = now.time;
   timeouts_ += has_timed_out ? 1 : 0;
   failed_at_ = now.time;
-  if (outcome.kind == Kind::unavailable && !pauses_at_once(outcome, settings) && !is_own &&
+  if (outcome.kind == Kind::unavailable && !pauses_at_once(outcome, settings) && !is_event_specific &&
       weight == FailureWeight::full)
-    count_doubt(event, outcome, tried, now, settings);
-  if (is_failed_attempt(outcome) || (is_doubtful(outcome) && !down_since_))
+    count_ambiguous_failure(event, outcome, tried, now, settings);
+  if (is_failed_attempt(outcome) || (is_ambiguous_failure(outcome) && !down_since_))
     extend_run(event, outcome, *weight, now.time);
   next_round_ = now.time + pause(now.time, settings);
 }
 
-/// Returns whether the failure is the event's own, because it has had it before while others arrived.
-/// The events of one batch count as arriving after it.
-bool FlowControl::remember(const Event& event, const Outcome& outcome, Moment now, bool is_slow) {
+bool FlowControl::track_refusal(const Event& event, const Outcome& outcome, Moment now, bool is_slow) {
   if (refused_.size() == kMostRefused) refused_.clear();  // Those that were cancelled would stay for ever.
-  const auto [found, is_first] = refused_.try_emplace(event.id, Refused{now.number});
-  Refused& refused = found->second;
+  const auto [found, is_first] = refused_.try_emplace(event.id, RefusedEvent{now.number});
+  RefusedEvent& refused = found->second;
   const std::uint64_t before = std::exchange(refused.at, now.number);
   refused.not_before = {};
-  refused.steps_back = ++refused.failures == refused.patience || is_slow;
-  if (refused.failures == refused.patience) refused.patience *= kProbesOfEvent;
+  refused.is_deferred = ++refused.failures == refused.defer_at_failures || is_slow;
+  if (refused.failures == refused.defer_at_failures) refused.defer_at_failures *= kProbesOfEvent;
   const bool is_alone = std::exchange(refused.outages, outages_) == outages_;
-  // An overload that has let another refused event through is not this one's alone.
-  if (is_first || (outcome.overloaded && refused_arrived_at_ > before)) return false;
-  // An idle endpoint is no reason to take a refusal for an outage again. A doubtful failure would cost an attempt.
-  const bool is_own = delivered_.number > before || (outcome.never_counts && refused.repeats > 0 && is_alone);
-  refused.repeats += is_own ? 1 : 0;
-  return is_own;
+  // If another refused event has been delivered since, the overload hits events by chance, and not this one alone.
+  if (is_first || (outcome.overloaded && refused_delivered_at_ > before)) return false;
+  // If nothing else was sent, an event that was already refused alone is still taken to be. That applies only to
+  // refusals that cost no attempt, since any other failure would then be counted against the event.
+  const bool is_event_specific =
+      delivered_.number > before || (outcome.never_counts && refused.repeats > 0 && is_alone);
+  refused.repeats += is_event_specific ? 1 : 0;
+  return is_event_specific;
 }
 
-void FlowControl::count_doubt(const Event& event, const Outcome& outcome, const Try& tried, Moment now,
-                              const FlowSettings& settings) {
-  if (++doubts_ < kStreak && delivered_.number != 0 && now.time - delivered_.time < kLately) return;
-  if (!settings.probing.in_proportion) return begin_pause(Probes::of_doubtful, outcome, tried, now, settings);
-  // The probes of a destination that is down count as outages, and its other failures don't.
+void FlowControl::count_ambiguous_failure(const Event& event, const Outcome& outcome, const Try& tried, Moment now,
+                                          const FlowSettings& settings) {
+  if (++ambiguous_failures_ < kLongFailureStreak && delivered_.number != 0 &&
+      now.time - delivered_.time < kShortestOutage)
+    return;
+  if (!settings.probing.in_proportion)
+    return begin_pause(Probes::after_ambiguous_failure, outcome, tried, now, settings);
+  // While the endpoint is down, only a failed probe counts as a further outage.
   if (!down_since_ || tried.begun.time >= next_round_ || tried.load == 1) go_down(now.time);
   if (outcome.retry_after)
     retry_after_end_ = std::max(retry_after_end_, refused_[event.id].not_before = now.time + retry_after_of(outcome));
-  if (!outcome.never_counts || doubts_ < std::max(kStreak, doubts_for_pause_)) return;
-  doubts_for_pause_ = std::min(kRoundGrowth * doubts_, doubts_ + kLargestRound);
+  if (!outcome.never_counts || ambiguous_failures_ < std::max(kLongFailureStreak, pause_threshold_)) return;
+  pause_threshold_ = std::min(kRoundGrowth * ambiguous_failures_, ambiguous_failures_ + kLargestRound);
   pause_end_ = std::max(now.time + pause(now.time, settings), retry_after_end_);
   paused_at_ = now.number;
 }
@@ -228,14 +240,14 @@ void FlowControl::go_down(Timestamp now) noexcept {
 
 void FlowControl::begin_pause(Probes probes, const Outcome& outcome, const Try& tried, Moment now,
                               const FlowSettings& settings) {
-  // What was under way when the pause began brings at most a longer Retry-After.
+  // A request that was under way when the pause began starts no new pause. Only its Retry-After can extend this one.
   if (tried.begun.number > paused_at_) {
     go_down(now.time);
     const BreakerOptions& pauses = settings.pauses;
     if (!settings.probing.in_proportion || pauses.always_doubles)
       pause_ = std::min(is_probed() ? 2 * pause_ : pauses.first_pause, pauses.max_pause);
     else  // The probe may have been refused for itself, so new events wait only briefly. Retries wait for their round.
-      pause_ = probes == Probes::of_refusing ? pauses.first_pause : pause(now.time, settings);
+      pause_ = probes == Probes::after_refusal ? pauses.first_pause : pause(now.time, settings);
     probes_ = probes;
     pause_end_ = now.time + pause_;
     paused_at_ = now.number;
@@ -246,16 +258,16 @@ void FlowControl::begin_pause(Probes probes, const Outcome& outcome, const Try& 
 
 Duration FlowControl::pause(Timestamp now, const FlowSettings& settings) const noexcept {
   const Duration trouble = has_failed_last() || run_ ? now - down_since_.value_or(streak_since_) : 0s;
-  return std::min(std::max(trouble / kTroublePerPause, settings.pauses.first_pause), settings.pauses.max_pause);
+  return std::min(std::max(trouble / kOutageToPauseRatio, settings.pauses.first_pause), settings.pauses.max_pause);
 }
 
 void FlowControl::note_claim(Timestamp now, const FlowSettings& settings) noexcept {
   if (!down_since_ || now < std::max(next_try(settings), probe_until_)) return;
-  if (now - idle_since_.emplace(idle_since_.value_or(now)) >= kDownLapses) end_pause();
+  if (now - idle_since_.emplace(idle_since_.value_or(now)) >= kDownExpiresAfter) end_pause();
 }
 
 std::optional<Timestamp> FlowControl::lapses_at() const noexcept {
-  return idle_since_ ? std::optional(*idle_since_ + kDownLapses) : std::nullopt;
+  return idle_since_ ? std::optional(*idle_since_ + kDownExpiresAfter) : std::nullopt;
 }
 
 void FlowControl::try_now(Timestamp now) noexcept {
@@ -277,18 +289,20 @@ double FlowControl::highest_rate(const Try& tried) const noexcept {
   return static_cast<double>(tried.slots) / Seconds{std::max<Duration>(fastest_, 100us)}.count();
 }
 
-// A limit for the whole endpoint refuses any event by chance, and so rarely the same one three times. Such an event is
-// refused for itself, as by a limit for its customer, and shows that the cut for it was in vain.
+// A limit for the whole endpoint refuses events by chance, and so rarely the same one three times. An event that is
+// refused so often has a limit of its own, such as its customer's. The cut that it caused is then undone.
 void FlowControl::note_overload(unsigned repeats, const Try& tried, Moment now) noexcept {
   if (!tried.is_paced || delivered_.number == 0) return;
-  if (repeats > 1) rate_ /= kCut;
+  if (repeats > 1) rate_ /= kDecreaseFactor;
   if (repeats == 0 && tried.begun.number > rate_cut_at_ && delivered_.number > rate_cut_at_) {
     const double recent = recent_deliveries(now.time);
-    const double cut = std::min(kCut * std::min(rate_, highest_rate(tried)), std::max(kLeastFirstRate, 2 * recent));
-    rate_ = std::max({cut, std::min(rate_, kCut * recent), kLowestRate});
+    const double cut =
+        std::min(kDecreaseFactor * std::min(rate_, highest_rate(tried)), std::max(kLeastFirstRate, 2 * recent));
+    rate_ = std::max({cut, std::min(rate_, kDecreaseFactor * recent), kLowestRate});
     rate_cut_at_ = now.number;
   }
-  if (rate_ >= highest_rate(tried) || now.time - delivered_.time > kRateLapses + 2 * fastest_) rate_ = kNoLimit;
+  if (rate_ >= highest_rate(tried) || now.time - delivered_.time > kRateLimitExpiresAfter + 2 * fastest_)
+    rate_ = kNoLimit;
 }
 
 /// Returns about how many there were in the last second.
@@ -297,7 +311,7 @@ double FlowControl::recent_deliveries(Timestamp now) const noexcept {
 }
 
 void FlowControl::cut_concurrency(std::size_t load, const char* reason, Moment now) noexcept {
-  concurrency_ = std::max(1.0, kCut * std::min(concurrency_, static_cast<double>(load)));
+  concurrency_ = std::max(1.0, kDecreaseFactor * std::min(concurrency_, static_cast<double>(load)));
   concurrency_cut_at_ = now.number;
   concurrency_reason_ = reason;
 }
@@ -306,7 +320,8 @@ void FlowControl::raise_limits(const Try& tried, Timestamp now) noexcept {
   if (rate_ == kNoLimit && concurrency_ == kNoLimit) return;
   const double most = kGrowthOfRound / static_cast<double>(tried.load);
   rate_ *= 1 + std::min(most, std::clamp(kGrowthOfRate / rate_, kLeastGrowth, kMostGrowth));
-  if (now >= level_until_) concurrency_ += std::max(kLeastRise, concurrency_ * std::min(most, kGrowth));
+  if (now >= concurrency_frozen_until_)
+    concurrency_ += std::max(kLeastRise, concurrency_ * std::min(most, kGrowthOfConcurrency));
   if (rate_ >= highest_rate(tried)) rate_ = kNoLimit;
   if (concurrency_ >= static_cast<double>(tried.slots)) concurrency_ = kNoLimit;
 }
@@ -315,7 +330,7 @@ void FlowControl::raise_limits(const Try& tried, Timestamp now) noexcept {
 // crashed, or a batch was too large for the link. Events that hang look the same, but get no answer afterwards.
 
 bool FlowControl::has_just_recovered(Timestamp now) const noexcept {
-  return last_gap_.length > 0s && now - last_gap_.ended < kLately + kRoundsOfRecovery * fastest_;
+  return last_gap_.length > 0s && now - last_gap_.ended < kShortestOutage + kRoundsOfRecovery * fastest_;
 }
 
 void FlowControl::open_gap(const Try& tried, Moment now) noexcept {
@@ -328,12 +343,13 @@ void FlowControl::close_gap(bool shows_outage, const Try& tried, Moment now) noe
   if (gap_ && tried.begun.number > gap_->begun.number) {
     gap_->length += now.time - gap_->begun.time;
     gap_->ended = now.time;
-    if ((streak_ > 1 || is_probed()) && tried.begun.time - gap_->begun.time >= kLately) last_gap_ = *gap_;
+    if ((failure_streak_ > 1 || is_probed()) && tried.begun.time - gap_->begun.time >= kShortestOutage)
+      last_gap_ = *gap_;
     gap_.reset();
   }
   if (last_gap_.load < 2 || !shows_outage || !has_just_recovered(now.time)) return;
   cut_concurrency(std::exchange(last_gap_.load, 0), "outage", now);
-  level_until_ = now.time + std::min(kLevelPerOutage * last_gap_.length, kLongestLevel);
+  concurrency_frozen_until_ = now.time + std::min(kFreezeToOutageRatio * last_gap_.length, kLongestFreeze);
 }
 
 void FlowControl::add_limits(const std::string& endpoint, std::vector<EndpointLimit>& limits) const {
@@ -345,30 +361,34 @@ void FlowControl::add_limits(const std::string& endpoint, std::vector<EndpointLi
 
 // What a failure costs
 
-// A claim overwrites the time of the last try, but keeps the due time that followed from it.
-bool FlowControl::has_witness(const Event& event, const Outcome& outcome, const FlowSettings& settings) const {
+// The claim has overwritten the time of the last attempt, so that time is worked out from the due time and the delay.
+bool FlowControl::has_success_since_last_failure(const Event& event, const Outcome& outcome,
+                                                 const FlowSettings& settings) const {
   if (!event.fail_reason || !event.next_retry_time) return false;
   const Duration delay = std::max(settings.retry->delay(event.retry_count, 1), outcome.retry_after.value_or(0s));
   return delivered_at() >= *event.next_retry_time + settings.clock_offset - delay;
 }
 
-// Three bad events in a quiet hour are no outage, and one that is proven bad would be a probe all night.
+// Events that have failed while others were delivered weigh less, so that three bad events in a quiet hour don't look
+// like an outage. An event that is proven bad has no weight, or it would be sent as a probe all night.
 FailureWeight FlowControl::weigh(const Event& event, const Outcome& outcome, const FlowSettings& settings) const {
-  if (!needs_witness(event, settings)) return FailureWeight::full;
+  if (!needs_success_between_failures(event, settings)) return FailureWeight::full;
   if (is_proven_bad(event, settings)) return FailureWeight::none;
-  return event.retry_count > 1 || has_witness(event, outcome, settings) ? FailureWeight::light : FailureWeight::full;
+  return event.retry_count > 1 || has_success_since_last_failure(event, outcome, settings) ? FailureWeight::light
+                                                                                           : FailureWeight::full;
 }
 
 std::int32_t FlowControl::attempts_for(const Event& event, const Outcome& outcome, bool was_failing,
                                        const FlowSettings& settings) const {
-  if (!needs_witness(event, settings) || is_proven_bad(event, settings)) return was_failing ? 0 : 1;
-  if (has_witness(event, outcome, settings)) return 1;
+  if (!needs_success_between_failures(event, settings) || is_proven_bad(event, settings)) return was_failing ? 0 : 1;
+  if (has_success_since_last_failure(event, outcome, settings)) return 1;
   if (was_failing) return 0;
   if (event.retry_count == 0) return 1;
-  // No witness may ever come, as for the first event of the only aggregate. It must not block that for ever.
-  const bool has_had_its_time =
+  // No other event may ever be delivered, as when this is the first event of the only aggregate. So that it does not
+  // block its aggregate for ever, it loses all its attempts once it has failed for the whole time of the policy.
+  const bool has_outlasted_policy =
       run_ && !is_failing() && std::chrono::hours{run_->hours} > settings.retry->total_delay();
-  return has_had_its_time ? event.max_retry_count - event.retry_count : 0;
+  return has_outlasted_policy ? event.max_retry_count - event.retry_count : 0;
 }
 
 unsigned FlowControl::repeats_of(const Event& event) const {
@@ -387,15 +407,15 @@ std::optional<Duration> FlowControl::wait_of(const Event& event, const Outcome& 
   const bool is_kept_here =
       pauses_at_once(outcome, settings) || (found != refused_.end() && found->second.not_before != Timestamp{});
   const Duration retry_after = is_kept_here ? 0s : retry_after_of(outcome);
-  // Without a preset, it keeps its place, and so is the next probe. Now and then it misses one, which is a write.
+  // Without a preset, the event keeps its due time and so is the next probe, unless it is deferred to let another try.
   if (outcome.kind == Kind::unavailable && !settings.probing.in_proportion) {
-    if (found == refused_.end() || !found->second.steps_back) return std::nullopt;
+    if (found == refused_.end() || !found->second.is_deferred) return std::nullopt;
     const Duration pause = std::min(std::max(pause_, settings.pauses.first_pause), settings.pauses.max_pause);
-    return std::max(retry_after, pause + std::min(pause, kDownLapses / 2));
+    return std::max(retry_after, pause + std::min(pause, kDownExpiresAfter / 2));
   }
-  if (!needs_witness(event, settings))
+  if (!needs_success_between_failures(event, settings))
     return std::max(retry_after, std::min(settings.retry->delay(1, 0), kLongestFreeDelay));
-  return std::max(retry_after, settings.retry->delay(std::min(event.retry_count, kAttemptsAsProof - 1), 0));
+  return std::max(retry_after, settings.retry->delay(std::min(event.retry_count, kAttemptsThatProveBad - 1), 0));
 }
 
 // The run of failures
@@ -440,7 +460,7 @@ void FlowControl::end_run(std::optional<Timestamp> emptied_at) noexcept {
   first_failed_ = {};
   has_failed_retry_ = is_run_noted_ = false;
   next_round_ = {};
-  if (emptied_at) streak_ = timeouts_ = 0;
+  if (emptied_at) failure_streak_ = timeouts_ = 0;
 }
 
 // Views

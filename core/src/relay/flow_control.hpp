@@ -1,22 +1,54 @@
 #pragma once
-// All that a relay knows of one endpoint, and all decisions about it. An endpoint is an address, a topic or a handler.
-// A destination as a whole is one too. docs/concepts/retries.md says what users see of this.
+// Flow control: how a relay fits its sending to a receiver that fails or is overloaded, and what a failure costs the
+// event. docs/concepts/retries.md says what users see of this.
 //
-// A failure rarely says whose fault it is, so no rule here asks that. They go by what else has happened:
+// The problem is that a failure rarely says whose fault it is. A 502 or a timeout can mean that the receiver is down,
+// or that this one event upsets it. A 429 can apply to all requests, or to one customer's. A plain circuit breaker
+// always blames the receiver, so a few bad events hold up all good ones. Plain retries always blame the event, so a
+// long outage makes good events dead. The rules here go by what has happened to other events in the meantime:
 //
-//  1. An answer concerns its own event first. The event waits for its retry delay or its Retry-After, and an event that
-//     was never tried does not wait for it. So bad events in any number cost good ones only their own first tries.
-//  2. Only an endpoint that says so holds back new events. If it can't be reached, it is probed with one event after
-//     each pause. If it refuses 16 events in a row (429, 401, a redirect), it gets a pause, and then a larger round.
-//  3. Retries get a quarter of the slots, and each that arrives makes room for two more. After 16 failures in a row,
-//     or while the endpoint is down, a few of them go after each pause. One delivery releases all.
-//  4. Two limits adapt, as a sender's window does in TCP. A sign of overload cuts one of them, once for each round
-//     trip, and each answer raises both a little. The rate is cut when the endpoint says that it is overloaded. The
-//     concurrency is cut when requests queue up there, or when raising the load has brought it down.
-//  5. A failure costs an attempt if it is the event's first, or if another event has arrived since its last one. So an
-//     outage kills nothing, and a bad event dies.
+//  1. A failure first delays only its own event, by the retry delay or the Retry-After. Events that were never tried do
+//     not wait for it.
+//  2. New events are held back only if the endpoint can't be reached, or refuses them (429, 401, a redirect). An
+//     unreachable endpoint is probed with one event after each pause. After 16 refusals in a row there is a pause, and
+//     then a larger round of events is tried.
+//  3. Retries get a quarter of the slots, and each successful retry makes room for two more. After 16 failures in a
+//     row, or while the endpoint is down, only a few retries are sent after each pause. One delivery releases all of
+//     them.
+//  4. Two limits adapt, like the congestion window of TCP: overload cuts a limit, at most once for each round trip, and
+//     answers raise it gradually. The rate is cut when the endpoint says that it is overloaded. The concurrency is cut
+//     when requests queue up there, or when raising the load has brought the endpoint down.
+//  5. A failure costs an attempt if it is the event's first, or if another event was delivered since the event last
+//     failed. So an outage makes no event dead, while a bad event still runs out of attempts.
 //
-// The released conditions (up, suspect, failing, down) are views of this state.
+// These are the rules with a preset. Without one, the flags of FlowSettings::probing are off by default: a single
+// refusal pauses the endpoint, pauses double, and each `retry` outcome costs an attempt.
+//
+// What happens to an event that gets HTTP 429, with a preset:
+//
+//  1. The HTTP transport (http_outcome.cpp) reports the outcome `unavailable` with the Retry-After and three flags:
+//     `never_counts` (it must cost no attempt), `in_doubt` (it may concern only this event) and `overloaded`.
+//  2. Window::end() frees the slot. If aggregates are ordered, the later events of the same aggregate go back to the
+//     store unsent. Throttle::end() passes the outcome on at once, and it arrives in note_failure() of this class.
+//  3. note_overload() cuts the endpoint's rate, usually to 70%, unless the Retry-After is longer than 2 seconds or the
+//     endpoint has never delivered. Throttle::begin() spaces the following requests by that rate.
+//  4. If other events are being delivered, the endpoint stays up. If none was delivered in the last second, or this is
+//     the 16th refusal in a row, count_ambiguous_failure() marks it as down. All retries then wait for the Retry-After
+//     and go in small rounds. From the 16th refusal in a row, new events wait for a pause as well.
+//  5. In the relay's next step, Judge::settle_without_attempt() has the event stored as failed with an unchanged
+//     `retry_count`. So no number of 429s makes an event dead. wait_of() gives its due time: after the Retry-After or
+//     the retry delay, whichever is longer. The Retry-After of an endpoint that is down stays in memory instead, where
+//     `waybill try` can overrule it.
+//  6. When the event is due, a claim takes it again, as far as most_events() and most_retries() allow.
+//  7. If it gets another 429 although other events were delivered in between, track_refusal() concludes that the
+//     refusal is specific to this event. The event then waits alone, 1.5 times as long each time, up to 5 minutes (or
+//     for a longer Retry-After). Such a refusal neither cuts the rate nor counts towards a pause.
+//  8. The next delivery ends the condition `down` and releases all retries. Each delivery raises the rate a little,
+//     until the limit is gone.
+//
+// Without a preset, the 429 starts a pause for all events (begin_pause()) that lasts at least for the Retry-After. The
+// event is released with its due time unchanged, so it is usually the probe after the pause. A 429 for a request with
+// several events has the same effect, with or without a preset. No event loses an attempt in these cases either.
 
 #include <algorithm>
 #include <array>
@@ -31,73 +63,88 @@ namespace waybill {
 
 inline constexpr std::size_t kUnlimited = std::numeric_limits<std::size_t>::max();
 
-/// The time never goes back. The numbers rise, and so order what happens at the same time.
+/// A point in the flow control's time, which never goes back. The `number` rises with each moment, so it also orders
+/// things that happen at the same time. The number 0 means "never".
 struct Moment {
   Timestamp time{};
   std::uint64_t number{0};
 };
 
-/// Describes how a delivery began.
+/// The circumstances in which one delivery began. FlowControl needs them to interpret the outcome.
 struct Try {
   Moment begun{};
-  std::size_t load{1};            ///< So many were under way with it.
-  std::size_t slots{kUnlimited};  ///< So many could have been. Without a number, no limit adapts.
-  bool is_paced{false};           ///< Its sender can keep to a rate, which one that takes batches can't.
+  std::size_t load{1};            ///< The number of deliveries under way then, including this one.
+  std::size_t slots{kUnlimited};  ///< The most deliveries that the sender can have under way.
+  bool is_paced{false};           ///< The sender can keep to a rate. One that sends whole batches can't.
 };
 
-/// What a route and the rules of its store choose.
+/// The settings of the flow control, which come from the route and from the rules of its store.
 struct FlowSettings {
   BreakerOptions pauses{};
   Probing probing{};
-  const RetryPolicy* retry{nullptr};  ///< It is needed if `probing.while_suspect` is set.
-  Duration timeout{0};                ///< With 0, no queue is noticed.
-  Duration clock_offset{0};           ///< So far the time of a Moment is ahead of the times in events.
+  const RetryPolicy* retry{nullptr};  ///< Required for the questions about what a failure costs.
+  Duration timeout{0};                ///< The timeout of one delivery. With 0, queueing is not detected.
+  Duration clock_offset{0};           ///< How far the flow control's time is ahead of the store's.
 };
 
-/// Returns the run as a clock shows it that is ahead by `offset`.
+/// Returns the run of failures with all its times moved forward by `offset`.
 [[nodiscard]] inline FailureRun shifted(const FailureRun& run, Duration offset) noexcept {
   return {run.since + offset, run.joined + offset, run.is_failing, run.hours, run.hour_began + offset};
 }
 
-/// It has no lock and no clock. Thread-compatible.
+/// Holds all that a relay knows of one endpoint, and makes all decisions about it by the rules at the top of this file.
+/// An endpoint is an address, a topic or a handler; a destination as a whole has a FlowControl too. The public
+/// conditions (up, suspect, failing, down) are derived from this state.
+///
+/// Thread-compatible. It has no lock and no clock: LockedGate supplies both.
 class FlowControl {
  public:
   // What may go.
 
-  /// Returns how many events a claim may take: none in a pause, one as a probe, and after it twice as many each round.
+  /// Returns how many events a claim may take: none during a pause, one as a probe, and after a successful probe twice
+  /// as many with each round trip.
   [[nodiscard]] std::size_t most_events(Timestamp now) const noexcept;
-  /// Returns how many of those may be retries, by the streak of failures alone.
+  /// Returns how many of the claimed events may be retries: any number normally, and a few after each pause while the
+  /// endpoint is down or keeps failing.
   [[nodiscard]] std::size_t most_retries(Timestamp now, const FlowSettings& settings) const noexcept;
-  /// Returns the retries' share of a window that has `held` of them. It spends the room that deliveries have made.
+  /// Returns how many more retries a window with these `slots` may claim when it already has `held` retries. The call
+  /// uses up the extra room that successful retries have earned.
   [[nodiscard]] std::size_t take_share_of_retries(std::size_t slots, std::size_t held) noexcept;
+  /// Returns how many deliveries may be under way at once, or kUnlimited.
   [[nodiscard]] std::size_t concurrency() const noexcept;
   /// Returns whether one more delivery may begin. While the endpoint is down, a burst begins with one, then two.
   [[nodiscard]] bool has_room(std::size_t under_way, Timestamp now) const noexcept;
-  /// Returns how many deliveries may begin within that time.
+  /// Returns how many deliveries the current rate allows within `time`, or kUnlimited.
   [[nodiscard]] std::size_t begins_within(Duration time) const noexcept;
+  /// Returns the earliest time at which the rate allows the next delivery.
   [[nodiscard]] Timestamp next_begin() const noexcept { return next_begin_; }
   [[nodiscard]] Timestamp pause_end() const noexcept { return pause_end_; }
   /// Returns when the next round of retries may go, or nullopt if they wait for none.
   [[nodiscard]] std::optional<Timestamp> next_round(Timestamp now, const FlowSettings& settings) const noexcept;
-  /// Returns the end of a Retry-After that the event got while the endpoint was down, and leaves it to the store.
+  /// Returns the end of a Retry-After that the event got while the endpoint was down, and forgets it. The caller must
+  /// store that time as the event's due time. Returns Timestamp{} if there is none.
   [[nodiscard]] Timestamp take_retry_after(const Event& event);
-  /// Returns whether a relay that has no such trouble should get the events, since no probe is due here.
+  /// Returns whether this relay should leave the events to other relays, because it is in trouble and no probe is due.
   [[nodiscard]] bool gives_way(Timestamp now, const FlowSettings& settings) const noexcept;
 
   // What happens.
 
+  /// Records that a delivery begins. `is_alone` says that no other delivery to the endpoint is under way.
   void begin(const Event& event, bool is_alone, Timestamp now, const FlowSettings& settings) noexcept;
-  /// The event was not sent after all.
+  /// Records that the event was not sent after all. If it was the probe, another event may take its place.
   void cancel(const Try& tried) noexcept;
-  /// Without a `weight`, it is found from the event's past.
+  /// Records the outcome of a delivery. Without a `weight`, the weight follows from the event's earlier failures.
   void record(const Event& event, const Outcome& outcome, const Try& tried, Moment now, const FlowSettings& settings,
               std::optional<FailureWeight> weight = {});
-  /// Another of the destination's endpoints has answered.
+  /// Records that the receiver has answered, which ends a pause. It is also called on the whole destination when one of
+  /// its endpoints has answered with a refusal.
   void note_answer(const Try& tried, Moment now) noexcept;
-  /// Call it before each claim. An endpoint is not called down for ever only because no event is left to probe it.
+  /// Call it before each claim. It ends the condition `down` if a probe has long been due and no event was there for
+  /// it.
   void note_claim(Timestamp now, const FlowSettings& settings) noexcept;
   /// Returns when note_claim() will end the condition `down` if no event comes.
   [[nodiscard]] std::optional<Timestamp> lapses_at() const noexcept;
+  /// Ends all pauses and Retry-After waits that are kept here, as `waybill try` asks.
   void try_now(Timestamp now) noexcept;
 
   // What a failure costs.
@@ -106,13 +153,14 @@ class FlowControl {
   /// event was sent to a destination that was known to be failing.
   [[nodiscard]] std::int32_t attempts_for(const Event& event, const Outcome& outcome, bool was_failing,
                                           const FlowSettings& settings) const;
-  /// Returns after how long an event that was not charged is due again. From then on it waits for most_retries().
-  /// With nullopt it keeps its due time.
+  /// Returns the delay after which an event is due again, for a failure that has cost it no attempt. Once it is due,
+  /// most_retries() may still hold it back. With nullopt, the event keeps its old due time.
   [[nodiscard]] std::optional<Duration> wait_of(const Event& event, const Outcome& outcome,
                                                 const FlowSettings& settings) const;
-  /// Returns how often the event was refused again although others had arrived.
+  /// Returns how often the event was refused again although other events were delivered in between.
   [[nodiscard]] unsigned repeats_of(const Event& event) const;
-  /// Returns a fifth of the trouble so far, within the pauses of the settings.
+  /// Returns the length of the next pause: a fifth of the time that the trouble has lasted, within the settings'
+  /// bounds.
   [[nodiscard]] Duration pause(Timestamp now, const FlowSettings& settings) const noexcept;
 
   // Views.
@@ -120,71 +168,90 @@ class FlowControl {
   [[nodiscard]] DestinationCondition condition() const noexcept;
   [[nodiscard]] bool is_failing() const noexcept { return run_ && run_->is_failing; }
   [[nodiscard]] std::optional<Timestamp> down_since() const noexcept { return down_since_; }
+  /// Returns when the current pause, Retry-After and wait for a round of retries are all over.
   [[nodiscard]] Timestamp next_try(const FlowSettings& settings) const noexcept;
-  /// Returns how often it has gone down, or a probe has found it still so.
+  /// Returns how often the endpoint has gone down, or a probe has found it still down.
   [[nodiscard]] std::uint64_t outages() const noexcept { return outages_; }
-  /// Returns whether new events go one at a time. The probe of an endpoint that can't be reached has it to itself.
+  /// Returns whether events are sent one at a time, as probes.
   [[nodiscard]] bool is_probed() const noexcept { return probes_ != Probes::none; }
-  [[nodiscard]] bool is_unreachable() const noexcept { return probes_ == Probes::of_unreachable; }
-  [[nodiscard]] bool has_failed_last() const noexcept { return streak_ > 0 || down_since_; }
+  [[nodiscard]] bool is_unreachable() const noexcept { return probes_ == Probes::after_unreachable; }
+  [[nodiscard]] bool has_failed_last() const noexcept { return failure_streak_ > 0 || down_since_; }
   [[nodiscard]] std::optional<Timestamp> delivered_at() const noexcept;
-  /// Adds those that are lowered.
+  /// Appends the rate and the concurrency to `limits`, each only if it is lowered.
   void add_limits(const std::string& endpoint, std::vector<EndpointLimit>& limits) const;
-  /// Returns whether it holds nothing back, and has nothing to show.
+  /// Returns whether the endpoint has no current failure and no limit, so that claims and views can ignore it.
   [[nodiscard]] bool is_calm() const noexcept;
 
   // The run of failures, which relays share through the store.
 
+  /// Returns the failures since the last delivery, or nullopt if there are none.
   [[nodiscard]] const std::optional<FailureRun>& run() const noexcept { return run_; }
   /// Returns whether the run is more than a stray error.
   [[nodiscard]] bool is_run_lasting() const noexcept { return run_ && (run_->is_failing || has_failed_retry_); }
+  /// Returns whether the run is recorded in the store.
   [[nodiscard]] bool is_run_noted() const noexcept { return is_run_noted_; }
-  /// Returns whether an event has arrived since that run began, or no failed one was left.
+  /// Returns whether `run` is over: since it began, an event was delivered or no failed event was left.
   [[nodiscard]] bool has_outlived(const FailureRun& run) const noexcept;
   /// Returns whether a probe is overdue, so that no event may be left for one.
   [[nodiscard]] bool lacks_probe(Timestamp now) const noexcept;
+  /// Merges a run that is recorded in the store into this endpoint's own.
   void adopt(const FailureRun& noted) noexcept;
   /// Ends the run without a delivery of this relay. `emptied_at` is set if that is because no failed event is left.
   void end_run(std::optional<Timestamp> emptied_at) noexcept;
 
  private:
   /// Says why new events go one at a time.
-  enum class Probes : std::uint8_t { none, of_unreachable, of_refusing, of_doubtful };
-  /// What is remembered of an event whose failure may have been its own, and has cost it nothing.
-  struct Refused {
-    std::uint64_t at{0};
-    std::uint64_t outages{0};
-    unsigned repeats{0};
+  enum class Probes : std::uint8_t { none, after_unreachable, after_refusal, after_ambiguous_failure };
+  /// What is remembered of an event that found the endpoint unavailable, perhaps through its own fault.
+  struct RefusedEvent {
+    std::uint64_t at{0};       ///< The Moment::number of its last failure.
+    std::uint64_t outages{0};  ///< The value of outages() at that failure.
+    unsigned repeats{0};       ///< See repeats_of().
     unsigned failures{0};
-    unsigned patience{flow_constants::kProbesOfEvent};  ///< At so many failures it steps back.
-    bool steps_back{false};
-    Timestamp not_before{};
+    /// Without a preset, the same event would be every probe. So at this number of failures it is deferred, which lets
+    /// another event be the probe.
+    unsigned defer_at_failures{flow_constants::kProbesOfEvent};
+    bool is_deferred{false};
+    Timestamp not_before{};  ///< See take_retry_after().
   };
-  /// A time in which events found the endpoint unavailable, and none that was sent since has had an answer.
+  /// A possible outage. It begins when an event finds the endpoint unavailable, and ends when a later request gets an
+  /// answer. If the relay was raising the load when it began, the load has probably caused it.
   struct Gap {
     Moment begun{};
-    std::size_t load{0};  ///< It is 0 unless the load was being raised then.
-    Duration length{0};   ///< From the beginning of its first delivery.
+    std::size_t load{0};  ///< The load at its start if the load was being raised then, and otherwise 0.
+    Duration length{0};   ///< Counted from the start of the first delivery that failed.
     Timestamp ended{};
   };
 
   void note_delivery(const Event& event, const Try& tried, Moment now, const FlowSettings& settings);
   void note_failure(const Event& event, const Outcome& outcome, const Try& tried, Moment now,
                     const FlowSettings& settings, std::optional<FailureWeight> weight);
-  [[nodiscard]] bool remember(const Event& event, const Outcome& outcome, Moment now, bool is_slow);
+  /// Remembers that the event found the endpoint unavailable. Returns whether the failure is specific to this event: it
+  /// has failed in this way before, and other events were delivered in between.
+  [[nodiscard]] bool track_refusal(const Event& event, const Outcome& outcome, Moment now, bool is_slow);
+  /// Returns how much this failure says about the endpoint, rather than about the event.
   [[nodiscard]] FailureWeight weigh(const Event& event, const Outcome& outcome, const FlowSettings& settings) const;
-  [[nodiscard]] bool has_witness(const Event& event, const Outcome& outcome, const FlowSettings& settings) const;
-  void count_doubt(const Event& event, const Outcome& outcome, const Try& tried, Moment now,
-                   const FlowSettings& settings);
+  /// Returns whether the endpoint has delivered another event since this event last failed.
+  [[nodiscard]] bool has_success_since_last_failure(const Event& event, const Outcome& outcome,
+                                                    const FlowSettings& settings) const;
+  /// Counts a failure that may be the fault of the endpoint or of the event, such as a 429, a 502 or a timeout. It
+  /// marks the endpoint as down unless that has just delivered, and starts a pause after a streak of refusals.
+  void count_ambiguous_failure(const Event& event, const Outcome& outcome, const Try& tried, Moment now,
+                               const FlowSettings& settings);
+  /// Adds the failure to the run. The third different event with full weight makes the endpoint `failing`.
   void extend_run(const Event& event, const Outcome& outcome, FailureWeight weight, Timestamp now) noexcept;
   void go_down(Timestamp now) noexcept;
+  /// Holds back all events for a pause, after which they are sent one at a time until the endpoint answers.
   void begin_pause(Probes probes, const Outcome& outcome, const Try& tried, Moment now, const FlowSettings& settings);
   void end_pause() noexcept;
   [[nodiscard]] Timestamp round_time() const noexcept { return std::max(next_round_, retry_after_end_); }
+  /// Returns whether retries are sent only in small rounds, with a pause between the rounds.
   [[nodiscard]] bool holds_retries(const FlowSettings& settings) const noexcept;
 
   [[nodiscard]] bool has_queued(const Try& tried, const FlowSettings& settings) const noexcept;
+  /// Returns the rate that the sender would reach with all its slots. A limit above that has no effect.
   [[nodiscard]] double highest_rate(const Try& tried) const noexcept;
+  /// Cuts the rate after an answer such as 429 or 503. `repeats` is 0 unless the refusal is specific to the event.
   void note_overload(unsigned repeats, const Try& tried, Moment now) noexcept;
   [[nodiscard]] double recent_deliveries(Timestamp now) const noexcept;
   void cut_concurrency(std::size_t load, const char* reason, Moment now) noexcept;
@@ -197,26 +264,27 @@ class FlowControl {
 
   // The last deliveries.
   Moment delivered_{};
-  double deliveries_{0};      ///< Each has faded by e for each second before the last.
-  Timestamp latest_begun_{};  ///< Of all that have arrived, the last began then.
-  Duration fastest_{Duration::max()};
-  Duration unqueued_{Duration::max()};  ///< The quickest delivery since nothing was under way.
+  double deliveries_{0};                          ///< A count of deliveries that decays by the factor e each second.
+  Timestamp latest_begun_{};                      ///< The latest start among all successful deliveries.
+  Duration fastest_{Duration::max()};             ///< The shortest time in which the endpoint has ever answered.
+  Duration fastest_since_idle_{Duration::max()};  ///< The quickest delivery since the endpoint was last idle.
 
-  // The failures since then. One beside which another event has arrived is not counted.
-  std::size_t streak_{0};
-  std::size_t doubts_{0};  ///< Those in a row that found it unavailable, although that may be for the event alone.
+  // The failures since the last delivery. A failure is not counted if another event was delivered while it was under
+  // way.
+  std::size_t failure_streak_{0};
+  std::size_t ambiguous_failures_{0};  ///< See count_ambiguous_failure().
   std::size_t timeouts_{0};
   Timestamp streak_since_{};
   Timestamp failed_at_{};
-  Timestamp next_round_{};
+  Timestamp next_round_{};  ///< When the next round of retries may be sent.
   std::size_t room_for_retries_{0};
-  std::unordered_map<std::int64_t, Refused> refused_;  ///< The key is the event's id.
-  std::uint64_t refused_arrived_at_{0};                ///< One of those was last delivered then.
+  std::unordered_map<std::int64_t, RefusedEvent> refused_;  ///< The key is the event's id.
+  std::uint64_t refused_delivered_at_{0};  ///< The Moment::number at which a refused event was last delivered.
   std::optional<FailureRun> run_;
   std::array<std::optional<std::int64_t>, 2> first_failed_{};  ///< The run's first different events.
   bool has_failed_retry_{false};
   bool is_run_noted_{false};
-  Timestamp emptied_at_{};
+  Timestamp emptied_at_{};  ///< Runs that began before this time are over. See has_outlived().
 
   // Pauses and probes.
   std::optional<Timestamp> down_since_;
@@ -224,25 +292,25 @@ class FlowControl {
   Probes probes_{Probes::none};
   Duration pause_{0};
   Timestamp pause_end_{};
-  std::uint64_t paused_at_{0};  ///< What began before this number says nothing new.
-  std::size_t doubts_for_pause_{0};
+  std::uint64_t paused_at_{0};      ///< The Moment::number of the pause's start. Requests from before it are no probes.
+  std::size_t pause_threshold_{0};  ///< The number of refusals in a row at which the next pause begins.
   Timestamp retry_after_end_{};
-  Timestamp probe_until_{};  ///< The probe under way keeps other events out, but not for ever.
-  std::optional<Timestamp> idle_since_;
-  std::size_t ramp_{kUnlimited};
+  Timestamp probe_until_{};              ///< The probe under way keeps other events out until then at most.
+  std::optional<Timestamp> idle_since_;  ///< Since then a probe has been due, and no event was sent.
+  std::size_t ramp_{kUnlimited};         ///< The size of claims after a pause. It doubles with each round trip.
   std::uint64_t ramped_at_{0};
 
   // The limits.
-  double rate_{kNoLimit};
+  double rate_{kNoLimit};  ///< In deliveries a second.
   std::uint64_t rate_cut_at_{0};
   Timestamp next_begin_{};
   double concurrency_{kNoLimit};
   std::uint64_t concurrency_cut_at_{0};
   const char* concurrency_reason_{""};
-  Timestamp level_until_{};  ///< The concurrency does not rise before then.
+  Timestamp concurrency_frozen_until_{};  ///< The concurrency does not rise before then.
   std::size_t slots_{kUnlimited};
-  std::size_t slow_start_{kUnlimited};
-  Timestamp slow_start_until_{};  ///< A request that hangs keeps others out no longer.
+  std::size_t slow_start_{kUnlimited};  ///< The concurrency while the endpoint is down. Each outcome adds one.
+  Timestamp slow_start_until_{};        ///< `slow_start_` ends then, in case a request hangs.
   std::optional<Gap> gap_;
   Gap last_gap_;
 };

@@ -1,3 +1,6 @@
+// Implements Gate and LockedGate; gate_state.hpp explains both. The methods that the relay itself does not use are in
+// compat/gate_views.cpp.
+
 #include <algorithm>
 
 #include "relay/failure.hpp"
@@ -9,12 +12,16 @@ namespace {
 using flow_constants::kLongestProbe;
 using Kind = Outcome::Kind;
 
-/// A destination that has answered again is not kept from all others by one delivery that hangs.
+/// While claims ramp up after a pause, one pass keeps other workers out for this long at most, in case a delivery
+/// hangs.
 constexpr Duration kLongestStepOfRamp = std::chrono::seconds{1};
-constexpr Duration kTrialLook = std::chrono::milliseconds{100};
-/// Workers read the clock before they get here, so a time just before the latest is no clock that was set back.
+/// A worker that waits for another worker's probe asks again after this time.
+constexpr Duration kTrialPollInterval = std::chrono::milliseconds{100};
+/// Workers read the clock before they take the lock, so their times arrive slightly out of order. Only a larger step
+/// back means that the clock was set.
 constexpr Duration kWorkersDiffer = std::chrono::seconds{1};
-/// Claims of one event take turns among new, delayed and failed ones, so one of these comes to the next suspect.
+/// After an event that may crash the relay, this many claims take one event each. Such claims take turns among new,
+/// scheduled and failed events, so one of them reaches the next event of that kind.
 constexpr unsigned kSinglePasses = 4;
 
 bool is_tried(const Outcome& outcome) { return outcome.kind != Kind::not_attempted; }
@@ -35,8 +42,8 @@ std::size_t LockedGate::allowance(Timestamp now) const noexcept {
 }
 
 std::optional<Timestamp> LockedGate::held_until(Timestamp now) const noexcept {
-  if (!shared_.tried_in_vain) return std::nullopt;
-  const Timestamp end = *shared_.tried_in_vain + gate_.probe_interval();
+  if (!shared_.last_unsuccessful_try) return std::nullopt;
+  const Timestamp end = *shared_.last_unsuccessful_try + gate_.probe_interval();
   return now < end ? std::optional(end) : std::nullopt;
 }
 
@@ -77,7 +84,7 @@ Timestamp LockedGate::next_time(Timestamp now) {
   if (gate_.is_paused()) return now;
   if (const Timestamp end = std::max(whole().pause_end(), held_until(now).value_or(now)); end > now) return end;
   const std::size_t allowed = allowance(now);
-  if (allowed == 0 || (allowed != kUnlimited && now < shared_.trial_until)) return now + kTrialLook;
+  if (allowed == 0 || (allowed != kUnlimited && now < shared_.trial_until)) return now + kTrialPollInterval;
   return shared_.rate.next_time(now);
 }
 
@@ -86,14 +93,14 @@ Gate::Report LockedGate::account(Gate::Pass& pass, std::span<const Outcome> outc
   const auto tried = static_cast<std::size_t>(std::count_if(outcomes.begin(), outcomes.end(), is_tried));
   pass.events_ -= std::min(pass.events_, tried);
   const bool is_down = whole().down_since().has_value();
-  if (std::exchange(shared_.told_outages, whole().outages()) != whole().outages() && is_down)
+  if (std::exchange(shared_.reported_outages, whole().outages()) != whole().outages() && is_down)
     report.destination = Gate::News::down;
-  if (std::exchange(shared_.is_told_down, is_down) && !is_down) report.destination = Gate::News::back;
+  if (std::exchange(shared_.is_reported_down, is_down) && !is_down) report.destination = Gate::News::back;
   if (report.destination == Gate::News::down || (tried > 0 && shared_.trial == pass.number_)) shared_.trial_until = {};
   if (tried > 0)
     gate_.own_->was_refused = whole().is_probed() && std::any_of(outcomes.begin(), outcomes.end(), is_outage_of_whole);
   report.endpoints.answered = tried > 0 && !is_down;
-  flow().tell(report.endpoints, settings_);
+  flow().report_changes(report.endpoints, settings_);
   report.attempts = count_attempts(outcomes, now);
   add_to_tally(outcomes, now);
   return report;
@@ -101,7 +108,7 @@ Gate::Report LockedGate::account(Gate::Pass& pass, std::span<const Outcome> outc
 
 Gate::Attempts LockedGate::count_attempts(std::span<const Outcome> outcomes, Timestamp now) {
   auto& recent = shared_.recent_failures;
-  const bool was_flawless = recent.none();
+  const bool had_no_failures = recent.none();
   bool has_failed = false;
   for (const Outcome& outcome : outcomes) {
     if (is_tried(outcome) && outcome.kind != Kind::delivered) {
@@ -114,13 +121,14 @@ Gate::Attempts LockedGate::count_attempts(std::span<const Outcome> outcomes, Tim
   }
   if (const auto attempts = static_cast<std::size_t>(std::min<std::uint64_t>(shared_.attempts, recent.size())))
     shared_.state.success_percent = static_cast<unsigned>(100 * (attempts - recent.count()) / attempts);
-  if (std::exchange(shared_.is_told_failing, whole().is_failing()) != whole().is_failing())
+  if (std::exchange(shared_.is_reported_failing, whole().is_failing()) != whole().is_failing())
     return whole().is_failing() ? Gate::Attempts::failing : Gate::Attempts::recovered;
-  return has_failed && was_flawless ? Gate::Attempts::first_failure : Gate::Attempts::as_before;
+  return has_failed && had_no_failures ? Gate::Attempts::first_failure : Gate::Attempts::as_before;
 }
 
-// It takes no failed attempt for a sign of life: a proxy that answers 500 or 503 to everything has no receiver behind
-// it. The failure of one endpoint says nothing against the others, which a pause would hold up too.
+// The tally tells OutageWatch whether the destination as a whole works. An error response is no proof of that, since a
+// proxy without a receiver behind it answers 500 or 503 to everything. An answer by one endpoint itself does count as a
+// success, even a refusal, because pausing the destination would also hold up its other endpoints.
 void LockedGate::add_to_tally(std::span<const Outcome> outcomes, Timestamp now) {
   Gate::Tally& tally = shared_.tally;
   bool has_failed_as_whole = false;
@@ -128,12 +136,12 @@ void LockedGate::add_to_tally(std::span<const Outcome> outcomes, Timestamp now) 
     if (!is_tried(outcome)) continue;
     if (outcome.kind == Kind::delivered || (outcome.endpoint.any() && !outcome.maybe_all)) {
       tally = {tally.successes + 1, tally.failures, false};
-      return shared_.tried_in_vain.reset();
+      return shared_.last_unsuccessful_try.reset();
     }
     has_failed_as_whole = has_failed_as_whole || !outcome.endpoint.any();
   }
   if (std::none_of(outcomes.begin(), outcomes.end(), is_tried)) return;
-  shared_.tried_in_vain = now;
+  shared_.last_unsuccessful_try = now;
   if (whole().down_since() || (has_failed_as_whole && whole().is_failing()))
     tally = {tally.successes, tally.failures + 1, true};
 }
@@ -143,7 +151,7 @@ void LockedGate::end_run(const FailureUnit& unit, std::optional<Timestamp> empti
   if (flow == nullptr) return;
   if (flow->is_failing()) shared_.state.has_ceased_failing = true;
   flow->end_run(emptied_at);
-  shared_.is_told_failing = shared_.is_told_failing && whole().is_failing();
+  shared_.is_reported_failing = shared_.is_reported_failing && whole().is_failing();
 }
 
 void LockedGate::show_hanging(const std::shared_ptr<const PausedEndpoint>& delivery) const {
@@ -214,7 +222,7 @@ void Gate::take_only(std::set<std::string> event_types, std::function<void(const
 void Gate::try_now(Timestamp now) {
   LockedGate gate(*this);
   gate.flow().try_now(gate.follow_store(now));
-  shared_->tried_in_vain.reset();
+  shared_->last_unsuccessful_try.reset();
   if (shared_->single_passes == 0) shared_->trial_until = {};
 }
 
@@ -228,7 +236,7 @@ Timestamp Gate::next_time(Timestamp now) {
 std::optional<Timestamp> Gate::next_probe(Timestamp now) const {
   LockedGate gate(*this);
   const std::optional<Timestamp> probe = gate.flow().next_probe(gate.follow_store(now), gate.settings());
-  const std::optional<Timestamp> look = shared_->types ? shared_->types->next_look(now) : std::nullopt;
+  const std::optional<Timestamp> look = shared_->types ? shared_->types->next_check(now) : std::nullopt;
   return probe ? std::min(gate.to_store(*probe), look.value_or(Timestamp::max())) : look;
 }
 

@@ -1,5 +1,9 @@
 #pragma once
-// What is behind a Gate, for the relay's own parts.
+// The private state of a Gate, and the relay's access to it.
+//
+// A Gate stands before one destination, and is shared by all workers that deliver there. It combines the flow control
+// (flow_control.hpp) with the route's configured rate and with pauses. Before each claim, a worker asks it for a
+// Gate::Pass, which is a permit to claim a number of events.
 
 #include <bitset>
 
@@ -9,7 +13,7 @@
 
 namespace waybill {
 
-/// All that the gates to one destination share.
+/// The state of one destination. When several stores deliver there, each has a Gate of its own, and all share this.
 struct Gate::Shared {
   static constexpr std::size_t kRecentAttempts = 100;
 
@@ -22,21 +26,24 @@ struct Gate::Shared {
   std::shared_ptr<TypeFilter> types;
   Moment latest{};
 
-  /// One pass at a time tries a destination that is probed or ramps up, or carries a suspect. Others wait for it, but
-  /// not for ever.
+  /// The number of the pass that has the destination to itself. Only one pass at a time is given out while the
+  /// destination is probed or ramps up, or for an event that may crash the relay. Other workers wait for that pass
+  /// until `trial_until` at most.
   std::uint64_t trial{0};
   Timestamp trial_until{};
-  unsigned single_passes{0};
-  std::optional<Timestamp> tried_in_vain;  ///< From then a probe interval counts.
+  unsigned single_passes{0};  ///< This many further passes are for one event each. See Gate::isolate().
+  std::optional<Timestamp>
+      last_unsuccessful_try;  ///< The last attempts without a success. A probe interval counts from then.
 
-  // What has been reported.
-  DestinationState state;     ///< Only the last error, the share of successes and `has_ceased_failing` are kept here.
-  std::uint64_t attempts{0};  ///< One that found the destination unavailable is no attempt.
+  // What has been reported so far, so that each change is reported once. Of `state`, only the last error, the share of
+  // successes and `has_ceased_failing` are kept here.
+  DestinationState state;
+  std::uint64_t attempts{0};  ///< Outcomes that found the destination unavailable are not counted.
   std::bitset<kRecentAttempts> recent_failures;
   Tally tally;
-  std::uint64_t told_outages{0};
-  bool is_told_down{false};
-  bool is_told_failing{false};
+  std::uint64_t reported_outages{0};
+  bool is_reported_down{false};
+  bool is_reported_failing{false};
 };
 
 /// What holds for one store's gate alone. The shared mutex guards it.
@@ -47,13 +54,14 @@ struct Gate::Own {
   std::vector<std::weak_ptr<const PausedEndpoint>> hanging;  ///< See LockedGate::show_hanging().
 };
 
-/// Holds a gate's lock. The gate's own methods must not be called meanwhile.
+/// Holds a gate's lock for as long as it lives, and gives access to the state behind it. The Gate's own methods take
+/// the same lock, so they must not be called meanwhile.
 ///
-/// The flow control has a time of its own, which is the store's time without its steps back. So no rule has to think of
-/// a clock that is set.
+/// The flow control has a time of its own: the store's time, plus an offset that grows whenever the store's clock is
+/// set back. So this time never goes back, and no rule of the flow control has to allow for that.
 class LockedGate {
  public:
-  /// Without a route, nothing can be asked of what a failure costs.
+  /// Pass the route's `retry` policy in order to ask the flow control what a failure costs.
   explicit LockedGate(const Gate& gate, const RetryPolicy* retry = nullptr, Duration timeout = Duration{0})
       : gate_(gate),
         shared_(*gate.shared_),
@@ -71,14 +79,15 @@ class LockedGate {
     return shared_.latest = {std::max(shared_.latest.time, time), shared_.latest.number + 1};
   }
 
-  /// As in Gate, with the flow control's time.
+  /// These three work like the methods of Gate with the same names, but take the flow control's time.
   [[nodiscard]] Gate::Pass admit(std::size_t most, const WindowUse& use, Timestamp now);
   [[nodiscard]] bool isolate(Gate::Pass& pass, Timestamp now);
   [[nodiscard]] Timestamp next_time(Timestamp now);
   /// Counts outcomes that the flow control has recorded, and returns what has changed since the last call.
   Gate::Report account(Gate::Pass& pass, std::span<const Outcome> outcomes, Timestamp now);
   void end_run(const FailureUnit& unit, std::optional<Timestamp> emptied_at);
-  /// For as long as it lives, the gate's state has this delivery as an endpoint that is down. It holds nothing back.
+  /// Lists a delivery that hangs among the gate's endpoints that are down, for as long as `delivery` lives. This is
+  /// only for display, and holds back no event.
   void show_hanging(const std::shared_ptr<const PausedEndpoint>& delivery) const;
   [[nodiscard]] std::vector<PausedEndpoint> hanging() const;
   /// Returns when the probe interval ends; nullopt when there is none, or it is over.

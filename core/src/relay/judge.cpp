@@ -11,7 +11,7 @@
 namespace waybill {
 namespace {
 
-/// The log reminds of an outage so often, and not at each probe.
+/// The log repeats its warning of an outage at this interval, and not at each probe.
 constexpr Duration kRemindEvery = std::chrono::minutes{1};
 
 bool any_glob_matches(const std::vector<std::string>& globs, std::string_view text) {
@@ -50,7 +50,8 @@ std::optional<Duration> pause_in_store(const Gate& gate, const EndpointLimits* l
 
 Duration length_of(const EndedEvents::Times& times) { return std::max(Duration{0}, times.ended - times.begun); }
 
-void tell_observer(const EndedEvents& ended, Timestamp zero, const Outcomes& done) {
+/// Calls the observer once for each group of adjacent events whose deliveries took about equally long.
+void notify_observer(const EndedEvents& ended, Timestamp zero, const Outcomes& done) {
   constexpr Duration kAlike = std::chrono::milliseconds{20};
   for (std::size_t first = 0, end = 0; first < ended.events.size(); first = end) {
     const Duration took = length_of(ended.times[first]);
@@ -77,7 +78,7 @@ void Outcomes::release(const Event& event) {
 Probing probing_of(const RelayOptions& options, const RetryPolicy& policy, bool holds_retries) {
   const bool waits = options.waits_while_failing && holds_retries;
   return {.while_failing = waits,
-          .while_suspect = waits && policy.attempts() > flow_constants::kAttemptsAsProof,
+          .while_suspect = waits && policy.attempts() > flow_constants::kAttemptsThatProveBad,
           .in_proportion = options.probes_in_proportion && holds_retries};
 }
 
@@ -95,21 +96,23 @@ void Judge::judge(EndedEvents& ended, Timestamp zero, Outcomes& done) {
   const Timestamp now = zero + std::max_element(ended.times.begin(), ended.times.end(), by_end)->ended;
   log_report(report(ended, now), now);
   measure(ended, zero);
-  if (done.observer) tell_observer(ended, zero, done);
+  if (done.observer) notify_observer(ended, zero, done);
   const std::size_t first = done.settlements.size();
   const EndpointLimits* const limits = ended.terms.pass->endpoints().get();
   for (std::size_t at = 0; at < ended.events.size(); ++at)
-    keep({zero + ended.times[at].ended, length_of(ended.times[at]), limits, ended.terms.may_wait}, ended.events[at],
-         ended.outcomes[at], done);
+    add_settlement({zero + ended.times[at].ended, length_of(ended.times[at]), limits, ended.terms.may_wait},
+                   ended.events[at], ended.outcomes[at], done);
   for (const std::size_t at : ended.superseded) done.origins[first + at].is_superseded = true;
 }
 
-// A doubtful failure is the event's own unless its endpoint is down. By now the requests beside it have shown which.
+// A 502 or a timeout can mean that the receiver is down, or that this one event upsets it. If the endpoint is not down
+// by now, the outcome becomes `retry`, and so may cost an attempt. A probe of a destination that was down at the claim
+// is spared, unless the event has failed before while others were delivered.
 Gate::Report Judge::report(EndedEvents& ended, Timestamp now) const {
   LockedGate gate(*route_.gate);
   for (std::size_t at = 0; at < ended.events.size(); ++at) {
     Outcome& outcome = ended.outcomes[at];
-    if (!is_doubtful(outcome)) continue;
+    if (!is_ambiguous_failure(outcome)) continue;
     const FlowControl& flow = gate.flow().judge_of(ended.events[at], outcome);
     if (flow.down_since() || (ended.terms.is_probe && flow.repeats_of(ended.events[at]) == 0)) continue;
     outcome.kind = Outcome::Kind::retry;
@@ -124,7 +127,7 @@ void Judge::measure(const EndedEvents& ended, Timestamp zero) const {
   ITelemetry& telemetry = setting_.telemetry;
   std::vector<Duration> lengths;
   for (const EndedEvents::Times& times : ended.times)
-    if (times.has_begun && !times.has_joined) lengths.push_back(length_of(times));
+    if (times.has_begun && !times.is_batched_with_previous) lengths.push_back(length_of(times));
   if (!lengths.empty()) telemetry.observe("delivery_seconds", {route_.name}, lengths);
   std::vector<Duration> ages;
   for (std::size_t first = 0, at = 0; first < events.size(); first = at) {
@@ -169,7 +172,7 @@ void Judge::log_report(const Gate::Report& report, Timestamp now) {
                              (state.next_try ? "; next try at " + format_time(*state.next_try) : std::string{}));
 }
 
-void Judge::keep(const Attempted& attempted, const Event& event, const Outcome& outcome, Outcomes& done) {
+void Judge::add_settlement(const Attempted& attempted, const Event& event, const Outcome& outcome, Outcomes& done) {
   Settlement settlement{token_of(event), Command::succeed, std::nullopt, outcome.reason,
                         cancels_dead(setting_.options, &route_, event.event_type)};
   switch (outcome.kind) {
@@ -180,7 +183,7 @@ void Judge::keep(const Attempted& attempted, const Event& event, const Outcome& 
     case Outcome::Kind::retry: {
       ++done.counts.retried;
       const std::int32_t attempts = attempts_for(attempted, event, outcome);
-      if (attempts == 0) return keep_uncharged(attempted, event, outcome, done);
+      if (attempts == 0) return settle_without_attempt(attempted, event, outcome, done);
       settlement.command = Command::fail;
       if (setting_.holds_retries && event.max_retry_count > 0 && event.max_retry_count == route_.retry.attempts())
         settlement.charge = {attempts, event.max_retry_count};
@@ -195,7 +198,7 @@ void Judge::keep(const Attempted& attempted, const Event& event, const Outcome& 
       break;
     case Outcome::Kind::unavailable:
     case Outcome::Kind::not_attempted:
-      return give_back(attempted, event, outcome, done);
+      return settle_unsent_or_refused(attempted, event, outcome, done);
   }
   if (is_failure(settlement.command) && !settlement.next_retry_time)
     if (const std::string run = deaths_.died(event, outcome); !run.empty())
@@ -204,7 +207,7 @@ void Judge::keep(const Attempted& attempted, const Event& event, const Outcome& 
     settlement.route = route_.name;
     settlement.took = attempted.took;
   }
-  done.add(std::move(settlement), place_, event.event_type);
+  done.add(std::move(settlement), route_index_, event.event_type);
 }
 
 std::int32_t Judge::attempts_for(const Attempted& attempted, const Event& event, const Outcome& outcome) const {
@@ -215,18 +218,22 @@ std::int32_t Judge::attempts_for(const Attempted& attempted, const Event& event,
   return flow.attempts_for(event, outcome, attempted.may_wait && is_failing, gate.settings());
 }
 
-void Judge::give_back(const Attempted& attempted, const Event& event, const Outcome& outcome, Outcomes& done) {
+void Judge::settle_unsent_or_refused(const Attempted& attempted, const Event& event, const Outcome& outcome,
+                                     Outcomes& done) {
   if (may_concern_event(outcome)) {
     ++done.counts.released;
-    return keep_uncharged(attempted, event, outcome, done);
+    return settle_without_attempt(attempted, event, outcome, done);
   }
   done.release(event);
   if (const auto pause = pause_in_store(*route_.gate, attempted.limits, event, outcome))
     done.settlements.back().next_retry_time = attempted.now + *pause;
 }
 
-// The event steps behind the others. It is soon due again, and the gate holds it until its round or the next delivery.
-void Judge::keep_uncharged(const Attempted& attempted, const Event& event, const Outcome& outcome, Outcomes& done) {
+// The event gets a new due time, which puts it behind the other events, so that the next probe is a different one. If
+// possible it is recorded as failed at a cost of 0 attempts. Claims then treat it as a retry, which the gate can hold
+// back during an outage and release after the first delivery, without another write to its row.
+void Judge::settle_without_attempt(const Attempted& attempted, const Event& event, const Outcome& outcome,
+                                   Outcomes& done) {
   Settlement settlement{token_of(event), Command::fail, {}, outcome.reason, false, route_.name, attempted.took};
   if (outcome.of_handler && event.retry_count == 0) settlement.reason += detail::kUncounted;
   const bool is_held_by_gate = outcome.kind == Outcome::Kind::retry || probing_.in_proportion;
@@ -239,7 +246,8 @@ void Judge::keep_uncharged(const Attempted& attempted, const Event& event, const
     if (is_held_by_gate && setting_.holds_retries && event.retry_count < event.max_retry_count) {
       settlement.charge = {0, event.max_retry_count};
     } else {
-      // As a failed event it would be charged, or be dead. So its due time must do the work of the gate.
+      // Either the gate holds no such retries, or recording a failure would cost an attempt or make the event dead. So
+      // the event is released, and where the gate would have held it, its due time includes the pause.
       settlement = {token_of(event), Command::release, {}, {}, false};
       if (is_held_by_gate)
         wait = std::max(wait.value_or(Duration{0}),
@@ -251,7 +259,7 @@ void Judge::keep_uncharged(const Attempted& attempted, const Event& event, const
     log(LogLevel::warning, route_.name + " takes other events, but not " + utf8::for_message(event.event_no) + ": " +
                                outcome.reason + "; next try at " +
                                format_time(settlement.next_retry_time.value_or(attempted.now)));
-  done.add(std::move(settlement), place_, event.event_type);
+  done.add(std::move(settlement), route_index_, event.event_type);
 }
 
 void Judge::log(LogLevel level, const std::string& line) const {

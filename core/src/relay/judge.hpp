@@ -1,13 +1,14 @@
 #pragma once
-// Turns a route's outcomes into settlements. The flow control says what a failure costs.
+// Turns the outcomes of deliveries into settlements, which are the changes to be recorded in the store.
 
 #include "relay/window.hpp"
 #include "waybill/relay.hpp"
 
 namespace waybill {
 
-/// Collects what has to be recorded in the store.
+/// Collects the settlements that have yet to be recorded in the store.
 struct Outcomes {
+  /// What metrics and logs need to know about the event of one settlement.
   struct Origin {
     std::size_t route;
     std::string event_type;
@@ -25,7 +26,7 @@ struct Outcomes {
   void release(const Event& event);
 };
 
-/// Returns the constants of the flow control that these options choose. `holds_retries` is the store's trait.
+/// Returns which rules of the flow control these options turn on. `holds_retries` is that of StoreTraits.
 [[nodiscard]] Probing probing_of(const RelayOptions& options, const RetryPolicy& policy, bool holds_retries);
 
 /// Returns whether events of this type are never cancelled automatically.
@@ -33,7 +34,19 @@ struct Outcomes {
 /// Returns whether a dead event of this type is cancelled. The route may be nullptr.
 [[nodiscard]] bool cancels_dead(const RelayOptions& options, const Route* route, std::string_view event_type);
 
+/// Decides what each outcome of one route means for its event, and reports it to metrics and the log.
 /// Thread-compatible.
+///
+///  - `delivered`: the event has succeeded.
+///  - `rejected`: the event is dead at once.
+///  - `retry`: the event is due again after its retry delay, or is dead if that was its last attempt. The flow control
+///    says whether the failure costs an attempt (FlowControl::attempts_for()).
+///  - `unavailable` after a 502 or a timeout: it is treated as `retry`, unless the endpoint is down.
+///  - any other `unavailable`, such as a 429 or a refused connection, and `not_attempted`: the event goes back to the
+///    store and loses no attempt.
+///
+/// This happens in the relay's step, and not when the delivery ends. By then the requests that ran at the same time
+/// have often shown whether the endpoint is down. The top of flow_control.hpp follows a 429 from start to end.
 class Judge {
  public:
   struct Setting {
@@ -47,14 +60,14 @@ class Judge {
   /// The route, and what the setting refers to, must outlive it. `place` is the route's index.
   Judge(const Route& route, std::size_t place, Setting setting)
       : route_(route),
-        place_(place),
+        route_index_(place),
         setting_(setting),
         probing_(probing_of(setting.options, route.retry, setting.holds_retries)) {
     if (route.transport) route.gate->set_probing(probing_);
   }
 
-  /// Tells the gate, and adds one settlement for each event. `zero` is the store's time when the window's stopwatch
-  /// showed 0.
+  /// Reports the outcomes to the gate, and adds one settlement for each event to `done`. `zero` is the store's time
+  /// when the window's stopwatch showed 0.
   void judge(EndedEvents& ended, Timestamp zero, Outcomes& done);
 
  private:
@@ -65,20 +78,23 @@ class Judge {
     bool may_wait;                 ///< See ClaimTerms.
   };
 
-  void keep(const Attempted& attempted, const Event& event, const Outcome& outcome, Outcomes& done);
+  /// Adds the settlement for one event to `done`.
+  void add_settlement(const Attempted& attempted, const Event& event, const Outcome& outcome, Outcomes& done);
   [[nodiscard]] Gate::Report report(EndedEvents& ended, Timestamp now) const;
   [[nodiscard]] std::int32_t attempts_for(const Attempted& attempted, const Event& event, const Outcome& outcome) const;
-  void give_back(const Attempted& attempted, const Event& event, const Outcome& outcome, Outcomes& done);
-  void keep_uncharged(const Attempted& attempted, const Event& event, const Outcome& outcome, Outcomes& done);
+  /// Settles an event whose outcome is `unavailable` or `not_attempted`.
+  void settle_unsent_or_refused(const Attempted& attempted, const Event& event, const Outcome& outcome, Outcomes& done);
+  /// Settles an event that has failed without losing an attempt, as after a 429.
+  void settle_without_attempt(const Attempted& attempted, const Event& event, const Outcome& outcome, Outcomes& done);
   void measure(const EndedEvents& ended, Timestamp zero) const;
   void log_report(const Gate::Report& report, Timestamp now);
   void log(LogLevel level, const std::string& line) const;
 
   const Route& route_;
-  std::size_t place_;
+  std::size_t route_index_;
   Setting setting_;
   Probing probing_;
-  std::optional<Timestamp> warned_at_;  ///< Of the outage that still lasts.
+  std::optional<Timestamp> warned_at_;  ///< When the log last warned of an outage.
   ConsecutiveDeadLetters deaths_;
 };
 

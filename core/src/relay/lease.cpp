@@ -1,3 +1,5 @@
+// The rules that all kinds of leases share, above all how a lease is corrected after a step of the store's clock.
+
 #include "waybill/detail/lease.hpp"
 
 #include <algorithm>

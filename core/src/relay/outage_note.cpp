@@ -66,7 +66,7 @@ std::string outages_text(const NotedOutages& outages) {
     put_outage_time(line, "paused", one.paused);
     line.text("probe_interval", format_duration(one.probe_interval));
     line.text("error", one.error);
-    if (one.is_pause_told) line.text("told", "pause");
+    if (one.is_pause_announced) line.text("told", "pause");
     put_outage_time(line, "ended", one.ended);
     line.text("ended_by", one.ended_by);
     text.append(std::move(line).finish()) += '\n';
@@ -88,7 +88,7 @@ NotedOutages outages_in(std::string_view text) {
       if (key == "paused") one.paused = parse_time(value);
       if (key == "probe_interval") one.probe_interval = parse_duration(value).value_or(kLongestProbeInterval);
       if (key == "error") one.error = value;
-      if (key == "told") one.is_pause_told = true;
+      if (key == "told") one.is_pause_announced = true;
       if (key == "ended") one.ended = parse_time(value);
       if (key == "ended_by") one.ended_by = value;
       if (key == "condition") one.failures.emplace();
@@ -144,13 +144,13 @@ void erase_outage(NotedOutages& outages, const NotedOutage* one) {
   outages.erase(outages.begin() + (one - outages.data()));
 }
 
-void note_as_told(NotedOutages& noted, const NotedOutages& told) {
-  for (const NotedOutage& one : told) {
+void mark_as_announced(NotedOutages& noted, const NotedOutages& announced) {
+  for (const NotedOutage& one : announced) {
     const auto same = std::find_if(noted.begin(), noted.end(), [&](const NotedOutage& other) {
       return other.paused == one.paused && other.key == one.key;
     });
     if (same == noted.end()) continue;
-    same->is_pause_told = true;
+    same->is_pause_announced = true;
     if (one.ended) noted.erase(same);
   }
 }
@@ -183,9 +183,9 @@ bool end_outage(NotedOutages& outages, const std::string& key, Timestamp now, st
   outage->ended = now;
   outage->ended_by = utf8::for_message(by);
   // While the store takes no event, a destination that comes and goes must not make the note grow for ever.
-  constexpr std::ptrdiff_t kMostUntold = 100;
+  constexpr std::ptrdiff_t kMostUnannounced = 100;
   if (std::count_if(outages.begin(), outages.end(), [&](const NotedOutage& one) { return one.key == key; }) >
-      kMostUntold)
+      kMostUnannounced)
     erase_outage(outages, outage);
   return true;
 }
@@ -229,22 +229,24 @@ bool has_failed_events(IEventQueries& store, const RoutePattern& route, const Fa
   return counts_dead && may_have(store.query(dead, {kSample, true, std::nullopt, false}));
 }
 
-void tell_outages(IEventRepository& store, NotedOutages& outages, const LogSink& log) {
-  NotedOutages told;
+void announce_outages(IEventRepository& store, NotedOutages& outages, const LogSink& log) {
+  NotedOutages announced;
   std::exception_ptr failure;
   try {
     for (const NotedOutage& one : outages) {
-      if (!one.owes_event()) continue;
-      if (!one.is_pause_told) append_outage_event(store, outage_event(one, false), log);
-      told.emplace_back(one).ended.reset();  // Its end is not told yet.
+      if (!one.needs_announcement()) continue;
+      if (!one.is_pause_announced) append_outage_event(store, outage_event(one, false), log);
+      announced.emplace_back(one).ended.reset();  // Its end is not announced yet.
       if (one.ended) append_outage_event(store, outage_event(one, true), log);
-      told.back().ended = one.ended;
+      announced.back().ended = one.ended;
     }
   } catch (const StorageError&) {
     failure = std::current_exception();
   }
-  // What was told is noted even after a failure, since an event that was delivered and purged is no duplicate any more.
-  if (!told.empty()) outages = edit_outages(store, [&](NotedOutages& noted) { note_as_told(noted, told); });
+  // The announcements are recorded even after a failure. Once such an event is delivered and purged, appending it again
+  // would no longer be rejected as a duplicate.
+  if (!announced.empty())
+    outages = edit_outages(store, [&](NotedOutages& noted) { mark_as_announced(noted, announced); });
   if (failure) std::rethrow_exception(failure);
 }
 
@@ -261,9 +263,9 @@ bool resume_destination(IEventRepository& store, const std::string& key, std::st
   NotedOutages outages = edit_outages(
       store, [&](NotedOutages& noted) { was_paused = end_outage(noted, key, now, by.empty() ? "unknown" : by); });
   try {
-    if (was_paused) tell_outages(store, outages, {});
+    if (was_paused) announce_outages(store, outages, {});
   } catch (const StorageError&) {
-    // The pause is lifted, and the note says that its event is owed.
+    // The pause is lifted, and the entry says that its event has yet to be appended.
   }
   return was_paused;
 }

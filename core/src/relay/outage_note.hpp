@@ -1,8 +1,11 @@
 #pragma once
-// All relays of a store agree on outages in one note, and make the events about outages from it.
+// Reads and writes the metadata entry ("note") in which all relays of a store record outages and runs of failures, and
+// appends the events that announce a destination's pause and resumption.
 //
-// A change is first written to the note by compare-and-swap, and then announced by an event. The entry alone gives that
-// event and its number, so any process can append it after a crash, and a second append is a duplicate.
+// Each pause must give exactly one event, with any number of relays and after a crash, although the entry and the event
+// are not written in one transaction. So a change is first written to the entry, by compare-and-swap, and the event and
+// its number are derived from the entry alone. Any process can then append the event, and the store rejects a second
+// append as a duplicate.
 
 #include <functional>
 
@@ -10,6 +13,7 @@
 
 namespace waybill {
 
+/// The run of failures of one endpoint, or of a whole destination.
 struct UnitRun {
   FailureUnit unit{};
   FailureRun run{};
@@ -17,15 +21,16 @@ struct UnitRun {
 };
 using UnitRuns = std::vector<UnitRun>;
 
+/// One line of the metadata entry.
 struct NotedOutage : Outage {
-  bool is_pause_told{false};
+  bool is_pause_announced{false};    ///< The event that announces the pause has been appended.
   std::optional<Timestamp> ended{};  ///< An ended entry stays only until its event is appended.
   std::string ended_by{};            ///< The text is empty if a delivery ended the outage.
   /// If it is set, the entry is no outage but a run of failures. Its key has a prefix, so that relays of earlier
   /// releases take it for that of another destination.
   std::optional<UnitRun> failures{};
 
-  [[nodiscard]] bool owes_event() const noexcept { return paused && (!is_pause_told || ended); }
+  [[nodiscard]] bool needs_announcement() const noexcept { return paused && (!is_pause_announced || ended); }
   bool operator==(const NotedOutage&) const = default;
 };
 
@@ -37,18 +42,19 @@ NotedOutages edit_outages(IEventQueries& store, const std::function<void(NotedOu
 
 /// Returns nullptr if the destination has no outage now.
 [[nodiscard]] NotedOutage* current_outage(NotedOutages& outages, const std::string& key);
-/// Returns whether the destination was paused.
+/// Ends the destination's current outage, if it has one. Returns whether the destination was paused.
 bool end_outage(NotedOutages& outages, const std::string& key, Timestamp now, std::string_view by);
 
 [[nodiscard]] UnitRuns noted_runs(const NotedOutages& outages, const std::string& key);
 void set_noted_runs(NotedOutages& outages, const std::string& key, const UnitRuns& runs);
 
-/// Serves as OutageWatch::Destination::has_failed_events for a route. In doubt it says yes.
+/// Implements OutageWatch::Destination::has_failed_events for a route. It reads only a sample of the events, and
+/// returns true if the sample is too small to tell.
 [[nodiscard]] bool has_failed_events(IEventQueries& store, const RoutePattern& route, const FailureUnit& unit,
                                      bool counts_dead);
 
-/// Appends the events that `outages` owes, and notes that. One that the table can never take is logged and given up.
-/// After a StorageError the rest stays owed.
-void tell_outages(IEventRepository& store, NotedOutages& outages, const LogSink& log);
+/// Appends the events that `outages` has not announced yet, and records that it did. An event that the table can never
+/// take is logged and given up. After a StorageError, the remaining events are left for the next call.
+void announce_outages(IEventRepository& store, NotedOutages& outages, const LogSink& log);
 
 }  // namespace waybill

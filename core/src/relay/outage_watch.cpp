@@ -1,3 +1,6 @@
+// Keeps a relay's gates and the store's record of outages (outage_note.hpp) in step, in both directions. So a restart
+// forgets no run of failures, and a destination that stays down is paused for all relays.
+
 #include <algorithm>
 #include <unordered_map>
 #include <utility>
@@ -11,11 +14,11 @@
 namespace waybill {
 namespace {
 
-/// The note stays small. Each relay finds out about further endpoints by itself.
+/// Keeps the metadata entry small. Each relay finds out about further endpoints by itself.
 constexpr std::size_t kMostNotedRuns = 20;
 
-/// Returns the gate's runs that other relays should know of, in the store's time: those that the note has had, or the
-/// others.
+/// Returns the gate's runs of failures that other relays should know of, in the store's time. `were_noted` selects
+/// either those that are already recorded in the store, or those that are not.
 UnitRuns lasting_runs(const LockedGate& gate, bool were_noted) {
   UnitRuns runs;
   gate.flow().for_each([&](const FailureUnit& unit, const FlowControl& flow) {
@@ -29,8 +32,8 @@ auto is_of(const FailureUnit& unit) {
   return [&unit](const UnitRun& one) { return one.unit == unit; };
 }
 
-/// A noted run is over once any relay has delivered since it began. A relay adds its own run only once, so the others
-/// can end it by taking it out.
+/// Returns the runs to record, given the `noted` ones that the store has now. A recorded run is over once any relay has
+/// delivered since it began. A relay adds its own run only once, so another relay can end the run by removing it.
 UnitRuns runs_to_note(const Gate& shared, UnitRuns noted, Timestamp now) {
   const LockedGate gate(shared);
   std::erase_if(noted, [&](UnitRun& one) {
@@ -47,7 +50,7 @@ UnitRuns runs_to_note(const Gate& shared, UnitRuns noted, Timestamp now) {
   return noted;
 }
 
-/// Returns whether the note has changed anything in the gate.
+/// Makes the gate's runs agree with those `noted` in the store. Returns whether that has changed the gate.
 bool follow_runs(const Gate& shared, const UnitRuns& noted) {
   LockedGate gate(shared);
   bool has_changed = false;
@@ -68,8 +71,9 @@ bool follow_runs(const Gate& shared, const UnitRuns& noted) {
 
 }  // namespace
 
-// Only fresh news of a gate change the note: a failure begins an outage or pauses it, and a delivery ends it. The
-// state of a gate would not do, since a relay that has had no event to try knows nothing of what the others have seen.
+// Only new outcomes change the record: a failure begins an outage or pauses the destination, and a delivery ends the
+// outage. Copying a gate's current state would be wrong, since a relay that has had no event to try knows nothing of
+// what the other relays have seen. New outcomes are found by comparing the gate's tally with the one last recorded.
 class OutageWatch::Impl {
  public:
   explicit Impl(LogSink log) : log_(std::move(log)) {}
@@ -77,19 +81,19 @@ class OutageWatch::Impl {
   void follow(std::vector<Destination> destinations);
   bool look(IEventRepository& store, Duration stopwatch, bool at_once);
   [[nodiscard]] std::optional<Duration> next_look() const {
-    if (is_waiting_) return rested_;
-    return has_runs_ ? std::optional(runs_rested_) : std::nullopt;
+    if (needs_check_) return next_check_at_;
+    return has_runs_ ? std::optional(next_runs_check_at_) : std::nullopt;
   }
-  void expect_news() noexcept { is_waiting_ = true; }
+  void expect_news() noexcept { needs_check_ = true; }
 
  private:
   struct Watched : Destination {
     Gate::Tally noted{};   ///< The note has been updated up to this tally.
-    Gate::Tally latest{};  ///< The current look has read this tally.
+    Gate::Tally latest{};  ///< The tally that the current check has read.
     bool has_outage{false};
     /// The start of the outage stays here for as long as the store refuses to record it.
     std::optional<Timestamp> unnoted_since{};
-    UnitRuns runs{};  ///< The note has had these at the last look.
+    UnitRuns runs{};  ///< The runs that the store had at the last check.
 
     [[nodiscard]] bool has_delivered() const noexcept { return latest.successes != noted.successes; }
     [[nodiscard]] bool has_failed() const noexcept { return latest.is_failing && latest.failures != noted.failures; }
@@ -100,18 +104,19 @@ class OutageWatch::Impl {
   static void count_failure(Watched& one, NotedOutages& outages, Timestamp now);
   [[nodiscard]] bool set_gates(Timestamp now);
   [[nodiscard]] bool end_empty_runs(IEventRepository& store, Timestamp now, Duration stopwatch);
-  [[nodiscard]] Duration rest_of_runs(Timestamp now) const;
+  [[nodiscard]] Duration runs_check_interval(Timestamp now) const;
   void warn(const std::exception& error);
 
   LogSink log_;
   std::vector<Watched> watched_;
-  NotedOutages outages_;    ///< The outages of the note, plus those that the store has refused to add to it.
-  bool is_waiting_{true};   ///< Another look is due after the rest, as at the start.
-  bool is_refused_{false};  ///< The last look could not read or write the note.
-  Duration rested_{Duration::min()};
-  bool has_runs_{false};                   ///< A gate has a run of failures, which another relay may end.
-  Duration runs_rested_{Duration::min()};  ///< Then the note is read again for that.
-  Duration search_rested_{Duration::min()};
+  NotedOutages outages_;          ///< The outages of the note, plus those that the store has refused to add to it.
+  bool needs_check_{true};        ///< Another check is needed at `next_check_at_`, as at the start.
+  bool has_store_failed_{false};  ///< The last check could not read or write the record.
+  Duration next_check_at_{Duration::min()};
+  bool has_runs_{false};  ///< A gate has a run of failures, which another relay may end.
+  Duration next_runs_check_at_{
+      Duration::min()};  ///< When the record is read again to see whether those runs have ended.
+  Duration next_search_at_{Duration::min()};
   std::string warning_;
 };
 
@@ -130,8 +135,8 @@ void OutageWatch::Impl::follow(std::vector<Destination> destinations) {
     one.runs = known->second->runs;
   }
   watched_ = std::move(watched);
-  is_waiting_ = true;
-  rested_ = Duration::min();
+  needs_check_ = true;
+  next_check_at_ = Duration::min();
 }
 
 bool OutageWatch::Impl::is_due(Duration stopwatch) {
@@ -139,20 +144,20 @@ bool OutageWatch::Impl::is_due(Duration stopwatch) {
   has_runs_ = false;
   for (Watched& one : watched_) {
     one.latest = one.gate->tally();
-    is_waiting_ = is_waiting_ || one.has_delivered() || one.has_failed();
+    needs_check_ = needs_check_ || one.has_delivered() || one.has_failed();
     if (const LockedGate gate(*one.gate); gate.settings().probing.while_failing) {
       gate.flow().for_each(
           [this](const FailureUnit&, const FlowControl& flow) { has_runs_ = has_runs_ || flow.run(); });
       const UnitRuns noted = lasting_runs(gate, true);
-      is_waiting_ = is_waiting_ || (noted.size() < kMostNotedRuns && !lasting_runs(gate, false).empty()) ||
-                    !std::is_permutation(noted.begin(), noted.end(), one.runs.begin(), one.runs.end());
+      needs_check_ = needs_check_ || (noted.size() < kMostNotedRuns && !lasting_runs(gate, false).empty()) ||
+                     !std::is_permutation(noted.begin(), noted.end(), one.runs.begin(), one.runs.end());
     }
-    // Each further failure of a destination that answers quickly would cost a look, so only the first is urgent.
+    // Each further failure of a destination that answers quickly would cost a check, so only the first is urgent.
     const bool begins = one.pause_after && one.has_failed() && !one.has_outage;
     is_urgent = is_urgent || begins || (one.has_outage && one.has_delivered());
   }
-  return (is_urgent && !is_refused_) || (is_waiting_ && stopwatch >= rested_) ||
-         (has_runs_ && stopwatch >= runs_rested_);
+  return (is_urgent && !has_store_failed_) || (needs_check_ && stopwatch >= next_check_at_) ||
+         (has_runs_ && stopwatch >= next_runs_check_at_);
 }
 
 void OutageWatch::Impl::count_failure(Watched& one, NotedOutages& outages, Timestamp now) {
@@ -185,7 +190,7 @@ void OutageWatch::Impl::decide(NotedOutages& outages, Timestamp now) {
 bool OutageWatch::Impl::end_empty_runs(IEventRepository& store, Timestamp now, Duration stopwatch) {
   constexpr Pacing kSearchPacing{200, std::chrono::seconds{2}, std::chrono::minutes{10}};
   constexpr std::size_t kMostAsked = 20;
-  if (stopwatch < search_rested_) return false;
+  if (stopwatch < next_search_at_) return false;
   bool has_ended = false;
   for (const Watched& one : watched_) {
     if (!one.has_failed_events || !one.gate->probing().while_failing) continue;
@@ -203,13 +208,13 @@ bool OutageWatch::Impl::end_empty_runs(IEventRepository& store, Timestamp now, D
         LockedGate(*one.gate).end_run(unit, asked_at);
         has_ended = true;
       }
-    if (!idle.empty()) search_rested_ = stopwatch + kSearchPacing.pause_after(store.now() - now);
+    if (!idle.empty()) next_search_at_ = stopwatch + kSearchPacing.pause_after(store.now() - now);
   }
   return has_ended;
 }
 
-// Long trouble costs few reads, as it costs few probes.
-Duration OutageWatch::Impl::rest_of_runs(Timestamp now) const {
+// The interval grows with the flow control's pauses, so that long trouble costs few reads of the store.
+Duration OutageWatch::Impl::runs_check_interval(Timestamp now) const {
   std::optional<Duration> shortest;
   for (const Watched& one : watched_) {
     const LockedGate gate(*one.gate);
@@ -226,10 +231,10 @@ bool OutageWatch::Impl::set_gates(Timestamp now) {
   for (Watched& one : watched_) {
     const NotedOutage* outage = current_outage(outages_, one.key);
     one.has_outage = outage != nullptr;
-    one.unnoted_since = is_refused_ && outage != nullptr ? std::optional(outage->since) : std::nullopt;
+    one.unnoted_since = has_store_failed_ && outage != nullptr ? std::optional(outage->since) : std::nullopt;
     const Duration interval = outage != nullptr && outage->paused ? outage->probe_interval : Duration{0};
     const bool is_paused = interval > Duration{0};
-    is_waiting_ = is_waiting_ || is_paused;
+    needs_check_ = needs_check_ || is_paused;
     if (is_paused == (one.gate->probe_interval() > Duration{0})) continue;
     one.gate->set_probe_interval(interval);
     if (!is_paused) one.gate->try_now(now);
@@ -256,37 +261,38 @@ bool OutageWatch::Impl::look(IEventRepository& store, Duration stopwatch, bool a
     const LockedGate gate(*one.gate);
     return gate.settings().probing.while_failing && !lasting_runs(gate, false).empty();
   };
+  // The last check before the relay stops is forced only if there is an outage or a run of failures to write about.
   const bool is_last = at_once && (!outages_.empty() || std::any_of(watched_.begin(), watched_.end(), has_run));
   if (!is_due(is_last ? Duration::max() : stopwatch)) return false;
-  const auto is_owing = [](const NotedOutage& one) { return one.owes_event(); };
+  const auto is_unannounced = [](const NotedOutage& one) { return one.needs_announcement(); };
   std::optional<Timestamp> now;
-  bool has_told = false;
-  bool has_news = false;
-  is_refused_ = true;
+  bool has_announced = false;
+  bool has_changed_gates = false;
+  has_store_failed_ = true;
   try {
     now = store.now();
     outages_ = edit_outages(store, [&](NotedOutages& outages) { decide(outages, *now); });
-    is_refused_ = false;
+    has_store_failed_ = false;
     for (Watched& one : watched_) {
       one.noted = one.latest;
       if (!one.gate->probing().while_failing) continue;
       one.runs = noted_runs(outages_, one.key);
-      has_news = follow_runs(*one.gate, one.runs) || has_news;
+      has_changed_gates = follow_runs(*one.gate, one.runs) || has_changed_gates;
     }
-    has_told = std::any_of(outages_.begin(), outages_.end(), is_owing);
-    tell_outages(store, outages_, log_);
-    has_news = end_empty_runs(store, *now, stopwatch) || has_news;
+    has_announced = std::any_of(outages_.begin(), outages_.end(), is_unannounced);
+    announce_outages(store, outages_, log_);
+    has_changed_gates = end_empty_runs(store, *now, stopwatch) || has_changed_gates;
     warning_.clear();
   } catch (const std::exception& error) {
     warn(error);
-    has_told = false;
-    if (is_refused_ && now) decide(outages_, *now);
+    has_announced = false;
+    if (has_store_failed_ && now) decide(outages_, *now);
   }
-  const bool has_work_left = std::any_of(outages_.begin(), outages_.end(), is_owing);
-  is_waiting_ = has_work_left || has_news || (is_refused_ && !outages_.empty());
-  rested_ = stopwatch + std::chrono::seconds{1};
-  runs_rested_ = stopwatch + rest_of_runs(now.value_or(Timestamp{}));
-  return (now && set_gates(*now)) || has_told || has_news;
+  const bool has_work_left = std::any_of(outages_.begin(), outages_.end(), is_unannounced);
+  needs_check_ = has_work_left || has_changed_gates || (has_store_failed_ && !outages_.empty());
+  next_check_at_ = stopwatch + std::chrono::seconds{1};
+  next_runs_check_at_ = stopwatch + runs_check_interval(now.value_or(Timestamp{}));
+  return (now && set_gates(*now)) || has_announced || has_changed_gates;
 }
 
 OutageWatch::OutageWatch(std::vector<Destination> destinations, LogSink log)
@@ -302,7 +308,7 @@ void OutageWatch::follow(std::vector<Destination> destinations) {
 }
 
 bool OutageWatch::look(IEventRepository& store, Duration stopwatch) {
-  // A worker whose connection hangs must not hold the others up. Their news keep until the next look.
+  // A worker whose connection hangs must not hold the others up. Their outcomes wait for the next check.
   const std::unique_lock lock(mutex_, std::try_to_lock);
   if (lock.owns_lock() && expects_news_.exchange(false)) impl_->expect_news();
   return lock.owns_lock() && impl_->look(store, stopwatch, false);

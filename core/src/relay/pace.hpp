@@ -1,5 +1,5 @@
 #pragma once
-// How long a destination's deliveries take, and so how many of them are a second's work.
+// Measures how long a destination's deliveries take, so that a window can claim about a second's work.
 
 #include <algorithm>
 #include <cmath>
@@ -9,12 +9,14 @@
 
 namespace waybill {
 
-/// Divides the time for which slots were in use by the deliveries that have ended. So one that hangs counts while it
-/// lasts, and not only at its end. What is older than a second, or than a few rounds of the slots, fades; idle time
-/// changes nothing. Thread-compatible.
+/// A moving average of the time that one delivery takes. Thread-compatible.
+///
+/// An average over finished deliveries would not notice a delivery that hangs until it ends. So this class divides the
+/// time for which slots were in use by the number of finished deliveries. Measurements fade after about a second of
+/// work, or a few rounds of the slots. Idle time changes nothing.
 class Pace {
  public:
-  /// Call it before the number of slots in use changes, with that number.
+  /// Accounts for the time up to `now`, during which `in_use` slots were busy. Call it before that number changes.
   void pass(std::size_t in_use, std::size_t slots, Duration now) noexcept {
     const double seconds = std::chrono::duration<double>(now - at_).count();
     at_ = std::max(at_, now);  // Two threads read the time, and the later reading may get here first.
@@ -39,8 +41,8 @@ class Pace {
 
  private:
   Duration at_{0};
-  double busy_{0};  ///< In seconds.
-  double ended_{0};
+  double busy_{0};   ///< The decaying sum of the time for which slots were in use, in seconds.
+  double ended_{0};  ///< The decaying count of finished deliveries.
 };
 
 }  // namespace waybill

@@ -1,7 +1,11 @@
-// The note has a line `SINCE UNTIL BITS OWNER` for each relay, with times in microseconds. If a relay's routes differ
-// in their partitions, a tab and the bits of each route follow, after a `-` for a route that it does not want. BITS
-// then has the partitions of all routes, so that relays of earlier releases, which take the rest for the owner, keep
-// clear.
+// The leases of a group of relays are kept in one metadata entry ("note"), which is changed by compare-and-swap. There
+// is no leader: at each renewal, a relay works out its fair share, gives up what it holds beyond that, and takes free
+// partitions if it holds less.
+//
+// The entry has a line `SINCE UNTIL BITS OWNER` for each relay, with times in microseconds and one bit for each
+// partition. If a relay's routes differ in their partitions, a tab and the bits of each route follow, after a `-` for a
+// route that the relay does not want. BITS then has the partitions of all routes, so that relays of earlier releases,
+// which take the rest of the line for the owner, leave all of them alone.
 
 #include "waybill/partition_lease.hpp"
 
@@ -30,6 +34,7 @@ std::uint64_t balanced(std::uint64_t bits, std::uint64_t free, int share) {
 
 }  // namespace
 
+/// One relay's line in the entry.
 struct PartitionLease::Holding {
   struct OfRoute {
     std::uint64_t bits{0};
@@ -42,6 +47,7 @@ struct PartitionLease::Holding {
   [[nodiscard]] const OfRoute& of(std::size_t route) const { return routes[std::min(route, routes.size() - 1)]; }
 };
 
+/// The whole entry, parsed.
 struct PartitionLease::Holdings {
   explicit Holdings(std::string_view note) : text(note) {
     while (!note.empty()) {
@@ -143,7 +149,7 @@ PartitionLease::PartitionLease(std::string_view group, std::string owner, Durati
 void PartitionLease::edit_holdings(IEventRepository& store, const std::function<void(Holdings&)>& edit) {
   edit_note(store, note_, [&](std::string& text) {
     Holdings holdings(text);
-    // By a time from before a step, leases that others have corrected would be set back again.
+    // With a cached time from before a step of the clock, this would undo the corrections that other relays have made.
     if (!text.empty()) store.refresh_clock();
     holdings.now = store.now();
     const ClockReading clock = steps_.read(holdings.now, stopwatch_ ? std::optional(stopwatch_()) : std::nullopt);

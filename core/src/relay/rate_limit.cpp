@@ -1,3 +1,5 @@
+// A route's configured rate, as a token bucket that holds one second's events, and at least one.
+
 #include "waybill/rate_limit.hpp"
 
 #include <algorithm>
@@ -14,8 +16,9 @@ namespace {
 
 constexpr std::array<std::pair<std::string_view, double>, 3> kUnits{{{"/s", 1}, {"/m", 60}, {"/h", 3600}}};
 constexpr int kMost = 1'000'000;
+/// Tokens are handed out only once a twentieth of a second's worth has gathered, so that claims do not become tiny.
 constexpr double kPortions = 20;
-/// Workers see the store's clock a little differently; what steps back further was set.
+/// Workers read the store's clock at slightly different times. Only a larger step back means that the clock was set.
 constexpr Duration kClockDifference = std::chrono::seconds{1};
 
 double in_seconds(Duration duration) { return std::chrono::duration<double>(duration).count(); }

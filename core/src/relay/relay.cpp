@@ -1,3 +1,16 @@
+// One step of a relay, which is the only part of a route's delivery that claims and settles events in the store.
+//
+//     store --claim--> Dispatcher --> Window --> transport
+//     store <-settle-- Judge <------- Window <-- outcome
+//
+// Relay::step() collects the outcomes that are due, recovers expired leases, and then records the outcomes and claims
+// further events in one call of the store. The Gate says how many events a claim may take, the Window which of them may
+// be sent, and the Judge what each outcome means for its event. For what happens after a failure, such as an HTTP 429,
+// read the top of flow_control.hpp.
+//
+// An outcome stays in memory until the store has answered for it, so an error of the store loses none. A crash does
+// lose them: the leases then expire, and the events are delivered again.
+
 #include "waybill/relay.hpp"
 
 #include <algorithm>
@@ -71,14 +84,15 @@ class Relay::Impl {
 
   Dispatcher dispatcher;
   InFlight in_flight;
-  std::uint64_t full_scans{0};  ///< how many were asked for
+  std::uint64_t full_scans{0};  ///< The number of calls of Relay::look_everywhere().
 
  private:
   [[nodiscard]] Timestamp last_known_time() noexcept { return last_time_ = store_time_or(repository_, last_time_); }
-  /// Deliveries move a gate's time on, and it would take an old reading for a clock that was set back.
+  /// Deliveries under way advance a gate's time, so the gate would mistake an old reading for a clock that was set
+  /// back.
   [[nodiscard]] Timestamp time_for_gates() { return dispatcher.held() > 0 ? last_known_time() : last_time_; }
   void recover(Timestamp now, StepResult& result);
-  [[nodiscard]] bool records_now(RouteWindow& window);
+  [[nodiscard]] bool should_record_now(RouteWindow& window);
   void collect();
   void exchange(StepResult& result);
   void keep(Outcomes done);
@@ -88,7 +102,7 @@ class Relay::Impl {
   [[nodiscard]] std::vector<Event> settle_and_claim(const ClaimRequest& request, StepResult& result);
   void settle(Outcomes& outcomes, StepResult& result);
   void retry_locked(StepResult& result);
-  void say_when_locked(StepResult& result) const;
+  void schedule_locked_retry(StepResult& result) const;
   void account(Outcomes& outcomes, std::span<const SettleStatus> statuses, StepResult& result);
   void log_expiries();
   [[nodiscard]] StepResult completed(StepResult result);
@@ -98,13 +112,13 @@ class Relay::Impl {
   const RelayOptions& options_{dispatcher.options()};
   ITelemetry& telemetry_;
   LogSink log_;
-  Outcomes unsettled_;
+  Outcomes unsettled_;  ///< The outcomes that the next call of the store records.
   /// Outcomes whose rows another transaction has locked. They stay in flight, and are tried apart from the others.
   Outcomes locked_;
   Timestamp locked_tried_{};
   Duration locked_pause_{0};
-  StepResult untold_;            ///< The counts of outcomes that no step has returned yet.
-  bool has_slow_events_{false};  ///< The store has yet to learn that events have been under way for long.
+  StepResult unreported_counts_;  ///< The counts of outcomes that no step has returned yet.
+  bool has_slow_events_{false};   ///< The store has yet to learn that events have been under way for long.
   std::optional<Timestamp> next_recovery_;
   Timestamp last_time_{};
   std::map<std::size_t, std::uint64_t> unlogged_expiries_;  ///< The key is the route's index.
@@ -140,20 +154,21 @@ StepResult Relay::Impl::step() {
   last_time_ = now;
   if (RouteWindow* const window = dispatcher.beside()) {
     has_slow_events_ = window->tend() || has_slow_events_;
-    if (records_now(*window)) collect();
+    if (should_record_now(*window)) collect();
   }
   if (now < locked_tried_ || now >= locked_tried_ + locked_pause_) retry_locked(result);
   recover(now, result);
   exchange(result);
   dispatcher.set_next_due(result, time_for_gates());
-  say_when_locked(result);
+  schedule_locked_retry(result);
   if (!expiries_logged_ || std::chrono::abs(now - *expiries_logged_) >= kLogExpiriesEvery) log_expiries();
   if (result.recovered > 0 && result.recovered == options_.recovery_limit) result.more = true;
   return completed(std::move(result));
 }
 
-// Outcomes that free followers would be due in a moment, so they join a claim, unless that is only a read.
-bool Relay::Impl::records_now(RouteWindow& window) {
+// Outcomes that let the store hand out later events of their aggregates would be due in a moment anyway. So they are
+// recorded early if a claim is about to be made, unless the claim is write-once and so has no commit to share.
+bool Relay::Impl::should_record_now(RouteWindow& window) {
   return window.has_due_outcomes() ||
          (repository_.write_once() == nullptr && window.window().load().frees_aggregate && window.room().events > 0);
 }
@@ -177,7 +192,8 @@ void Relay::Impl::exchange(StepResult& result) {
   if (window != nullptr) window->expect_more(is_full);
   if (claimed.empty()) {
     passes.clear();
-    // Rows that were put off wait while the window is full, as they do while claims are.
+    // A write-once store writes its deferred rows when there is nothing to claim, but not just because the window is
+    // full.
     const bool has_written =
         (result.looked || dispatcher.held() == 0 || has_slow_events_) && repository_.write_deferred();
     result.more = result.more || has_written;
@@ -196,7 +212,7 @@ void Relay::Impl::exchange(StepResult& result) {
 }
 
 void Relay::Impl::keep(Outcomes done) {
-  add(untold_, done.counts);
+  add(unreported_counts_, done.counts);
   drop_superseded(done);
   if (unsettled_.settlements.empty()) {
     unsettled_ = std::move(done);
@@ -221,8 +237,8 @@ void Relay::Impl::drop_superseded(Outcomes& outcomes) {
   for (auto at = std::ssize(outcomes.origins); at-- > 0;) {
     const auto origin = outcomes.origins.begin() + at;
     if (!origin->is_superseded) continue;
-    ++untold_.settled;
-    count_fenced(outcomes.settlements.begin()[at], *origin, untold_);
+    ++unreported_counts_.settled;
+    count_fenced(outcomes.settlements.begin()[at], *origin, unreported_counts_);
     outcomes.settlements.erase(outcomes.settlements.begin() + at);
     outcomes.origins.erase(origin);
   }
@@ -240,8 +256,8 @@ StepResult Relay::Impl::completed(StepResult result) {
   if (checks_invariants())
     invariant(in_flight.size() <= dispatcher.held() + unsettled_.settlements.size() + locked_.settlements.size(),
               "each event in flight is in a window, or its outcome waits to be recorded");
-  untold_.next_due = result.next_due;
-  add(result, std::exchange(untold_, {}));
+  unreported_counts_.next_due = result.next_due;
+  add(result, std::exchange(unreported_counts_, {}));
   result.under_way = dispatcher.held();
   if (result.under_way > 0) {
     result.limited = true;
@@ -289,7 +305,7 @@ void Relay::Impl::retry_locked(StepResult& result) {
                                ": another transaction has locked its row; the outcome is recorded when that one ends");
 }
 
-void Relay::Impl::say_when_locked(StepResult& result) const {
+void Relay::Impl::schedule_locked_retry(StepResult& result) const {
   result.locked = locked_.settlements.size();
   if (result.locked == 0) return;
   const Timestamp due = locked_tried_ + locked_pause_;
@@ -347,7 +363,8 @@ std::vector<Event> Relay::Impl::settle_and_claim(const ClaimRequest& request, St
   return claimed;
 }
 
-// Empties `answered`. What was locked is kept for another try, but for an expiry: the next look finds that again.
+// Counts what the store has answered for each settlement, and empties `answered`. A settlement whose row was locked
+// moves to `locked_` for another try. The expiry of a lease does not, since the next recovery finds that lease again.
 void Relay::Impl::account(Outcomes& answered, std::span<const SettleStatus> statuses, StepResult& result) {
   const bool is_first_try = &answered == &unsettled_;
   const Outcomes outcomes = std::exchange(answered, {});
@@ -367,7 +384,7 @@ void Relay::Impl::account(Outcomes& answered, std::span<const SettleStatus> stat
     ++result.settled;
     const Labels labels{dispatcher.name_of(origin.route), origin.event_type};
     if (statuses[at] == SettleStatus::fenced) {
-      // Somebody else's recovery is no news to us.
+      // A fenced expiry only means that the lease was extended, or that another relay has recovered the event first.
       if (!is_expiry) count_fenced(settlement, origin, result);
       continue;
     }

@@ -12,7 +12,8 @@ namespace {
 
 constexpr Duration kWorkAhead = std::chrono::seconds{1};
 constexpr Duration kLongestWaitOfFollowers = std::chrono::milliseconds{250};
-/// Work that takes so long is slow until it takes half as long, so that a relay does not keep changing its mode.
+/// Deliveries count as slow from this average length, and until they take half as long. The gap keeps a relay from
+/// switching back and forth.
 constexpr Duration kSlowDelivery = std::chrono::milliseconds{500};
 constexpr Duration kSlowIsRemembered = std::chrono::seconds{5};
 
@@ -82,7 +83,7 @@ RouteWindow::Room RouteWindow::room() {
   const std::size_t bytes = setting_.options.claim.max_bytes;
   if (quiet_until_ && load.held() > 0 && window_.time() < *quiet_until_) return {};
   quiet_until_.reset();
-  // What has waited here in vain is for other relays, and must not be taken ahead again at once.
+  // Events that were given back after waiting too long are left to other relays, and not claimed in advance again.
   if (gave_back_at_ >= load.last_begin) load.work_ahead = 0;
   // Large events that hang get room of their own, or they would keep all others out.
   const std::size_t used = load.bytes - std::min(load.bytes_of_late, bytes);
@@ -124,15 +125,16 @@ bool RouteWindow::add(std::vector<Event> events, Gate::Pass pass, Timestamp now,
   throttle_.set_zero(LockedGate(*route_.gate).follow_store(now) - active_at_);
   store_zero_ = now - active_at_;
   // An event that waits is not dead, whatever its attempts, so no later one may pass it.
-  ClaimTerms terms{.ordering = options.claim.ordering,
-                   .dead_head = may_wait ? DeadHead::block : options.claim.dead_head,
-                   .budget = budget_of(route_, has_own_sender() ? options.delivery_budget : left),
-                   .begin_until = active_at_ + std::min(kLongestWait, left),
-                   .pass = std::make_shared<Gate::Pass>(std::move(pass)),
-                   .is_apart = options.claim.ordering == Ordering::none && has_own_sender() && overlaps_claims_,
-                   .is_probe = route_.gate->is_down(),
-                   .may_wait = may_wait,
-                   .rejects_unreadable = options.rejects_unreadable};
+  ClaimTerms terms{
+      .ordering = options.claim.ordering,
+      .dead_head = may_wait ? DeadHead::block : options.claim.dead_head,
+      .budget = budget_of(route_, has_own_sender() ? options.delivery_budget : left),
+      .begin_until = active_at_ + std::min(kLongestWait, left),
+      .pass = std::make_shared<Gate::Pass>(std::move(pass)),
+      .ignores_other_claims = options.claim.ordering == Ordering::none && has_own_sender() && overlaps_claims_,
+      .is_probe = route_.gate->is_down(),
+      .may_wait = may_wait,
+      .rejects_unreadable = options.rejects_unreadable};
   if (window_.add(std::move(events), std::move(terms))) return true;
   sender_.load()->wake();
   return false;
@@ -190,14 +192,15 @@ void RouteWindow::report_hanging(const WindowLoad& load, Duration now) {
     setting_.log(LogLevel::warning, route_.name + " hangs for " + hanging_->name + ": " + hanging_->error);
 }
 
-// The pace takes seconds to forget quick work, and other relays would wait for the partitions meanwhile.
+// The average of Pace takes seconds to forget quick deliveries. Other relays would wait for the partitions meanwhile,
+// so a window whose slots all hang counts as slow without it.
 std::optional<Duration> RouteWindow::time_of_standstill(const WindowLoad& load) const {
   if (load.under_way < (has_own_sender() ? slots_ : 1)) return std::nullopt;
   return load.last_begin + kLongestWait;
 }
 
-// Without order, the store would hand the same followers out again. Once is enough: what stays has ended already, and
-// only its outcome waits.
+// Without ordering, the store would hand out the same followers again at once, so they stay. They are given back only
+// once for each `last_begin`: events that still count as waiting after that are finished, and can't be given back.
 std::optional<Duration> RouteWindow::time_to_free_followers(const WindowLoad& load) {
   if (setting_.options.claim.ordering == Ordering::none || !is_filled_by_followers(load, limits(load)))
     return std::nullopt;
@@ -227,7 +230,7 @@ Window::Turn RouteWindow::deliver(Duration wait) {
   const Delivering delivering(setting_.stop, *route_.gate);
   try {
     if (is_delivery_paused()) window_.give_back();
-    sender->advance(window_, window_.await_opening(wait));
+    sender->advance(window_, window_.await_paced_start(wait));
   } catch (const TransportError& error) {
     sender->abandon();
     window_.end_all(Outcome::unavailable(error.what()));

@@ -1,12 +1,17 @@
 #pragma once
-// One route's window, with its transport on one side and the sizes of its claims on the other.
+// Connects one route's Window to its transport and its gate.
 
 #include "relay/batch_sender.hpp"
 #include "relay/stop_request.hpp"
 
 namespace waybill {
 
+/// Owns the Window of one route or subscription, sizes the claims for it, and runs the transport on it.
 /// Thread-confined, but one other thread at a time may call deliver().
+///
+/// A fixed batch size fits no destination: a quick one needs large claims, while events claimed for a slow one only
+/// wait here, where other relays can't take them and a crash costs each an attempt. So this class claims about a
+/// second's work at the measured speed, and gives back events that have not begun within kLongestWait.
 class RouteWindow {
  public:
   struct Setting {
@@ -35,31 +40,36 @@ class RouteWindow {
   }
   /// Asks the gate for up to `most` events.
   [[nodiscard]] Gate::Pass admit(std::size_t most, Timestamp now);
-  /// Call it after each step: with false if its claim has shown that the store has nothing more for now.
+  /// Call it after each step. Pass false if the claim has shown that the store has no more due events.
   void expect_more(bool is_expected);
-  /// `left` is the rest of the relay's budget since the claim. Returns whether somebody must now call deliver().
+  /// Adds claimed events. `left` is what remains of RelayOptions::delivery_budget since the claim. Returns whether the
+  /// caller must now have deliver() called.
   [[nodiscard]] bool add(std::vector<Event> events, Gate::Pass pass, Timestamp now, Duration left);
-  /// Returns whether a suspect may begin now. If not, the window takes nothing until its deliveries have ended or have
-  /// proved to be slow.
+  /// Returns whether an event that may crash the relay (see is_suspect()) can begin now without endangering others. If
+  /// not, the window gives back its waiting events, and takes no more until its deliveries have ended or have run for
+  /// kLongestWait.
   [[nodiscard]] bool clear_for_suspect();
 
-  /// Gives back what must not wait any longer. Returns true if events have now been under way for kLongestWait, or
-  /// the work has become slow.
+  /// Call it in each step. It gives back events that have waited too long, reports a delivery that hangs, and tells the
+  /// gate whether deliveries are slow. Returns true if events have just passed kLongestWait while under way, or
+  /// deliveries have just become slow.
   [[nodiscard]] bool tend();
   [[nodiscard]] bool has_due_outcomes();
   /// Returns when the window needs the next step, on its stopwatch.
   [[nodiscard]] std::optional<Duration> next_step();
 
-  /// Takes one turn of the transport.
+  /// Lets the transport begin events and collect outcomes once, blocking for up to `wait`. An exception from the
+  /// transport becomes the outcome of the deliveries under way.
   [[nodiscard]] Window::Turn deliver(Duration wait);
 
  private:
-  /// Works them out anew, and gives them to the window too.
+  /// Computes the window's current limits, sets them in the window and returns them.
   [[nodiscard]] WindowLimits limits(const WindowLoad& load);
+  /// If followers fill the window while slots are idle, returns when they should go back to the store.
   [[nodiscard]] std::optional<Duration> time_to_free_followers(const WindowLoad& load);
   void report_hanging(const WindowLoad& load, Duration now);
   [[nodiscard]] bool has_own_sender() const noexcept { return sender_ != &batches_; }
-  /// Returns from when the work is slow because no slot has become free.
+  /// If all slots are busy, returns the time from which deliveries count as slow unless a slot becomes free.
   [[nodiscard]] std::optional<Duration> time_of_standstill(const WindowLoad& load) const;
 
   Route& route_;
@@ -75,11 +85,11 @@ class RouteWindow {
   bool expects_more_{true};
   bool is_slow_{false};
   Duration active_at_{0};
-  Timestamp store_zero_{};  ///< The store's time when the stopwatch showed 0.
-  std::shared_ptr<const PausedEndpoint> hanging_;
+  Timestamp store_zero_{};                         ///< The store's time when the stopwatch showed 0.
+  std::shared_ptr<const PausedEndpoint> hanging_;  ///< The delivery that the gate currently shows as hanging.
   std::optional<Duration> gave_back_at_;
   std::optional<Duration> followers_freed_for_;  ///< WindowLoad::last_begin when they were last given back.
-  std::optional<Duration> quiet_until_;          ///< A suspect waits for the deliveries under way until then.
+  std::optional<Duration> quiet_until_;          ///< Set by clear_for_suspect(): nothing is claimed until then.
 };
 
 }  // namespace waybill

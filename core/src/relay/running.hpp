@@ -1,5 +1,5 @@
 #pragma once
-// What the delivery of routes, of subscriptions and without a claim have in common.
+// Constants and helpers that routes, subscriptions and write-once delivery share.
 
 #include <chrono>
 #include <functional>
@@ -35,6 +35,7 @@ inline constexpr Duration kLongestWait = std::chrono::seconds{2};
   }
 }
 
+/// Adds the counts of one step to `sum`.
 inline void add(StepResult& sum, const StepResult& step) {
   sum.claimed += step.claimed;
   sum.delivered += step.delivered;

@@ -22,7 +22,7 @@ Throttle::Answer Throttle::begin(const Event& event, std::size_t slots, std::siz
     if (batch != 0) return under_way >= flow.concurrency();
     if (!flow.has_room(under_way, moment.time)) return true;
     if (flow.next_begin() <= moment.time) return false;
-    opening_ = std::min(opening_.value_or(Duration::max()), now + (flow.next_begin() - moment.time));
+    next_paced_start_ = std::min(next_paced_start_.value_or(Duration::max()), now + (flow.next_begin() - moment.time));
     return true;
   };
   if (is_at_limit(whole, under_way_)) return Answer::all_wait;

@@ -9,21 +9,25 @@
 
 namespace waybill {
 
-/// Asks the gate before each delivery, and tells it each outcome at once, so that the next delivery already goes by it.
-/// The concurrency is counted for this window alone, as slots are. The window's lock guards it.
+/// Connects a Window to the flow control of its route. The window's lock guards it.
+///
+/// Limits on claims alone would act too late, since the events already claimed would still be sent to a receiver that
+/// has just answered 429. So the window asks here before each delivery, and reports each outcome as soon as it is
+/// known. Deliveries under way are counted for this window alone, as slots are.
 class Throttle {
  public:
   enum class Answer : std::uint8_t {
-    begun,
-    wait,      ///< Its endpoint is at a limit.
-    all_wait,  ///< The whole destination is.
-    give_back,
+    begun,      ///< The event may be sent now, and end() must follow.
+    wait,       ///< The event's endpoint is at its rate or concurrency, but other endpoints may take events.
+    all_wait,   ///< The whole destination is at its rate or concurrency, so no event may begin.
+    give_back,  ///< There is a pause or a Retry-After, so the event must go back to the store.
   };
+  /// What begin() has found out about one delivery. The caller keeps it for end().
   struct Ticket {
     Try tried{};
     std::size_t load_at_endpoint{1};
     std::size_t* count_of_endpoint{nullptr};
-    std::optional<Duration> retry_after{};  ///< An event that is given back is due after so long.
+    std::optional<Duration> retry_after{};  ///< With `give_back`, the delay after which the event is due again.
   };
 
   /// The route must outlive it.
@@ -33,19 +37,24 @@ class Throttle {
   void set_zero(Timestamp zero) noexcept { zero_ = zero; }
   /// Call it before a sender's first delivery, on its thread.
   void set_timeout(Duration timeout) noexcept { timeout_ = timeout; }
-  /// `batch` is the number of events that begin together, or 0 if they begin one by one.
+  /// Decides whether the event may be sent now. `batch` is the number of events that begin together, or 0 if they begin
+  /// one by one. `now` is the time on the window's stopwatch.
   [[nodiscard]] Answer begin(const Event& event, std::size_t slots, std::size_t batch, Duration now, Ticket& ticket);
+  /// Reports the outcome to the flow control.
   void end(const Event& event, const Outcome& outcome, const Ticket& ticket, Duration now);
-  /// Returns from when an event may begin that a rate has made wait since the last call.
-  [[nodiscard]] std::optional<Duration> take_opening() noexcept { return std::exchange(opening_, std::nullopt); }
+  /// If the rate has made an event wait since the last call, returns the earliest time at which such an event may
+  /// begin.
+  [[nodiscard]] std::optional<Duration> take_next_paced_start() noexcept {
+    return std::exchange(next_paced_start_, std::nullopt);
+  }
 
  private:
   const Route& route_;
   std::atomic<Timestamp> zero_{};
   Duration timeout_{0};
   std::size_t under_way_{0};
-  std::map<Endpoint, std::size_t> at_endpoints_;
-  std::optional<Duration> opening_;
+  std::map<Endpoint, std::size_t> at_endpoints_;  ///< The number of deliveries under way to each endpoint.
+  std::optional<Duration> next_paced_start_;
 };
 
 }  // namespace waybill

@@ -8,18 +8,18 @@
 namespace waybill {
 namespace {
 
-constexpr std::size_t kMostPassedTypes = 1000;
+constexpr std::size_t kMostSkippedTypes = 1000;
 constexpr std::size_t kMostShownTypes = 20;
 constexpr Duration kTypeWaitsAfter = std::chrono::seconds{1};
-constexpr Duration kNewTypeLook = std::chrono::milliseconds{350};
-constexpr Duration kWaitingTypeLook = std::chrono::seconds{1};
+constexpr Duration kNewTypeCheckInterval = std::chrono::milliseconds{350};
+constexpr Duration kWaitingTypeCheckInterval = std::chrono::seconds{1};
 constexpr Duration kTypeGoneAfter = std::chrono::seconds{3};
-// A store that has to pass over a long run of events walks it in several claims, and then rests from that, in
-// proportion to the run and for a minute at most. These figures leave room for such a rest.
+// A store that has to skip many events scans them in several claims, and then pauses that scan, in proportion to their
+// number and for a minute at most. These figures keep a type from being taken for gone during such a pause.
 constexpr std::int64_t kLongRunOfType = 200;
-constexpr Duration kWalkEndsAfter = std::chrono::milliseconds{250};
-constexpr Duration kRestPerPassedEvent = std::chrono::microseconds{200};
-constexpr Duration kLongestWalkRest = std::chrono::seconds{70};
+constexpr Duration kScanEndsAfter = std::chrono::milliseconds{250};
+constexpr Duration kScanPausePerEvent = std::chrono::microseconds{200};
+constexpr Duration kLongestScanPause = std::chrono::seconds{70};
 
 }  // namespace
 
@@ -27,58 +27,59 @@ std::shared_ptr<const EndpointLimits> TypeFilter::for_claim(const EndpointLimits
   auto limits = std::make_shared<EndpointLimits>(others != nullptr ? *others : EndpointLimits{});
   limits->takes_type = [self = shared_from_this(), now](std::string_view type) {
     if (self->types_.contains(type)) return true;
-    self->pass_over(type, now);
+    self->record_skip(type, now);
     return false;
   };
   const std::lock_guard lock(mutex_);
-  for (auto one = passed_.begin(); one != passed_.end();) {
-    Passed& passed = one->second;
-    const Duration rest = std::min(kLongestWalkRest, kRestPerPassedEvent * passed.in_last_walk);
-    const bool is_patient = passed.waits || passed.in_last_walk >= kLongRunOfType;
+  for (auto one = skipped_.begin(); one != skipped_.end();) {
+    SkippedType& skipped = one->second;
+    const Duration rest = std::min(kLongestScanPause, kScanPausePerEvent * skipped.in_last_scan);
+    const bool is_patient = skipped.waits || skipped.in_last_scan >= kLongRunOfType;
     const Duration gone_after = is_patient ? kTypeGoneAfter + rest : Duration{0};
-    const bool is_gone = passed.claims_since++ > 0 && std::chrono::abs(now - passed.last) >= gone_after;
-    // A type that was named stays for one more look, so that a step follows which tells the status of its end.
-    const bool was_named = passed.waits;
-    if (is_gone) passed = {now, now, 0, 1};
-    one = is_gone && !was_named ? passed_.erase(one) : std::next(one);
+    const bool is_gone = skipped.claims_since++ > 0 && std::chrono::abs(now - skipped.last) >= gone_after;
+    // A type that was reported stays for one more claim, so that another step follows and publishes that it is gone.
+    const bool was_reported = skipped.waits;
+    if (is_gone) skipped = {now, now, 0, 1};
+    one = is_gone && !was_reported ? skipped_.erase(one) : std::next(one);
   }
   return limits;
 }
 
-void TypeFilter::pass_over(std::string_view type, Timestamp now) {
+void TypeFilter::record_skip(std::string_view type, Timestamp now) {
   std::unique_lock lock(mutex_);
-  auto found = passed_.find(type);
-  if (found == passed_.end()) {
-    if (passed_.size() >= kMostPassedTypes) return;
-    found = passed_.emplace(type, Passed{now, now}).first;
+  auto found = skipped_.find(type);
+  if (found == skipped_.end()) {
+    if (skipped_.size() >= kMostSkippedTypes) return;
+    found = skipped_.emplace(type, SkippedType{now, now}).first;
   }
-  Passed& passed = found->second;
-  passed.in_last_walk = now - passed.last > kWalkEndsAfter ? 1 : passed.in_last_walk + 1;
-  passed.claims_since = 0;
-  passed.first = std::min(passed.first, now);  // The clock may have been set back.
-  passed.last = now;
-  if (now - passed.first < kTypeWaitsAfter || std::exchange(passed.waits, true) || !on_waiting_) return;
-  const PausedEndpoint endpoint = shown(*found);
+  SkippedType& skipped = found->second;
+  skipped.in_last_scan = now - skipped.last > kScanEndsAfter ? 1 : skipped.in_last_scan + 1;
+  skipped.claims_since = 0;
+  skipped.first = std::min(skipped.first, now);  // The clock may have been set back.
+  skipped.last = now;
+  if (now - skipped.first < kTypeWaitsAfter || std::exchange(skipped.waits, true) || !on_waiting_) return;
+  const PausedEndpoint endpoint = as_paused_endpoint(*found);
   lock.unlock();
   on_waiting_(endpoint);
 }
 
-std::optional<Timestamp> TypeFilter::next_look(Timestamp now) const {
+std::optional<Timestamp> TypeFilter::next_check(Timestamp now) const {
   const std::lock_guard lock(mutex_);
-  if (passed_.empty()) return std::nullopt;
-  const bool all_wait = std::all_of(passed_.begin(), passed_.end(), [](const auto& one) { return one.second.waits; });
-  return now + (all_wait ? kWaitingTypeLook : kNewTypeLook);
+  if (skipped_.empty()) return std::nullopt;
+  const bool all_wait = std::all_of(skipped_.begin(), skipped_.end(), [](const auto& one) { return one.second.waits; });
+  return now + (all_wait ? kWaitingTypeCheckInterval : kNewTypeCheckInterval);
 }
 
 void TypeFilter::describe(DestinationState& state) const {
   const std::lock_guard lock(mutex_);
-  for (const auto& one : passed_)
-    if (one.second.waits && ++state.endpoints_paused <= kMostShownTypes) state.endpoints.push_back(shown(one));
+  for (const auto& one : skipped_)
+    if (one.second.waits && ++state.endpoints_paused <= kMostShownTypes)
+      state.endpoints.push_back(as_paused_endpoint(one));
 }
 
-PausedEndpoint TypeFilter::shown(const PassedTypes::value_type& one) {
-  const auto& [type, passed] = one;
-  return {Endpoint{{}, type, {}}.name({.event_type = true}), passed.first, passed.last + kWaitingTypeLook,
+PausedEndpoint TypeFilter::as_paused_endpoint(const SkippedTypes::value_type& one) {
+  const auto& [type, skipped] = one;
+  return {Endpoint{{}, type, {}}.name({.event_type = true}), skipped.first, skipped.last + kWaitingTypeCheckInterval,
           "the service has no handler for the type '" + utf8::for_message(type) + "', and none for '*'"};
 }
 

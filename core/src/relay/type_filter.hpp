@@ -16,10 +16,12 @@
 
 namespace waybill {
 
-/// Keeps a route's claims to some event types, and finds out which other types wait. Thread-safe.
+/// Restricts a route's claims to the event types that a service has handlers for, and reports other types whose events
+/// are left waiting. Thread-safe.
 ///
-/// It knows only what claims ask about. A type waits once each claim has passed over it for a second, since in a
-/// rolling deployment another relay takes its events sooner. It waits no longer when claims have ceased to meet it.
+/// It runs no query of its own, and learns of other types only when a claim skips their events. A type is reported once
+/// claims have skipped it for a second, because in a rolling deployment another relay takes its events sooner than
+/// that. The report ends when claims no longer meet the type.
 class TypeFilter : public std::enable_shared_from_this<TypeFilter> {
  public:
   using OnWaiting = std::function<void(const PausedEndpoint&)>;
@@ -30,29 +32,31 @@ class TypeFilter : public std::enable_shared_from_this<TypeFilter> {
 
   /// Returns the limits for a claim that begins now. `others` may be nullptr.
   [[nodiscard]] std::shared_ptr<const EndpointLimits> for_claim(const EndpointLimits* others, Timestamp now);
-  /// Returns when a claim should look whether those types are still there, even if the store has no news.
-  [[nodiscard]] std::optional<Timestamp> next_look(Timestamp now) const;
+  /// Returns when a claim should check whether the skipped types are still there, even if the store has not changed.
+  [[nodiscard]] std::optional<Timestamp> next_check(Timestamp now) const;
   /// Adds the types that wait, as paused endpoints.
   void describe(DestinationState& state) const;
 
  private:
-  struct Passed {
+  /// A type whose events claims have skipped, with the first and the last time that they did.
+  struct SkippedType {
     Timestamp first;
     Timestamp last;
-    std::int64_t in_last_walk{
+    /// The number of its events that were skipped by the last series of closely following claims.
+    std::int64_t in_last_scan{
         0};  ///< So many of its events were passed over by claims that followed each other closely.
-    std::size_t claims_since{0};
-    bool waits{false};
+    std::size_t claims_since{0};  ///< The number of claims since it was last skipped.
+    bool waits{false};            ///< It has been reported as waiting.
   };
-  using PassedTypes = std::map<std::string, Passed, std::less<>>;
+  using SkippedTypes = std::map<std::string, SkippedType, std::less<>>;
 
-  void pass_over(std::string_view type, Timestamp now);
-  [[nodiscard]] static PausedEndpoint shown(const PassedTypes::value_type& one);
+  void record_skip(std::string_view type, Timestamp now);
+  [[nodiscard]] static PausedEndpoint as_paused_endpoint(const SkippedTypes::value_type& one);
 
   std::set<std::string, std::less<>> types_;  ///< It never changes, so it needs no lock.
   const OnWaiting on_waiting_;
   mutable std::mutex mutex_;
-  PassedTypes passed_;
+  SkippedTypes skipped_;
 };
 
 }  // namespace waybill

@@ -43,7 +43,7 @@ void Window::lend(std::span<const Event> events, ClaimTerms terms) {
 void Window::insert(Claim& claim, std::span<const Event> events) {
   claim.entries.resize(events.size());
   claim.open = events.size();
-  const std::uint64_t salt = claim.terms.is_apart ? numbers_ * detail::kFnvPrime : 0;
+  const std::uint64_t salt = claim.terms.ignores_other_claims ? numbers_ * detail::kFnvPrime : 0;
   for (std::size_t at = 0; at < events.size(); ++at) {
     const std::uint64_t hash = aggregate_hash(events[at].aggregate_type, events[at].aggregate_id) ^ salt;
     Aggregate& aggregate = aggregates_.try_emplace(hash, Aggregate{hash}).first->second;
@@ -84,7 +84,7 @@ WindowLoad Window::load() {
 
 std::optional<Duration> Window::plan_record() {
   const std::lock_guard lock(mutex_);
-  return told_ = time_to_record(current_load(), limits_);
+  return announced_record_time_ = time_to_record(current_load(), limits_);
 }
 
 WindowLoad Window::current_load() {
@@ -167,7 +167,7 @@ std::vector<EndedEvents> Window::take_ended() {
     if (claim->open == 0) finished.splice(finished.end(), claims_, claim);
   }
   load_.frees_aggregate = load_.must_record = false;
-  told_.reset();
+  announced_record_time_.reset();
   return all;
 }
 
@@ -254,15 +254,15 @@ Window::Turn Window::end_turn() {
   const std::lock_guard lock(mutex_);
   const std::optional<Duration> due = time_to_record(current_load(), limits_);
   is_delivering_ = load_.open() > 0;
-  const bool has_news = due && (!told_ || *due < *told_);
-  if (has_news) told_ = due;
-  return {is_delivering_, has_news || !is_delivering_};
+  const bool must_wake_worker = due && (!announced_record_time_ || *due < *announced_record_time_);
+  if (must_wake_worker) announced_record_time_ = due;
+  return {is_delivering_, must_wake_worker || !is_delivering_};
 }
 
-Duration Window::await_opening(Duration longest) {
+Duration Window::await_paced_start(Duration longest) {
   const Duration now = time();
   std::unique_lock lock(mutex_);
-  const std::optional<Duration> opening = throttle_->take_opening();
+  const std::optional<Duration> opening = throttle_->take_next_paced_start();
   if (!opening) return longest;
   const Duration wait = std::clamp(*opening - now, Duration{0}, longest);
   if (load_.under_way > 0) return wait;
@@ -273,7 +273,7 @@ Duration Window::await_opening(Duration longest) {
 std::optional<Duration> Window::time_to_opening() {
   const Duration now = time();
   const std::lock_guard lock(mutex_);
-  const std::optional<Duration> opening = throttle_->take_opening();
+  const std::optional<Duration> opening = throttle_->take_next_paced_start();
   return opening ? std::optional(*opening - now) : std::nullopt;
 }
 
@@ -294,13 +294,13 @@ std::vector<BegunEvent*> Window::begin_together() {
     if (answer == Throttle::Answer::give_back) continue;
     if (answer != Throttle::Answer::begun) break;
     entry->budget = claim->terms.budget - used;
-    entry->times.has_joined = !batch.empty();
+    entry->times.is_batched_with_previous = !batch.empty();
     batch.push_back(&*entry);
   }
   return batch;
 }
 
-// The throttle hears of deliveries first, so that any of them outweighs the failures of its batch.
+// Deliveries are reported to the throttle first, so that the flow control sees the batch's failures next to a success.
 void Window::end_together(std::span<BegunEvent* const> batch, std::vector<Outcome> outcomes, std::size_t next) {
   const Duration now = time();
   const std::lock_guard lock(mutex_);
@@ -320,7 +320,8 @@ void Window::end_together(std::span<BegunEvent* const> batch, std::vector<Outcom
   Claim& claim = *static_cast<Entry*>(batch.front())->claim;
   claim.next_turn = next;
   if (next == 0) give_back_waiting(claim, now);
-  load_.must_record = true;  // These outcomes have company enough.
+  // A whole batch is worth a commit of its own.
+  load_.must_record = true;
 }
 
 // The rest changes the states, under the lock.
@@ -372,7 +373,7 @@ void Window::finish(Entry& entry, Outcome outcome, Duration now) {
   leave_slot(entry, outcome, State::finished, now);
   if (!is_untried(outcome)) pace_.note_end();
   entry.outcome = std::move(outcome);
-  move_on(*entry.aggregate, now);
+  advance_aggregate(*entry.aggregate, now);
 }
 
 void Window::wait_again(Entry& entry, Duration now) {
@@ -380,7 +381,7 @@ void Window::wait_again(Entry& entry, Duration now) {
   if (entry.is_behind_failure)
     give_back(entry, now);
   else
-    move_on(*entry.aggregate, now);
+    advance_aggregate(*entry.aggregate, now);
 }
 
 void Window::give_back(Entry& entry, Duration now) {
@@ -388,7 +389,7 @@ void Window::give_back(Entry& entry, Duration now) {
   Aggregate& aggregate = *entry.aggregate;
   if (entry.claim->terms.ordering == Ordering::aggregate) hold_back_followers(entry, now);
   remove(entry, now);
-  move_on(aggregate, now);
+  advance_aggregate(aggregate, now);
 }
 
 void Window::give_back_waiting(Claim& claim, Duration now) {
@@ -406,11 +407,11 @@ void Window::hold_back_followers(const Entry& entry, Duration now) {
   }
 }
 
-// Passes on the outcomes at the front of the aggregate, and lets its next event begin.
-void Window::move_on(Aggregate& aggregate, Duration now) {
+// Ends the finished events at the head of the aggregate, in their order, and makes its next event ready.
+void Window::advance_aggregate(Aggregate& aggregate, Duration now) {
   while (aggregate.first != nullptr && aggregate.first->state == State::finished) {
     Entry& entry = *aggregate.first;
-    // It has to arrive again, after the one that failed.
+    // This event was sent before an earlier one failed. To keep the order, it must be sent again after that one.
     if (entry.is_behind_failure && entry.is_follower) entry.outcome = Outcome::not_attempted(kBehindFailure);
     if (stops_aggregate(entry.claim->terms, *entry.event, entry.outcome)) hold_back_followers(entry, now);
     const bool is_last = entry.behind == nullptr && entry.claim->terms.ordering == Ordering::aggregate;

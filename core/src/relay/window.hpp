@@ -1,6 +1,6 @@
 #pragma once
-// The events that one destination has been given and that are not recorded yet. docs/contributing/architecture.md has
-// the rules.
+// A window holds the events of one destination from their claim until their outcomes are taken to be recorded.
+// docs/contributing/architecture.md lists its sizes and time limits.
 
 #include <condition_variable>
 #include <deque>
@@ -25,26 +25,26 @@ namespace waybill {
          (outcome.kind == Outcome::Kind::retry && std::int64_t{event.retry_count} + 1 >= event.max_retry_count);
 }
 
-/// On what terms the events of one claim are in a window. Its times are those of the window's stopwatch.
+/// The settings that apply to all events of one claim. Times are those of the window's stopwatch.
 struct ClaimTerms {
   Ordering ordering{Ordering::aggregate};
   DeadHead dead_head{DeadHead::block};
-  Duration budget{0};                     ///< For each delivery.
-  Duration begin_until{Duration::max()};  ///< Its events that still wait then are given back.
+  Duration budget{0};                     ///< The time limit of each delivery.
+  Duration begin_until{Duration::max()};  ///< Events that have not begun by then go back to the store.
   std::shared_ptr<Gate::Pass> pass{};
-  bool is_apart{false};  ///< Its events wait for none of other claims.
-  bool is_probe{false};  ///< The destination was down at the claim.
+  bool ignores_other_claims{false};  ///< Its events do not wait for events of the same aggregate from other claims.
+  bool is_probe{false};              ///< The destination was down at the claim.
   bool may_wait{false};  ///< The destination was failing at the claim; see RelayOptions::waits_while_failing.
   bool rejects_unreadable{false};
 };
 
-/// The events of one claim that have ended since the last look, in the claim's order.
+/// The events of one claim that have ended since the last Window::take_ended(), in the claim's order.
 struct EndedEvents {
   struct Times {
     Duration begun{0};
     Duration ended{0};
     bool has_begun{false};
-    bool has_joined{false};  ///< It was one delivery with the event before it.
+    bool is_batched_with_previous{false};  ///< It was sent in one batch with the event before it.
   };
   ClaimTerms terms{};
   std::vector<Event> events{};  ///< It is empty if they were only lent to the window.
@@ -53,8 +53,21 @@ struct EndedEvents {
   std::vector<std::size_t> superseded{};  ///< The outcomes at these indexes must not be recorded.
 };
 
-/// Decides which events may begin, and collects their outcomes. Thread-safe: one thread adds events and takes outcomes,
-/// while another delivers.
+/// Decides which claimed events may be sent, and collects their outcomes. Thread-safe: one thread adds events and takes
+/// outcomes, while another delivers.
+///
+/// A store is efficient only with batches. But if the relay also delivered batch by batch, one slow request would leave
+/// all other slots idle until it ended. The window separates the two: events come and go in batches, while the sender
+/// takes the next event whenever it has a free slot.
+///
+/// It guarantees that:
+///  - the events of an aggregate begin in their order, and one at a time, unless the sender keeps the order itself
+///    (begin_follower(), begin_together()) or ClaimTerms::ignores_other_claims is set. A "follower" is an event behind
+///    another one of its aggregate;
+///  - with Ordering::aggregate, the followers of an event that was not delivered go back to the store, unless that
+///    event is dead and DeadHead::skip applies;
+///  - each event is returned by take_ended() exactly once. To "give back" an event is to end it unsent, with the
+///    outcome `not_attempted`.
 class Window final : public IWindow {
  public:
   /// The throttle may be nullptr, and must otherwise outlive it.
@@ -64,25 +77,28 @@ class Window final : public IWindow {
 
   // For the side that uses the store.
 
-  /// Returns true if nobody delivers, so that somebody must.
+  /// Adds the events of one claim. Returns true if no thread is delivering, in which case the caller must start one.
   [[nodiscard]] bool add(std::vector<Event> events, ClaimTerms terms);
   /// As add(), for events that outlive the window.
   void lend(std::span<const Event> events, ClaimTerms terms);
   void set_limits(const WindowLimits& limits);
   [[nodiscard]] WindowLoad load();
-  /// Returns time_to_record(). From now on, only an earlier time is news.
+  /// Returns when the outcomes must be recorded, and remembers that the caller knows. end_turn() then asks for a step
+  /// only if that time becomes earlier.
   [[nodiscard]] std::optional<Duration> plan_record();
   [[nodiscard]] bool is_slower_than(Duration time);
   [[nodiscard]] bool is_delivering() const;
   /// Gives back the waiting events.
   void give_back();
-  /// Gives back those that have waited too long. Returns true, once for each claim, if others of it are under way.
+  /// Gives back the events that have waited past ClaimTerms::begin_until. Returns true, once for each claim, if other
+  /// events of such a claim are still under way.
   [[nodiscard]] bool give_back_late();
   /// Returns when give_back_late() has something to do.
   [[nodiscard]] std::optional<Duration> next_late() const;
-  /// Marks the outcomes of events whose tokens these new ones have too.
+  /// Marks events in the window that have the same id and token as a newly claimed one, so that their outcomes are
+  /// dropped. Relay::Impl::supersede() says how that can happen.
   void supersede(std::span<const Event> claimed);
-  /// Shows each event that has not ended, with how long it has been under way.
+  /// Calls `visit` for each event that has not ended, with the time for which it has been under way.
   void for_each_open(const std::function<void(const Event&, Duration)>& visit) const;
   [[nodiscard]] std::vector<EndedEvents> take_ended();
 
@@ -92,34 +108,41 @@ class Window final : public IWindow {
   BegunEvent* begin_follower(BegunEvent& last) override;
   void end(BegunEvent& delivery, Outcome outcome) override;
   void put_back(BegunEvent& delivery) override;
-  /// Ends all that is under way, after a sender has lost it. Unless it is an outage, only the last to begin gets it.
+  /// Ends all deliveries under way, after the sender has thrown. An `unavailable` outcome applies to all of them. Any
+  /// other applies only to the delivery that began last, and the rest count as not attempted.
   void end_all(const Outcome& outcome);
   void set_slots(std::size_t slots);
 
   struct Turn {
-    bool goes_on;   ///< Otherwise nobody delivers from now on.
-    bool has_news;  ///< The outcomes are due sooner than was last said.
+    bool goes_on;           ///< Events are left, so the caller must take another turn.
+    bool must_wake_worker;  ///< Outcomes are due sooner than the worker knows, or all events have ended.
   };
+  /// Call it after each ISender::advance().
   [[nodiscard]] Turn end_turn();
 
-  /// Returns the time until an event may begin that a rate has made wait, or `longest` if that is shorter. If nothing
-  /// is under way, it sleeps for that time or until events are added, and returns 0.
-  [[nodiscard]] Duration await_opening(Duration longest);
-  /// Returns that time too, for a caller that does the waiting itself, or nullopt if no event waits for a rate.
+  /// Returns how long the sender may block: `longest`, or less if the rate lets a waiting event begin sooner. If an
+  /// event waits for the rate and nothing is under way, it sleeps here instead, until then or until add(), and returns
+  /// 0.
+  [[nodiscard]] Duration await_paced_start(Duration longest);
+  /// Returns the time until the rate lets a waiting event begin, or nullopt if no event waits for the rate. It never
+  /// sleeps.
   [[nodiscard]] std::optional<Duration> time_to_opening();
 
-  /// Begins the waiting events of the oldest claim in their order, followers too.
+  /// Begins the waiting events of the oldest claim as one batch, in their order and including followers.
   [[nodiscard]] std::vector<BegunEvent*> begin_together();
-  /// Those that were not attempted wait again. The claim's next turn takes up to `next` of them; with 0 they go back.
+  /// Ends a batch of begin_together(). Events that were not attempted wait again, and the claim's next batch takes up
+  /// to `next` of them. If `next` is 0, they go back to the store.
   void end_together(std::span<BegunEvent* const> batch, std::vector<Outcome> outcomes, std::size_t next);
 
  private:
-  /// An event is `finished` while its outcome waits for those before it in its aggregate.
+  /// An event is `finished` when it has an outcome but an earlier event of its aggregate has none yet. It is `ended`
+  /// when take_ended() may return it, and `taken` afterwards.
   enum class State : std::uint8_t { waiting, under_way, finished, ended, taken };
   struct Entry;
   struct Claim;
+  /// A doubly linked list of one aggregate's events that have not ended, in their order.
   struct Aggregate {
-    std::uint64_t hash{0};  ///< Two aggregates with the same one only wait for each other.
+    std::uint64_t hash{0};  ///< A collision is harmless: the two aggregates merely wait for each other.
     Entry* first{nullptr};
     Entry* last{nullptr};
     std::size_t under_way{0};
@@ -131,7 +154,7 @@ class Window final : public IWindow {
     Entry* behind{nullptr};
     std::uint64_t number{0};
     State state{State::waiting};
-    bool is_ready{false};
+    bool is_ready{false};  ///< It is in `ready_`.
     bool is_behind_failure{false};
     bool is_follower{false};  ///< It began while the one before it was under way, by begin_follower().
     bool is_superseded{false};
@@ -145,11 +168,11 @@ class Window final : public IWindow {
     std::optional<std::vector<Event>> with_long_texts{};
     std::vector<Entry> entries{};
     std::vector<std::size_t> ended{};
-    std::size_t open{0};
+    std::size_t open{0};  ///< The number of its events that have not ended.
     std::size_t bytes{0};
     bool is_late{false};
     std::size_t next_turn{kUnlimited};     ///< See end_together().
-    std::optional<Duration> first_turn{};  ///< The turns of begin_together() share one budget from then.
+    std::optional<Duration> first_turn{};  ///< When its first batch began. All its batches share one time budget.
   };
 
   void insert(Claim& claim, std::span<const Event> events);
@@ -163,7 +186,7 @@ class Window final : public IWindow {
   void give_back(Entry& entry, Duration now);
   void give_back_waiting(Claim& claim, Duration now);
   void hold_back_followers(const Entry& entry, Duration now);
-  void move_on(Aggregate& aggregate, Duration now);
+  void advance_aggregate(Aggregate& aggregate, Duration now);
   void remove(Entry& entry, Duration now);
   void set_ready(Entry& entry, bool is_ready);
   [[nodiscard]] EndedEvents take_ended_of(Claim& claim);
@@ -177,13 +200,14 @@ class Window final : public IWindow {
   std::condition_variable added_;
   std::list<Claim> claims_;
   std::unordered_map<std::uint64_t, Aggregate> aggregates_;
-  std::deque<Entry*> ready_;  ///< In the order of their numbers.
+  std::deque<Entry*> ready_;  ///< The events that wait only for a slot or the throttle, oldest first.
   std::uint64_t numbers_{0};
   WindowLimits limits_;
   WindowLoad load_;
   Pace pace_;
   bool is_delivering_{false};
-  std::optional<Duration> told_;  ///< The other side knows that the outcomes are due then.
+  std::optional<Duration>
+      announced_record_time_;  ///< The time for recording that the thread which uses the store knows of.
 };
 
 }  // namespace waybill

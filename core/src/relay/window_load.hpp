@@ -1,5 +1,8 @@
 #pragma once
-// When a window takes more events, and when its outcomes are recorded. These rules need only its counts.
+// Decides when a window claims more events, and when its outcomes are recorded. Both are functions of its counts alone.
+//
+// Claims and commits are cheapest in large batches, but waiting for a large batch leaves slots idle and outcomes
+// unrecorded. The functions here weigh one against the other.
 
 #include <algorithm>
 #include <cstddef>
@@ -9,16 +12,16 @@
 
 namespace waybill {
 
-/// What a window may hold, and what its last claim has shown.
+/// The limits of a window. RouteWindow::limits() works them out anew before each use.
 struct WindowLimits {
-  std::size_t slots{1};
-  std::size_t per_slot{1};  ///< So many events are one delivery.
-  std::size_t batch{1};
+  std::size_t slots{1};     ///< The most deliveries that the sender can have under way.
+  std::size_t per_slot{1};  ///< The number of events in one delivery.
+  std::size_t batch{1};     ///< The most events of one claim, at the current speed of delivery.
   std::size_t largest_batch{1};
-  std::size_t concurrency{SIZE_MAX};  ///< The flow control lets so many be under way, and so many begin in `ahead`.
-  std::size_t begins{SIZE_MAX};
-  std::size_t most{1};  ///< Events from their claim to their record.
-  Duration ahead{0};    ///< It takes the work of so long.
+  std::size_t concurrency{SIZE_MAX};  ///< The flow control's limit on deliveries under way.
+  std::size_t begins{SIZE_MAX};       ///< The number of deliveries that the flow control's rate allows within `ahead`.
+  std::size_t most{1};                ///< The most events that may be claimed and not yet recorded.
+  Duration ahead{0};                  ///< The window claims the work for this much time in advance.
   Duration record_within{0};
   bool expects_more{true};  ///< The store may have due events that the window had no room for.
 };
@@ -26,24 +29,26 @@ struct WindowLimits {
 /// The state of a window at one moment.
 struct WindowLoad {
   std::size_t waiting{0};
-  std::size_t ready{0};  ///< Of those that wait, so many only wait for a slot.
+  std::size_t ready{0};  ///< The waiting events that are first in their aggregates.
   std::size_t under_way{0};
   std::size_t ended{0};
-  std::size_t retries{0};        ///< Of those that wait or are under way, so many have failed before.
-  std::size_t bytes{0};          ///< Of all its events.
-  std::size_t bytes_of_late{0};  ///< Of those whose claim is older than kLongestWait.
-  std::size_t work_ahead{0};     ///< So many events are the work of WindowLimits::ahead.
-  Duration first_end{0};         ///< When the first of those that have ended did so.
+  std::size_t retries{0};        ///< The events waiting or under way that have failed before.
+  std::size_t bytes{0};          ///< The size of all events in the window.
+  std::size_t bytes_of_late{0};  ///< The size of the events that were claimed more than kLongestWait ago.
+  std::size_t work_ahead{0};     ///< The number of events that can be delivered in WindowLimits::ahead.
+  Duration first_end{0};         ///< When the oldest unrecorded outcome came in.
   Duration last_begin{0};        ///< When an event was last added or begun.
   bool frees_aggregate{false};   ///< Once the outcomes are recorded, the store may hand out followers.
-  bool must_record{false};  ///< An outcome is a whole batch's, shows an outage, or frees an event for other relays.
+  /// The outcomes must be recorded at once, because they are a whole batch's, show an outage, or free an event for
+  /// other relays.
+  bool must_record{false};
 
   [[nodiscard]] std::size_t open() const noexcept { return waiting + under_way; }
   [[nodiscard]] std::size_t held() const noexcept { return open() + ended; }
 };
 
-/// Returns how many events the window lacks. It asks for none until half of what it has taken ahead is used up, so that
-/// claims stay large, but always for as many as it has free slots.
+/// Returns how many events the window should claim now. To keep claims large, it refills only when half of the events
+/// claimed in advance are used up. But it always asks for enough to fill its free slots.
 [[nodiscard]] inline std::size_t events_wanted(const WindowLoad& load, const WindowLimits& limits) noexcept {
   const std::size_t most = std::min(limits.most, limits.begins);
   const std::size_t slots = std::min({limits.slots, limits.concurrency, most});
@@ -52,14 +57,15 @@ struct WindowLoad {
   return std::max(for_slots, 2 * load.open() <= full + slots ? full - load.open() : 0);
 }
 
-/// Returns whether followers keep other aggregates from the free slots, by filling the window.
+/// Returns whether slots are idle because the window is full of events that wait behind others of their aggregates.
 [[nodiscard]] inline bool is_filled_by_followers(const WindowLoad& load, const WindowLimits& limits) noexcept {
   const std::size_t followers = load.waiting - load.ready;
   return load.under_way + load.ready < limits.slots &&
          (4 * followers > 3 * limits.most || (followers > 0 && load.open() >= limits.most));
 }
 
-/// Returns when the outcomes must be recorded, or nullopt if there are none.
+/// Returns when the outcomes must be recorded, or nullopt if there are none. Outcomes wait a little in order to share a
+/// commit, and only a tenth as long if the window needs events that a step could bring.
 [[nodiscard]] inline std::optional<Duration> time_to_record(const WindowLoad& load,
                                                             const WindowLimits& limits) noexcept {
   if (load.ended == 0) return std::nullopt;
