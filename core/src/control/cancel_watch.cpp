@@ -63,7 +63,7 @@ std::vector<std::int64_t> CancelWatch::before(std::vector<std::int64_t>& ids) {
   return taken;
 }
 
-// A relay may have taken an event just before the change, or let go of it just after, so both looks count.
+// A relay may have taken an event just before the change, or let go of it just after, so both checks count.
 void CancelWatch::after(std::span<const std::int64_t> ids) {
   taken_.merge(taken_deliveries());
   if (!subscription_.empty()) {
@@ -87,8 +87,8 @@ void CancelWatch::after(std::span<const std::int64_t> ids) {
   write_once::add_late_cancels(store_, taken);
 }
 
-// A relay in a burst finds a cancel only when it writes the rows of its records, so that is done here. Rows that it is
-// writing itself are locked for a moment.
+// A busy relay notices a cancel only when it updates the rows of its delivery records, so this does that update for it.
+// It tries several times, because rows that the relay is updating itself are locked for a moment.
 void CancelWatch::wait_for_relays() const {
   constexpr int kMostTries = 5;
   std::this_thread::sleep_for(cancelled_at_ + write_once::kCancelNoticedWithin - steady_time());

@@ -1,6 +1,5 @@
 #pragma once
-// Finds the events for which a cancel comes too late. A claim shows in the row, which then can't be cancelled. But a
-// write-once relay and a subscription take events without changing their rows.
+// Finds the events for which a cancel comes too late, so that the operator can be told that they may still arrive.
 
 #include <map>
 #include <span>
@@ -9,13 +8,18 @@
 
 namespace waybill {
 
-/// Watches the steps of one cancel, of events or of the deliveries to `subscription`. Thread-confined.
+/// Accompanies one cancel command, which cancels either events or their deliveries to `subscription`. Thread-confined.
+///
+/// A usual claim shows in the event's row, which then can't be cancelled. But a write-once relay and a subscription
+/// take events without changing their rows, so the cancel succeeds even though the event is on its way. This class
+/// checks what those relays hold, both before and after the change.
 class CancelWatch {
  public:
+  /// An event that may arrive in spite of the cancel.
   struct Late {
     std::string event_no;
     std::string why;
-    bool is_counted;  ///< It was among the ids of after().
+    bool is_counted;  ///< It was passed to after(), so the command has counted it as cancelled.
   };
 
   CancelWatch(IEventRepository& store, std::string subscription)
@@ -26,11 +30,12 @@ class CancelWatch {
   [[nodiscard]] std::vector<std::int64_t> before(std::vector<std::int64_t>& ids);
   /// Call it when some of them have been cancelled.
   void after(std::span<const std::int64_t> ids);
-  /// If a write-once relay may have read one of the events, it first waits until that relay must have noticed.
+  /// Returns the events that may still arrive. If a write-once relay may have read one of the cancelled events, it
+  /// first waits until that relay must have noticed the cancel.
   [[nodiscard]] std::vector<Late> finish();
 
  private:
-  /// The ids of the events that relays have taken for subscriptions, each with the name of one of these.
+  /// Maps the id of each event that a relay has taken for a subscription to the name of one such subscription.
   using Taken = std::map<std::int64_t, std::string>;
 
   [[nodiscard]] Taken taken_deliveries() const;
@@ -40,9 +45,9 @@ class CancelWatch {
   IEventRepository& store_;
   const std::string subscription_;
   Taken taken_;
-  bool was_leased_{false};
-  std::vector<std::int64_t> maybe_read_;
-  Duration cancelled_at_{0};  ///< The last of those was cancelled at this steady time.
+  bool was_leased_{false};                ///< A write-once relay held partitions before the change.
+  std::vector<std::int64_t> maybe_read_;  ///< The cancelled events that a write-once relay may have read.
+  Duration cancelled_at_{0};              ///< The last of those was cancelled at this steady time.
   std::map<std::int64_t, Late> late_;
 };
 

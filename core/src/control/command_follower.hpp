@@ -1,5 +1,5 @@
 #pragma once
-// How a relay obeys the commands of waybill/detail/route_commands.hpp.
+// The relay's side of `waybill pause`, `resume` and `try`. route_commands.cpp has both sides.
 
 #include <chrono>
 #include <cstdint>
@@ -12,13 +12,14 @@
 
 namespace waybill {
 
-/// Sets a relay's gates as the commands in the store say. Thread-safe.
+/// Reads operators' commands from the store, and pauses, resumes or probes the relay's gates to match. Thread-safe.
 class CommandFollower {
  public:
   /// `gates` are those of the routes, in their order.
   CommandFollower(std::vector<RouteState> routes, std::vector<std::shared_ptr<Gate>> gates, LogSink log);
 
-  /// Serves as RunnerOptions::steer. It asks the store five times a second at most.
+  /// Returns whether it has changed a gate. It implements RunnerOptions::steer, and asks the store five times a second
+  /// at most.
   [[nodiscard]] bool follow(IEventRepository& store);
   /// Returns when a destination was last tried on command.
   [[nodiscard]] Timestamp last_try() const;

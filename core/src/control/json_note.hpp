@@ -1,6 +1,6 @@
 #pragma once
-// Notes of the store that hold JSON, and that several processes change. Another version may have written them, so a
-// member that is missing or has another type reads as empty.
+// Reads and changes metadata entries ("notes") that hold JSON and are shared by several processes. Another version of
+// Waybill may have written an entry, so a member that is missing or has another type reads as empty, and never throws.
 
 #include <cstdint>
 #include <functional>
@@ -25,7 +25,8 @@ void edit_json_note(IEventQueries& store, std::string_view name, const std::func
 
 /// Returns null when the member does not exist.
 [[nodiscard]] const nlohmann::json& member_at(const nlohmann::json& object, std::string_view key);
-/// Returns a member to write to, after making both it and `object` objects.
+/// Returns the member `key` for writing. If `object` or the member is not a JSON object, it is replaced by an empty
+/// one.
 nlohmann::json& object_at(nlohmann::json& object, const std::string& key);
 [[nodiscard]] std::string text_at(const nlohmann::json& object, std::string_view key);
 [[nodiscard]] std::uint64_t count_at(const nlohmann::json& object, std::string_view key);

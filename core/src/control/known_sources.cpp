@@ -1,3 +1,5 @@
+// Works out the state of each source from the remembered sources and from what the listed relays report.
+
 #include "control/known_sources.hpp"
 
 #include <algorithm>
@@ -76,7 +78,8 @@ void remember_sources(IEventRepository& store, std::span<const SourceStatus> sou
 std::vector<SourceState> read_sources(IEventRepository& store, std::span<const ListedRelay> relays,
                                       std::span<const std::string> expected) {
   std::vector<SourceState> states;
-  // A relay that spares the flash is not listed, so there only a recorded stop means anything.
+  // On a store that spares its flash memory, relays are not listed. There only a recorded stop shows that a source is
+  // unread.
   const bool are_relays_listed = !store.store_traits().spares_flash;
   if (are_relays_listed)
     for (const std::string& name : expected) state_named(states, name);

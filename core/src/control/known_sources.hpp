@@ -1,15 +1,17 @@
 #pragma once
-// The store's memory of its sources, by which one that nobody reads is noticed.
+// The store remembers which sources have been read into it. The list of running relays alone could not show that a
+// source has lost its last reader.
 
 #include "waybill/detail/relay_list.hpp"
 #include "waybill/source_state.hpp"
 
 namespace waybill {
 
+/// Returns the source's status in the form that the list of relays stores.
 [[nodiscard]] ListedSource listed(const SourceStatus& source, Timestamp now);
 
-/// Records the sources that are reading. With `have_stopped` it records when they last did. Does nothing for an
-/// account that may only append. Throws StorageError.
+/// Records the sources that are being read. With `have_stopped`, it records that their reading ends now. It does
+/// nothing for a database user who may only append. Throws StorageError.
 void remember_sources(IEventRepository& store, std::span<const SourceStatus> sources, bool have_stopped);
 /// Works as the public read_sources(), with a list of relays that the caller has read.
 [[nodiscard]] std::vector<SourceState> read_sources(IEventRepository& store, std::span<const ListedRelay> relays,

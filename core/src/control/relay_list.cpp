@@ -1,3 +1,7 @@
+// The list of a store's relays, which is one metadata entry with a JSON object for each relay. This file reads the
+// list, finds relays whose settings conflict, and implements RelayRegistration. relay_registration.hpp explains how a
+// relay shows that it is alive.
+
 #include "waybill/detail/relay_list.hpp"
 
 #include <fcntl.h>
@@ -354,7 +358,7 @@ void RelayRegistration::lock_as_unlisted(short type) const {
 }
 
 std::vector<ListedRelay> RelayRegistration::rivals(IEventRepository& store) const {
-  // A relay unlocks that byte only when it is listed, so in this order it can't be missed.
+  // A relay unlocks that byte only after it is listed. So checking the byte first and the list second can't miss it.
   const bool has_unlisted = self_.write_once && directory_ >= 0 && is_locked(byte_of_unlisted(file_), file_) == true;
   std::vector<ListedRelay> relays = listed_relays(store);
   std::erase_if(relays,
@@ -385,7 +389,7 @@ bool RelayRegistration::sign(IEventRepository& store, std::vector<ListedSource> 
   relay_.sources = std::move(sources);
   const Timestamp now = store.now();
   const bool joins = !relay_.running;
-  // A drain signs late, and the leases that it has taken until then must not look like those of a predecessor.
+  // A drain registers late, and the leases that it has taken until then must not look like those of a predecessor.
   if (joins) relay_.started = now - (steady_time() - made_);
   nlohmann::json own = relay_entry(relay_);
   if (must_renew()) set_members(own, {{"renewed", now}, {"pid_space", space_of_process_ids()}});
@@ -432,10 +436,12 @@ std::vector<std::uint64_t> RelayRegistration::others(IEventRepository& store) {
 std::vector<std::string> RelayRegistration::new_conflicts() {
   std::vector<std::string> conflicts;
   for (const ListedRelay& other : std::exchange(others_, {})) {
-    if (!other.running || other.id == relay_.id || std::count(told_.begin(), told_.end(), other.id) != 0) continue;
+    if (!other.running || other.id == relay_.id ||
+        std::count(reported_conflicts_.begin(), reported_conflicts_.end(), other.id) != 0)
+      continue;
     const std::string conflict = conflict_between(relay_, other);
     if (conflict.empty()) continue;
-    told_.push_back(other.id);
+    reported_conflicts_.push_back(other.id);
     conflicts.push_back(conflict + "; " + cure_for_conflict(relay_, other));
   }
   return conflicts;

@@ -1,11 +1,13 @@
 #pragma once
-// A relay's entry in the list of waybill/detail/relay_list.hpp.
+// A relay's own entry in the store's list of relays (waybill/detail/relay_list.hpp).
 //
-// A relay on SQLite shows that it lives by a lock on one byte of the file's directory. That writes nothing, is seen
-// from other containers, and ends with the process. On any other store a relay renews its entry.
+// An entry alone can't show that its relay still runs, since a relay that crashes leaves it behind. A relay on SQLite
+// therefore holds a lock on one byte of the directory of the database file. That writes nothing, is visible from other
+// containers, and ends with the process. On any other store, a relay renews its entry regularly.
 //
-// A write-once relay must know of every relay that claims the same events. One that is not listed, to spare the disk,
-// locks a further byte instead.
+// A write-once relay must know of every relay that may take the same events without sharing its partitions. Such a
+// conflicting relay is called a rival (see are_rivals()). A relay that stays out of the list, to spare the disk, locks
+// a further byte in order to be seen.
 //
 // Listed or not, a relay on SQLite also locks a byte for each of its routes, and one for the subscriptions. So `check`
 // knows that they are served, even while nothing can be delivered.
@@ -20,11 +22,11 @@
 
 namespace waybill {
 
-/// Returns whether a relay that runs holds the lock for the route with this pattern, or for "" that for the
-/// subscriptions. It is false for a store without a file.
+/// Returns whether a running relay holds the lock for the route with this pattern. The pattern "" stands for the
+/// subscriptions. It returns false for a store without a file.
 [[nodiscard]] bool is_locked_as_served(const StoreTraits& store, const std::string& pattern);
 
-/// Thread-compatible.
+/// Writes, renews and removes the entry, and holds the locks described above. Thread-compatible.
 class RelayRegistration {
  public:
   static constexpr Duration kRenewEvery = std::chrono::seconds{15};
@@ -36,15 +38,17 @@ class RelayRegistration {
   RelayRegistration(const RelayRegistration&) = delete;
   RelayRegistration& operator=(const RelayRegistration&) = delete;
 
-  /// Writes or renews the entry. Returns true when it was not listed before.
+  /// Registers the relay, or renews its entry. Returns true if it was not listed before.
   bool sign(IEventRepository& store, std::vector<ListedSource> sources, std::string store_error = {});
   [[nodiscard]] bool must_renew() const noexcept { return directory_ < 0; }
-  /// Returns whether the relay must sign before its first claim, even for a short drain.
+  /// Returns whether the relay must register before its first claim, even for a short drain.
   [[nodiscard]] bool must_be_listed() const noexcept { return may_have_rivals_ && (relay_.write_once || must_renew()); }
   /// Returns the running relays that are its rivals. Unlike the other methods, it is thread-safe.
   [[nodiscard]] std::vector<ListedRelay> rivals(IEventRepository& store) const;
-  /// Serves as WriteOnceOptions::has_rival, and logs each new rival. One thread may call it beside the other methods.
+  /// Returns whether a conflicting relay runs, so that this one must claim as usual, and logs each new one. It
+  /// implements WriteOnceOptions::has_rival. One thread may call it concurrently with the other methods.
   [[nodiscard]] bool yields_to_rival(IEventRepository& store, const LogSink& log);
+  /// Removes the entry, and releases the locks of the routes.
   void leave(IEventRepository& store) const;
   /// Returns 0 until the first sign().
   [[nodiscard]] std::uint64_t id() const noexcept { return relay_.running ? relay_.id : 0; }
@@ -59,15 +63,15 @@ class RelayRegistration {
   void lock_served(short type) const;
 
   ListedRelay relay_;
-  ListedRelay self_;  ///< The relay as it began, which other threads may read.
+  ListedRelay self_;  ///< A copy from the start that never changes, so other threads may read it.
   std::string file_;
   std::string name_in_file_;
-  std::string rival_;  ///< The relay that it last yielded to.
+  std::string rival_;  ///< The conflicting relay that was found last, or "".
   Duration made_{steady_time()};
   int directory_{-1};  ///< The descriptor that holds the lock.
   bool may_have_rivals_;
-  std::vector<ListedRelay> others_;  ///< The list as last read, until new_conflicts() has looked at it.
-  std::vector<std::uint64_t> told_;  ///< The ids of the relays whose conflicts have been returned.
+  std::vector<ListedRelay> others_;                ///< The list as last read, until new_conflicts() has looked at it.
+  std::vector<std::uint64_t> reported_conflicts_;  ///< The ids of the relays whose conflicts have been returned.
 };
 
 }  // namespace waybill

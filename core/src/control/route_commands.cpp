@@ -1,3 +1,11 @@
+// Implements `waybill pause`, `resume` and `try`. An operator's process has no connection to the relays, so it writes
+// the command into the store, where each relay's CommandFollower reads it. A pause therefore also holds for relays that
+// start later.
+//
+// For routes, one metadata entry holds {PATTERN: {"tries": 2, "paused": {"since", "by", "reason", "target",
+// "beside"}}}. A try raises a counter and stores no time, so that no step of a clock can hide it. A subscription keeps
+// its pause and its counter in its own definition.
+
 #include "waybill/detail/route_commands.hpp"
 
 #include <algorithm>
@@ -18,9 +26,8 @@
 namespace waybill {
 namespace {
 
-/// The note holds {PATTERN: {"tries": 2, "paused": {"since", "by", "reason", "target", "beside"}}}. Tries are counted
-/// and not timed, so that no step of a clock can hide one.
-constexpr std::chrono::milliseconds kCommandsHold{200};  ///< For so long a relay goes by what it has read.
+/// A relay uses the commands that it has read for this long, before it reads them again.
+constexpr std::chrono::milliseconds kCommandsCacheTime{200};
 constexpr std::size_t kLongestPauseReason = 1000;
 
 std::optional<Pause> pause_in(const nlohmann::json& entry) {
@@ -29,8 +36,9 @@ std::optional<Pause> pause_in(const nlohmann::json& entry) {
   return Pause{{time_at(pause, "since").value_or(Timestamp{}), text_at(pause, "by"), text_at(pause, "reason")}};
 }
 
-/// Returns the pattern under which the note has the route's pause, or its own if there is none. A pause records the
-/// route's name or URL, and the other routes that went there. Any further route to it is that one with a new pattern.
+/// Returns the pattern under which the route's pause is stored, or the route's own pattern if it has no pause. A pause
+/// must survive a change of the route's pattern. So it records the route's name or URL ("target"), and the other routes
+/// that had this target at the time ("beside"). Any further route to the target is taken for the paused one.
 std::string pause_key(const nlohmann::json& commands, const RouteState& route) {
   std::string own = route.pattern.to_string();
   if (pause_in(member_at(commands, own)) || route.target().empty()) return own;
@@ -74,7 +82,7 @@ void require_short_reason(const DestinationCommand& command) {
 }
 
 /// Returns the destinations that the command names. Throws ConfigError if one is unknown.
-CommandResult destinations_meant(IEventRepository& store, const DestinationCommand& command,
+CommandResult named_destinations(IEventRepository& store, const DestinationCommand& command,
                                  const std::vector<RouteState>& routes) {
   CommandResult meant;
   std::set<std::string> unknown(command.names.begin(), command.names.end());
@@ -183,7 +191,7 @@ CommandedDestination command_subscription(IEventRepository& store, const std::st
 CommandResult apply_command(IEventRepository& store, const DestinationCommand& command) {
   require_short_reason(command);
   const std::vector<RouteState> routes = known_routes(store, command);
-  CommandResult result = destinations_meant(store, command, routes);
+  CommandResult result = named_destinations(store, command, routes);
   const bool has_routes = !result.destinations.front().pattern.empty();  // Routes come first.
   const Timestamp now = store.now();
   if (has_routes)
@@ -199,9 +207,10 @@ CommandResult apply_command(IEventRepository& store, const DestinationCommand& c
         resume_destination(store, Outage::key_of_route(RoutePattern::parse(one.pattern)), command.by))
       one.changed = true;
   }
-  // A worker that has taken events ahead needs one more look.
+  // Wait until every relay must have read the pause, even a worker that has claimed events in advance. Then no delivery
+  // begins after the command has returned.
   if (has_routes && command.kind == DestinationCommand::Kind::pause)
-    std::this_thread::sleep_for(kCommandsHold + 2 * kInterruptLook);
+    std::this_thread::sleep_for(kCommandsCacheTime + 2 * kInterruptLook);
   return result;
 }
 
@@ -250,7 +259,7 @@ bool CommandFollower::follow(IEventRepository& store) {
     lock.unlock();
     return follow(store);
   }
-  fresh_until_ = asked + kCommandsHold;
+  fresh_until_ = asked + kCommandsCacheTime;
   if (commands.is_null()) return false;  // A note that can't be read lifts no pause.
   bool changed = false;
   for (std::size_t at = 0; at < routes_.size(); ++at)

@@ -1,3 +1,10 @@
+// Stores each route's backlog, failures and latencies over time, for the dashboard's charts.
+//
+// The history is kept in metadata entries, so it needs no table. A scale (by minute or by hour) divides time into
+// steps, and one entry, called a sheet, holds ten steps. So a write stays small. The sheets of a scale are reused in a
+// ring, so nothing has to be deleted. Latencies are kept as histograms, because those of several relays can be added
+// up, which percentiles can't.
+
 #include "waybill/detail/route_history.hpp"
 
 #include <algorithm>
@@ -13,8 +20,7 @@
 namespace waybill {
 namespace {
 
-// A note is {"sheet": N, "0": {PATTERN: SAMPLE}, … "9": …}: ten steps, so that a write stays small. The notes of a
-// scale are used in a ring.
+// A sheet is {"sheet": N, "0": {PATTERN: SAMPLE}, … "9": …}. N tells it from the sheet that had its place before.
 constexpr std::uint64_t kStepsOnSheet = 10;
 
 std::uint64_t sheets_of(const HistoryScale& scale) { return (scale.steps + kStepsOnSheet - 1) / kStepsOnSheet + 1; }
@@ -27,13 +33,13 @@ std::uint64_t step_at(Timestamp time, const HistoryScale& scale) {
   return static_cast<std::uint64_t>(std::max<std::int64_t>(0, time.time_since_epoch() / scale.step));
 }
 
-/// A latency's bucket is made of the place of its highest bit and the two bits below that.
-std::uint64_t latency_class(std::uint64_t micros) {
+/// Returns the histogram bucket of a latency, which is made of the position of its highest bit and the two bits below.
+std::uint64_t latency_bucket(std::uint64_t micros) {
   const auto shift = static_cast<unsigned>(std::bit_width(micros | 4U)) - 3;
   return std::uint64_t{shift} * 4 + ((micros >> shift) & 3U);
 }
 
-double middle_of_class(std::uint64_t number) {
+double middle_of_bucket(std::uint64_t number) {
   return std::ldexp(4.5 + static_cast<double>(number % 4), static_cast<int>(number / 4));
 }
 
@@ -99,7 +105,7 @@ std::optional<double> RouteSample::latency(unsigned percentile) const {
   std::uint64_t seen = 0;
   for (const auto& [number, events] : latencies) {
     seen += events;
-    if (seen >= rank) return (rank == all ? slowest : std::min(slowest, middle_of_class(number))) / 1e6;
+    if (seen >= rank) return (rank == all ? slowest : std::min(slowest, middle_of_bucket(number))) / 1e6;
   }
   return std::nullopt;
 }
@@ -161,7 +167,7 @@ void RouteSampler::observe(std::string_view name, const Labels& labels, std::spa
   RouteSample& sample = samples_[route->second];
   for (const Duration age : values) {
     const auto micros = static_cast<std::uint64_t>(std::max(age, Duration{0}).count());
-    ++sample.latencies[latency_class(micros)];
+    ++sample.latencies[latency_bucket(micros)];
     sample.slowest_us = std::max(sample.slowest_us, micros);
   }
 }

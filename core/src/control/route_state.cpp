@@ -1,3 +1,7 @@
+// Relays publish the state of their routes in one metadata entry, from which commands such as `waybill stats` read it.
+// The entry is a JSON list with an element for each route of each relay. A running relay puts its own elements first,
+// and a reader takes the first one for each pattern.
+
 #include "waybill/detail/route_state.hpp"
 
 #include <algorithm>
@@ -57,7 +61,7 @@ nlohmann::json route_entry(const RouteState& route, std::uint64_t relay, const n
     state.last_error = text_at(old, "error");  // The last error outlasts a restart.
     state.last_error_time = time_at(old, "error_time");
   }
-  // The latest news comes first.
+  // The first element with this name is the most recent one.
   const auto latest =
       std::find_if(before.begin(), before.end(), [&](const nlohmann::json& old) { return name_in(old) == route.name; });
   if (latest != before.end()) {

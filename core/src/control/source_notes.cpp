@@ -1,3 +1,5 @@
+// The metadata entries of sources: the position up to which each has read, and the messages that it has lost.
+
 #include "waybill/detail/source_notes.hpp"
 
 #include <nlohmann/json.hpp>

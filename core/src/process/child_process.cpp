@@ -1,3 +1,9 @@
+// Runs another program with a time limit, writes its input and keeps the end of its output.
+//
+// This code also runs inside other people's programs, so it installs no signal handler and allows for a host that reaps
+// children itself. Each program gets a process group of its own, so that a timeout or a stop also ends the processes
+// that it has started.
+
 #include "waybill/detail/child_process.hpp"
 
 #include <fcntl.h>
@@ -61,6 +67,7 @@ std::string find_program(const std::string& name) {
   return {};
 }
 
+/// Owns a file descriptor.
 class Fd {
  public:
   Fd() = default;
@@ -94,7 +101,8 @@ bool open_pipe(Pipe& pipe) {
   return true;
 }
 
-/// A program that does not read its input must not end this process.
+/// Blocks SIGPIPE on this thread while it lives, and discards one that is raised meanwhile. Otherwise a write to a
+/// program that has closed its input would end this process.
 class WithoutSigpipe {
  public:
   WithoutSigpipe() {
@@ -121,9 +129,10 @@ class WithoutSigpipe {
   bool was_pending_{false};
 };
 
-class Attributes {
+/// The arguments of posix_spawn(): a new process group, default signal handling, and redirections.
+class SpawnAttributes {
  public:
-  Attributes() {
+  SpawnAttributes() {
     posix_spawnattr_init(&attributes_);
     posix_spawn_file_actions_init(&actions_);
     sigset_t none;
@@ -135,12 +144,12 @@ class Attributes {
     posix_spawnattr_setsigmask(&attributes_, &none);
     posix_spawnattr_setsigdefault(&attributes_, &all);
   }
-  ~Attributes() {
+  ~SpawnAttributes() {
     posix_spawn_file_actions_destroy(&actions_);
     posix_spawnattr_destroy(&attributes_);
   }
-  Attributes(const Attributes&) = delete;
-  Attributes& operator=(const Attributes&) = delete;
+  SpawnAttributes(const SpawnAttributes&) = delete;
+  SpawnAttributes& operator=(const SpawnAttributes&) = delete;
 
   void use(int fd, int as) { posix_spawn_file_actions_adddup2(&actions_, fd, as); }
   void discard(int fd) { posix_spawn_file_actions_addopen(&actions_, fd, "/dev/null", O_WRONLY, 0); }
@@ -164,16 +173,17 @@ class Child {
  public:
   explicit Child(KeptOutput kept) : kept_(kept) {}
 
-  /// 0, or errno.
+  /// Starts the program. Returns 0, or the error number.
   int start(std::vector<std::string> command, std::vector<std::string> environment) {
     Pipe input;
     Pipe output;
     if (!open_pipe(input) || !open_pipe(output)) return errno;
-    Attributes attributes;
+    SpawnAttributes attributes;
     attributes.use(input.read.get(), STDIN_FILENO);
     attributes.use(output.write.get(), STDOUT_FILENO);
     kept_.errors ? attributes.use(output.write.get(), STDERR_FILENO) : attributes.discard(STDERR_FILENO);
-    // The host's signals are its own, so a shell in between waits for the program and writes down how it ended.
+    // If the host may reap children, waitpid() can miss the exit status. The host's signal handling is not ours to
+    // change, so a shell in between waits for the program and writes the status to a pipe.
     Pipe status;
     if (const std::string file = host_may_reap_children() && is_program(kShell) ? find_program(command[0]) : "";
         !file.empty()) {
@@ -187,7 +197,7 @@ class Child {
     const int error =
         posix_spawnp(&pid_, argv[0], attributes.actions(), attributes.attributes(), argv.data(), envp.data());
     if (error != 0) return error;
-    // By its number: glibc 2.36 declares the function for C only.
+    // This uses syscall(), because glibc 2.36 declares pidfd_open() for C only.
     pidfd_ = Fd(static_cast<int>(::syscall(SYS_pidfd_open, pid_, 0)));
     status_ = std::move(status.read);
     input_ = std::move(input.write);
@@ -197,8 +207,9 @@ class Child {
     return 0;
   }
 
-  /// Feeds it and listens until it ends; false when the time was up first, or the delivery was interrupted.
-  bool attend(std::string_view input, SteadyClock::time_point deadline, std::string& output) {
+  /// Writes the input and reads the output until the program ends. Returns false if the deadline comes first. When the
+  /// delivery is interrupted, it sends SIGTERM and sets the deadline to kTermGrace from then.
+  bool communicate(std::string_view input, SteadyClock::time_point deadline, std::string& output) {
     for (;;) {
       if (is_delivery_interrupted() && !std::exchange(interrupted_, true)) {
         ::kill(-pid_, SIGTERM);
@@ -210,11 +221,11 @@ class Child {
       std::array<pollfd, 3> entries{
           {{pidfd_.get(), POLLIN, 0}, {output_.get(), POLLIN, 0}, {input_.get(), POLLOUT, 0}}};
       ::poll(entries.data(), entries.size(), static_cast<int>(std::min<long long>(left, kInterruptLook.count())));
-      if (entries[2].revents != 0) feed(input);
-      if (entries[1].revents != 0) listen(output);
+      if (entries[2].revents != 0) write_input(input);
+      if (entries[1].revents != 0) read_output(output);
       const bool ended = pidfd_.is_open() ? entries[0].revents != 0 : !output_.is_open();
       if (!ended) continue;
-      listen(output);
+      read_output(output);
       return true;
     }
   }
@@ -251,14 +262,14 @@ class Child {
       result.exit_status = status;
   }
 
-  void feed(std::string_view& input) {
+  void write_input(std::string_view& input) {
     const WithoutSigpipe guard;
     const ssize_t count = ::write(input_.get(), input.data(), input.size());
     if (count > 0) input.remove_prefix(static_cast<std::size_t>(count));
     if (count < 0 && errno != EAGAIN && errno != EINTR) input = {};  // it does not want the rest
   }
 
-  void listen(std::string& output) {
+  void read_output(std::string& output) {
     std::array<char, 4096> buffer{};
     for (;;) {
       const ssize_t count = ::read(output_.get(), buffer.data(), buffer.size());
@@ -279,16 +290,16 @@ class Child {
   bool interrupted_{false};
 };
 
-/// The runs of this process. Thread-safe.
-class Runs {
+/// Tracks all programs that this process is running, so that end_running_programs() can end them. Thread-safe.
+class RunningPrograms {
  public:
-  /// Its one instance.
-  static Runs& all() {
-    static Runs& runs = *new Runs;
+  /// Returns the only instance, which is never destroyed.
+  static RunningPrograms& all() {
+    static RunningPrograms& runs = *new RunningPrograms;
     return runs;
   }
 
-  /// Before a program is started. False: it must not be; else leave() must follow.
+  /// Call it before starting a program. If it returns false, the program must not start. Otherwise leave() must follow.
   bool enter() {
     const std::lock_guard lock(mutex_);
     if (!ended_) ++count_;
@@ -299,7 +310,8 @@ class Runs {
     groups_.insert(group);
     if (ended_) ::kill(-group, SIGKILL);
   }
-  /// Before the program is reaped, after which its number may be another's; 0: it did not start. True: it was ended.
+  /// Call it before the program is reaped, since its process id may be reused afterwards. Pass 0 if it did not start.
+  /// Returns whether end() has been called.
   bool leave(pid_t group) {
     const std::lock_guard lock(mutex_);
     if (groups_.erase(group) != 0 && ended_) ::kill(-group, SIGKILL);  // its children may have outlasted it
@@ -308,6 +320,7 @@ class Runs {
     return ended_;
   }
 
+  /// Ends all programs with SIGTERM and then SIGKILL, and lets no further one start. Returns whether any was running.
   bool end() {
     std::unique_lock lock(mutex_);
     const bool any = count_ != 0;
@@ -323,7 +336,7 @@ class Runs {
   std::mutex mutex_;
   std::condition_variable left_;
   std::set<pid_t> groups_;
-  std::size_t count_{0};  ///< those that are being started too
+  std::size_t count_{0};  ///< It includes programs that are being started, and have no group yet.
   bool ended_{false};
 };
 
@@ -355,7 +368,7 @@ RunResult run_program(const std::vector<std::string>& command, std::vector<std::
                       const std::string& input, Duration limit, KeptOutput kept) {
   RunResult result;
   const auto deadline = SteadyClock::now() + limit;
-  Runs& runs = Runs::all();
+  RunningPrograms& runs = RunningPrograms::all();
   result.ended = !runs.enter();
   if (result.ended) return result;
   Child child{kept};
@@ -365,7 +378,7 @@ RunResult run_program(const std::vector<std::string>& command, std::vector<std::
     return result;
   }
   runs.add(child.pid());
-  result.timed_out = !child.attend(input, deadline, result.output_end);
+  result.timed_out = !child.communicate(input, deadline, result.output_end);
   if (result.timed_out || child.is_interrupted()) child.kill();
   result.ended = runs.leave(child.pid()) || child.is_interrupted();
   child.wait(result);
@@ -373,6 +386,6 @@ RunResult run_program(const std::vector<std::string>& command, std::vector<std::
   return result;
 }
 
-bool end_running_programs() { return Runs::all().end(); }
+bool end_running_programs() { return RunningPrograms::all().end(); }
 
 }  // namespace waybill::detail

@@ -1,3 +1,5 @@
+// Gets a secret, such as a database password, from the output of a program. No error message includes that output.
+
 #include "waybill/detail/secret_command.hpp"
 
 #include <map>
@@ -15,7 +17,8 @@ namespace {
 
 constexpr std::size_t kLongestSecret = 65536;
 
-/// One run of a password's command. The first thread that gets the mutex does it.
+/// One run of a password command, shared by all threads that need the password at that time. So connections that open
+/// together start the program only once. The first thread to get the mutex runs it, and the others use its result.
 struct PasswordRun {
   std::mutex mutex;
   std::string password;

@@ -1,3 +1,5 @@
+// Temporary files that are unlinked as soon as they are open, so that they vanish with the process.
+
 #include "waybill/detail/temporary_file.hpp"
 
 #include <fcntl.h>

@@ -1,3 +1,6 @@
+// Lets several repositories share a few connections to a database server, and limits how long their transactions last.
+// Both do nothing for a store that has no server.
+
 #include "waybill/detail/connection_pool.hpp"
 
 #include "waybill/store_care.hpp"

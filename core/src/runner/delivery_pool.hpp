@@ -13,8 +13,8 @@
 
 namespace waybill {
 
-/// Runs the deliveries that the steps of subscriptions hand out. A thread is started only when all others are busy.
-/// Thread-confined, but for running().
+/// A thread pool for the deliveries that the steps of subscriptions hand out. It starts a thread only when all others
+/// are busy, so idle subscriptions cost none. Thread-confined, except for running().
 class DeliveryPool {
  public:
   using Delivery = std::function<void()>;
@@ -88,7 +88,7 @@ class DeliveryPool {
   std::condition_variable ended_;
   std::deque<std::pair<Delivery, std::uint64_t>> waiting_;  ///< Each has the number of the add() that gave it.
   std::uint64_t calls_{0};
-  std::size_t of_last_call_{0};
+  std::size_t of_last_call_{0};  ///< The unfinished deliveries of the last add().
   std::size_t running_{0};
   bool is_ending_{false};
   std::vector<std::thread> threads_;

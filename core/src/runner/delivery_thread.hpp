@@ -12,8 +12,8 @@
 
 namespace waybill {
 
-/// Calls Relay::deliver() on a thread of its own, which starts with the first work. Thread-confined, but for the const
-/// methods.
+/// Calls Relay::deliver() on a thread of its own, so that deliveries continue while the worker's thread waits for the
+/// store. The thread starts when there is work for the first time. Thread-confined, except for the const methods.
 class DeliveryThread {
  public:
   /// The relay must outlive it.
@@ -40,7 +40,7 @@ class DeliveryThread {
   }
 
   [[nodiscard]] bool is_busy() const noexcept { return turn_begun_.load() != kIdle; }
-  /// Returns for how long the transport has not returned.
+  /// Returns how long the current call of Relay::deliver() has lasted, or 0 if there is none.
   [[nodiscard]] Duration blocked_for() const noexcept {
     const Duration begun = turn_begun_;
     return begun == kIdle ? Duration{0} : steady_time() - begun;

@@ -12,9 +12,9 @@ namespace waybill {
 
 /// Decides when a drain is over. Thread-safe.
 ///
-/// One worker that finds nothing proves little: with order by aggregate, its events may wait for those of another
-/// route. So a drain is over when all workers have claimed in vain since any of them last moved an event. An ordinary
-/// claim may put off a costly scan, so the last of these rounds is one of full scans.
+/// A worker can't simply end when its claim finds nothing: with ordering by aggregate, its events may be waiting for
+/// those of another route. So a drain is over only when every worker has found nothing since any of them last claimed
+/// or settled an event. An ordinary claim may put off a costly scan, so the last such round consists of full scans.
 class DrainRounds {
  public:
   enum class Next : std::uint8_t { claim, scan_fully, end };
@@ -35,7 +35,7 @@ class DrainRounds {
 
  private:
   struct Worker {
-    std::optional<std::uint64_t> idle_at;  ///< It waits, and has found nothing at this progress.
+    std::optional<std::uint64_t> idle_at;  ///< Set while the worker waits: the progress at which it found nothing.
     std::uint64_t full_scan_at{0};         ///< The last round of full scans in which it took part.
     bool has_ended{false};
   };

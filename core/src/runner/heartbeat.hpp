@@ -9,8 +9,13 @@
 
 namespace waybill {
 
-/// Extends the leases of the events that a runner's workers deliver, for as long as any worker runs. It is
-/// thread-safe, but only one thread at a time may call the methods that take a store.
+/// Extends the leases of the events that a runner's workers hold, for as long as any worker runs.
+///
+/// A lease should be short, so that the events of a crashed relay are soon taken over, but a delivery may take longer
+/// than that. The workers can't extend their own leases, since they may be blocked in a transport or in the store. So
+/// this runs on another thread, with its own connection, three times in each lease.
+///
+/// Thread-safe, but only one thread at a time may call the methods that take a store.
 class Heartbeat {
  public:
   /// Something else that the runner must renew while its workers run, such as its lease on partitions.
@@ -29,10 +34,11 @@ class Heartbeat {
   [[nodiscard]] bool is_any_worker_running() const;
   /// Call it after each claim that brought events. Without one the heartbeat sleeps, and costs the store nothing.
   void note_claim();
-  /// Call it after the stop was set.
+  /// Call it after the StopDeadline was set.
   void notify_of_stop() noexcept;
 
-  /// Returns true when all workers have ended, or false when the stop's deadline comes first.
+  /// Extends leases and performs the `renewals`. Returns true when all workers have ended, or false when the stop's
+  /// deadline comes first.
   [[nodiscard]] bool run(IEventRepository& store, const StopDeadline& stop, std::vector<Renewal> renewals);
   /// As run(), for deliveries that have outlasted the deadline. It extends their leases at once.
   void run_to_the_end(IEventRepository& store, std::vector<Renewal> renewals);

@@ -11,7 +11,7 @@ namespace {
 
 constexpr int kPollsAtRest = 5;
 constexpr int kPollsWhileHeld = 2;
-constexpr Duration kLongestUnsteered = std::chrono::seconds{5};
+constexpr Duration kLongestCommandCheckInterval = std::chrono::seconds{5};
 constexpr Duration kClocksDiffer = std::chrono::milliseconds{500};
 
 Duration time_until(SteadyTime moment) {
@@ -47,7 +47,7 @@ void IdleWorkers::notify_of_stop() noexcept {
 }
 
 void IdleWorkers::begin_step(RelayWorker& worker) {
-  steer(worker);
+  apply_commands(worker);
   const std::lock_guard lock(mutex_);
   worker.alarms_seen = wake_ups_.alarms();
 }
@@ -71,7 +71,8 @@ Duration IdleWorkers::plan_wait(RelayWorker& worker, const StepResult& step) con
 
 // Leases run out without a commit that would wake a worker. A recovery interval of 0 means: at each poll.
 Duration IdleWorkers::poll_interval(const RelayWorker& worker) const {
-  // At rest a poll can only find that the store's file was replaced, or that a route may deliver again.
+  // At rest, no lease can expire. A poll can then only find that the store's file was replaced, or that a route may
+  // deliver again, so polls can be rarer.
   if (worker.at_rest) {
     const bool is_any_held =
         std::any_of(workers_.begin(), workers_.end(), [](const auto& one) { return !one->hears_commits; });
@@ -98,13 +99,14 @@ bool IdleWorkers::wait(RelayWorker& worker, SteadyTime until) {
     }
     lock.lock();
   }
-  // The store can't tell wake() from a commit, but the step for the outcomes will claim too.
+  // The store reports a call of wake() like a commit. With outcomes waiting, it is taken for wake(). A real commit is
+  // not missed, because the step that records the outcomes also claims.
   const bool has_outcomes = std::exchange(worker.has_outcomes, false);
   saw_commit = saw_commit && !has_outcomes;
   const bool goes_on = has_outcomes && !is_interrupted(sleeper);
   if (wake_ups_.end_wait(sleeper, saw_commit)) changed_.notify_all();
   lock.unlock();
-  if (saw_commit && worker.tells_commits()) note_activity();
+  if (saw_commit && worker.detects_commits()) note_activity();
   if (error) std::rethrow_exception(error);
   return goes_on;
 }
@@ -129,7 +131,8 @@ bool IdleWorkers::is_interrupted(const Sleeper& sleeper) const {
 // Waits until the next poll is due, and then polls.
 bool IdleWorkers::watch(RelayWorker& worker, const Sleeper& sleeper, SteadyTime until) {
   if (sleeper.hears_commits && pace().is_slow()) return watch_slowly(worker, until);
-  const Duration interval = std::min(poll_interval(worker), options_.steer ? kLongestUnsteered : kLongestSleep);
+  const Duration interval =
+      std::min(poll_interval(worker), options_.steer ? kLongestCommandCheckInterval : kLongestSleep);
   const SteadyTime poll_at = std::min<SteadyTime>(until, std::chrono::steady_clock::now() + interval);
   if (!sleeper.hears_commits) {
     std::unique_lock lock(mutex_);
@@ -139,23 +142,25 @@ bool IdleWorkers::watch(RelayWorker& worker, const Sleeper& sleeper, SteadyTime 
     return true;
   }
   if (poll_at == until) return false;
-  steer(worker);
+  apply_commands(worker);
   if (shares_polls()) poll_for_all(worker);
   if (pace().is_slow()) worker.status.note_step();
   return false;
 }
 
-// As watch(), when nothing has come for a while. A pause need not be seen soon, since each step steers first.
+// Works like watch(), for a relay that has been idle for a while. An operator's pause need not be noticed soon, since
+// each step checks for commands first.
 bool IdleWorkers::watch_slowly(RelayWorker& worker, SteadyTime until) {
-  IStoreCare& care = *worker.repository->care();
+  IStoreMaintenance& maintenance = *worker.repository->care();
   const bool is_any_held =
       std::any_of(workers_.begin(), workers_.end(), [](const auto& one) { return one->is_held.load(); });
-  const Duration unsteered = is_any_held ? options_.poll : kLongestUnsteered;
-  const Duration steer_in = std::max(Duration{0}, steered_at_.load() + unsteered - steady_time());
-  care.doze(std::min({pace().look(), time_until(until), options_.steer ? steer_in : kLongestSleep}));
+  const Duration command_interval = is_any_held ? options_.poll : kLongestCommandCheckInterval;
+  const Duration command_check_in =
+      std::max(Duration{0}, commands_checked_at_.load() + command_interval - steady_time());
+  maintenance.doze(std::min({pace().look(), time_until(until), options_.steer ? command_check_in : kLongestSleep}));
   if (stop_.is_stopping()) return false;
   if (worker.has_news()) return true;
-  if (steady_time() >= steered_at_.load() + unsteered) steer(worker);
+  if (steady_time() >= commands_checked_at_.load() + command_interval) apply_commands(worker);
   worker.status.note_step();
   return false;
 }
@@ -181,8 +186,8 @@ void IdleWorkers::poll_for_all(RelayWorker& worker) {
   telemetry_.count("relay_steps_total", {}, 1);
 }
 
-void IdleWorkers::steer(RelayWorker& worker) {
-  steered_at_ = steady_time();
+void IdleWorkers::apply_commands(RelayWorker& worker) {
+  commands_checked_at_ = steady_time();
   if (options_.steer && options_.steer(*worker.repository)) wake_all();
 }
 
@@ -191,7 +196,8 @@ void IdleWorkers::wake_all() {
   raise_alarm();
 }
 
-// Workers that have slowed down sleep long, and what one of them has moved may be what another one's events wait for.
+// Workers that have slowed down sleep for long. They are woken here, since their events may have been waiting for those
+// that another worker has just finished.
 void IdleWorkers::note_activity() {
   const bool was_slow = pace().is_slow();
   active_at_ = steady_time();

@@ -9,8 +9,13 @@
 
 namespace waybill {
 
-/// Lets the workers of a RelayRunner wait while they have nothing to do, and wakes them by the rules of WakeUps. It is
-/// thread-safe; a method that takes a worker is for that worker's thread.
+/// Lets the workers of a Runner wait while they have nothing to do, and wakes them when they may have work.
+///
+/// If each idle worker polled the store, an idle relay with many routes would be a constant load on it. So only one
+/// worker, the watcher, waits on the store, and the others sleep until it wakes them. WakeUps has the rules for that.
+/// After a time without activity, the watcher also asks less often (see IdlePace).
+///
+/// Thread-safe. A method that takes a worker must be called on that worker's thread, unless it says otherwise.
 class IdleWorkers {
  public:
   /// The arguments must outlive it.
@@ -22,27 +27,28 @@ class IdleWorkers {
   void open(IEventRepository& store);
   /// Call it before the workers' threads start. With an `idle_poll` of 0 they never slow down.
   void start(Duration idle_poll) noexcept;
-  /// Call it after the stop was set.
+  /// Call it after the StopDeadline was set.
   void notify_of_stop() noexcept;
 
-  /// Call it before each step of the worker. Throws what steer() throws.
+  /// Call it before each step of the worker. Throws what apply_commands() throws.
   void begin_step(RelayWorker& worker);
   /// Returns whether wake_all() was called since the worker's step began.
   [[nodiscard]] bool has_missed_alarm(const RelayWorker& worker) const;
   /// Returns the longest time to wait after a step that found nothing to do.
   [[nodiscard]] Duration plan_wait(RelayWorker& worker, const StepResult& step) const;
-  /// Returns at `until`, or sooner when there may be work. Returns true for note_outcomes(). Throws
+  /// Blocks until `until`, or until there may be work. Returns true if only note_outcomes() has ended the wait. Throws
   /// StorageError.
   [[nodiscard]] bool wait(RelayWorker& worker, SteadyTime until);
   /// Waits for note_outcomes() alone, also after the stop.
   void await_outcomes(RelayWorker& worker, Duration longest);
-  /// Implements RelayOptions::on_outcomes, so it is for any thread.
+  /// Wakes the worker because its window needs a step. It implements RelayOptions::on_outcomes, and any thread may call
+  /// it.
   void note_outcomes(RelayWorker& worker) noexcept;
 
-  /// Runs RunnerOptions::steer, and wakes all workers if it has paused or resumed a route.
-  void steer(RelayWorker& worker);
+  /// Applies operators' commands by calling RunnerOptions::steer, and wakes all workers if a gate has changed.
+  void apply_commands(RelayWorker& worker);
   void wake_all();
-  /// Call it when events have moved.
+  /// Call it when events were claimed or settled, so that polling returns to its full speed.
   void note_activity();
   [[nodiscard]] IdlePace pace() const noexcept { return {idle_poll_, steady_time() - active_at_.load()}; }
   /// Keeps the workers from slowing down while the store fails.
@@ -69,10 +75,10 @@ class IdleWorkers {
   mutable std::mutex mutex_;  ///< It guards `wake_ups_`, and RelayWorker::has_outcomes.
   std::condition_variable changed_;
   WakeUps wake_ups_;
-  std::atomic<Duration> clock_offset_{};  ///< The store's clock less the steady one, at the last poll.
+  std::atomic<Duration> clock_offset_{};  ///< The store's clock minus the steady clock, at the last poll.
   std::atomic<Duration> idle_poll_{};
-  std::atomic<Duration> active_at_{};   ///< The steady time of the last activity.
-  std::atomic<Duration> steered_at_{};  ///< The steady time of the last steer().
+  std::atomic<Duration> active_at_{};            ///< The steady time of the last activity.
+  std::atomic<Duration> commands_checked_at_{};  ///< The steady time of the last check for commands.
 };
 
 }  // namespace waybill

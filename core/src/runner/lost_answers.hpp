@@ -1,5 +1,5 @@
 #pragma once
-// A claim whose answer was lost has leased events that no later claim finds, so a drain may seem to be done.
+// Keeps a drain from reporting success after the answer to a claim was lost.
 
 #include <string>
 
@@ -8,7 +8,10 @@
 
 namespace waybill {
 
-/// Remembers the last unknown outcome of one worker. It is thread-confined.
+/// Remembers the last call of the store whose outcome one worker does not know. Thread-confined.
+///
+/// If the connection breaks during a claim's commit, the events may be leased although the relay never got them. No
+/// later claim finds them until the lease expires, so the drain would seem to be complete.
 class LostAnswers {
  public:
   void note(const StorageError& error) {

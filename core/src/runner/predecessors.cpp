@@ -6,7 +6,7 @@
 namespace waybill {
 namespace {
 
-constexpr Duration kRivalLook = std::chrono::milliseconds{100};
+constexpr Duration kConflictPollInterval = std::chrono::milliseconds{100};
 
 /// The group of a program's own WriteOnce may have no name.
 bool may_hold_partitions(const ListedRelay& relay) {
@@ -45,7 +45,7 @@ void follow_write_once_relays(const Store& served, const RelayRegistration& rela
     PartitionLease lease = lease_of(rival);
     if (!lease.look(store).owner) continue;
     log(LogLevel::info, "waits until the write-once relay " + rival.owner + " has written what it has delivered");
-    while (stop.sleep(kRivalLook) && lease.look(store).owner) free_partitions_of_dead_relays(store, log);
+    while (stop.sleep(kConflictPollInterval) && lease.look(store).owner) free_partitions_of_dead_relays(store, log);
   }
   if (count_unwritten(store).events == 0) return;
   log(LogLevel::info, "first writes the rows of the events that a write-once relay has delivered");

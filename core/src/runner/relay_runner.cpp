@@ -1,3 +1,5 @@
+// Implements Runner (runner.hpp), and the public RelayRunner on top of it.
+
 #include "waybill/relay_runner.hpp"
 
 #include <algorithm>
@@ -26,8 +28,9 @@ RunnerOptions Runner::completed(RunnerOptions options) {
 void Runner::open() {
   std::unique_lock lock(mutex_);
   std::vector<std::shared_ptr<Gate>> gates(options_.workers.size());
-  // Routes are mostly idle, so many of them share a few connections. Who gives one route more workers than that wants
-  // them to use the store side by side. The heartbeat has a connection of its own, so that it waits for no worker.
+  // Routes are mostly idle, so their workers share a few connections. A route with more workers than that gets a
+  // connection for each, since they are meant to use the store in parallel. The heartbeat has a connection of its own,
+  // so that it never waits for a worker.
   constexpr unsigned kWorkersConnections = 8;
   detail::ConnectionPool pool(
       std::max(kWorkersConnections, *std::max_element(options_.workers.begin(), options_.workers.end())));
@@ -43,7 +46,7 @@ void Runner::open() {
       gates[route] = routes[std::min(route, routes.size() - 1)].gate;
     }
   if (!options_.partition_group.empty())
-    sharing_ = std::make_unique<Sharing>(
+    partition_lease_ = std::make_unique<SharedPartitionLease>(
         options_, std::move(gates), [this] { idle_.wake_all(); }, log_);
   store_ = open_repository_();
   log_writer_findings(*store_, log_);
@@ -66,22 +69,23 @@ void Runner::drain() noexcept {
 RelayOptions Runner::options_of_next_worker(std::size_t route) {
   RelayOptions options = options_.relay;
   if (worker_count() > 1) options.claim.owner += "/" + std::to_string(workers_.size());
-  if (!options_.partition_group.empty()) options.partitions = [this, route] { return sharing_->held(route); };
+  if (!options_.partition_group.empty()) options.partitions = [this, route] { return partition_lease_->held(route); };
   options.overlap = options_.overlap;
   options.on_outcomes = [this, number = workers_.size()] { idle_.note_outcomes(*workers_[number]); };
   options.on_claim = [this, number = workers_.size()] {
     if (options_.relay.on_claim) options_.relay.on_claim();
     try {
-      idle_.steer(*workers_[number]);  // A claim that has waited for a lock may bring events written after a pause.
+      idle_.apply_commands(
+          *workers_[number]);  // A claim that has waited for a lock may bring events written after a pause.
     } catch (const std::exception&) {
-      // The next step steers again, and reports the error.
+      // The next step checks for commands again, and reports the error.
     }
     heartbeat_.note_claim();
   };
   return options;
 }
 
-// Only on a table that can be written once do relays have to know of each other.
+// Relays must know of each other only on a table that supports write-once delivery.
 void Runner::list_itself() {
   if (!entry_ && options_.lists_itself && store_->write_once_table() != nullptr)
     entry_ = std::make_unique<RunnerEntry>(*store_, options_, workers_.front()->routes(), log_);
@@ -90,25 +94,26 @@ void Runner::list_itself() {
 RunSummary Runner::run() {
   if (workers_.empty()) open();
   list_itself();
-  IStoreCare* const care = heartbeat_store().care();
-  const bool tends_file = store_ && care != nullptr;
-  std::shared_ptr<void> file_watch = tends_file ? care->watch_file() : nullptr;
+  IStoreMaintenance* const maintenance = heartbeat_store().care();
+  const bool tends_file = store_ && maintenance != nullptr;
+  std::shared_ptr<void> file_watch = tends_file ? maintenance->watch_file() : nullptr;
   if (entry_ && entry_->follows_write_once())
     follow_write_once_relays(Store(open_repository_), entry_->registration(), stopped_, log_);
 
   stop_.restart(options_.shutdown_deadline);
   for (const auto& worker : workers_) worker->status.note_step();
   heartbeat_.note_start_of_workers();
-  idle_.start(care != nullptr && care->can_doze() && !drains_ ? options_.idle_poll : Duration{0});
+  idle_.start(maintenance != nullptr && maintenance->can_doze() && !drains_ ? options_.idle_poll : Duration{0});
   for (const auto& worker : workers_) start(*worker);
   const bool have_ended = heartbeat_.run(heartbeat_store(), stop_, renewals(true));
 
-  if (sharing_) sharing_->resign(*store_);
+  if (partition_lease_) partition_lease_->resign(*store_);
   if (!have_ended) end_stuck_deliveries();
   if (!lingers()) entry_.reset();
   file_watch.reset();
-  // A relay that runs from a timer is the only one to look after the file. By now it has delivered what it could.
-  if (tends_file && drains_ && !stop_.is_stopping()) care->tend_file();
+  // If the relay is only ever run as a drain, as from cron, nothing else maintains the store's file. That is done last,
+  // so that it delays no delivery.
+  if (tends_file && drains_ && !stop_.is_stopping()) maintenance->tend_file();
   for (const auto& worker : workers_)
     if (worker->ended && worker->thread.joinable()) worker->thread.join();
   const auto has_one_down = [](const auto& worker) { return worker->ended && worker->is_any_down(); };
@@ -118,7 +123,8 @@ RunSummary Runner::run() {
   return summary_;
 }
 
-// A shortage of threads is waited out as an error of the store is. After a stop, the worker has nothing to do but end.
+// If no thread can be started, this retries with a backoff. After a stop the worker only has to finish, which it can do
+// on this thread.
 void Runner::start(RelayWorker& worker) {
   for (Backoff backoff; !stop_.is_stopping(); pause(backoff.next())) {
     try {
@@ -134,15 +140,16 @@ void Runner::start(RelayWorker& worker) {
 std::vector<Heartbeat::Renewal> Runner::renewals(bool with_partitions) {
   constexpr Duration kEntryEvery = RelayRegistration::kRenewEvery;
   std::vector<Heartbeat::Renewal> all;
-  if (sharing_ && with_partitions)
-    all.push_back({SteadyTime{}, sharing_->interval(), [this] { sharing_->keep(*store_); }});
+  if (partition_lease_ && with_partitions)
+    all.push_back({SteadyTime{}, partition_lease_->interval(), [this] { partition_lease_->keep(*store_); }});
   if (entry_ && entry_->registration().must_renew())
     all.push_back({Clock::now() + kEntryEvery, kEntryEvery, [this] { entry_->sign(); }});
   return all;
 }
 
-// An event that is released while its delivery goes on could be begun again beside it. So events are released only if
-// the process is about to end, which `on_stuck` says.
+// Handles deliveries that outlast the shutdown deadline. If their events were released, another relay could send them
+// while the first delivery still runs. So they are released only if the process is about to exit, which the caller
+// declares by setting `on_stuck`. Otherwise a thread keeps extending their leases.
 void Runner::end_stuck_deliveries() {
   std::unique_lock lock(mutex_);
   summary_.stuck = true;
@@ -230,9 +237,9 @@ bool Runner::step(RelayWorker& worker) {
   }
   if (result.more || (result.claimed > 0 && result.under_way == 0)) return true;
   // A drain is not over while partitions change hands.
-  if (may_end && result.under_way == 0 && sharing_ &&
-      (!sharing_->renew(*worker.repository) || idle_.has_missed_alarm(worker))) {
-    pause(sharing_->interval() / 8);
+  if (may_end && result.under_way == 0 && partition_lease_ &&
+      (!partition_lease_->renew(*worker.repository) || idle_.has_missed_alarm(worker))) {
+    pause(partition_lease_->interval() / 8);
     return true;
   }
   if (may_end && !result.limited) return continues_drain(worker, progress);
@@ -253,14 +260,15 @@ void Runner::wait_for_work(RelayWorker& worker, const StepResult& result, Durati
     longest = std::min<Duration>(longest, kInterruptLook);
   const Duration wait = std::min(idle_.plan_wait(worker, result), longest);
   const SteadyTime until = Clock::now() + wait;
-  // Each commit wakes all workers, and most of them claim in vain. Together they must not take the store's time from
-  // its writers, so each first ignores commits for a multiple of what its empty claim `took`.
+  // Each commit wakes all workers, and most of them then claim nothing. So that these claims leave the store enough
+  // time for its writers, a worker first ignores commits for a multiple of the time that its empty claim took.
   const int others = static_cast<int>(workers_.size() - 1);
   const Duration quiet = Pacing{kPausePerWorker * others, Duration{0}, std::min(wait, options_.poll)}.pause_after(took);
   const Duration moment = options_.relay.record_within / 10;
   if (result.looked && result.claimed == 0 && quiet > Duration{0})
     pause(result.under_way > 0 ? std::min(quiet, moment) : quiet);
-  // The first outcome ends the wait. If it is due in a moment, the worker lets others join it.
+  // The first outcome ends the wait, unless it is due for recording very soon. The worker then waits until it is due,
+  // so that further outcomes share the commit.
   for (bool has_outcomes = false;; has_outcomes = true) {
     const std::optional<Duration> due = worker.step_due_in();
     if (due == Duration{0} || (has_outcomes && due.value_or(Duration::max()) > moment)) return;
@@ -311,7 +319,7 @@ std::string Runner::store_error() const {
   if (!heartbeat_.is_any_worker_running()) return {};
   for (const auto& worker : workers_)
     if (std::string own = worker->status.problem(); !worker->ended && !own.empty()) return own;
-  return sharing_ ? sharing_->problem() : std::string{};
+  return partition_lease_ ? partition_lease_->problem() : std::string{};
 }
 
 std::string Runner::problem() const {
@@ -346,7 +354,7 @@ Duration RelayRunner::since_last_step() const { return impl_->since_last_step();
 std::string RelayRunner::problem() const { return impl_->problem(); }
 std::string RelayRunner::store_error() const { return impl_->store_error(); }
 void RelayRunner::stop() noexcept { impl_->stop(); }
-void RelayRunner::stop_now() noexcept { impl_->stop_within(kLastMoment); }
+void RelayRunner::stop_now() noexcept { impl_->stop_within(kImmediateStopDeadline); }
 void RelayRunner::stop_within(Duration deadline) noexcept { impl_->stop_within(deadline); }
 bool RelayRunner::lingers() const noexcept { return impl_->lingers(); }
 StepResult RelayRunner::total() const { return impl_->total(); }

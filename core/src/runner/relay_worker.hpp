@@ -1,4 +1,5 @@
 #pragma once
+// The interface between the Runner's loop and the two kinds of workers.
 
 #include <atomic>
 #include <memory>
@@ -25,7 +26,7 @@ class WorkerStatus {
     last_step_ = std::chrono::steady_clock::now();
     problem_ = std::move(problem);
   }
-  /// A worker that sleeps while another one watches the store takes no steps, and is not late with them either.
+  /// A worker that sleeps while another one watches the store takes no steps, and must not be reported as stalled.
   void set_asleep(bool is_asleep) {
     const std::lock_guard lock(mutex_);
     is_asleep_ = is_asleep;
@@ -73,17 +74,18 @@ class RelayWorker {
   /// Returns whether a destination was down at its last attempt. Call it when the worker has ended.
   [[nodiscard]] virtual bool is_any_down() const = 0;
 
-  /// Returns whether the store may have work, at the latest after `longest`.
+  /// Blocks for up to `longest`, and returns whether the store may have work.
   [[nodiscard]] virtual bool wait_for_work(Duration longest) = 0;
-  /// Returns the same after IStoreCare::doze().
+  /// Asks the store once whether it may have work. It is called after IStoreCare::doze().
   [[nodiscard]] virtual bool has_news() = 0;
-  /// If false, those two always say yes, since only a step can tell. Their answer is then no sign of activity.
-  [[nodiscard]] virtual bool tells_commits() const noexcept = 0;
+  /// Returns false if the two methods above always return true, because only a step can find out. Their result then
+  /// does not count as activity.
+  [[nodiscard]] virtual bool detects_commits() const noexcept = 0;
 
   // The rest is thread-safe.
   virtual void request_stop() noexcept = 0;
   virtual void interrupt() noexcept = 0;
-  /// Logs call it so.
+  /// Returns the worker's name for the log.
   [[nodiscard]] virtual std::string_view name() const noexcept = 0;
   /// Returns the routes, whose gates the runner watches. A worker for subscriptions has none.
   [[nodiscard]] virtual std::span<const Route> routes() const noexcept = 0;
@@ -97,13 +99,14 @@ class RelayWorker {
   const std::unique_ptr<IEventRepository> repository;
   WorkerStatus status;
   std::atomic<bool> ended{false};
-  /// The worker's last step has claimed, so it can wait for the next commit. A store reports every commit since the
-  /// last claim, so a worker whose route is paused or down would never get to sleep on it.
+  /// Whether the worker's last step made a claim, so that it can wait for the store's next commit. The store reports
+  /// all commits since the last claim. So for a worker that does not claim, because its route is paused or down, such a
+  /// wait would return at once, again and again.
   std::atomic<bool> hears_commits{false};
   std::atomic<bool> is_held{false};  ///< `waybill resume` or `waybill try` may give it work.
   bool at_rest{false};               ///< No lease that runs out can bring it work.
   std::uint64_t alarms_seen{0};      ///< WakeUps::alarms() when its last step began.
-  bool has_outcomes{false};          ///< Its window needs a step sooner. IdleWorkers guards this.
+  bool has_outcomes{false};          ///< Its window needs a step sooner. IdleWorkers' mutex guards this.
   std::thread thread;
 };
 

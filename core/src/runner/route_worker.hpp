@@ -6,7 +6,8 @@
 
 namespace waybill {
 
-/// Delivers the events of one route.
+/// The worker for one route. It takes the steps of a Relay, and gives that relay a second thread for deliveries, so
+/// that the transport does not have to wait for the store.
 class RouteWorker final : public RelayWorker {
  public:
   RouteWorker(std::size_t place, std::unique_ptr<IEventRepository> store, std::vector<Route> routes,
@@ -35,7 +36,7 @@ class RouteWorker final : public RelayWorker {
 
   bool wait_for_work(Duration longest) override { return repository->wait_for_work(longest); }
   bool has_news() override { return repository->care()->has_news(); }
-  [[nodiscard]] bool tells_commits() const noexcept override { return true; }
+  [[nodiscard]] bool detects_commits() const noexcept override { return true; }
 
   void request_stop() noexcept override { relay_.request_stop(); }
   void interrupt() noexcept override { relay_.interrupt(); }
@@ -46,6 +47,7 @@ class RouteWorker final : public RelayWorker {
   [[nodiscard]] Duration blocked_for() const noexcept override { return deliveries_.blocked_for(); }
 
  private:
+  /// Returns the options with the settings that let the relay deliver on `deliveries_`.
   RelayOptions with_thread(RelayOptions options) {
     options.on_work = [this] { deliveries_.notify(); };
     options.stopwatch = steady_time;

@@ -1,6 +1,7 @@
 #pragma once
-// Runs the steps of workers on threads. The other jobs have classes of their own: IdleWorkers waits for work, Heartbeat
-// extends leases, DrainRounds ends a drain, Sharing holds partitions, and RunnerEntry shows the runner to other relays.
+// The loop that runs a relay's steps on threads. Its other jobs have classes of their own: IdleWorkers waits for work,
+// Heartbeat extends leases, DrainRounds ends a drain, SharedPartitionLease holds partitions, and RunnerEntry shows the
+// runner to other relays.
 
 #include <numeric>
 #include <thread>
@@ -16,7 +17,13 @@
 
 namespace waybill {
 
-/// The one loop of delivery, behind both RelayRunner and SubscriptionRunner, whose comments hold for its methods.
+/// Runs each worker on a thread of its own, in one loop: take a step, wait for work if there is none, and back off
+/// after an error. The thread that calls run() does the heartbeat meanwhile. On a stop, the workers begin nothing new,
+/// and record the outcomes of the deliveries under way before they end.
+///
+/// It implements both RelayRunner, with workers for each route, and SubscriptionRunner, with one worker for all
+/// subscriptions. So routes and subscriptions wait, drain and stop by the same rules. The methods without a comment
+/// here are documented in those two classes.
 class Runner {
   using Clock = std::chrono::steady_clock;
 
@@ -41,8 +48,8 @@ class Runner {
   Runner& operator=(const Runner&) = delete;
 
   void open();
-  /// In place of open(): runs this one worker, which must extend its leases itself. `on_error` may be empty, and is
-  /// called after a step has failed.
+  /// An alternative to open(): runs this one worker, which must extend its leases itself. `on_error` may be empty, and
+  /// is called after a step has failed.
   void adopt(std::unique_ptr<RelayWorker> worker, std::function<void()> on_error);
   [[nodiscard]] IdleWorkers& idle_workers() noexcept { return idle_; }
   RunSummary run();
@@ -54,6 +61,7 @@ class Runner {
   [[nodiscard]] Duration since_last_step() const;
   [[nodiscard]] std::string problem() const;
   [[nodiscard]] std::string store_error() const;
+  /// Returns whether run() has left a thread behind that extends the leases of a delivery that hangs.
   [[nodiscard]] bool lingers() const noexcept { return lingering_.joinable(); }
   [[nodiscard]] IdlePace pace() const noexcept { return idle_.pace(); }
   [[nodiscard]] StepResult total() const {
@@ -62,11 +70,13 @@ class Runner {
   }
 
  private:
+  /// Fills in defaults. Throws ConfigError if a route has no worker.
   static RunnerOptions completed(RunnerOptions options);
   [[nodiscard]] std::size_t worker_count() const {
     return std::accumulate(options_.workers.begin(), options_.workers.end(), std::size_t{0});
   }
   [[nodiscard]] RelayOptions options_of_next_worker(std::size_t route);
+  /// Adds the runner to the store's list of relays, if other relays need to know of it.
   void list_itself();
   void start(RelayWorker& worker);
   [[nodiscard]] std::vector<Heartbeat::Renewal> renewals(bool with_partitions);
@@ -79,6 +89,8 @@ class Runner {
   [[nodiscard]] bool step(RelayWorker& worker);
   [[nodiscard]] bool continues_drain(RelayWorker& worker, std::uint64_t progress);
   void wait_for_work(RelayWorker& worker, const StepResult& result, Duration took, Duration longest);
+  /// Waits for the worker's deliveries and records their outcomes. It retries a temporary error of the store for as
+  /// long as the shutdown deadline.
   void finish(RelayWorker& worker);
   void count(const StepResult& result);
   /// Sleeps, but not beyond stop().
@@ -92,17 +104,18 @@ class Runner {
   std::function<void()> on_error_;
   std::atomic<bool> drains_{options_.drain};
   StopDeadline stop_;
-  StopFlag stopped_;          ///< It is set with `stop_`, for those who only sleep.
+  StopFlag stopped_;          ///< It is set together with `stop_`, and ends sleeps.
   mutable std::mutex mutex_;  ///< It guards `summary_`, and `workers_` while open() adds to them.
   RunSummary summary_;
-  std::unique_ptr<Sharing> sharing_;  ///< It is empty if the runner takes events of all partitions.
+  std::unique_ptr<SharedPartitionLease>
+      partition_lease_;  ///< It is empty if the runner takes events of all partitions.
   RelayWorkers workers_;
   IdleWorkers idle_{workers_, options_, stop_, telemetry_};
   DrainRounds drain_{worker_count(), stop_};
   Heartbeat heartbeat_{workers_, options_.relay.claim.lease, telemetry_, log_};
   std::unique_ptr<IEventRepository> store_;  ///< The connection of run()'s own thread, and so of the heartbeat.
   std::unique_ptr<RunnerEntry> entry_;
-  std::thread lingering_;  ///< It goes on with the heartbeat after a run that was stuck.
+  std::thread lingering_;  ///< Continues the heartbeat if a delivery still hangs when run() returns.
 };
 
 }  // namespace waybill

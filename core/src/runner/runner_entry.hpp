@@ -5,8 +5,9 @@
 
 namespace waybill {
 
-/// Shows a RelayRunner that is no part of a RelayService to the store's other relays, for as long as the entry lives.
-/// Errors of the store are logged: the runner delivers all the same. Thread-compatible.
+/// Keeps a RelayRunner in the store's list of relays for as long as this object lives, so that write-once relays know
+/// of it. It is for a runner that is no part of a RelayService, since a service lists itself. Errors of the store are
+/// logged, and the runner delivers all the same. Thread-compatible.
 class RunnerEntry {
  public:
   /// The `store` must outlive the entry.
@@ -22,6 +23,7 @@ class RunnerEntry {
   [[nodiscard]] bool follows_write_once() const noexcept { return follows_write_once_; }
 
  private:
+  /// Sets the function by which a write-once store asks whether a conflicting relay runs.
   void set_rival_search(std::function<bool(IEventRepository&)> search);
 
   IEventRepository& store_;

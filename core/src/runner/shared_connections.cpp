@@ -1,3 +1,5 @@
+// Shared connections may use half of the process's file descriptors, which leaves the rest to stores and other files.
+
 #include "waybill/detail/shared_connections.hpp"
 
 #include <sys/resource.h>

@@ -12,13 +12,17 @@
 
 namespace waybill {
 
-/// Shares a runner's PartitionLease among its threads. Thread-safe, but only one thread may call keep().
-class Sharing {
+/// Makes one PartitionLease usable by all threads of a runner. Before each claim, a worker asks which partitions the
+/// relay holds. If the last renewal is more than half a lease ago, the answer is none, so a relay that can't reach the
+/// store stops using its partitions before another relay can take them.
+///
+/// Thread-safe, but only one thread may call keep().
+class SharedPartitionLease {
  public:
-  /// The partition lease is shorter than the events', so a dead relay's partitions are taken over within that. There is
-  /// one of the `gates` for each route.
-  Sharing(const RunnerOptions& options, std::vector<std::shared_ptr<Gate>> gates, std::function<void()> on_change,
-          LogSink log)
+  /// `gates` has one gate for each route. The partition lease is two thirds of the events' lease, so a dead relay's
+  /// partitions are free by the time that its events are.
+  SharedPartitionLease(const RunnerOptions& options, std::vector<std::shared_ptr<Gate>> gates,
+                       std::function<void()> on_change, LogSink log)
       : length_(options.relay.claim.lease * 2 / 3),
         gates_(std::move(gates)),
         lease_(options.partition_group, options.partition_owner, length_, gates_.size(), steady_time),
@@ -52,7 +56,8 @@ class Sharing {
     return false;
   }
 
-  /// Renews and logs errors. Workers without a partition rarely use the store, so they would not notice its failure.
+  /// Calls renew(), and logs and remembers its error. Workers without a partition rarely use the store, so they would
+  /// not notice that it fails.
   void keep(IEventRepository& store) {
     std::string problem;
     try {

@@ -1,5 +1,5 @@
 #pragma once
-// When a runner that was told to stop must have ended.
+// The deadline by which a runner must have ended after it was told to stop.
 
 #include <atomic>
 #include <chrono>
@@ -11,7 +11,7 @@ namespace waybill {
 using SteadyTime = std::chrono::steady_clock::time_point;
 
 /// The deadline of stop_now(). It lets the deliveries that do not hang record their outcome.
-inline constexpr Duration kLastMoment = std::chrono::milliseconds{200};
+inline constexpr Duration kImmediateStopDeadline = std::chrono::milliseconds{200};
 /// The time that an interrupted delivery gets to end, and its worker to record it.
 inline constexpr Duration kTimeToSettle = std::chrono::seconds{1};
 
@@ -25,7 +25,8 @@ class StopDeadline {
     for (SteadyTime known = at_; wanted < known && !at_.compare_exchange_weak(known, wanted);) {
     }
   }
-  /// Counts the time anew, for a stop that came before any delivery could begin. Without a stop it does nothing.
+  /// Starts the deadline again from now, for a stop that came before any delivery could begin. It does nothing if there
+  /// was no stop.
   void restart(Duration time) noexcept {
     if (is_stopping()) at_ = std::chrono::steady_clock::now() + time;
   }

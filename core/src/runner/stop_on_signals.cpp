@@ -1,3 +1,6 @@
+// Blocks SIGINT and SIGTERM, and reads them from a signalfd on a thread of its own. The callback is then an ordinary
+// function call, which may lock and allocate as a signal handler may not.
+
 #include <poll.h>
 #include <pthread.h>
 #include <sys/eventfd.h>
@@ -17,7 +20,7 @@ struct StopOnSignals::Impl {
   std::function<void(int)> on_signal;
   sigset_t before{};
   int signals{-1};
-  int end{-1};
+  int end{-1};  ///< An eventfd by which the destructor ends the thread.
   std::thread thread;
 
   void listen() const {

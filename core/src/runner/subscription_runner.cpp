@@ -12,7 +12,8 @@
 namespace waybill {
 namespace {
 
-/// Its steps never wait for a delivery, so they extend its leases, and it has none for the heartbeat.
+/// The one worker for all subscriptions of a store. Its steps hand deliveries to a pool of threads and never wait long
+/// for them. So the steps can extend the worker's leases themselves, and it needs no heartbeat.
 class SubscriptionWorker final : public RelayWorker {
  public:
   SubscriptionWorker(std::unique_ptr<IEventRepository> store, SubscriptionRunnerOptions options, IdleWorkers& idle,
@@ -27,12 +28,12 @@ class SubscriptionWorker final : public RelayWorker {
   }
 
   StepResult step() override {
-    // Deliveries that began together and are quick stay together: they share commits, and the reading of events.
-    pool_.await_last(patience_);
+    // A very short wait lets quick deliveries that began together be recorded together, and share the next read.
+    pool_.await_last(batching_wait_);
     const std::size_t room = most_threads_ - std::min(most_threads_, pool_.running());
     const Duration begun = steady_time();
     SubscriptionRelay::Step step = relay_.step(room);
-    patience_ = std::min<Duration>((steady_time() - begun) / 2, std::chrono::milliseconds{2});
+    batching_wait_ = std::min<Duration>((steady_time() - begun) / 2, std::chrono::milliseconds{2});
     pool_.add(std::move(step.deliveries));
     StepResult& result = step.result;
     result.under_way = relay_.under_way();
@@ -50,7 +51,7 @@ class SubscriptionWorker final : public RelayWorker {
     result.under_way = relay_.under_way();
     return result;
   }
-  // Until the end, StepResult::next_due says this too.
+  // Before finish(), StepResult::next_due already says when the next step is needed.
   std::optional<Duration> step_due_in() override {
     return is_finishing_ ? std::optional<Duration>(Backoff::kFirst) : std::nullopt;
   }
@@ -64,7 +65,7 @@ class SubscriptionWorker final : public RelayWorker {
     return true;
   }
   bool has_news() override { return true; }
-  [[nodiscard]] bool tells_commits() const noexcept override { return false; }
+  [[nodiscard]] bool detects_commits() const noexcept override { return false; }
 
   void request_stop() noexcept override { relay_.request_stop(); }
   void interrupt() noexcept override { relay_.interrupt(); }
@@ -89,7 +90,7 @@ class SubscriptionWorker final : public RelayWorker {
   std::size_t most_threads_;
   SubscriptionRelay relay_;
   DeliveryPool pool_{[this] { idle_.note_outcomes(*this); }};
-  Duration patience_{0};
+  Duration batching_wait_{0};
   bool is_finishing_{false};
 };
 
@@ -128,7 +129,7 @@ SubscriptionRunner::~SubscriptionRunner() {
 RunSummary SubscriptionRunner::run() { return impl_->run(); }
 void SubscriptionRunner::drain() noexcept { impl_->drain(); }
 void SubscriptionRunner::stop() noexcept { impl_->stop(); }
-void SubscriptionRunner::stop_now() noexcept { impl_->stop_within(kLastMoment); }
+void SubscriptionRunner::stop_now() noexcept { impl_->stop_within(kImmediateStopDeadline); }
 StepResult SubscriptionRunner::total() const { return impl_->total(); }
 std::string SubscriptionRunner::store_error() const { return impl_->store_error(); }
 

@@ -16,7 +16,7 @@ namespace waybill {
 /// Both are counted, so that a worker also notices those that came before it began to wait.
 class WakeUps {
  public:
-  /// One wait of one worker.
+  /// One wait of one worker. `hears_commits` says that the worker is able to claim, so that a commit may bring it work.
   struct Sleeper {
     std::size_t worker;
     bool hears_commits;
