@@ -73,7 +73,7 @@ TEST_CASE_METHOD(Awake, "an aggregate that alternates between routes is delivere
   }
 }
 
-TEST_CASE_METHOD(Awake, "workers that rest find a row with a smaller key, though nothing is committed after it") {
+TEST_CASE_METHOD(Awake, "idle workers find a new row with a smaller key, even if nothing is committed after it") {
   const std::string table = GENERATE("biz_message_event", "outbox");
   adopt(table);
   const auto relay = start({"relay", "--to", "stdout:", "--workers", "3", "--poll", "100ms"}, "table=" + table);

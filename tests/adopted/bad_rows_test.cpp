@@ -142,7 +142,7 @@ TEST_CASE_METHOD(LaxTable, "adopted: one bad row among good ones is dead with it
   CHECK(store->stats({}).of(Status::succeeded) == key);
 }
 
-TEST_CASE_METHOD(LaxTable, "adopted: a bad row holds back its aggregate, and no retry of others") {
+TEST_CASE_METHOD(LaxTable, "adopted: a malformed row blocks its own aggregate, but not the retry of another row") {
   create("INTEGER");
   for (const char* key : {"1", "2"}) insert(key, "NULL");
   insert("3", "'c'");
@@ -187,7 +187,7 @@ TEST_CASE_METHOD(LaxTable, "adopted: UUIDs kept as bytes are text, in the key to
   CHECK(shop->value("SELECT COUNT(*) FROM lax") == "0");
 }
 
-TEST_CASE_METHOD(LaxTable, "adopted: any whole number is a key, and a counter stops at its column's end") {
+TEST_CASE_METHOD(LaxTable, "adopted: any integer works as a key, and retry_count does not overflow its column") {
   const bool with_sign = GENERATE(true, false) || shop->is_sqlite();
   create(with_sign ? "BIGINT" : "BIGINT UNSIGNED");
   model.columns.erase("event_no");
@@ -209,7 +209,7 @@ TEST_CASE_METHOD(LaxTable, "adopted: any whole number is a key, and a counter st
   CHECK(shop->value("SELECT COUNT(*) FROM lax") == "0");
 }
 
-TEST_CASE_METHOD(LaxTable, "adopted: doctor finds rows that no relay does") {
+TEST_CASE_METHOD(LaxTable, "adopted: doctor reports rows that no relay can deliver") {
   create("BIGINT");
   insert("1", "'good'");
   shop->run("INSERT INTO lax (id, publish_status) VALUES (2, NULL)");
@@ -226,7 +226,7 @@ TEST_CASE_METHOD(LaxTable, "adopted: doctor finds rows that no relay does") {
   CHECK_THAT(told_by_doctor(*store), Catch::Contains("status '9'"));
 }
 
-TEST_CASE_METHOD(LaxTable, "adopted: the commands cope with bad rows and tell of them") {
+TEST_CASE_METHOD(LaxTable, "adopted: init, relay, doctor, list and show report malformed rows instead of failing") {
   create("INTEGER");
   shop->run(
       "INSERT INTO lax (id, event_no, event_type, event_headers) VALUES (1, 'null', NULL, NULL), "

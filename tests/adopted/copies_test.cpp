@@ -55,7 +55,8 @@ TEST_CASE_METHOD(FirstCopies, "init's script misses no row that is committed bet
 }
 
 // A trigger of the test's plays the writer, since it runs at the very moment. The steps are the same on the servers.
-TEST_CASE_METHOD(FirstCopies, "init misses no row that comes after its first copy and before its trigger") {
+TEST_CASE_METHOD(FirstCopies,
+                 "init misses no row that is inserted between copying the old rows and creating the trigger") {
   if (!shop->is_sqlite()) return;
   (void)shop->adopt(model);
   shop->run("DROP TRIGGER " +
@@ -77,7 +78,7 @@ TEST_CASE_METHOD(FirstCopies, "the rows that init finds come in the order of the
   CHECK(deliver_all(*store) == Numbers{"note:b", "note:c", "note:a", "note:d"});
 }
 
-TEST_CASE_METHOD(FirstCopies, "init for another mapping leaves one trigger of its own, and the application's") {
+TEST_CASE_METHOD(FirstCopies, "init with a changed mapping replaces its own trigger and keeps the application's") {
   if (!shop->is_sqlite()) return;
   shop->run("CREATE TRIGGER waybill_delivery_copy_ AFTER INSERT ON note BEGIN SELECT 1; END");
   (void)shop->adopt(model);

@@ -51,7 +51,7 @@ class Tasks : public InAllShops {
   std::uint64_t full_scans{0};
 };
 
-TEST_CASE_METHOD(Tasks, "a row that replaces another at any stage of its delivery goes out as itself") {
+TEST_CASE_METHOD(Tasks, "a row that reuses the key of a deleted row is delivered as a new event, at any stage") {
   adopt(GENERATE(false, true));
   write(1, 10);
   const Event old = claim_one();
@@ -83,7 +83,7 @@ TEST_CASE_METHOD(Tasks, "a row that replaces another at any stage of its deliver
   CHECK(store->find(fresh.event_no).value().event_no == fresh.event_no);
 }
 
-TEST_CASE_METHOD(Tasks, "numbers stay plain unless a key is really used again") {
+TEST_CASE_METHOD(Tasks, "an event number gets a suffix only when the row's key is really reused") {
   adopt(false);
   for (const int key : {1, 3, 4}) write(key, key);
   CHECK(deliver_all(*store) == Numbers{"task:1", "task:3", "task:4"});
@@ -106,8 +106,7 @@ TEST_CASE_METHOD(Tasks, "numbers stay plain unless a key is really used again") 
   CHECK_FALSE(store->find("task:5@1").has_value());
 }
 
-TEST_CASE_METHOD(Tasks,
-                 "however the newest rows are deleted and written, a number names one payload and none is lost") {
+TEST_CASE_METHOD(Tasks, "random deletes and inserts lose no event, and never give two payloads one event number") {
   adopt(false);
   const std::uint64_t seed = test_seed();
   INFO("repeat with WAYBILL_TEST_SEED=" << seed);
@@ -144,7 +143,7 @@ TEST_CASE_METHOD(Tasks,
   for (const int body : rows) CHECK(delivered.contains(std::to_string(body)));
 }
 
-TEST_CASE_METHOD(Tasks, "without any route, a subscription gets a row that has the key of an earlier one") {
+TEST_CASE_METHOD(Tasks, "without a route, a subscription gets a row that reuses an earlier row's key") {
   adopt(GENERATE(false, true));
   REQUIRE(Subscriptions(*store).add(subscription_named("one")));
   Subscribers subscribers;

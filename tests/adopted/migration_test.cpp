@@ -68,7 +68,7 @@ TEST_CASE_METHOD(MigrationsOnServers, "columns that are widened or retyped fail 
   CHECK(deliver_all(*shop->adopt(model)).empty());
 }
 
-TEST_CASE_METHOD(Migrations, "a text that looks like the spelling of bytes is copied as it is") {
+TEST_CASE_METHOD(Migrations, "a text that looks like a hex escape is delivered unchanged") {
   adopt();
   const std::string slash = shop->is_sqlite() || shop->is_postgres() ? "\\" : "\\\\";
   write("a", "1", "[\"" + slash + "n" + slash + "u00e9\"]");
@@ -88,7 +88,7 @@ TEST_CASE_METHOD(Migrations, "purge removes the right row among keys that differ
 }
 
 TEST_CASE_METHOD(MigrationsOnServers,
-                 "copies with the types of an earlier release stay, until the table outgrows them") {
+                 "init keeps the column types of an earlier release's copy table until the original is widened") {
   adopt();
   if (!shop->is_postgres()) shop->run("ALTER TABLE waybill_delivery_copy DROP KEY idx_key, ADD KEY idx_key (id(9))");
   retype("waybill_delivery_copy", "id", "VARCHAR(9)");
@@ -178,7 +178,8 @@ TEST_CASE_METHOD(Migrations, "a table that is renamed keeps its state, and anoth
   CHECK_THAT(refusal(ErrorCode::schema, [&] { (void)shop->adopt(model); }), Contains("belongs to table 'mail'"));
 }
 
-TEST_CASE_METHOD(MigrationsOnServers, "with a status, init follows a widened key, and refuses one of another kind") {
+TEST_CASE_METHOD(MigrationsOnServers,
+                 "init adapts to a widened key column of a table with a status, but a changed key type is refused") {
   model.columns = {{"event_no", "id"}, {"event_payload", "body"}, {"publish_status", "kind"}};
   model.status = {{"ours"}, {}, {}, {"sent"}, {}, {}, true};
   adopt();
@@ -211,7 +212,7 @@ TEST_CASE_METHOD(MigrationsOnServers, "a running relay keeps the bytes of a payl
   CHECK_THAT(events[0].event_payload, Contains("/wA="));
 }
 
-TEST_CASE_METHOD(Migrations, "without the trigger, a new number under an old key is delivered and not purged") {
+TEST_CASE_METHOD(Migrations, "a row that reuses a key while the trigger is missing is delivered and not purged") {
   model.columns = {{"event_no", "who"}, {"event_payload", "body"}};
   adopt();
   write("a", "1");
@@ -226,7 +227,8 @@ TEST_CASE_METHOD(Migrations, "without the trigger, a new number under an old key
   CHECK(deliver_all(*shop->adopt(model)) == Numbers{"2"});
 }
 
-TEST_CASE_METHOD(Migrations, "rows that the trigger did not copy are reported, by doctor also behind 1,000 others") {
+TEST_CASE_METHOD(Migrations,
+                 "rows that the trigger did not copy are reported, and doctor finds them behind 1,000 other rows") {
   model.filter = "t.kind = 'ours'";
   adopt("INTEGER");
   shop->run("INSERT INTO letter VALUES (1, 1, '{}', 'theirs')");
@@ -257,8 +259,9 @@ TEST_CASE_METHOD(Migrations, "existing=skip at a later init warns while events a
   CHECK_THAT(shop->log, !Contains("existing=skip"));
 }
 
-TEST_CASE_METHOD(MigrationsOnServers,
-                 "the copies keep no type of the application's alive, and use no transaction ids") {
+TEST_CASE_METHOD(
+    MigrationsOnServers,
+    "on PostgreSQL the copy table does not block DROP TYPE, and its trigger uses no extra transaction ids") {
   if (!shop->is_postgres()) return;
   shop->run("CREATE TYPE word AS ENUM ('a', 'b')");
   adopt("word");

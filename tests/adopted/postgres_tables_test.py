@@ -62,7 +62,7 @@ class PostgresTables(unittest.TestCase):
     def show(self, number):
         return json.loads(self.waybill("show", "--json", number).stdout)
 
-    def test_a_uuid_key_booleans_and_quoted_names(self):
+    def test_a_table_with_a_uuid_key_boolean_columns_and_quoted_names_is_delivered(self):
         self.sql('''CREATE TABLE "OutBox" ("Id" uuid PRIMARY KEY, "Body" jsonb, "Sent" boolean NOT NULL DEFAULT false,
                     "Gone" boolean NOT NULL DEFAULT false, "TenantId" text, "At" timestamptz DEFAULT now());
                     CREATE INDEX unsent ON "OutBox" ("At") WHERE NOT "Sent"''')
@@ -80,7 +80,7 @@ class PostgresTables(unittest.TestCase):
         self.waybill("purge", "--older-than", "1d")
         self.assertEqual(self.sql('SELECT count(*) FROM "OutBox"'), [(2,)])
 
-    def test_an_enum_and_narrow_columns_show_a_failure_and_a_retry(self):
+    def test_a_failure_and_a_retry_are_recorded_in_an_enum_status_and_narrow_columns(self):
         self.sql("""CREATE TYPE "State" AS ENUM ('new', 'printing', 'done', 'lost');
                     CREATE DOMAIN brief AS varchar(5) NOT NULL DEFAULT '';
                     CREATE TABLE box (id bigserial PRIMARY KEY, body json, state "State" DEFAULT 'new', why brief,
@@ -112,14 +112,14 @@ class PostgresTables(unittest.TestCase):
             self.assertEqual([json.loads(line).get("data") for line in others], rest)
         self.assertEqual(json.loads(others[-1])["data_base64"], "/wA=")
 
-    def test_a_part_of_a_payload_keeps_its_escapes(self):
+    def test_a_payload_taken_from_a_json_path_keeps_its_escapes(self):
         self.sql("CREATE TABLE box (id serial PRIMARY KEY, body text, sent timestamptz)")
         for body in ('{"x":"\\u0000","Value":{"In":["\\u0000","\\\\u00e9\\/"]}}', '{"Value":1}', "no JSON"):
             self.sql("INSERT INTO box (body) VALUES (%s)", body)
         self.adopt(table="paths = { event_payload = '$.Value.In' }", published_time="sent")
         self.assertEqual(self.data(), {"box:1": ["\0", "\\u00e9/"], "box:2": {"Value": 1}, "box:3": "no JSON"})
 
-    def test_bad_rows_are_dead_and_the_others_go(self):
+    def test_malformed_rows_become_dead_events_and_the_other_rows_are_delivered(self):
         self.sql("""CREATE TABLE box (id bytea PRIMARY KEY, body text DEFAULT '1', kind text, shape text, tries numeric,
                                       sent boolean DEFAULT false)""")
         for row in ((uuid.UUID(KEY).bytes, "A", " 2", 1e30), (b"\xff", "A", "1", 0), (b"long", "x" * 3000, "1", 0),
@@ -154,7 +154,7 @@ class PostgresTables(unittest.TestCase):
                 self.assertEqual([datetime.fromisoformat(event["time"]) for event in self.drain().values()], [noon])
                 self.assertEqual(self.sql(f"SELECT abs({written} - {now}) < 600, due FROM t{number}"), [(True, None)])
 
-    def test_times_beyond_the_calendar_mean_always_and_never(self):
+    def test_a_due_time_of_minus_infinity_is_due_at_once_and_infinity_never(self):
         self.sql("""CREATE TABLE box (id serial PRIMARY KEY, body json, made timestamp, due timestamptz, sent bigint);
                     INSERT INTO box (made, due) VALUES ('-infinity', '-infinity'), ('294276-12-31', '4000-01-01 BC'),
                                                        ('infinity', 'infinity')""")
@@ -163,7 +163,7 @@ class PostgresTables(unittest.TestCase):
                          {"box:1": "0001-01-01", "box:2": "9999-12-31"})
         self.assertEqual(self.show("box:3")["next_retry_time"][:10], "9999-12-31")
 
-    def test_a_writer_needs_no_right_on_the_copies(self):
+    def test_a_writer_needs_no_privilege_on_the_table_that_the_trigger_copies_to(self):
         role = f"writer_{self.schema}"
         self.sql(f"CREATE TABLE box (id uuid PRIMARY KEY, body varchar(2), tenant text); CREATE ROLE {role}; "
                  f"GRANT USAGE ON SCHEMA {self.schema} TO {role}; GRANT INSERT, DELETE ON box TO {role}")
@@ -192,7 +192,7 @@ class PostgresTables(unittest.TestCase):
         self.waybill("purge", "--older-than", "1d")
         self.assertEqual(self.sql(f'SELECT tenant FROM {other}."Box"'), [("e:u",)])
 
-    def test_put_inserts_once(self):
+    def test_putting_the_same_event_twice_inserts_one_row(self):
         self.sql("CREATE TABLE box (id uuid PRIMARY KEY, body bytea, made bigint, sent boolean NOT NULL)")
         self.adopt(FLAGS, event_no="id", publish_status="sent", create_time="made")
         event = json.dumps({"event_no": KEY, "aggregate_type": "A", "aggregate_id": "1", "event_type": "T",

@@ -75,7 +75,7 @@ TEST_CASE_METHOD(InShops, "a key of several columns") {
   CHECK(shop->rows("SELECT body, state FROM step ORDER BY body") == Rows{"2|NEW", "3|NEW"});
 }
 
-TEST_CASE_METHOD(OnServers, "a table that is partitioned by date is known by its AUTO_INCREMENT column") {
+TEST_CASE_METHOD(OnServers, "a table that is partitioned by date uses its AUTO_INCREMENT column as the key") {
   shop->run(
       "CREATE TABLE daily (id BIGINT AUTO_INCREMENT, day DATE NOT NULL, body TEXT, state VARCHAR(9) DEFAULT 'NEW', "
       "PRIMARY KEY (id, day)) PARTITION BY RANGE (YEAR(day)) (PARTITION old VALUES LESS THAN (2021), "
@@ -87,7 +87,8 @@ TEST_CASE_METHOD(OnServers, "a table that is partitioned by date is known by its
   CHECK(store->query({}, {}).size() == 2);
 }
 
-TEST_CASE_METHOD(InShops, "payload and headers may be parts of one column, and a constant may name a column") {
+TEST_CASE_METHOD(InShops,
+                 "payload and headers can come from JSON paths in one column, and a constant can include a column") {
   shop->run(
       "CREATE TABLE mail (id INTEGER PRIMARY KEY, kind VARCHAR(9), content TEXT, state VARCHAR(9) DEFAULT 'NEW')");
   shop->run(
@@ -144,7 +145,8 @@ TEST_CASE_METHOD(WithoutStatus,
   CHECK(deliver_all(*shop->adopt(model)) == Numbers{"news:gone"});
 }
 
-TEST_CASE_METHOD(WithoutStatus, "a table that has lost its trigger is still delivered from, and init brings it back") {
+TEST_CASE_METHOD(WithoutStatus,
+                 "events are still delivered after the trigger was dropped, and init creates the trigger again") {
   (void)shop->adopt(model);
   drop_trigger();
   write("a");
@@ -172,7 +174,7 @@ TEST_CASE_METHOD(WithoutStatus, "the trigger heeds the filter, and init renews i
   CHECK(events[0].event_type == "ours");
 }
 
-TEST_CASE_METHOD(InAllShops, "without a status, a whole-number key that is given again makes another number") {
+TEST_CASE_METHOD(InAllShops, "in a table without a status, a reused integer key gets a new event number") {
   shop->run("CREATE TABLE news (id INTEGER PRIMARY KEY, body TEXT)");
   const auto store = shop->adopt(model_of("news", {{"event_payload", "body"}}));
   for (const char* statement :
@@ -228,7 +230,7 @@ TEST_CASE_METHOD(WithoutStatus, "a purge leaves a row that the application has l
   CHECK(shop->rows("SELECT id FROM news").empty());
 }
 
-TEST_CASE_METHOD(InShops, "after a restore, a row with a key that the backup lacks repeats no number") {
+TEST_CASE_METHOD(InShops, "after a restore, a new row does not get an event number that was used since the backup") {
   create_local_message_table(*shop);
   const ShopCommand command(*shop);
   const std::string table = "table=outbox";

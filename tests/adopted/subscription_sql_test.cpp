@@ -86,8 +86,7 @@ using PlainWriter = WithPlainWriter<InShops, true>;
 using PlainWriterOfOutbox = WithPlainWriter<InShops, false>;
 using PlainWriterOnServers = WithPlainWriter<OnServers, true>;
 
-TEST_CASE_METHOD(PlainWriter,
-                 "a subscription gets a lower id, whether a route has finished the event or none takes it") {
+TEST_CASE_METHOD(PlainWriter, "a subscription gets an event with a lower id, whether or not a route has delivered it") {
   write(kSnowflake, "old");
   subscribe("one");
   REQUIRE(arrivals().empty());
@@ -136,7 +135,8 @@ TEST_CASE_METHOD(PlainWriterOfOutbox, "a lower id is found among many pending ev
   CHECK(found == Numbers{"a", "b"});
 }
 
-TEST_CASE_METHOD(PlainWriterOfOutbox, "subscriptions take ids of all 64 bits, in the order that routes do") {
+TEST_CASE_METHOD(PlainWriterOfOutbox,
+                 "subscriptions deliver the whole range of 64-bit ids in the same order as routes") {
   subscribe("one");
   const Numbers ids = shop->is_sqlite()
                           ? Numbers{"-9223372036854775808", "-1", "1", "9223372036854775807"}
@@ -165,7 +165,7 @@ TEST_CASE_METHOD(PlainWriterOnServers,
   CHECK(arrivals() == Numbers{"a1", "a2"});
 }
 
-TEST_CASE_METHOD(PlainWriter, "the deliveries of a row that is taken away are lost at once, and come back with it") {
+TEST_CASE_METHOD(PlainWriter, "deleting a row counts its deliveries as lost, and putting the row back restores them") {
   subscribe("one", true);
   write(1, "a1");
   REQUIRE(arrivals().empty());
@@ -178,7 +178,8 @@ TEST_CASE_METHOD(PlainWriter, "the deliveries of a row that is taken away are lo
   CHECK(arrivals() == Numbers{"a1"});
 }
 
-TEST_CASE_METHOD(PlainWriter, "the deliveries of a row that is cancelled with SQL follow it, there and back") {
+TEST_CASE_METHOD(PlainWriter,
+                 "cancelling a row with SQL cancels its deliveries, and resetting it to pending restores them") {
   subscribe("one", true);
   write(1, "a1");
   REQUIRE(arrivals().empty());
@@ -206,7 +207,8 @@ TEST_CASE_METHOD(PlainWriter, "an event that gets the id of a deleted one is new
   CHECK(counts() == Counts{0, 0, 1});
 }
 
-TEST_CASE_METHOD(PlainWriterOfOutbox, "a delivery does not carry another event that has got its event's id") {
+TEST_CASE_METHOD(PlainWriterOfOutbox,
+                 "a subscription does not get an unwanted event that reuses the id of a deleted one") {
   Subscription picky = subscription_named("one");
   picky.wants.event_types = {"T"};
   REQUIRE(Subscriptions(*store).add(picky));
@@ -261,7 +263,7 @@ TEST_CASE_METHOD(PlainWriterOfOutbox, "a purge leaves an event alone that a repl
 
 // The texts are as release 4bbc355 wrote them. Its relays marked the old events only after they had started.
 TEST_CASE_METHOD(PlainWriterOfOutbox,
-                 "the subscriptions of an earlier release keep their start, and miss no new event") {
+                 "subscriptions created by an earlier release get no old event and miss no new one") {
   subscribe("one");
   write(10, "old");
   write(20, "older");

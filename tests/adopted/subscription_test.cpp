@@ -48,7 +48,7 @@ class WithPostcards : public Shops {
 using Postcards = WithPostcards<InAllShops>;
 using PostcardsOnServers = WithPostcards<OnAllServers>;
 
-TEST_CASE_METHOD(Postcards, "a row with a text key stays until a subscription has it, though its route is done") {
+TEST_CASE_METHOD(Postcards, "a row with a text key is not purged until subscriptions have received it") {
   adopt("VARCHAR(20)");
   subscribers["one"].answer = [](const Event&) { return Outcome::retry("HTTP 500"); };
   write("'zebra'", "first");
@@ -63,8 +63,7 @@ TEST_CASE_METHOD(Postcards, "a row with a text key stays until a subscription ha
   CHECK(purge_all() == 2);
 }
 
-TEST_CASE_METHOD(Postcards,
-                 "a subscription gets a row whose key is lower than those it has had, in front of later ones") {
+TEST_CASE_METHOD(Postcards, "a subscription gets a late row with a lower key, before the rows with higher keys") {
   adopt("BIGINT");
   for (int at = 1; at <= 20; ++at) write(std::to_string(1000 * at), "early" + std::to_string(at));
   REQUIRE(drained().size() == 20);
@@ -80,7 +79,7 @@ TEST_CASE_METHOD(Postcards,
   CHECK(drained() == Numbers{"late", "later", "new", "alone", "much later"});
 }
 
-TEST_CASE_METHOD(Postcards, "a purge never makes a table give a key that subscriptions have had") {
+TEST_CASE_METHOD(Postcards, "a purge never causes the table to reuse a key that subscriptions have already seen") {
   adopt(shop->is_sqlite() ? "INTEGER" : "INTEGER AUTO_INCREMENT");
   for (const char* number : {"a", "b"}) write("NULL", number);
   REQUIRE(deliver_all(*store).size() == 2);
@@ -103,7 +102,8 @@ TEST_CASE_METHOD(Postcards, "a row that its owner deletes before a subscription 
   CHECK(Subscriptions(*store).stats().at(0).lost == 1);
 }
 
-TEST_CASE_METHOD(PostcardsOnServers, "a transaction that commits late keeps its place in a subscription") {
+TEST_CASE_METHOD(PostcardsOnServers,
+                 "a subscription gets the event of a transaction that commits late, before newer events") {
   adopt("BIGINT AUTO_INCREMENT");
   const auto slow = shop->connect();
   slow->run("BEGIN");

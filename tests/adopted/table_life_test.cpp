@@ -40,7 +40,7 @@ class WithParcels : public Shops {
 using Parcels = WithParcels<InAllShops>;
 using ParcelsOnServers = WithParcels<OnAllServers>;
 
-TEST_CASE_METHOD(Parcels, "a row that another sender left in progress holds its place for one lease") {
+TEST_CASE_METHOD(Parcels, "a row that another sender left in progress blocks its aggregate for one lease") {
   adopt();
   write("1", "Ada", "SENDING");
   write("2", "Ada");
@@ -73,7 +73,7 @@ TEST_CASE_METHOD(Parcels, "a row whose success a unique key refuses is dead with
   CHECK(deliver_all(*store) == Numbers{"parcel:2"});
 }
 
-TEST_CASE_METHOD(Parcels, "a row that a trigger lets nobody change is dead, and stays so") {
+TEST_CASE_METHOD(Parcels, "a row whose updates a trigger refuses becomes a dead event and is not delivered again") {
   adopt();
   const std::string raise = GENERATE(as<std::string>{}, "ABORT, 'frozen'", "ROLLBACK, 'frozen'", "IGNORE");
   const std::string front = "CREATE TRIGGER frozen BEFORE UPDATE ON parcel FOR EACH ROW ";
@@ -103,7 +103,8 @@ TEST_CASE_METHOD(Parcels, "a row that a trigger lets nobody change is dead, and 
   CHECK(deliver_all(*store).empty());
 }
 
-TEST_CASE_METHOD(Parcels, "a row that is put back just after its success was written is not taken for refused") {
+TEST_CASE_METHOD(Parcels,
+                 "a row that is deleted and inserted again while its success is recorded does not become dead") {
   if (!shop->is_sqlite() && !shop->is_postgres()) return;  // On MySQL a trigger can't write to its own table.
   adopt();
   write("1", "Ada");
@@ -151,7 +152,8 @@ TEST_CASE_METHOD(Parcels, "with text keys, the backlog is as old as its oldest r
   CHECK(store->backlog().oldest == parse_time("2020-01-01T00:00:00Z"));
 }
 
-TEST_CASE_METHOD(Parcels, "with text keys, rows that no relay has seen age beside a scheduled event, and once due") {
+TEST_CASE_METHOD(Parcels,
+                 "with text keys, rows that no relay has seen count towards the backlog's age once they are due") {
   shop->run(
       "CREATE TABLE letter (id VARCHAR(9) PRIMARY KEY, body TEXT, state VARCHAR(9) NOT NULL, made DATETIME NULL, "
       "due DATETIME NULL)");
@@ -203,7 +205,7 @@ TEST_CASE_METHOD(ParcelsOnServers, "a purge leaves a row that is being set to pe
   CHECK(deliver_all(*store) == Numbers{"parcel:1"});
 }
 
-TEST_CASE_METHOD(ParcelsOnServers, "while one connection gives ids to rows with text keys, another gives none") {
+TEST_CASE_METHOD(ParcelsOnServers, "only one connection at a time assigns ids to rows with text keys") {
   adopt("VARCHAR(9)");
   write("a", "Ada");
   const auto other = shop->connect();
@@ -216,7 +218,7 @@ TEST_CASE_METHOD(ParcelsOnServers, "while one connection gives ids to rows with 
   CHECK(store->claim(claim_request()).events.size() == 1);
 }
 
-TEST_CASE_METHOD(Parcels, "two filters on one table have their own attempts, notes and subscriptions") {
+TEST_CASE_METHOD(Parcels, "two filters on one table have separate attempts, metadata entries and subscriptions") {
   adopt();
   const bool name_their_own = GENERATE(false, true);
   const auto tenant = [&](const std::string& who) {

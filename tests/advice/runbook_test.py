@@ -151,7 +151,7 @@ class Operator(Shop):
 
     # --- the tests
 
-    def test_doctor_leads_to_check_and_check_to_a_suspect_event(self):
+    def test_following_the_advice_of_doctor_and_check_finds_the_suspect_event(self):
         self.suspect()
         self.see('"kind":"suspect"')
         check, = steps_of(*(one["advice"] for one in self.doctor("--strict") if one["name"] == "verdict"))
@@ -181,7 +181,7 @@ class Operator(Shop):
         self.shell(f"env -u WAYBILL_CONFIG {command}")
         self.await_recovery(case)
 
-    def test_each_command_of_the_runbooks_is_followed(self):
+    def test_each_command_in_the_runbooks_is_run_by_some_test(self):
         self.dead()
         reading = set(filter(ONLY_READS.match, COMMANDS - NOT_HERE))
         for command in reading:

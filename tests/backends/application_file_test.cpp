@@ -29,7 +29,7 @@ std::string any_table_with_own_functions() {
          kFillTable;
 }
 
-TEST_CASE("a healthy file with the application's own functions is no damage to anybody") {
+TEST_CASE("a healthy file that uses the application's own SQL functions is not reported as damaged") {
   const std::string script = any_table_with_own_functions();
   INFO(script);
   ApplicationFile file(script);
@@ -74,7 +74,7 @@ TEST_CASE("a salvage keeps the page size, the reserved bytes, auto-vacuum and th
   CHECK(file.is_sound_for_application());
 }
 
-TEST_CASE("a broken table that only the application can rebuild stays as it is, and the events go out") {
+TEST_CASE("a damaged table that only the application can rebuild is left alone, and delivery continues") {
   const std::string script = "PRAGMA auto_vacuum = incremental; " + any_table_with_own_functions();
   INFO(script);
   const ApplicationFile file(script);
@@ -88,7 +88,7 @@ TEST_CASE("a broken table that only the application can rebuild stays as it is, 
   CHECK_FALSE(file.was_replaced());
 }
 
-TEST_CASE("the record of damage ends when init finds the file whole again") {
+TEST_CASE("the damage warning is cleared when init finds the file healthy again") {
   const ApplicationFile file(std::string("CREATE TABLE t (name COLLATE NOCASE UNIQUE)") + kFillTable);
   const std::string whole = read_file(file.path());
   (void)file.zero_leaf_of("t");
@@ -97,7 +97,7 @@ TEST_CASE("the record of damage ends when init finds the file whole again") {
   CHECK_FALSE(finding_named(writer_findings(*file.create()), "damage"));
 }
 
-TEST_CASE("beside such a table Waybill's own are salvaged, and it keeps every row that could be read") {
+TEST_CASE("Waybill's tables are salvaged next to a damaged application table, which keeps its readable rows") {
   const ApplicationFile file(std::string("PRAGMA auto_vacuum = ") + GENERATE("none", "incremental") +
                              "; CREATE TABLE t (name); CREATE INDEX i ON t (lower(name))" + kFillTable);
   const std::int64_t rows_lost = file.zero_leaf_of("t");
@@ -114,7 +114,7 @@ TEST_CASE("beside such a table Waybill's own are salvaged, and it keeps every ro
   CHECK(number_of(database, "SELECT count(*) FROM t INDEXED BY i WHERE lower(name) > ''") == 500);
 }
 
-TEST_CASE("a broken table that needs no function is rebuilt by init, and no routine check reads it") {
+TEST_CASE("a damaged application table without custom functions is rebuilt by init, but not at a normal open") {
   const ApplicationFile file(
       std::string(GENERATE("CREATE TABLE t (name UNIQUE CHECK (length(name) > 0), made DEFAULT (random()))",
                            "CREATE TABLE t (name, other COLLATE NOCASE); CREATE INDEX i ON t (name DESC)",
@@ -128,7 +128,7 @@ TEST_CASE("a broken table that needs no function is rebuilt by init, and no rout
   CHECK(file.is_sound_for_application());
 }
 
-TEST_CASE("the application's index on the outbox is not rebuilt with Waybill's functions") {
+TEST_CASE("a file is not salvaged while the outbox has an application index that calls SQL functions") {
   const ApplicationFile file("CREATE TABLE t (name)");
   file.application().exec("CREATE INDEX by_number ON biz_outbox_event (lower(event_no))");
   (void)file.create();
@@ -140,7 +140,7 @@ TEST_CASE("the application's index on the outbox is not rebuilt with Waybill's f
   CHECK(deliver_all(*file.open()).size() > kAllEvents / 2);
 }
 
-TEST_CASE("a definition that this SQLite can't load is no damage, whatever its name and its bytes") {
+TEST_CASE("a schema that this SQLite version can't load is a schema error, and the file is left alone") {
   ApplicationFile file(std::string("CREATE TABLE t (name)") + kFillTable);
   const std::string name = GENERATE("t", "waybill_t");
   const std::string rest = GENERATE("(name CHECK (json_valid(name, 1, 2)))", "(name) OF THE FUTURE",
@@ -164,7 +164,7 @@ TEST_CASE("a definition that this SQLite can't load is no damage, whatever its n
   CHECK((read_file(file.path()) == before));
 }
 
-TEST_CASE("a file of a later format is no damage") {
+TEST_CASE("a file in a newer SQLite format is a schema error, and is left alone") {
   const ApplicationFile file("CREATE TABLE t (name)");
   const std::string bytes = read_file(file.path()).replace(18, 2, "\3\3");
   write_file(file.path(), bytes);
@@ -172,7 +172,7 @@ TEST_CASE("a file of a later format is no damage") {
   CHECK((read_file(file.path()) == bytes));
 }
 
-TEST_CASE("a full-text index is left alone unless it has lost rows, and a tokenizer with a name is never run") {
+TEST_CASE("a full-text index is rebuilt only if it has lost rows and names no tokenizer") {
   const bool names_tokenizer = GENERATE(false, true);
   const ApplicationFile file(std::string("CREATE TABLE other (a); INSERT INTO other VALUES (1); ") +
                              "CREATE VIRTUAL TABLE t USING fts5 (name" +
@@ -190,7 +190,7 @@ TEST_CASE("a full-text index is left alone unless it has lost rows, and a tokeni
   CHECK(file.log.has({names_tokenizer ? "t has to be checked by your application" : "t was rebuilt"}));
 }
 
-TEST_CASE("an event whose payload ends with a NUL is no damage, even without a time") {
+TEST_CASE("a payload that ends with a NUL byte is not mistaken for file damage") {
   const ApplicationFile file("CREATE TABLE t (name)");
   file.application().exec("UPDATE biz_outbox_event SET update_time = 0, event_payload = '{}' || char(0) WHERE id = 1");
   CHECK(file.create()->find("E1").has_value());
@@ -208,7 +208,7 @@ TEST_CASE("init keeps the application's auto-vacuum, and refuses a name that is 
   CHECK((read_file(taken.path()) == before));
 }
 
-TEST_CASE("Waybill writes nothing into the application's outbox that its CHECK forbids") {
+TEST_CASE("Waybill writes no status that violates a CHECK constraint of the application's outbox") {
   const std::string check = GENERATE("status IN ('PENDING', 'SENT')", "mirror(status) <> ''");
   ApplicationFile file(
       "CREATE TABLE outbox (id INTEGER PRIMARY KEY AUTOINCREMENT, business_id, message_type, payload, "
@@ -237,7 +237,7 @@ TEST_CASE("init drops no trigger of the application's that is named like its own
   CHECK(rows_of(database, triggers) == Numbers{own, theirs});
 }
 
-TEST_CASE("a restore replaces a file only when told to and when nobody has it open, and keeps it") {
+TEST_CASE("a restore replaces a file only if forced and not in use, and keeps the old file") {
   const ApplicationFile file("CREATE TABLE t (name)");
   const std::string backup = file.options.path + ".backup";
   (void)back_up(file.options, {backup});

@@ -8,7 +8,7 @@
 namespace waybill::test {
 namespace {
 
-TEST_CASE("batched io: the disk of the tests sees the joined writes, and the application's connections have none") {
+TEST_CASE("batched io: the store's writes are merged into few calls, and the application's writes are not") {
   StoreFile file;
   file.options.profile = SqliteProfile::device;
   file.options.checkpoint_pages = 5;
@@ -83,7 +83,7 @@ TEST_CASE("batched io: a transaction that outgrows the cache can be recovered fr
   CHECK(number_of(other, "SELECT count(*) FROM biz_outbox_event") == 8000);
 }
 
-TEST_CASE("batched io: what was read ahead does not outlast its snapshot") {
+TEST_CASE("batched io: pages that were read ahead are not reused after another connection has changed them") {
   StoreFile file;
   file.options.profile = SqliteProfile::device;
   const auto store = file.create();

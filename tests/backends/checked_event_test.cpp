@@ -12,7 +12,7 @@ std::string line_with_levels(std::size_t levels) {
          std::string(levels, '[') + std::string(levels, ']') + "}";
 }
 
-TEST_CASE("checked events: only a payload that a store would take gets a proof") {
+TEST_CASE("checked events: a payload that is malformed or nested too deeply fails validation") {
   CHECK(detail::CheckedJson::of(line_with_levels(kMaxJsonDepth)).has_value());
   CHECK_FALSE(detail::CheckedJson::of(line_with_levels(kMaxJsonDepth + 1)).has_value());
   NewEvent torn = make_event("torn");
@@ -20,7 +20,7 @@ TEST_CASE("checked events: only a payload that a store would take gets a proof")
   CHECK_THROWS_AS(detail::CheckedEvent(std::move(torn), {}), InvalidEvent);
 }
 
-TEST_CASE("checked events: the proof covers neither a changed copy nor the store's own limits") {
+TEST_CASE("checked events: a store still validates a changed copy of a validated event, and applies its own limits") {
   const std::string line = line_with_levels(10);
   detail::CheckedBatch batch;
   batch.add(detail::CheckedEvent(detail::CheckedJson::of(line).value()));
@@ -35,7 +35,7 @@ TEST_CASE("checked events: the proof covers neither a changed copy nor the store
   CHECK(store->append(batch.events()).front().status == AppendStatus::inserted);
 }
 
-TEST_CASE("checked events: relabelling can't change a payload, and the store checks what it has changed") {
+TEST_CASE("checked events: relabelling can't change a payload, and the store validates the changed labels") {
   detail::CheckedBatch batch;
   batch.add({make_event("first"), {}});
   const auto spoil = [](NewEvent& event) {

@@ -28,7 +28,7 @@ class OddRows {
   SQLite::Database program = file.other_program();
 };
 
-TEST_CASE_METHOD(OddRows, "whatever a column holds, the row is refused, delivered once, or named by doctor") {
+TEST_CASE_METHOD(OddRows, "a row with an odd value in any column is refused, delivered once, or reported by doctor") {
   const ClaimRequest request = GENERATE(claim_request(), ordered_request());
   for (const std::string& column : rows_of(program, "SELECT name FROM pragma_table_info('biz_outbox_event')"))
     for (const char* value : {"1.5", "'text'", "x'7b7d'", "-7", "2147483647", "4294967297", "1e300"}) {
@@ -47,7 +47,7 @@ TEST_CASE_METHOD(OddRows, "whatever a column holds, the row is refused, delivere
     }
 }
 
-TEST_CASE_METHOD(OddRows, "a row that is stuck with a version or an owner that no token matches moves again") {
+TEST_CASE_METHOD(OddRows, "a row in progress with a corrupt version or owner is delivered after its lease expires") {
   append(*store, make_event("E1"));
   REQUIRE(store->claim(claim_request()).events.size() == 1);
   REQUIRE(set("E1", GENERATE(as<std::string>{}, "version = 2.5", "version = 2147483648", "version = 'x'",

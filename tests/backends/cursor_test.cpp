@@ -6,7 +6,7 @@
 
 namespace waybill::test {
 
-TEST_CASE("a sweep waits a minute at most for a tail that keeps passing over events") {
+TEST_CASE("the rescan from the first row is put off for a minute at most while new events are all blocked") {
   using backends::NewEventCursor;
   using namespace std::chrono_literals;
   struct AllBlocked final : NewEventCursor::Rows {

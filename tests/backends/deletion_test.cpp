@@ -67,7 +67,7 @@ TEST_CASE_METHOD(LimitedFile,
              Contains("roll the transaction back") && !Contains("nothing was written"));
 }
 
-TEST_CASE_METHOD(LimitedFile, "nothing is dropped to make room for a repetition") {
+TEST_CASE_METHOD(LimitedFile, "a full store drops no event to make room for a duplicate") {
   fill("max_bytes=1MiB", 0);
   const auto store = open_with();
   const NewEvent large = event_of_size("large", 40'000);
@@ -78,7 +78,7 @@ TEST_CASE_METHOD(LimitedFile, "nothing is dropped to make room for a repetition"
   CHECK(store->stats({}).dropped == dropped);
 }
 
-TEST_CASE_METHOD(LimitedFile, "a writer drops nothing by a rule that was withdrawn after it began") {
+TEST_CASE_METHOD(LimitedFile, "an open connection stops dropping events once the rule that allowed it is removed") {
   fill("max_events=10", 10);
   const auto store = open_with();
   SQLite::Database database = other_program();
@@ -100,7 +100,7 @@ TEST_CASE_METHOD(LimitedFile, "a writer drops nothing by a rule that was withdra
   CHECK(store->stats({}).dropped == 1);
 }
 
-TEST_CASE_METHOD(LimitedFile, "a writer keeps its limits when the note with the rules is lost") {
+TEST_CASE_METHOD(LimitedFile, "an open connection keeps enforcing max_events after the stored rules are deleted") {
   fill("max_events=10", 10);
   const auto store = open_with();
   SQLite::Database database = other_program();
@@ -130,7 +130,7 @@ TEST_CASE_METHOD(LimitedFile, "the application's tables never count as events, w
   CHECK(fs::file_size(path()) < 3'000'000 + (1U << 20U));
 }
 
-TEST_CASE_METHOD(LimitedFile, "a drop order does not remove the application's index of the same name") {
+TEST_CASE_METHOD(LimitedFile, "setting drop_order does not remove an application's index that has the same name") {
   SQLite::Database(options.path, SQLite::OPEN_READWRITE | SQLite::OPEN_CREATE)
       .exec("CREATE TABLE parcels (place); CREATE INDEX idx_outbox_drop ON parcels (place)");
   CHECK_THROWS_WITH(fill("max_events=5&drop_order=*,alarm.*", 1), Contains("idx_outbox_drop already exists"));
@@ -152,7 +152,7 @@ TEST_CASE_METHOD(LimitedFile, "a configured connection keeps file and WAL within
   CHECK(bytes_on_disk() <= 2U << 20U);
 }
 
-TEST_CASE("a background purge sizes its transactions by the rows that are written, whatever their ids") {
+TEST_CASE("a background purge uses larger transactions when the application inserts faster, whatever the ids") {
   const std::int64_t gap = GENERATE(as<std::int64_t>{}, 1, std::int64_t{1} << 22);
   const int written = GENERATE(1, 200);
   StatementTrace trace;

@@ -157,7 +157,7 @@ class DropTrial {
   std::map<std::string, std::uint64_t> dropped_;
 };
 
-TEST_CASE("a full buffer drops the oldest of the lowest class, never for a lower one, and counts each class") {
+TEST_CASE("a full store drops the oldest events of the lowest priority first, and counts drops per priority") {
   Chance chance("drop order");
   const bool by_bytes = GENERATE(false, true);
   const bool is_ordered = GENERATE(false, true);
@@ -168,7 +168,7 @@ TEST_CASE("a full buffer drops the oldest of the lowest class, never for a lower
   trial.check_books();
 }
 
-TEST_CASE("drop_order: an event belongs to the narrowest pattern, else the later one, else to the rest") {
+TEST_CASE("drop_order: an event gets the priority of the narrowest matching pattern, and of the later one in a tie") {
   struct Case {
     std::string order;
     std::optional<std::string> topic;
@@ -227,7 +227,7 @@ TEST_CASE("drop_order: the index is made once, follows a new order, and has the 
   CHECK(is_sound(other));
 }
 
-TEST_CASE("drop_order: a large reading leaves a file full of alarms as it is, and a repeated one is no drop") {
+TEST_CASE("drop_order: a large low-priority event evicts no high-priority one, and a duplicate counts as no drop") {
   StoreFile file;
   bound(file, "max_bytes=4MiB", "*,alarm");
   const auto store = file.create();
@@ -245,7 +245,7 @@ TEST_CASE("drop_order: a large reading leaves a file full of alarms as it is, an
   CHECK(number_of(other, "PRAGMA page_count") <= pages + 8);
 }
 
-TEST_CASE("drop_order: an alarm that only a subscription needs outlasts readings, and goes before other alarms") {
+TEST_CASE("drop_order: a high-priority event that only a subscription awaits is dropped first within its priority") {
   StoreFile file;
   bound(file, "max_bytes=1MiB", "*,alarm");
   const auto store = file.create();

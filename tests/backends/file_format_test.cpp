@@ -175,7 +175,7 @@ TEST_CASE("salvage: without the header, the pages tell their size and whether th
   CHECK(file.number("PRAGMA auto_vacuum") == auto_vacuum);
 }
 
-TEST_CASE("salvage: damage within a table costs just the rows that it has hit") {
+TEST_CASE("salvage: a damaged page in a table loses only the rows on that page") {
   FormatFile file(512);
   file.add_items(20, 1400);
   file.make_store();
@@ -220,7 +220,7 @@ TEST_CASE("salvage: the rows below a lost inner page are found, and those on fre
   file.check_kept(before);
 }
 
-TEST_CASE("salvage: a lost inner page amid others costs no row, not even its first or its last") {
+TEST_CASE("salvage: a lost interior b-tree page loses no row") {
   FormatFile file(512);
   file.add_items(900);
   file.make_store();

@@ -35,7 +35,7 @@ TEST_CASE_METHOD(OpenInbox, "inbox: names count whole, byte by byte") {
   CHECK(code_of([&] { (void)inbox.consume_once("stock", ""); }) == ErrorCode::invalid);
 }
 
-TEST_CASE_METHOD(OpenInbox, "inbox: an old entry takes no newer one of its consumer or its event with it") {
+TEST_CASE_METHOD(OpenInbox, "inbox: removing old entries keeps newer ones with the same consumer or event number") {
   for (const char* event_no : {"E2", "E1"}) {
     REQUIRE(inbox.consume_once("stock", event_no));
     file.clock->advance(1us);

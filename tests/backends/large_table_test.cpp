@@ -121,7 +121,8 @@ class LargeTable {
   int added_{0};
 };
 
-TEST_CASE_METHOD(LargeTable, "a purge under a clock that was years ahead keeps no later purge from its events") {
+TEST_CASE_METHOD(LargeTable,
+                 "a purge that ran while the clock was years ahead does not make later purges miss events") {
   add_rows();
   change("publish_status = 0", "true");
   file.clock->advance(std::chrono::years{10});
@@ -146,7 +147,7 @@ TEST_CASE_METHOD(LargeTable, "a purge reads a table once, and later only its fir
   CHECK_FALSE(store->find("1000"));
 }
 
-TEST_CASE_METHOD(LargeTable, "old events that a subscription is owed do not make each purge read the whole table") {
+TEST_CASE_METHOD(LargeTable, "old events that a subscription still needs do not make each purge read the whole table") {
   REQUIRE(Subscriptions(*store).add(subscription_named("billing")));
   add_rows();
   make_old("id <= 10");
@@ -177,7 +178,7 @@ TEST_CASE_METHOD(LargeTable, "a purge that meets a passing error ends, and does 
   CHECK(rows_of_purge() == 1000);
 }
 
-TEST_CASE_METHOD(LargeTable, "a purge does not trust a damaged note of where events are due") {
+TEST_CASE_METHOD(LargeTable, "a purge still finds old events when its stored scan summary is damaged") {
   add_rows();
   make_old("id = 5000");
   // A range is the type and the text of its last key, its number of rows, and its oldest time.
@@ -186,7 +187,7 @@ TEST_CASE_METHOD(LargeTable, "a purge does not trust a damaged note of where eve
   CHECK(purge() == 1);
 }
 
-TEST_CASE_METHOD(LargeTable, "where every page has a few old events, a purge that has read them all is not repeated") {
+TEST_CASE_METHOD(LargeTable, "a purge that had to read the whole table does not scan again for a minute") {
   add_rows(30'000);
   make_old("id % 1000 = 500", -1h);
   CHECK(purge() == 0);
@@ -199,7 +200,8 @@ TEST_CASE_METHOD(LargeTable, "where every page has a few old events, a purge tha
   CHECK(rows_of_purge() > 0);
 }
 
-TEST_CASE_METHOD(LargeTable, "overdue events are noticed at the table's front, and where a purge has seen them") {
+TEST_CASE_METHOD(LargeTable,
+                 "events overdue for a purge are noticed among the first rows, and wherever a purge has scanned") {
   add_rows();
   const int id = GENERATE(1, 5001);
   make_old("id = " + std::to_string(id), -1h);
@@ -260,7 +262,7 @@ TEST_CASE_METHOD(LargeTable, "a step of the daily counts in the background takes
   CHECK(store->rollup(2) == RollupResult{1, false});
 }
 
-TEST_CASE_METHOD(LargeTable, "the daily counts do not trust a damaged note of what they have read") {
+TEST_CASE_METHOD(LargeTable, "the daily counts are right even if their stored scan summary is damaged") {
   add_rows();
   REQUIRE(counted() == kRows);
   const std::string note = store->note(notes::kCountBlocks).value();

@@ -44,7 +44,7 @@ void change_some_rows(Chance& chance, SQLite::Database& database) {
                   " FROM n");
 }
 
-TEST_CASE("whatever SQLite has written is no damage, in the file or in its WAL") {
+TEST_CASE("doctor reports no damage in a healthy file or WAL after random changes") {
   Chance chance("healthy pages");
   for (int round = 0; round < test_rounds(30); ++round) {
     const ApplicationFile file(script_of_random_tables(chance), chance.between(0, 1) * 32);
@@ -57,7 +57,7 @@ TEST_CASE("whatever SQLite has written is no damage, in the file or in its WAL")
   }
 }
 
-TEST_CASE("commits and checkpoints during the check are no damage") {
+TEST_CASE("commits and checkpoints during the integrity check are not reported as damage") {
   Chance chance("pages in motion");
   const ApplicationFile file(script_of_random_tables(chance));
   const auto store = file.open(OpenMode::read_only);
@@ -113,7 +113,7 @@ TEST_CASE("a changed byte that SQLite calls a bad page is found", "[slow]") {
   CHECK(found > 0);
 }
 
-TEST_CASE("frames of the WAL's earlier use are no damage, and commits behind a bad frame are") {
+TEST_CASE("stale WAL frames are not reported as damage, but commits lost behind a corrupt frame are") {
   const ApplicationFile file("CREATE TABLE t (name); INSERT INTO t VALUES (0)");
   std::string store;
   std::string wal;

@@ -43,7 +43,7 @@ class OnFlash {
   std::unique_ptr<IEventRepository> store;
 };
 
-TEST_CASE_METHOD(OnFlash, "device: a lone event costs one sync, but three where claims are places in a replay") {
+TEST_CASE_METHOD(OnFlash, "device: a single event costs one fsync, or three once replays are in use") {
   const bool replays = GENERATE(false, true);
   if (replays) (void)store->published({});
   append(*store, make_event("first"));
@@ -69,7 +69,7 @@ TEST_CASE_METHOD(OnFlash, "device: a power cut repeats one delivered event at mo
 }
 
 // Linux takes what it could not sync for written. A hole in the WAL would cut off all that is behind it.
-TEST_CASE_METHOD(OnFlash, "device: a failed sync behind an unsynced claim costs no later event") {
+TEST_CASE_METHOD(OnFlash, "device: an fsync that fails after an unsynced claim loses no event that is appended later") {
   const auto other = file.open();  // keeps the WAL
   append_many(*store, "E", 40);
   REQUIRE(store->claim(claim_request()).events.size() == 40);
@@ -80,7 +80,7 @@ TEST_CASE_METHOD(OnFlash, "device: a failed sync behind an unsynced claim costs 
   for (int cut = 0; cut < 5; ++cut) CHECK(after_power_cut().of(Status::pending) == 1);
 }
 
-TEST_CASE_METHOD(OnFlash, "device: a probe is written only when something comes of it") {
+TEST_CASE_METHOD(OnFlash, "device: probing a destination that stays down writes nothing to the disk") {
   append(*store, make_event("E1"));
   const std::uintmax_t wal = file.wal_bytes();
   for (int tries = 0; tries < 3; ++tries)
@@ -128,7 +128,7 @@ TEST_CASE("a file of either profile works with the other") {
   CHECK(is_sound(other));
 }
 
-TEST_CASE("a store is at rest only while nothing is leased or waits for a time, and then writes nothing") {
+TEST_CASE("a store reports itself idle only without leases and pending retries, and then writes nothing") {
   StoreFile file;
   const auto store = file.create();
   const auto rests = [&] { return store->claim(claim_request()).at_rest; };

@@ -141,7 +141,7 @@ TEST_CASE("on a full disk all events can be delivered or cancelled, and purged")
   }
 }
 
-TEST_CASE("a program that writes on and on does not get at the room that delivery needs") {
+TEST_CASE("an application that keeps inserting can't use up the disk space reserved for delivery") {
   const auto disk = SmallDisk::make("3m");
   if (disk == nullptr) return skip("mounting is not allowed here");
   StoreFile file(disk->path());

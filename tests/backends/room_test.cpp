@@ -211,7 +211,7 @@ TEST_CASE("room: nothing is purged, dropped or refused while there is room, howe
   }
 }
 
-TEST_CASE("room: what the application has written in the same transaction does not count as events") {
+TEST_CASE("room: the application's own rows in the same transaction do not count towards max_bytes") {
   std::optional<WithoutDbstat> without_dbstat;
   if (GENERATE(false, true)) without_dbstat.emplace();
   BoundedDevice device("preset=device&max_bytes=2MiB");

@@ -45,7 +45,7 @@ TEST_CASE_METHOD(RuledFile, "the limits of init hold for a store and an outbox t
   CHECK_FALSE(log.has({"rule"}));
 }
 
-TEST_CASE_METHOD(RuledFile, "a process that repeats the limit without the order drops by the store's order") {
+TEST_CASE_METHOD(RuledFile, "a URL with max_events but no drop_order uses the store's drop_order") {
   init_with("max_events=5&on_full=drop_oldest&drop_order=*,alarm.*");
   (void)open_with("max_events=5&on_full=drop_oldest")->append(alarm_and_readings(20));
   CHECK(open_with("")->find("E1").has_value());
@@ -61,7 +61,7 @@ TEST_CASE_METHOD(RuledFile, "with a preset another limit is overruled, and the p
   CHECK(log.has({"asks for max_events=" + own, "the store's rule max_events=5 holds"}));
 }
 
-TEST_CASE_METHOD(RuledFile, "without a preset a URL's own limit means what it always did") {
+TEST_CASE_METHOD(RuledFile, "without a preset, max_events in a URL overrides the store's rule, with a warning") {
   init_with("max_events=5&on_full=drop_oldest&drop_order=*,alarm.*");
   const auto store = open_with("max_events=10");
   (void)store->append(make_events("E", 10));
@@ -70,14 +70,15 @@ TEST_CASE_METHOD(RuledFile, "without a preset a URL's own limit means what it al
   CHECK(init_with("max_events=0&on_full=reject").find("max_events") == nullptr);
 }
 
-TEST_CASE_METHOD(RuledFile, "the device preset drops nothing without a limit, nor against the limit's own wish") {
+TEST_CASE_METHOD(RuledFile, "the device preset drops no event without a limit, or with on_full=reject") {
   init_with("preset=device");
   (void)open_with("")->append(make_events("E", 10));
   CHECK_THROWS_AS(open_with("max_events=10&on_full=reject")->append(make_events("F", 1)), StorageError);
   CHECK(backlog() == 10);
 }
 
-TEST_CASE_METHOD(RuledFile, "init changes what it has set, but not what an operator has") {
+TEST_CASE_METHOD(RuledFile,
+                 "a second init changes the rules that init has set, but not those that an operator has changed") {
   init_with("preset=device&max_events=5&max_bytes=2MiB");
   change_rules(*open_with(""), {{"max_events", "7"}});
   const StoreRules rules = init_with("preset=device&max_events=6&max_bytes=4096KiB");
@@ -86,12 +87,12 @@ TEST_CASE_METHOD(RuledFile, "init changes what it has set, but not what an opera
   CHECK(log.has({"changed the store's rule max_bytes: 2MiB -> 4MiB"}));
 }
 
-TEST_CASE_METHOD(RuledFile, "a store without rules gets no note and no file for them") {
+TEST_CASE_METHOD(RuledFile, "a store without rules gets neither a metadata entry nor a file for rules") {
   CHECK_FALSE(open_with("profile=device&recover=salvage", OpenMode::create)->note("rules").has_value());
   CHECK_FALSE(fs::exists(options.path + "-rules"));
 }
 
-TEST_CASE_METHOD(RuledFile, "a zone that nobody could open the store with is refused as a rule") {
+TEST_CASE_METHOD(RuledFile, "an unknown time zone is refused as a rule") {
   CHECK_THROWS_AS(change_rules(*create(), {{"time_zone", "Mars/Olympus"}}), ConfigError);
   CHECK(read_rules(*open()).all().empty());
 }

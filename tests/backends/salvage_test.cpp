@@ -60,7 +60,7 @@ TEST_CASE("salvage: the log, stats, doctor and a table name the events of a bad 
   CHECK(fs::status(file.kept()).permissions() == fs::status(file.path()).permissions());
 }
 
-TEST_CASE("salvage: a program's start trusts a file that was closed, and a second init_store() does not") {
+TEST_CASE("salvage: the first init_store() skips the integrity check of a cleanly closed file, and a second does not") {
   SharedFile file(Layout::standard, kAppended);
   const std::string url = file.url("preset=device&synchronous=normal&reserve=0");
   file.options.preset = "device";
@@ -185,7 +185,7 @@ TEST_CASE("salvage: tables of every kind come through as they were") {
   CHECK(is_sound(*database));
 }
 
-TEST_CASE("salvage: an index that only the application can order outlasts the loss of the header") {
+TEST_CASE("salvage: an index with the application's own collation survives the loss of the file header") {
   const ApplicationFile file(std::string("CREATE TABLE t (name COLLATE backwards UNIQUE)") + kFillTable +
                              "; PRAGMA page_size = 512; PRAGMA auto_vacuum = incremental; VACUUM");
   const std::string before = file.content();
@@ -259,7 +259,8 @@ TEST_CASE("salvage: of several processes at once one rebuilds the file, and all 
   CHECK_FALSE(fs::exists(file.kept(2)));
 }
 
-TEST_CASE("salvage: a power cut at any moment costs nothing more, and leaves one copy", "[slow]") {
+TEST_CASE("salvage: a power cut during a salvage loses no further event, and leaves one copy of the damaged file",
+          "[slow]") {
   const SharedFile file(Layout::standard, kAppended);
   const bool loses_header = GENERATE(false, true);
   const std::int64_t lost = loses_header ? (file.fill_page(1), 0) : spoil_events(file);
@@ -328,7 +329,7 @@ TEST_CASE("salvage: without room it says how much it needs and changes nothing, 
   CHECK(file.claim_all().size() > 7000);
 }
 
-TEST_CASE("salvage: a file without any readable page is replaced only where a store has been") {
+TEST_CASE("salvage: a wholly unreadable file is replaced only if it is known to have been a store") {
   StoreFile file;
   const bool was_store = GENERATE(false, true);
   if (was_store) (void)file.create();

@@ -175,7 +175,7 @@ TEST_CASE("salvage: a store of an application's file comes back from any damage,
   try_damages(Layout::application, 300);
 }
 
-TEST_CASE("salvage: no page of the definitions, and no root, costs more than its own rows", "[slow]") {
+TEST_CASE("salvage: a damaged schema page or root page loses only its own rows", "[slow]") {
   Chance chance("salvage of roots");
   Trial trial(chance, GENERATE(Layout::device, Layout::standard, Layout::application), 200);
   std::set<std::string> seen;

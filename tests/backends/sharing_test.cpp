@@ -38,7 +38,7 @@ struct PatientWriter {
   }
 };
 
-TEST_CASE("the pace leaves a writer a third of its commits, and no wait of half a second") {
+TEST_CASE("a busy store leaves another writer a third of its commits, and blocks it for under half a second") {
   const std::uint64_t seed = test_seed();
   std::mt19937_64 chance(seed);
   const auto up_to = [&](Duration most) {
@@ -68,7 +68,7 @@ TEST_CASE("the pace leaves a writer a third of its commits, and no wait of half 
     }
 }
 
-TEST_CASE("there is no rest alone on the file, nor with little to do") {
+TEST_CASE("a store does not pause between writes when it is alone on the file or mostly idle") {
   const bool alone = GENERATE(true, false);
   sqlite::Pace pace;
   std::uint32_t commits = 0;
@@ -80,7 +80,7 @@ TEST_CASE("there is no rest alone on the file, nor with little to do") {
   CHECK_FALSE(pace.supersedes({}, 1min));  // after a boot
 }
 
-TEST_CASE("a program that has not committed anything is noticed") {
+TEST_CASE("another program that has the file open is detected before its first commit") {
   StoreFile file;
   const auto store = file.create();
   const std::string path = fs::canonical(file.path());
@@ -101,7 +101,7 @@ struct LingeringClock final : IClock {
   }
 };
 
-TEST_CASE("a busy store lets go of the lock only when somebody else has the file open") {
+TEST_CASE("a busy store yields the write lock only when another program has the file open") {
   const bool alone = GENERATE(true, false);
   StatementTrace trace;
   StoreFile file;
@@ -115,7 +115,7 @@ TEST_CASE("a busy store lets go of the lock only when somebody else has the file
   CHECK(has_let_go() != alone);
 }
 
-TEST_CASE("upkeep leaves alone what another program has changed since the search") {
+TEST_CASE("cancel, archive and purge skip a row that another program has changed since they selected it") {
   StatementTrace trace;
   StoreFile file;
   const auto store = file.create();

@@ -30,20 +30,20 @@ void check_due_in_berlin(const std::string& local, const std::string& utc) {
   CHECK(store->claim(claim_request()).events.size() == 1);
 }
 
-TEST_CASE("a due time that the clocks skip is read with the offset from before, in an existing table") {
+TEST_CASE("in an existing table, a due time that daylight saving skips is read with the earlier offset") {
   check_due_in_berlin("2027-03-28 01:59:59", "2027-03-28T00:59:59Z");
   check_due_in_berlin("2027-03-28 02:00:00", "2027-03-28T01:00:00Z");
   check_due_in_berlin("2027-03-28 02:30:00", "2027-03-28T01:30:00Z");
   check_due_in_berlin("2027-03-28 03:00:00", "2027-03-28T01:00:00Z");
 }
 
-TEST_CASE("a due time that the clocks show twice is read as the later one, in an existing table") {
+TEST_CASE("in an existing table, a due time that daylight saving repeats is read as the later instant") {
   check_due_in_berlin("2027-10-31 01:59:59", "2027-10-30T23:59:59Z");
   check_due_in_berlin("2027-10-31 02:00:00", "2027-10-31T01:00:00Z");
   check_due_in_berlin("2027-10-31 02:30:00", "2027-10-31T01:30:00Z");
 }
 
-TEST_CASE("a local time that the clocks skip comes with the change, in a table whose times a server compares") {
+TEST_CASE("a local time that daylight saving skips is converted to the moment of the clock change") {
   const auto berlin = backends::TimeZone::named("Europe/Berlin");
   const Timestamp change = parse_time("2027-03-28T01:00:00Z").value();
   const Timestamp first_skipped = parse_time("2027-03-28T02:00:00Z").value();  // A local time has the same digits.
@@ -52,7 +52,7 @@ TEST_CASE("a local time that the clocks skip comes with the change, in a table w
   CHECK(berlin->from_steady(first_skipped + 61min) == change + 1min);
 }
 
-TEST_CASE("the local clock that a server compares never runs backwards, and gives back the time that it was given") {
+TEST_CASE("conversion to local time is monotonic and reversible across daylight saving changes") {
   const auto berlin = backends::TimeZone::named("Europe/Berlin");
   for (const char* change : {"2027-03-28T01:00:00Z", "2027-10-31T01:00:00Z"})
     for (Duration away = -3h; away < 3h; away += 10min) {

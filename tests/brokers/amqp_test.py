@@ -20,7 +20,7 @@ class Amqp(Contract, Bounded, SourceContract, unittest.TestCase):
         self.assertEqual([message.native[name] for name in ("routing_key", "message_id", "type", "delivery_mode")],
                          ["eu", "E1", "ORDER_PAID", 2])
 
-    def test_what_no_queue_takes_is_not_delivered(self):
+    def test_a_message_that_is_routed_to_no_queue_is_not_counted_as_delivered(self):
         with self.peer.channel() as channel:
             channel.queue_delete(self.topic)
         self.is_refused("no queue.*no_subscriber=deliver")
@@ -32,7 +32,7 @@ class Amqp(Contract, Bounded, SourceContract, unittest.TestCase):
         (message,) = self.peer.read(self.topic)
         self.assertEqual((message.native["type"], message.headers["cloudEvents_type"]), ("😀" * 63, "😀" * 64))
 
-    def test_no_header_looks_like_the_brokers_own(self):
+    def test_headers_reserved_by_rabbitmq_are_not_forwarded(self):
         self.put([1], event_headers={"x-death": "none", "x-delivery-count": "9", "x-delay": "5"})
         self.finish(self.relay())
         (message,) = self.audit()
@@ -60,7 +60,7 @@ class Amqp(Contract, Bounded, SourceContract, unittest.TestCase):
         self.peer.create(self.topic, **arguments)
         self.write_numbers(numbers)
 
-    def test_a_stream_goes_on_where_it_stopped_also_when_it_is_made_anew(self):
+    def test_reading_a_stream_resumes_after_a_restart_and_after_it_is_recreated(self):
         self.remake(range(3), queue_type="stream")
         self.take(3)
         for number in 3, 4:  # Each is a chunk, so the place is not in the last one.
@@ -71,7 +71,7 @@ class Amqp(Contract, Bounded, SourceContract, unittest.TestCase):
             self.assertRegex(self.take(len(numbers)), "may be lost: .*made anew")
         self.assertEqual(self.numbers(), list(range(12)))
 
-    def test_a_stream_is_read_from_the_first_contact_on_request(self):
+    def test_from_latest_skips_the_messages_before_the_first_connection(self):
         self.remake([0], queue_type="stream")
         second = int(time.time())
         eventually(lambda: int(time.time()) > second)
@@ -86,7 +86,7 @@ class Amqp(Contract, Bounded, SourceContract, unittest.TestCase):
             self.peer.write(self.topic, [Message({}, b"1" + b" " * 20_000)])
         eventually(lambda: self.peer.first_offset(self.topic) > 4)
 
-    def test_what_retention_removes_is_counted(self):
+    def test_messages_removed_by_stream_retention_are_counted(self):
         self.remake([0], queue_type="stream", max_length_bytes=50_000, stream_max_segment_size_bytes=10_000)
         self.take(1)
         self.write_segments(10)
@@ -102,7 +102,7 @@ class Amqp(Contract, Bounded, SourceContract, unittest.TestCase):
         self.stage.wait(lambda: self.stage.make_room() or "retention removed" in self.stage.log())
         stop(consumer)
 
-    def test_a_full_store_uses_up_no_delivery_limit(self):
+    def test_a_full_store_does_not_use_up_the_queues_delivery_limit(self):
         self.remake(range(12), queue_type="quorum", delivery_limit=1)
         for _ in range(2):
             done = self.stage.waybill("consume", self.peer.source(self.topic, accept="any", **PATIENT), "--drain",
@@ -111,13 +111,13 @@ class Amqp(Contract, Bounded, SourceContract, unittest.TestCase):
         self.consume(self.stage, accept="any")
         self.assertEqual(self.numbers(), list(range(12)))
 
-    def test_a_deleted_queue_is_a_loss_once(self):
+    def test_a_deleted_queue_is_reported_once_as_a_possible_loss(self):
         self.write_numbers([0])
         self.take(1)
         self.peer.remove(self.topic)
         self.assertEqual(["may be lost" in self.consume(self.stage, status=1).stderr for _ in range(2)], [True, False])
 
-    def test_an_alarm_is_waited_for(self):
+    def test_the_relay_waits_out_a_memory_alarm_of_the_broker(self):
         self.put(range(16), aggregates=8, event_payload="x" * 500_000)
         self.peer.limit_memory(0.0)
         try:

@@ -84,14 +84,14 @@ class Answers(unittest.TestCase):
 class Redis(Answers):
     pattern = "redis://{}/orders?"
 
-    def test_an_entry_needs_its_id(self) -> None:
+    def test_an_event_is_delivered_only_once_xadd_returns_an_entry_id(self) -> None:
         self.confirms(scripted.Redis())
         self.waits("NOPERM", scripted.Redis(forbidden=("XADD",)))
 
     def test_one_error_is_no_outage(self) -> None:
         self.confirms(scripted.Redis().at_first(entry="-BUSY Redis is busy running a script"))
 
-    def test_one_replica_is_not_two(self) -> None:
+    def test_replicas_2_is_not_satisfied_by_one_confirming_replica(self) -> None:
         self.confirms(scripted.Redis(replicas=2), preset=False, options="replicas=2")
         self.waits("only 1 of 2", scripted.Redis(replicas=2, confirming=1), preset=False, options="replicas=2",
                    timeout="2s")
@@ -103,7 +103,7 @@ class Redis(Answers):
         self.confirms(scripted.Redis(replicas=2, confirming=1), options="replicas=1")
         self.confirms(scripted.Redis(replicas=2, confirming=0), preset=False)
 
-    def test_so_does_a_subscription(self) -> None:
+    def test_a_subscription_also_waits_for_the_replicas_to_confirm(self) -> None:
         for confirming, said in [(0, "only 0 of 1"), (1, "delivered 1")]:
             self.new_store()
             url = self.url(scripted.Redis(replicas=1, confirming=confirming), timeout="15s" if confirming else "2s")
@@ -129,7 +129,7 @@ class Redis(Answers):
         promoted = scripted.Redis(history="second", parent="first")
         self.waits("a primary too", scripted.Redis(replicas=1, confirming=0), promoted, options="replicas=1")
 
-    def test_a_primary_that_may_have_been_replaced_confirms_nothing(self) -> None:
+    def test_nothing_counts_as_delivered_while_the_primary_may_have_been_replaced(self) -> None:
         self.waits("no replica left", scripted.Redis(syncs=1, sentinels=1))
         self.waits("no replica left", scripted.Redis(sentinels=1, after_xadd={"syncs": 1}))
         self.waits("not the primary", scripted.Redis(after_xadd={"role": "slave", "history": "second"}))
@@ -137,7 +137,7 @@ class Redis(Answers):
         promoted = scripted.Redis(history="second", parent="first", forbidden=("XADD",))
         self.waits("NOPERM", scripted.Redis(replicas=1), promoted)
 
-    def test_a_user_with_few_rights(self) -> None:
+    def test_a_user_without_rights_for_info_or_wait_delivers_only_where_that_is_safe(self) -> None:
         least = ("INFO", "WAIT", "PUBSUB")
         self.confirms(scripted.Redis(forbidden=least))
         self.waits("only 1 of 2", scripted.Redis(forbidden=("INFO",), replicas=2, confirming=1), timeout="2s")
@@ -167,7 +167,7 @@ class Nats(Answers):
     def test_one_error_is_no_outage(self) -> None:
         self.confirms(scripted.Nats('{"stream":"S", "seq":1}').at_first(answer='{"error":{"code":503}}'))
 
-    def test_only_a_stream_confirms(self) -> None:
+    def test_only_an_acknowledgement_from_a_jetstream_stream_counts_as_delivered(self) -> None:
         self.confirms(scripted.Nats('{"stream":"S", "seq":1}'))
         self.waits("full", scripted.Nats('{"error":{"description":"full"},"stream":"S","seq":0}'))
         for answer in ("", "+OK", '{"stream":"S"}', '{"seq":1}'):
@@ -194,7 +194,7 @@ class Mqtt(Answers):
         for code in (0x80, 0x97, None):
             self.confirms(scripted.Mqtt(0).at_first(code=code))
 
-    def test_only_a_puback_without_an_error_confirms(self) -> None:
+    def test_only_a_puback_without_an_error_counts_as_delivered(self) -> None:
         self.confirms(scripted.Mqtt(0))
         self.waits("MQTT at", scripted.Mqtt(None))
         self.waits("Unspecified", scripted.Mqtt(0x80))
@@ -217,7 +217,7 @@ class Amqp(Answers):
         self.outlasts("publishers are blocked", server := scripted.Amqp("alarm"), outcome="ack")
         self.assertEqual(server.connections, 1)
 
-    def test_only_the_ack_of_a_routed_message_confirms(self) -> None:
+    def test_only_the_ack_of_a_routed_message_counts_as_delivered(self) -> None:
         self.confirms(server := scripted.Amqp("ack"))
         self.assertTrue(server.is_persistent)
         self.waits("nack", scripted.Amqp("nack"))
@@ -236,7 +236,7 @@ class Rocketmq(Answers):
         for code in (1, 2, 10, 12):
             self.confirms(scripted.Rocketmq().at_first(code=code))
 
-    def test_only_send_ok_confirms(self) -> None:
+    def test_only_the_status_send_ok_counts_as_delivered(self) -> None:
         self.confirms(server := scripted.Rocketmq())
         self.assertTrue(server.was_asked_to_wait)
         for code, said in [(10, "not flushed"), (11, "no replica"), (12, "not replicated")]:

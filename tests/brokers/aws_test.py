@@ -196,7 +196,7 @@ class Sns(Sending, AwsCase):
 
 
 class Sqs(Sending, AwsCase):
-    def test_the_culprit_of_a_refused_batch_is_found(self):
+    def test_only_the_oversized_event_of_a_refused_batch_becomes_dead(self):
         self.sqs.set_queue_attributes(QueueUrl=self.name, Attributes={"MaximumMessageSize": "1024"})
         self.put(range(3))
         self.put([3], event_payload="x" * 2000)

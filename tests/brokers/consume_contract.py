@@ -20,7 +20,7 @@ class ConsumeContract:
     def payloads(self):
         return [json.loads(text) for (text,) in self.stage.rows("event_payload", "publish_status = 0")]
 
-    def test_equal_messages_are_kept_apart_and_read_again_with_a_mended_mapping(self):
+    def test_identical_messages_are_stored_separately_and_can_be_reread_with_a_fixed_mapping(self):
         self.peer.write(self.topic, [*[Message({"Door": "7"}, b'{"open":true}')] * 2, Message({}, b"{}")])
         self.assertIn("accept=any", self.consume(self.stage).stderr)
         self.assertEqual(self.stage.count("publish_status = ?", FAILED), 3)
@@ -43,7 +43,7 @@ class ConsumeContract:
         self.stage.waybill("relay", "--drain", "--to", "exec:tee body?format=payload")
         self.assertEqual((self.stage.folder / "body").read_bytes(), body)
 
-    def test_a_message_that_was_kept_cut_is_not_read_again(self):
+    def test_a_message_that_was_stored_truncated_is_not_reread(self):
         self.peer.write(self.topic, [Message({}, b"12345")])
         self.consume(self.stage)
         self.stage.execute("UPDATE biz_outbox_event SET event_payload = json_set(event_payload, '$.body', '123')")

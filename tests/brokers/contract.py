@@ -101,7 +101,7 @@ class Contract:
         self.finish(self.relay("--workers", "2"))
         self.assertEqual(len(self.audit()), 304)
 
-    def test_binary_mode(self):
+    def test_binary_mode_sends_cloudevent_attributes_as_headers(self):
         self.put([1], routing_key="eu", event_headers={"X-Request-Id": "r 7"})
         self.finish(self.relay())
         (message,) = self.audit()
@@ -110,7 +110,7 @@ class Contract:
         self.assertEqual((message.content_type, message.headers["X-Request-Id"]), ("application/json", "r 7"))
         self.check_native(message)
 
-    def test_structured_mode(self):
+    def test_structured_mode_sends_the_whole_cloudevent_as_the_body(self):
         self.put([1])
         self.finish(self.relay(mode="structured"))
         (message,) = self.peer.read(self.topic)
@@ -225,7 +225,7 @@ class Contract:
         unheard.bind(("127.0.0.1", 0))
         return f"127.0.0.1:{unheard.getsockname()[1]}"
 
-    def test_wrong_host(self):
+    def test_a_closed_port_gives_a_connection_error_that_names_the_host(self):
         host = self.closed_port()
         self.is_refused(f"{host}: .*[cC]onnect", host=host, connect_timeout="1s")
 
@@ -238,10 +238,10 @@ class Contract:
         self.is_refused(self.says_wrong_password, **self.peer.secure("waybill:hunter2"))
         self.assertNotIn("hunter2", self.stage.log())
 
-    def test_stranger(self):
+    def test_a_user_without_permission_is_refused(self):
         self.is_refused(self.says_forbidden, **self.peer.secure("stranger:stranger"))
 
-    def test_unknown_authority(self):
+    def test_a_server_signed_by_an_unknown_authority_is_refused(self):
         self.is_refused("certificate|SSL|TLS", **{**self.peer.secure(), "ca_file": ""})
 
     def test_ca_file_replaces_the_authorities_of_the_system(self) -> None:
@@ -249,7 +249,7 @@ class Contract:
         self.enterContext(mock.patch.dict(os.environ, SSL_CERT_FILE=str(self.peer.folder / "ca.pem")))
         self.is_refused("certificate|SSL|TLS", **{**self.peer.secure(), "ca_file": other})
 
-    def test_certificate_of_another_host(self) -> None:
+    def test_certificate_of_another_host_is_refused(self) -> None:
         host = f"{self.uncertified_name}:{self.peer.number('tls_port')}"
         self.is_refused("certificate|SSL|TLS|host name verification", **{**self.peer.secure(), "host": host})
 
@@ -318,7 +318,7 @@ class Bounded:
 
     says_full = None
 
-    def test_capacity_is_waited_for(self):
+    def test_the_relay_waits_while_the_broker_is_at_its_capacity(self):
         self.peer.remove(self.topic)
         self.peer.create(self.topic, capacity=12)
         self.put(range(30))

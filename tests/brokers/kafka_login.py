@@ -91,14 +91,14 @@ class KafkaLogin:
         self.assertNotIn("hunter2", said)
         self.assertIn("certificate", self.consume(self.stage, status=1, **{**options, "token_ca_file": ""}).stderr)
 
-    def test_settings_are_passed_on(self):
+    def test_librdkafka_settings_are_passed_to_the_client(self):
         (self.stage.folder / "client.properties").write_text("# Ours.\nacks = all\n\npartitioner=fnv1a\n")
         self.put(range(9), aggregates=9)
         self.finish(self.relay(librdkafka_file="client.properties", librdkafka="linger.ms=1;partitioner=consistent"))
         for message in self.audit():
             self.assertEqual(message.native["partition"], zlib.crc32(message.native["key"]) % 3)
 
-    def test_settings_that_break_the_promise_are_refused_at_the_start(self):
+    def test_settings_that_break_the_delivery_guarantee_are_refused_at_the_start(self):
         for query, cause in [
             *((f"librdkafka={name}=1", "all replicas") for name in ("acks", "request.required.acks", "topic.acks")),
             ("librdkafka=linger.ms=1;enable.idempotence=false", "repeat and reorder"),

@@ -22,7 +22,7 @@ class KafkaSource:
         with self.peer.client("KafkaAdminClient") as admin:
             self.assertEqual([error.errno for _, error in admin.delete_consumer_groups([self.topic])], [0])
 
-    def test_latest_holds_only_at_the_first_contact(self):
+    def test_from_latest_applies_only_to_the_first_connection(self):
         from kafka.admin import NewPartitions
         late, latest = "late-" + self.topic, {"from": "latest"}
         topics = f"{self.topic},{late}"

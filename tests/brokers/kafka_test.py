@@ -40,13 +40,13 @@ class Kafka(Contract, Partitioned, SourceContract, KafkaSource, KafkaLogin, Kafk
             self.put(range(3))
             self.finish(self.relay(**options))
 
-    def test_compression(self):
+    def test_gzip_compression_shrinks_the_stored_records(self):
         self.put([1], event_payload="x" * 100_000)
         self.finish(self.relay(compression="gzip"))
         self.assertLess(sum(log.stat().st_size for log in self.peer.folder.glob(f"data/{self.topic}-*/*.log")), 5000)
         self.audit()
 
-    def test_a_quota_is_no_outage_and_repeats_nothing(self):
+    def test_throttling_by_a_quota_is_not_an_outage_and_repeats_nothing(self):
         run("java", "@jvm", "kafka.admin.ConfigCommand", "--bootstrap-server", f"127.0.0.1:{self.peer.port}", "--alter",
             "--client", "limited", "--add-config", "producer_byte_rate=100000", cwd=self.peer.folder)
         self.put(range(200), aggregates=200, event_payload="x" * 10_000)
@@ -54,7 +54,7 @@ class Kafka(Contract, Partitioned, SourceContract, KafkaSource, KafkaLogin, Kafk
         self.assertNotIn("unavailable", self.stage.log())
         self.audit()
 
-    def test_tombstones_on_request(self):
+    def test_a_null_payload_becomes_a_tombstone_only_on_request(self):
         for number, wanted in enumerate(["no", "yes"]):
             self.stage.waybill("put", "--format", "cloudevents", stdin=(
                 f'{{"specversion":"1.0","id":"{number}","source":"s","type":"T","topic":"{self.topic}","data":null}}'))
@@ -136,7 +136,7 @@ class KafkaAsItComes(unittest.TestCase):
         self.stage.wait(lambda: "group 'waybill'" in self.stage.log() and "coordinator" in self.stage.log())
         self.assertEqual(stop(consumer), 0)
 
-    def test_sick_topics_hold_up_no_other(self):
+    def test_topics_without_a_leader_or_enough_replicas_do_not_block_other_topics(self):
         """They are refused long before the timeout, which is longer than the test waits."""
         second = self.peer.second_broker(self.folder / "second")
         self.addCleanup(second.stop)

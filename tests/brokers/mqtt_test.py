@@ -76,13 +76,13 @@ class Mqtt(Contract, SourceContract, unittest.TestCase):
         self.assertRegex(self.consume(self.stage, status=1, client_id=None).stderr, "'refunds'.*client_id=waybill")
         self.take(2, client_id="waybill")
 
-    def test_a_forgotten_session_is_a_loss(self):
+    def test_a_session_that_the_broker_has_forgotten_is_reported(self):
         self.meet(self.stage, self.topic, client_id="forgotten")
         self.forget("forgotten")
         self.assertRegex(self.meet(self.stage, self.topic, client_id="forgotten"), "may be lost: .*forgotten the")
         self.assertNotIn("lost", self.meet(self.stage, self.topic, client_id="forgotten"))
 
-    def test_two_consumers_of_one_session_say_so(self):
+    def test_two_consumers_with_one_client_id_log_the_conflict(self):
         consumers = [self.start_consumer(client_id="twice") for _ in range(2)]
         self.wait_for_log("taken the session 'twice'.*client_id")
         self.assertEqual([stop(consumer) for consumer in consumers], [0, 0])
@@ -98,7 +98,7 @@ class Mqtt(Contract, SourceContract, unittest.TestCase):
         self.take(5, **options)
         self.assertEqual(self.numbers(), list(range(9)))
 
-    def test_version_3_there_and_back(self):
+    def test_version_3_works_for_publishing_and_consuming(self):
         copy, old = self.new_stage(), {"version": "3.1.1"}
         self.peer.write(self.topic, [Message({}, b"0")], retain=True)
         self.take(1, copy, **old)

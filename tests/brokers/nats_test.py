@@ -93,7 +93,7 @@ class Nats(Contract, Bounded, SourceContract, ConsumeContract, ServiceContract, 
             self.stage.waybill("send", "--again", "E1")
         self.assertEqual(len(self.peer.read(self.topic)), 3)
 
-    def test_no_header_looks_like_a_status(self):
+    def test_headers_named_status_or_description_are_not_forwarded(self):
         self.put([1], event_headers={"Status": "paid", "DESCRIPTION": "in full", "Kept": "yes"})
         self.finish(self.relay())
         (message,) = self.audit()
@@ -104,7 +104,7 @@ class Nats(Contract, Bounded, SourceContract, ConsumeContract, ServiceContract, 
         self.take(2)
         self.assertEqual(self.stage.rows("event_headers"), [('{"Status":"503"}',), ('{"a":"","b":"2","c":""}',)])
 
-    def test_what_limits_remove_is_counted_once(self):
+    def test_messages_removed_by_stream_limits_are_counted_once(self):
         self.remake(capacity=3, discard="old")
         self.write_numbers(range(5))
         self.assertNotIn("lost", self.take(3))
@@ -135,7 +135,7 @@ class Nats(Contract, Bounded, SourceContract, ConsumeContract, ServiceContract, 
             self.write_numbers([number])
             self.assertEqual("may be lost" in self.take(1), said)
 
-    def test_a_deleted_group_goes_on_where_it_stood_and_a_new_stream_is_said(self):
+    def test_a_deleted_consumer_resumes_and_a_recreated_stream_is_reported(self):
         self.write_numbers(range(3))
         self.take(3)
         self.peer.call(lambda streams: streams.delete_consumer(self.topic, "waybill"))
@@ -159,13 +159,13 @@ class Nats(Contract, Bounded, SourceContract, ConsumeContract, ServiceContract, 
         self.take(21)
         self.assertEqual(self.stage.rows("event_payload"), [(f'"{number}"',) for number in numbers])
 
-    def test_what_max_deliver_gives_up_is_counted(self):
+    def test_messages_dropped_by_max_deliver_are_counted(self):
         self.peer.add_group(self.topic, max_deliver=1, ack_wait=0.5)
         self.write_numbers(range(3))
         self.peer.take_and_leave(self.topic, 2)
         self.assertRegex(self.take(1), "2 messages lost: .*max_deliver")
 
-    def test_a_full_store_uses_up_no_deliveries(self):
+    def test_a_full_store_does_not_use_up_max_deliver(self):
         self.peer.add_group(self.topic, max_deliver=1)
         self.write_numbers(range(5))
         self.stage.waybill("consume", self.peer.source(self.topic, accept="any", **PATIENT), "--drain", status=1,
@@ -185,7 +185,7 @@ class Nats(Contract, Bounded, SourceContract, ConsumeContract, ServiceContract, 
             return consumer
         stop(self.peer.call(progress))
 
-    def test_a_long_wait_for_an_earlier_run_is_said(self):
+    def test_a_long_ack_wait_left_by_an_earlier_run_is_logged(self):
         self.peer.add_group(self.topic, ack_wait=600)
         self.write_numbers(range(3))
         self.peer.take_and_leave(self.topic, 1)

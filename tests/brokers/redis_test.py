@@ -97,7 +97,7 @@ class Redis(Contract, unittest.TestCase):
         self.finish(self.stage.deliver(url.replace("redis:", "rediss:")))
         self.assertTrue([(one.content_type, one.body) for one in self.peer.read(self.topic)] == [("a/b", body)])
 
-    def test_a_header_does_not_pose_as_the_payload(self) -> None:
+    def test_a_header_named_data_does_not_replace_the_payload(self) -> None:
         self.put([1], event_headers={"data": "other"})
         self.finish(self.relay())
         with self.peer.client() as client:
@@ -136,7 +136,7 @@ class Redis(Contract, unittest.TestCase):
         self.finish(self.relay(db=3))
         self.assertEqual([len(self.peer.read(self.topic, db)) for db in (0, 3)], [0, 3])
 
-    def test_it_is_no_source(self) -> None:
+    def test_consume_refuses_redis_as_a_source(self) -> None:
         self.assertIn("only a destination", self.consume(self.stage, status=2).stderr)
 
     def test_maxlen_keeps_the_newest(self) -> None:

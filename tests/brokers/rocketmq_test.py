@@ -18,7 +18,7 @@ class Rocketmq(Contract, Partitioned, SourceContract, unittest.TestCase):
     def check_native(self, message):
         self.assertEqual([message.headers[name] for name in ("TAGS", "KEYS")], ["eu", "E1"])
 
-    def test_headers_do_not_steer_the_broker(self):
+    def test_event_headers_cannot_set_the_brokers_delay_or_tags(self):
         self.put([1], routing_key="eu", event_headers={"DELAY": "18", "TAGS": "other"})
         self.put([2], routing_key="eu\x02DELAY\x0118")
         relay = self.relay()

@@ -134,7 +134,7 @@ class ServiceContract:
         self.wait_for_numbers([0, 1])
         self.assertEqual(stop(consumer), 0)
 
-    def test_check_takes_nothing_and_shared_settings_are_ignored(self):
+    def test_check_consumes_nothing_and_consume_ignores_the_relays_settings(self):
         self.write_numbers([0])
         self.configure('listen = "no address"\ncheck = true\n' + STORE + source(self.source_url()))
         self.run_file("--check")

@@ -56,7 +56,7 @@ class SourceContract:
         got = self.numbers() if self.peer.has_positions else list(dict.fromkeys(self.numbers()))
         self.assertEqual(got, list(numbers), self.stage.log())
 
-    def test_source_keeps_its_place_from_the_first_contact(self):
+    def test_source_keeps_its_position_from_its_first_connection_on(self):
         self.consume(self.stage, accept="any", **self.only_new)
         self.write_numbers(range(5))
         self.consume(self.stage, accept="any", **self.only_new)

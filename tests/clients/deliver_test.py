@@ -72,7 +72,7 @@ class Deliver(unittest.TestCase):
         path.chmod(0o755)
         return str(path)
 
-    def test_what_is_committed_and_due_comes_once_in_order_and_intact(self) -> None:
+    def test_committed_due_events_are_delivered_once_in_order_and_unchanged(self) -> None:
         text = '{"text": "é\u2028\u0085\\n😀"}'
         many = [event(f"n{300 - n}", json.dumps("x" * 8000), aggregate_id=str(n % 7)) for n in range(300)]
         for kind, server in stores.servers().items():
@@ -102,7 +102,7 @@ class Deliver(unittest.TestCase):
                 self.assertEqual(self.numbers(url), ["open"] if server else [])
                 self.agent.do("connect", driver=self.agent.do("drivers")["sqlite"][0], url=self.url)
 
-    def test_a_path_may_have_the_characters_of_a_url(self) -> None:
+    def test_a_file_path_may_contain_characters_that_are_special_in_a_url(self) -> None:
         add(self.url, "E1")
         for name in ("a?b#c%41 +.db", "a=b:c.db"):
             shutil.copy(self.file, self.folder / name)
@@ -141,7 +141,7 @@ class Deliver(unittest.TestCase):
             self.assertIn("arguments: relay", error)
             self.assertNotIn(PASSWORD, error)
 
-    def test_the_users_settings_send_nothing_elsewhere(self) -> None:
+    def test_the_test_helper_ignores_the_users_configuration_and_sends_to_no_real_destination(self) -> None:
         real = f"exec:touch {self.folder}/sent"
         (self.folder / "waybill.toml").write_text(f'[[route]]\nmatch = "*"\nto = "{real}"\n', encoding="utf-8")
         spy = self.script("spy", "env | grep ^WAYBILL_ | sort >&2; exit 1")
@@ -165,14 +165,14 @@ class Deliver(unittest.TestCase):
         self.assertRegex(self.error(self.url, program=str(self.folder / "none")),
                          r"^[^\n]*cannot start '[^\n]*none'[^\n]*docs/start/install.md describes$")
 
-    def test_without_a_package_the_program_comes_from_the_path(self) -> None:
+    def test_without_the_binary_package_the_program_is_found_on_the_path(self) -> None:
         self.script("bin/waybill", f'exec {shlex.quote(COMMAND)} "$@"')
         add(self.url, "E1")
         with Agent(LANGUAGE, WORK, PATH=f"{self.folder}/bin:{os.environ['PATH']}") as agent:
             self.assertEqual(self.numbers(self.url, agent, program=None, timeout_ms=None), ["E1"])
 
     if LANGUAGE in ("python", "node"):
-        def test_the_package_comes_after_the_argument_and_before_the_path(self) -> None:
+        def test_the_program_is_taken_from_the_argument_then_the_package_then_the_path(self) -> None:
             self.script("bin/waybill", "echo from the PATH >&2; exit 1")
             script, work = "#!/bin/sh\necho from the package >&2; exit 1\n", self.folder
             if LANGUAGE == "python":

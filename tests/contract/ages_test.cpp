@@ -51,7 +51,9 @@ TEST_CASE_METHOD(Replayed, "a wait keeps its length while positions are ahead of
   CHECK(get("paused").next_retry_time == now() + 5min);
 }
 
-TEST_CASE_METHOD(Contract, "what was finished under a clock that was behind ages from when that is over", "[clock]") {
+TEST_CASE_METHOD(Contract,
+                 "events finished while the clock was behind start their retention when the clock is corrected",
+                 "[clock]") {
   (void)add_in(Status::succeeded, "old");
   clock().advance(kThirtyDays + 1h);
   (void)add_in(Status::succeeded, "before");
@@ -73,7 +75,8 @@ TEST_CASE_METHOD(Contract, "what was finished under a clock that was behind ages
   CHECK(store->purge(now() - kThirtyDays, 10) == 2);
 }
 
-TEST_CASE_METHOD(Contract, "an event from the future hides no old one, and does not stop retention", "[clock]") {
+TEST_CASE_METHOD(Contract, "an event dated in the future neither hides the oldest pending event nor stops a purge",
+                 "[clock]") {
   const Timestamp right = now();
   clock().advance(3000 * 24h);
   append({"future"});

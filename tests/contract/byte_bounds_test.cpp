@@ -54,7 +54,8 @@ TEST_CASE_METHOD(ByteBounds, "a claim ends with the event that reaches its bytes
   }
 }
 
-TEST_CASE_METHOD(ByteBounds, "large retries, scheduled and new events starve none of each other", "[bytes]") {
+TEST_CASE_METHOD(ByteBounds, "a claim with a byte limit takes some retries, some scheduled events and some new events",
+                 "[bytes]") {
   const std::size_t size = GENERATE(1020U, 9000U);
   const std::vector<std::size_t> sizes(12, size);
   append_sized("R", sizes);
@@ -69,7 +70,7 @@ TEST_CASE_METHOD(ByteBounds, "large retries, scheduled and new events starve non
   }
 }
 
-TEST_CASE_METHOD(ByteBounds, "bytes that new events leave are lent to retries", "[bytes]") {
+TEST_CASE_METHOD(ByteBounds, "retries may use a claim's whole byte limit when there are no new events", "[bytes]") {
   append_sized("R", std::vector<std::size_t>(12, 1000));
   settle_each(claim(), Command::fail);
   CHECK(store->claim(within(8000, false)).events.size() == 8);
@@ -103,7 +104,7 @@ class ReplayBytes : public ByteBounds {
   ReplayBytes() : ByteBounds(outbox_kinds()) {}
 };
 
-TEST_CASE_METHOD(ReplayBytes, "a page of a replay ends at its bytes", "[bytes]") {
+TEST_CASE_METHOD(ReplayBytes, "a page of a replay ends at its byte limit", "[bytes]") {
   append_sized("E", std::vector<std::size_t>(45, 1000));
   const std::vector<Event> all = claim();
   settle_each(all, Command::succeed);

@@ -12,7 +12,7 @@ namespace {
 
 constexpr Duration kTenYears = 24h * 3650;
 
-TEST_CASE_METHOD(Contract, "each kind of wait keeps its length when the clock is set back", "[clock]") {
+TEST_CASE_METHOD(Contract, "leases and waits for retries keep their length when the clock is set back", "[clock]") {
   const Duration step = GENERATE(Duration{7min}, kTenYears);
   (void)store->expired(10);
   (void)add_dead("requeued");
@@ -46,7 +46,8 @@ TEST_CASE_METHOD(Contract, "each kind of wait keeps its length when the clock is
   CHECK(store->waits_ahead() == 0);
 }
 
-TEST_CASE_METHOD(Contract, "outcomes that are settled after a step back wait no longer for it", "[clock]") {
+TEST_CASE_METHOD(Contract, "a retry that is recorded after the clock was set back does not wait longer than its delay",
+                 "[clock]") {
   clock().advance(kTenYears);
   append_many("E", 1, 3, now() - 1h);
   const std::vector<Event> held = claim();
@@ -65,7 +66,8 @@ TEST_CASE_METHOD(Contract, "outcomes that are settled after a step back wait no 
   }
 }
 
-TEST_CASE_METHOD(Contract, "a heartbeat after a small step back gives the whole lease", "[clock]") {
+TEST_CASE_METHOD(Contract, "a heartbeat after the clock was set back a little extends the lease by its full length",
+                 "[clock]") {
   const Event held = add_in(Status::in_progress, "E1");
   clock().advance(-29s);
   (void)store->extend(std::vector{token_of(held)}, 30s);
@@ -73,7 +75,8 @@ TEST_CASE_METHOD(Contract, "a heartbeat after a small step back gives the whole 
   CHECK(get("E1").lock_until == now() + 30s);
 }
 
-TEST_CASE_METHOD(Contract, "a wait from the future is found among many scheduled events of its time", "[clock]") {
+TEST_CASE_METHOD(Contract, "after the clock is set back, a retry's wait is corrected even among many scheduled events",
+                 "[clock]") {
   const bool seen = GENERATE(true, false);
   const auto watcher = database->open();
   (void)watcher->expired(10);
@@ -93,7 +96,8 @@ TEST_CASE_METHOD(Contract, "a wait from the future is found among many scheduled
   CHECK(get("paused").next_retry_time == now() + 1min);
 }
 
-TEST_CASE_METHOD(Contract, "what others write while a wait is started again stands", "[clock]") {
+TEST_CASE_METHOD(Contract, "correcting a wait after the clock is set back does not overwrite a concurrent update",
+                 "[clock]") {
   const Token token = token_of(add_in(Status::in_progress, "E1"));
   if (!database->set_status_by_hand(Status::in_progress)) return;  // in memory a look is one step
   const auto other = database->open();
@@ -230,7 +234,8 @@ class SteppingClock : public Contract {
   std::map<std::int64_t, Event> held_;
 };
 
-TEST_CASE_METHOD(SteppingClock, "no step of the clock delays an event by more than its own wait", "[clock]") {
+TEST_CASE_METHOD(SteppingClock, "a clock change never delays an event by more than the length of its own wait",
+                 "[clock]") {
   const std::uint64_t seed = test_seed();
   CAPTURE(seed);
   play(seed);

@@ -75,7 +75,8 @@ TEST_CASE_METHOD(LimitedEndpoints, "a claim takes only the event types that its 
   }
 }
 
-TEST_CASE_METHOD(LimitedEndpoints, "a long backlog is passed while its endpoint is paused, and found at once after",
+TEST_CASE_METHOD(LimitedEndpoints,
+                 "claims skip the long backlog of a paused endpoint, and find it at once when the pause ends",
                  "[claim]") {
   limits.fields.topic = true;
   const Endpoint paused = append_for("paused", 1000);
@@ -88,7 +89,7 @@ TEST_CASE_METHOD(LimitedEndpoints, "a long backlog is passed while its endpoint 
   CHECK(claimed(claim_request()) == Counts{{"paused", 2}});
 }
 
-TEST_CASE_METHOD(LimitedEndpoints, "a limit of retries holds back failed events alone", "[claim]") {
+TEST_CASE_METHOD(LimitedEndpoints, "a claim's limit on retries does not hold back new or scheduled events", "[claim]") {
   limits.fields.topic = true;
   const Endpoint sick = append_for("sick", 5);
   append_for("well", 5);
@@ -106,7 +107,8 @@ TEST_CASE_METHOD(LimitedEndpoints, "a limit of retries holds back failed events 
   CHECK(claimed(claim_request()) == Counts{{"sick", 4}, {"well", 3}});
 }
 
-TEST_CASE_METHOD(LimitedEndpoints, "a failure costs what its charge says, and never lowers the limit", "[settle]") {
+TEST_CASE_METHOD(LimitedEndpoints, "a failure counts the given number of attempts, and never lowers max_retry_count",
+                 "[settle]") {
   append_for("one", 1);
   const auto fail = [&](AttemptCharge charge, std::optional<Timestamp> again) {
     Settlement failure{token_of(store->claim(claim_request()).events.at(0)), Command::fail, again, "no"};

@@ -53,7 +53,7 @@ class Fencing : public Contract {
   int appended_{0};
 };
 
-TEST_CASE_METHOD(Fencing, "tokens that are all wrong in the same part change nothing", "[fencing]") {
+TEST_CASE_METHOD(Fencing, "outcomes with a wrong claim token are fenced and change nothing", "[fencing]") {
   const std::vector<Token> held = hold(2);
   const std::vector<Event> before = store->query({}, {});
   const std::vector<Token> first = near_misses(held[0]);
@@ -68,7 +68,7 @@ TEST_CASE_METHOD(Fencing, "tokens that are all wrong in the same part change not
 }
 
 // A store that writes a batch together must not judge all by the token of one.
-TEST_CASE_METHOD(Fencing, "a wrong token before or behind a right one is fenced alone", "[fencing]") {
+TEST_CASE_METHOD(Fencing, "a wrong claim token in a batch is fenced, and the valid one is still applied", "[fencing]") {
   std::vector<Token> held = hold(31);
   const Event victim = get("E1");
   const std::vector<Token> misses = near_misses(token_of(victim));
@@ -89,7 +89,8 @@ TEST_CASE_METHOD(Fencing, "a wrong token before or behind a right one is fenced 
     }
 }
 
-TEST_CASE_METHOD(Fencing, "an owner's earlier claim is fenced in a batch of its version", "[fencing]") {
+TEST_CASE_METHOD(Fencing, "a token from a relay's earlier claim is fenced after that relay has claimed the event again",
+                 "[fencing]") {
   const std::vector<Token> held = hold(6);
   REQUIRE(settle({held[0], Command::release, std::nullopt, {}}) == SettleStatus::applied);
   const Event again = claim_one("E1");
@@ -99,7 +100,7 @@ TEST_CASE_METHOD(Fencing, "an owner's earlier claim is fenced in a batch of its 
   CHECK(get("E1") == again);
 }
 
-TEST_CASE_METHOD(Fencing, "an event that is not in progress is fenced by its status alone", "[fencing]") {
+TEST_CASE_METHOD(Fencing, "an outcome or heartbeat for an event that is not in progress is fenced", "[fencing]") {
   std::vector<Token> held = hold(2);
   // By hand, owner and lease stay in the row. Where there is no such hand they go, and the token is that of nobody.
   for (const Status status : {Status::pending, Status::failed, Status::succeeded, Status::cancelled}) {

@@ -9,7 +9,7 @@ namespace {
 
 bool never_rests(Duration /*time*/) { return true; }
 
-TEST_CASE_METHOD(Contract, "a note is replaced only by one who knows what it says", "[notes]") {
+TEST_CASE_METHOD(Contract, "replacing a metadata entry is an atomic compare-and-swap", "[notes]") {
   CHECK_FALSE(store->replace_note("n", "a", "b"));
   CHECK_FALSE(store->note("n"));
   const auto add_ten = [](IEventRepository* own) {
@@ -24,7 +24,9 @@ TEST_CASE_METHOD(Contract, "a note is replaced only by one who knows what it say
   CHECK(store->note("n") == std::string(20, 'x'));
 }
 
-TEST_CASE_METHOD(Archiving, "a janitor leaves what the retention says, and counts it all", "[janitor]") {
+TEST_CASE_METHOD(Archiving,
+                 "maintenance archives and purges as the retention says, and the daily counts include every event",
+                 "[janitor]") {
   const auto own = database->open();
   Janitor janitor(*own, {{24h, 48h}, "a"}, never_rests);
   (void)add_dead("dead");
@@ -44,7 +46,7 @@ TEST_CASE_METHOD(Archiving, "a janitor leaves what the retention says, and count
   CHECK(counted == 161);
 }
 
-TEST_CASE_METHOD(Archiving, "a pass that only counts a day ends without a pause, which a drain would wait for",
+TEST_CASE_METHOD(Archiving, "maintenance that only updates the daily counts does not pause, so a drain need not wait",
                  "[janitor]") {
   append_many("E", 1, 3);
   int pauses = 0;
@@ -53,7 +55,8 @@ TEST_CASE_METHOD(Archiving, "a pass that only counts a day ends without a pause,
   CHECK(pauses == 0);
 }
 
-TEST_CASE_METHOD(Contract, "one janitor works, and another when that one is silent or has resigned", "[janitor]") {
+TEST_CASE_METHOD(Contract, "only one process does maintenance, and another takes over when it goes silent or resigns",
+                 "[janitor]") {
   const auto own = database->open();
   Janitor first(*own, {{{}, 1s}, "a", 1min}, never_rests);
   Janitor second(*store, {{{}, 1s}, "b", 1min}, never_rests);

@@ -45,7 +45,9 @@ class LateCommit : public Subscribed {
   std::int64_t last_id{0};
 };
 
-TEST_CASE_METHOD(LateCommit, "a claim finds a late commit within the longest pause", "[claim][late]") {
+TEST_CASE_METHOD(LateCommit,
+                 "a claim finds the event of a transaction that commits late, within the longest rescan interval",
+                 "[claim][late]") {
   if (!hide()) return;
   ClaimRequest request = claim_request(40);
   request.ordering = GENERATE(Ordering::none, Ordering::aggregate);
@@ -57,7 +59,7 @@ TEST_CASE_METHOD(LateCommit, "a claim finds a late commit within the longest pau
   CHECK(delivers_late(request));
 }
 
-TEST_CASE_METHOD(LateCommit, "a subscription gets a late commit within the longest pause for each page",
+TEST_CASE_METHOD(LateCommit, "a subscription gets the event of a transaction that commits late, within a bounded time",
                  "[subscription][late]") {
   if (has_archive() && GENERATE(false, true)) finish_by_route(*store);
   if (!hide()) return;
@@ -76,7 +78,8 @@ TEST_CASE_METHOD(LateCommit, "a subscription gets a late commit within the longe
   CHECK(has_reached_subscriber());
 }
 
-TEST_CASE_METHOD(LateCommit, "a subscription gets an event whose own id is below the others", "[subscription][late]") {
+TEST_CASE_METHOD(LateCommit, "a subscription gets an event that was inserted with an explicit id below all others",
+                 "[subscription][late]") {
   if (!has_archive()) return;
   subscribe(subscription_named("all"));
   append_later("e", 1);

@@ -106,7 +106,7 @@ TEST_CASE_METHOD(AgedRoute, "a scheduled event ages from its time, also after a 
   CHECK(uplink().taken == Numbers{"due"});
 }
 
-TEST_CASE_METHOD(AgedRoute, "retries do not keep an event young", "[max_age]") {
+TEST_CASE_METHOD(AgedRoute, "retries do not reset an event's age for max_age", "[max_age]") {
   append({"e1"});
   refuse("uplink", "e1", Outcome::retry("HTTP 500"));
   for (int attempt = 0; attempt < 3; ++attempt) {
@@ -127,7 +127,9 @@ TEST_CASE_METHOD(AgedRoute, "an expired event that is sent again starts a new ag
   CHECK(uplink().taken == Numbers{"e1"});
 }
 
-TEST_CASE_METHOD(AgedRoute, "a step of the clock ages no event, and makes no stale one fresh", "[max_age]") {
+TEST_CASE_METHOD(AgedRoute,
+                 "setting the clock forward neither expires a fresh event nor saves a stale one from max_age",
+                 "[max_age]") {
   CHECK(run_route() == 0);
   append({"stale"});
   wait(2h);

@@ -55,7 +55,7 @@ class OvertakenStore final : public ForwardingRepository {
   }
 };
 
-TEST_CASE("a number that another sender takes in the same moment makes no duplicate", "[once]") {
+TEST_CASE("two senders that store the same event number at the same moment each get their event", "[once]") {
   const int sender = GENERATE(0, 1, 2, 4);
   const auto store = receive_by_sender(std::make_unique<OvertakenStore>(make_memory_repository()));
   const auto results = store->append(std::vector{sent_by(sender, 1), sent_by(0, 1)});

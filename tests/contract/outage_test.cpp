@@ -114,7 +114,8 @@ TEST_CASE_METHOD(WithOutage, "nothing is paused without the option, or when a de
   CHECK(told().empty());
 }
 
-TEST_CASE_METHOD(WithOutage, "a receiver that fails every event is down, but two bad events do not make it so") {
+TEST_CASE_METHOD(WithOutage,
+                 "a receiver that fails three different events is paused automatically, but not after two") {
   begin(Outcome::retry("HTTP 500"));
   append({"e1", "e2"});
   pass(1h, 3);
@@ -128,7 +129,7 @@ TEST_CASE_METHOD(WithOutage, "a receiver that fails every event is down, but two
   CHECK(told() == Numbers{"paused"});
 }
 
-TEST_CASE_METHOD(WithOutage, "resume lifts the pause at once, and the time starts anew") {
+TEST_CASE_METHOD(WithOutage, "resuming by hand lifts an automatic pause at once, and restarts the outage timer") {
   begin();
   go_down();
   CHECK(subscriptions().resume("one", "alice"));
@@ -144,8 +145,8 @@ TEST_CASE_METHOD(WithOutage, "resume lifts the pause at once, and the time start
   CHECK(told() == Numbers{"paused", "resumed", "paused"});
 }
 
-TEST_CASE_METHOD(WithOutage,
-                 "a receiver that is back does not lift an operator's pause, and remove forgets the outage") {
+TEST_CASE_METHOD(
+    WithOutage, "a receiver's recovery does not lift a manual pause, and removing the subscription clears its outage") {
   begin();
   go_down();
   pause("one", true);
@@ -158,7 +159,8 @@ TEST_CASE_METHOD(WithOutage,
   CHECK(told() == Numbers{"paused"});
 }
 
-TEST_CASE_METHOD(WithOutage, "relays that take turns and restart tell each change once") {
+TEST_CASE_METHOD(WithOutage,
+                 "each automatic pause and resume is announced once, even with several relays that restart") {
   begin();
   append({"e1"});
   const auto connection = database->open();
@@ -193,7 +195,8 @@ TEST_CASE_METHOD(WithOutage, "a relay that dies before or after the append leave
   CHECK(told() == Numbers{"paused"});
 }
 
-TEST_CASE_METHOD(WithOutage, "a store that takes no note or no event does not stop the pause") {
+TEST_CASE_METHOD(WithOutage,
+                 "an automatic pause holds even if the store refuses its metadata entry or its announcement") {
   begin();
   RefusingStore& full = relay_on_refusing_store();
   full.notes = true;
@@ -229,7 +232,8 @@ class BoundedOutage : public Contract {
   BoundedOutage() : Contract(bounded_kinds()) {}
 };
 
-TEST_CASE_METHOD(BoundedOutage, "the events about a route wait for room, and make a full buffer drop nothing",
+TEST_CASE_METHOD(BoundedOutage,
+                 "announcements of a route's pause wait for room in a full store instead of dropping events",
                  "[local]") {
   restart({.max_events = 2, .drop_oldest = GENERATE(false, true)});
   append({"e1", "e2"});

@@ -25,7 +25,8 @@ std::vector<Event> take_all(IEventRepository& store, const ClaimRequest& request
   return all;
 }
 
-TEST_CASE_METHOD(Contract, "a claim takes all of its partitions and nothing else, though others lag far in front",
+TEST_CASE_METHOD(Contract,
+                 "a claim takes only events of its partitions, even if other partitions have a backlog far in front",
                  "[large]") {
   ClaimRequest request = GENERATE(claim_request(50), ordered_request(50));
   CHECK(Partitions::hash_of("123456789") == 0xCBF43926);  // the check value of CRC-32
@@ -109,7 +110,8 @@ TEST_CASE("no partition has two holders, whenever relays renew, stall and leave"
   });
 }
 
-TEST_CASE_METHOD(Contract, "after a restart the first ordered claim is past what is blocked, and nothing is overlooked",
+TEST_CASE_METHOD(Contract,
+                 "after a restart, the first ordered claim skips a long blocked aggregate, and no event is missed",
                  "[large]") {
   append(make_event("head", "blocked"));
   REQUIRE(reject(claim_one("head")) == SettleStatus::applied);

@@ -77,7 +77,8 @@ class PassedOverUnpolled : InVirtualTime, public PassedOver {
   }
 };
 
-TEST_CASE_METHOD(PassedOver, "a full scan finds at once what was freed among the passed events", "[claim][large]") {
+TEST_CASE_METHOD(PassedOver, "a full scan finds at once an event that was unblocked after claims had skipped it",
+                 "[claim][large]") {
   pass_over();
   (void)look();
   free_follower();
@@ -86,7 +87,8 @@ TEST_CASE_METHOD(PassedOver, "a full scan finds at once what was freed among the
   CHECK(taken == Numbers{"follower"});
 }
 
-TEST_CASE_METHOD(PassedOver, "a clock that is set back does not lengthen the rest between sweeps", "[claim][clock]") {
+TEST_CASE_METHOD(PassedOver, "setting the clock back does not delay the rescan for unblocked events",
+                 "[claim][clock]") {
   pass_over();
   (void)look();
   free_follower();
@@ -95,7 +97,8 @@ TEST_CASE_METHOD(PassedOver, "a clock that is set back does not lengthen the res
   CHECK(taken == Numbers{"follower"});
 }
 
-TEST_CASE_METHOD(PassedOverUnpolled, "a store that puts off a sweep says until when", "[claim][large][local]") {
+TEST_CASE_METHOD(PassedOverUnpolled, "a store that postpones the rescan for unblocked events says when to claim again",
+                 "[claim][large][local]") {
   pass_over();
   (void)look();
   free_follower();
@@ -103,7 +106,8 @@ TEST_CASE_METHOD(PassedOverUnpolled, "a store that puts off a sweep says until w
   CHECK(taken == Numbers{"follower"});
 }
 
-TEST_CASE_METHOD(PassedOverUnpolled, "what is freed behind a walk that is under way is not slept on",
+TEST_CASE_METHOD(PassedOverUnpolled,
+                 "an event that is unblocked in the middle of a scan is claimed before the relay goes idle",
                  "[claim][large][local]") {
   const bool is_delayed = GENERATE(false, true);
   pass_over(is_delayed ? std::optional(now()) : std::nullopt);
@@ -115,7 +119,9 @@ TEST_CASE_METHOD(PassedOverUnpolled, "what is freed behind a walk that is under 
   CHECK(taken == Numbers{"follower"});
 }
 
-TEST_CASE_METHOD(PassedOverUnpolled, "the event for an endpoint's probe is not slept on", "[claim][large][local]") {
+TEST_CASE_METHOD(PassedOverUnpolled,
+                 "a skipped event is claimed before the relay goes idle once its endpoint may be probed",
+                 "[claim][large][local]") {
   pass_over();
   request.ordering = Ordering::none;
   const auto allow = [&](std::size_t most) {

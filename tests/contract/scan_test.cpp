@@ -32,7 +32,8 @@ class Scanning : public Contract {
   }
 };
 
-TEST_CASE_METHOD(Scanning, "a scan shows what a query lists, and ids narrow both and a change") {
+TEST_CASE_METHOD(Scanning,
+                 "scan and query return the same events, and a list of ids restricts scan, query, retry and cancel") {
   EventFilter unfinished;
   unfinished.statuses = {Status::pending, Status::in_progress, Status::failed, Status::cancelled};
   EventFilter chosen;

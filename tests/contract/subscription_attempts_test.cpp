@@ -42,7 +42,8 @@ class WithAttempts : public Subscribed {
   }
 };
 
-TEST_CASE_METHOD(WithAttempts, "a history has each kind of attempt, in order whatever the clock does") {
+TEST_CASE_METHOD(WithAttempts,
+                 "a subscription's history lists each kind of attempt in order, even if the clock is set back") {
   subscribe(subscription_named("one"));
   append({"e1"});
   REQUIRE(crash_with_a_batch() == 1);
@@ -70,7 +71,8 @@ TEST_CASE_METHOD(WithAttempts, "a history has each kind of attempt, in order wha
   CHECK(history.at(4).http_status() == 201);
 }
 
-TEST_CASE_METHOD(WithAttempts, "each event of a batch has its own answer, and one that was held back has none") {
+TEST_CASE_METHOD(WithAttempts,
+                 "the history records each event's own answer in a batch, and nothing for an event that was not sent") {
   subscribe(subscription_named("one"));
   subscribe(subscription_named("two"));
   std::string long_answer = "x";
@@ -104,7 +106,7 @@ TEST_CASE_METHOD(WithAttempts, "a history stays within its pages, and successes 
   CHECK(pages_of(id).empty());
 }
 
-TEST_CASE_METHOD(WithAttempts, "a purge forgets the attempts before its time, and no others") {
+TEST_CASE_METHOD(WithAttempts, "a purge removes only the attempts that are older than its cut-off time") {
   subscribe(subscription_named("one"));
   answer_at_length("one");
   append_many("old", 1, 10);

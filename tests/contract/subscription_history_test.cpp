@@ -214,7 +214,7 @@ class SubscriptionHistory {
 
 constexpr int kActionsOfAHistory = 400;
 
-TEST_CASE("subscriptions get all they are owed, in order and not twice without cause, in histories with faults",
+TEST_CASE("in random histories with faults, subscriptions get all their events in order, without stray duplicates",
           "[large]") {
   const std::uint64_t first = test_seed();
   for (const StoreKind& kind : store_kinds()) {

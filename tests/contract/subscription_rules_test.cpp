@@ -69,7 +69,7 @@ TEST_CASE_METHOD(Subscribed, "a delivery that is cancelled while it succeeds is 
   CHECK(stats_of("one").cancelled + stats_of("one").delivered == 1);
 }
 
-TEST_CASE_METHOD(Subscribed, "an event that kills its relays is dead in the end, and takes no other with it") {
+TEST_CASE_METHOD(Subscribed, "an event that crashes every relay ends up dead, and the other events are delivered") {
   Subscription one = subscription_named("one");
   one.attempts = 3;
   subscribe(one);
@@ -105,7 +105,8 @@ TEST_CASE_METHOD(Subscribed, "a subscription's lease lasts its own length, which
   CHECK(drain().claimed == 1);
 }
 
-TEST_CASE_METHOD(Subscribed, "a clock that is set back during a delivery, or after a retry by hand, holds nothing up") {
+TEST_CASE_METHOD(Subscribed,
+                 "setting the clock back during a delivery or after a manual retry does not stall a subscription") {
   subscribe(subscription_named("one"));
   append({"e1"});
   const bool by_hand = GENERATE(false, true);
@@ -141,7 +142,8 @@ TEST_CASE_METHOD(Subscribed, "a clock that is set back holds no retry up, also w
   CHECK(subscribers["one"].taken == Numbers{"e2", "e1"});
 }
 
-TEST_CASE_METHOD(Subscribed, "a clock that is set forward expires nothing, and the age counts from then") {
+TEST_CASE_METHOD(Subscribed,
+                 "setting the clock forward expires no delivery, and max_age then counts from the new time") {
   const Timestamp right = now();
   subscribe(with_max_age(24h));
   pause("one", true);
@@ -203,7 +205,8 @@ TEST_CASE_METHOD(Subscribed, "a batch begins no further event once its subscript
   CHECK(subscribers["one"].offered == (change == "remove" ? Numbers{"e1"} : Numbers{"e1", "e2", "e3"}));
 }
 
-TEST_CASE_METHOD(Subscribed, "a configuration takes a stored subscription's name only for the same destination") {
+TEST_CASE_METHOD(Subscribed,
+                 "a configuration file may reuse a stored subscription's name only with the same destination") {
   subscribe(subscription_named("one"));
   Subscription own = subscription_named("one");
   own.to = "test:elsewhere";
@@ -215,7 +218,8 @@ TEST_CASE_METHOD(Subscribed, "a configuration takes a stored subscription's name
   CHECK(subscriptions().all().at(0).configured);
 }
 
-TEST_CASE_METHOD(Subscribed, "the start of a subscription is no filter for the events that come after it") {
+TEST_CASE_METHOD(Subscribed,
+                 "a subscription gets every event written after it was added, even with an earlier create_time") {
   NewEvent event = make_event("east of UTC, and old");
   event.create_time = now() + 8h;
   append(event);

@@ -7,7 +7,7 @@
 namespace waybill::test {
 namespace {
 
-TEST_CASE_METHOD(Subscribed, "a subscription is kept as it was given, and its name is taken") {
+TEST_CASE_METHOD(Subscribed, "a subscription is read back as it was added, and its name can't be used twice") {
   CHECK_FALSE(subscriptions().any());
   CHECK(subscriptions().stats().empty());
   CHECK_FALSE(subscriptions().remove("billing"));
@@ -40,7 +40,7 @@ TEST_CASE_METHOD(Subscribed, "a subscription is kept as it was given, and its na
   CHECK_THROWS_AS(subscriptions().replay("billing", {}), StorageError);
 }
 
-TEST_CASE_METHOD(Subscribed, "each subscription gets what it wants once, whatever routes do") {
+TEST_CASE_METHOD(Subscribed, "each subscription gets its matching events once, independently of routes") {
   subscribe(subscription_named("all"));
   subscribe(subscription_named("users", {"user.*"}));
   Subscription large = subscription_named("large");
@@ -235,7 +235,7 @@ TEST_CASE_METHOD(Subscribed, "after a crash, only the aggregates that the relay 
   CHECK(subscribers["one"].offered == Numbers{"f1", "f2", "t1", "t2"});
 }
 
-TEST_CASE_METHOD(Subscribed, "a store's calls for many subscriptions do what those for each of them would") {
+TEST_CASE_METHOD(Subscribed, "a store's bulk calls for many subscriptions give the same results as single calls") {
   using Tables = ISubscriptionTables;
   constexpr Tables::Id kMany = 70;  // One statement takes 64.
   subscribe(subscription_named("first"));
@@ -292,7 +292,8 @@ TEST_CASE_METHOD(Subscribed, "a store's calls for many subscriptions do what tho
   });
 }
 
-TEST_CASE_METHOD(Subscribed, "no relay takes another's deliveries, and one that lost its lease changes nothing") {
+TEST_CASE_METHOD(Subscribed,
+                 "a relay can't take deliveries that another has leased, and is fenced once its own lease is lost") {
   subscribe(subscription_named("one"));
   append({"e1"});
   const auto elsewhere = database->open();
@@ -397,7 +398,7 @@ TEST_CASE_METHOD(SubscribedAndArchiving, "an event is archived when all subscrip
   CHECK(marked == std::vector{get("owed").id});
 }
 
-TEST_CASE_METHOD(Subscribed, "a subscription that was spoilt by hand is paused, loses nothing and holds up no other") {
+TEST_CASE_METHOD(Subscribed, "a subscription with a corrupt definition is paused, loses no event and blocks no other") {
   subscribe(subscription_named("spoilt"));
   ISubscriptionTables& tables = *store->subscription_tables();
   const char* definition = GENERATE("{", R"({"to": "test:", "rate": "fast"})");

@@ -40,7 +40,7 @@ auto figures_of(const Stats& stats, const Backlog& backlog, const std::vector<Ch
 
 }  // namespace
 
-TEST_CASE_METHOD(Viewing, "one count gives what the three separate counts give") {
+TEST_CASE_METHOD(Viewing, "count_all() agrees with stats(), backlog() and backlog_by_channel()") {
   const auto is_alike = [&] {
     const EventCounts all = store->count_all();
     return figures_of(all.stats, all.backlog, all.by_channel) ==
@@ -56,18 +56,19 @@ TEST_CASE_METHOD(Viewing, "one count gives what the three separate counts give")
   CHECK(is_alike());
 }
 
-TEST_CASE_METHOD(Viewing, "the sample has the backlog in the order of its ids, without dead events") {
+TEST_CASE_METHOD(Viewing, "the backlog sample is ordered by id and has no dead events") {
   add_one_of_each();
   CHECK(numbers_of(store->sample_backlog(100)) == Numbers{"failed", "in_progress", "scheduled1", "new1", "new2"});
 }
 
-TEST_CASE_METHOD(Viewing, "no number of scheduled events hides one that is due from the sample") {
+TEST_CASE_METHOD(Viewing, "the backlog sample includes a due event however many scheduled events precede it") {
   append_many("late", 1, 5, now() + 2h);
   append_many("new", 1, 1);
   CHECK(numbers_of(store->sample_backlog(1)) == Numbers{"late1", "new1"});
 }
 
-TEST_CASE_METHOD(ViewingOutbox, "the sample has the first of the new events, and the scheduled one that is due first") {
+TEST_CASE_METHOD(ViewingOutbox,
+                 "the backlog sample has the oldest new event and the scheduled event that is due first") {
   append_many("late", 1, 5, now() + 2h);
   append_many("soon", 1, 1, now() + 1h);
   append_many("new", 1, 3);
@@ -133,7 +134,8 @@ TEST_CASE_METHOD(ViewingOutbox, "a finished event goes out again only on request
   CHECK(daily[Status::cancelled] == (status == Status::succeeded ? 0U : 1U));
 }
 
-TEST_CASE_METHOD(ViewingOutbox, "a search without statuses sends the scheduled events, or again the delivered ones") {
+TEST_CASE_METHOD(ViewingOutbox,
+                 "send without a status filter takes the scheduled events, or with again the delivered ones") {
   add_one_of_each();
   CHECK(send_events(*store, {.dry_run = true}).changed == 1);
   CHECK(send_events(*store, {}).changed == 1);

@@ -63,7 +63,7 @@ class WritingOnce : public Contract {
 };
 
 TEST_CASE_METHOD(WritingOnce,
-                 "a row is untouched while it is delivered, and then is as a claim and a success leave it") {
+                 "write-once: a row is not updated until its event is delivered, and then looks like any success") {
   start_busy();
   append({"e"});
   const Event before = get("e");
@@ -82,7 +82,7 @@ TEST_CASE_METHOD(WritingOnce,
   CHECK(test::succeed(*worker, taken[0]) == SettleStatus::fenced);
 }
 
-TEST_CASE_METHOD(WritingOnce, "long runs of ids are finished without the rows that lie between them") {
+TEST_CASE_METHOD(WritingOnce, "write-once: marking a range of ids as delivered skips the scheduled events within it") {
   start_busy(1000);
   append_many("a", 1, 100);
   append_many("later", 1, 1, now() + 1h);
@@ -95,7 +95,7 @@ TEST_CASE_METHOD(WritingOnce, "long runs of ids are finished without the rows th
   for (const char* number : {"later1", "later2", "later3"}) CHECK(status_of(number) == Status::pending);
 }
 
-TEST_CASE_METHOD(WritingOnce, "a claim of listed ids leaves a row untouched that is not the one meant") {
+TEST_CASE_METHOD(WritingOnce, "a claim of listed ids does not touch a row whose id now belongs to another event") {
   append({"meant", "other"});
   const Event other = get("other");
   const ClaimRestriction restriction{.scope = ClaimRestriction::Scope::listed,
@@ -107,7 +107,8 @@ TEST_CASE_METHOD(WritingOnce, "a claim of listed ids leaves a row untouched that
   CHECK(get("other") == other);
 }
 
-TEST_CASE_METHOD(WritingOnce, "rare events are claimed as usual, and take no lease") {
+TEST_CASE_METHOD(WritingOnce,
+                 "write-once: under light traffic events are claimed normally, and no partition is leased") {
   worker = start("a", 100);
   for (const char* number : {"e1", "e2", "e3"}) {
     append({number});
@@ -120,7 +121,7 @@ TEST_CASE_METHOD(WritingOnce, "rare events are claimed as usual, and take no lea
 }
 
 TEST_CASE_METHOD(WritingOnce,
-                 "without a claim a failure counts an attempt and holds up its aggregate, a release nothing") {
+                 "write-once: a failure counts an attempt and blocks its aggregate, and a release does neither") {
   start_busy();
   for (const char* number : {"x1", "x2"}) append(make_event(number, "x"));
   append({"other"});
@@ -139,7 +140,7 @@ TEST_CASE_METHOD(WritingOnce,
   CHECK(deliver_all(*worker, ordered_request()) == Numbers{"x1", "x2"});
 }
 
-TEST_CASE_METHOD(WritingOnce, "a burst runs ahead of its rows up to the limit, and the rows follow") {
+TEST_CASE_METHOD(WritingOnce, "write-once: in a burst, row updates lag behind deliveries by no more than the limit") {
   start_busy(250);
   append_many("e", 1, 650);
   std::uint64_t most = 0;
@@ -158,7 +159,7 @@ TEST_CASE_METHOD(WritingOnce, "a burst runs ahead of its rows up to the limit, a
   CHECK(count_unwritten(*store).events == 0);
 }
 
-TEST_CASE_METHOD(WritingOnce, "a record keeps a crash from repeating its events, and the next batch is claimed") {
+TEST_CASE_METHOD(WritingOnce, "write-once: deliveries that were recorded before a crash are not repeated") {
   record_two();
   const Timestamp delivered = now();
   CHECK(recorded_delivery(*store, get("e2")) == delivered);
@@ -176,7 +177,7 @@ TEST_CASE_METHOD(WritingOnce, "a record keeps a crash from repeating its events,
   CHECK(count_unwritten(*store).events == 0);
 }
 
-TEST_CASE_METHOD(WritingOnce, "a record that is damaged, or that names other events, loses none") {
+TEST_CASE_METHOD(WritingOnce, "write-once: a damaged or mismatched delivery record loses no event") {
   record_two();
   const std::string name = store->write_once_table()->note_names("delivered ").at(0);
   const std::string text = *store->note(name);
@@ -190,7 +191,8 @@ TEST_CASE_METHOD(WritingOnce, "a record that is damaged, or that names other eve
   CHECK(count_unwritten(*store).events == 0);
 }
 
-TEST_CASE_METHOD(WritingOnce, "cancel spares the events of a record, but not those under way") {
+TEST_CASE_METHOD(WritingOnce,
+                 "write-once: cancel skips events that are recorded as delivered, but not those in flight") {
   record_two();
   const std::vector<Event> taken = take();
   CHECK(store->cancel({}, "not wanted", 10) == 1);
@@ -200,7 +202,7 @@ TEST_CASE_METHOD(WritingOnce, "cancel spares the events of a record, but not tho
   CHECK(status_of("e3") == Status::cancelled);
 }
 
-TEST_CASE_METHOD(WritingOnce, "a relay that has lost its partitions changes nothing") {
+TEST_CASE_METHOD(WritingOnce, "write-once: a relay that has lost its partitions is fenced and changes no row") {
   start_busy(GENERATE(0U, 100U));
   append_many("e", 1, 3);
   const std::vector<Event> stale = take(claim_request(3));
@@ -220,7 +222,7 @@ TEST_CASE_METHOD(WritingOnce, "a relay that has lost its partitions changes noth
   CHECK(count_unwritten(*store).events == 0);
 }
 
-TEST_CASE_METHOD(WritingOnce, "a partition changes hands only when its events are settled") {
+TEST_CASE_METHOD(WritingOnce, "write-once: a partition moves to another relay only after its events are acknowledged") {
   start_busy(1000);
   append_many("e", 1, 200);
   const std::vector<Event> under_way = take(claim_request(200));
@@ -241,7 +243,7 @@ TEST_CASE_METHOD(WritingOnce, "a partition changes hands only when its events ar
   CHECK(deliver_all(*other, claim_request()).size() == 100 - first);
 }
 
-TEST_CASE_METHOD(WritingOnce, "usual claims get past more blocked events than a choice passes over") {
+TEST_CASE_METHOD(WritingOnce, "write-once: a large blocked aggregate does not keep other events from being delivered") {
   start_busy(100);
   std::vector<NewEvent> events = make_events("blocked", 101);
   for (NewEvent& event : events) {
@@ -254,7 +256,7 @@ TEST_CASE_METHOD(WritingOnce, "usual claims get past more blocked events than a 
   CHECK(deliver_all(*worker, ordered_request()) == Numbers{"free"});
 }
 
-TEST_CASE_METHOD(WritingOnce, "a replay ends before what is delivered and not written") {
+TEST_CASE_METHOD(WritingOnce, "write-once: a replay stops before delivered events whose rows are not updated yet") {
   record_two();
   const PublishedRequest request{.owner = "relay-a"};
   CHECK(worker->published(request).in_progress == Position{now(), get("e1").id});
@@ -269,7 +271,8 @@ TEST_CASE_METHOD(WritingOnce, "a replay ends before what is delivered and not wr
   CHECK(worker->published(request).seen == position_of(taken[0]));
 }
 
-TEST_CASE_METHOD(WritingOnce, "with purge the one write removes the row, and all counts still add up") {
+TEST_CASE_METHOD(WritingOnce,
+                 "write-once: with purge, a delivered row is deleted instead of updated, and all counts add up") {
   start_busy(GENERATE(0U, 1000U), true);
   append_many("e", 1, 150);
   if (GENERATE(false, true)) (void)store->rollup(10);
@@ -296,7 +299,8 @@ TEST_CASE_METHOD(SubscribedOnce, "subscriptions get the events that a write-once
   CHECK(subscribers["s"].taken == Numbers{"e1", "e2", "e3"});
 }
 
-TEST_CASE_METHOD(WritingOnce, "events of several claims that are recorded together keep their positions") {
+TEST_CASE_METHOD(WritingOnce,
+                 "write-once: events of several batches that are recorded together keep their replay positions") {
   start_busy(100);
   append_many("e", 1, 3);
   std::vector<Event> taken = take(claim_request(1));
@@ -308,7 +312,8 @@ TEST_CASE_METHOD(WritingOnce, "events of several claims that are recorded togeth
   for (const Event& event : taken) CHECK(position_of(get(event.event_no)) == position_of(event));
 }
 
-TEST_CASE_METHOD(WritingOnce, "a relay claims the events that it holds for long, and notes those that are cancelled") {
+TEST_CASE_METHOD(WritingOnce,
+                 "write-once: a slow delivery gets a normal claim, and a cancel during it is marked as too late") {
   start_busy();
   append_many("e", 1, 2);
   const std::vector<Event> taken = take();
@@ -323,7 +328,7 @@ TEST_CASE_METHOD(WritingOnce, "a relay claims the events that it holds for long,
   CHECK(get("e1").publish_status == Status::succeeded);
 }
 
-TEST_CASE_METHOD(WritingOnce, "whatever two workers do, each event is delivered once and in order") {
+TEST_CASE_METHOD(WritingOnce, "write-once: two workers deliver each event once and in order, in any interleaving") {
   int round = 0;
   const auto property = [&] {
     const std::string prefix = "r" + std::to_string(++round) + '-';

@@ -28,7 +28,7 @@ TEST_CASE("a time with any character missing, wrong or too many is refused") {
   CHECK_FALSE(parse_time(time + "0"));
 }
 
-TEST_CASE("an escape or a character is not completed by what follows the text") {
+TEST_CASE("a truncated percent escape or UTF-8 character is refused without reading past the end") {
   CHECK_FALSE(percent_decode(std::string_view("%41").substr(0, 2)));
   CHECK_FALSE(percent_decode("%G1"));
   CHECK_FALSE(utf8_length(std::string_view("é").substr(0, 1)));
@@ -58,7 +58,7 @@ TEST_CASE("text that is not JSON equals nothing, and has no members or elements"
   }
 }
 
-TEST_CASE("a repeated event is the same although only the grammar can read its JSON") {
+TEST_CASE("a repeated event is a duplicate even if its JSON has a huge number or a lone surrogate") {
   EventContent first;
   first.event_payload = R"([1e999, "\ud83d"])";
   first.event_headers = "written by another program";
@@ -74,7 +74,7 @@ TEST_CASE("a payload with a content type but no bytes is ordinary JSON") {
   CHECK_FALSE(binary_body(R"({"waybill:datacontenttype":"a/b","other":"QQ=="})"));
 }
 
-TEST_CASE("a refused option is told only the bounds that it has") {
+TEST_CASE("the error for an out-of-range option names only the bounds that the option has") {
   static constexpr std::array<OptionSpec, 2> kBounded{
       {{"least", OptionType::integer, "1", "", "1.."}, {"any", OptionType::integer, "1", ""}}};
   CHECK_THROWS_WITH((Options{Url::parse("test:?least=0"), kBounded}), Catch::EndsWith("a whole number from 1"));

@@ -18,7 +18,7 @@ bool agrees_with_plain_loops(const std::string& text) {
 
 }  // namespace
 
-TEST_CASE("a scan of eight bytes at a time judges each byte at each place as a plain loop does") {
+TEST_CASE("the word-at-a-time text scan agrees with a plain loop for every byte at every offset") {
   CHECK(agrees_with_plain_loops(""));
   for (std::size_t size = 1; size <= 25; ++size)
     for (std::size_t at = 0; at < size; ++at)
@@ -29,7 +29,7 @@ TEST_CASE("a scan of eight bytes at a time judges each byte at each place as a p
       }
 }
 
-TEST_CASE("neighbouring bytes do not disturb each other in a scan") {
+TEST_CASE("the word-at-a-time text scan agrees with a plain loop on random mixes of special bytes") {
   check_property(
       "any bytes near the bounds",
       [] {

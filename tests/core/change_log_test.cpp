@@ -5,7 +5,7 @@
 
 namespace waybill::test {
 
-TEST_CASE("a log's row says the same as fields and as an event") {
+TEST_CASE("an event from a database's log survives conversion to a row and back") {
   check_property("to_log_event(to_log_row(read)) == read", [] {
     LogEvent read{any_event(), *any_text(1, 20), *any_text(0, 2), *any_text(0, 2), true, true};
     read.event.id.reset();  // The store gives it.
@@ -18,14 +18,14 @@ TEST_CASE("a log's row says the same as fields and as an event") {
   });
 }
 
-TEST_CASE("a log's row without a version or a retry count has the event's defaults, and says so") {
+TEST_CASE("a log row without a version or a retry limit gets the defaults, and is flagged as lacking them") {
   const LogEvent read = to_log_event(to_log_row({}));
   CHECK(read.event == NewEvent{});
   CHECK_FALSE(read.has_version);
   CHECK_FALSE(read.has_max_retry_count);
 }
 
-TEST_CASE("a number or a time of a log's row that can't be read is a flaw") {
+TEST_CASE("an unreadable number or time in a log row is reported with its field name") {
   const std::string name = GENERATE("event_version", "max_retry_count", "create_time", "next_retry_time");
   CHECK(to_log_event({.fields = {{name, "soon"}}}).flaw == name + " can't be read: 'soon'");
   CHECK(to_log_event({.fields = {{LogRow::kFlaw, "its own"}, {name, "soon"}}}).flaw == "its own");

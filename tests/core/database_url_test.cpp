@@ -40,7 +40,7 @@ void check_store_urls(const std::vector<std::pair<std::string, std::string>>& fo
   }
 }
 
-TEST_CASE("a JDBC URL loses its wrappers and its tuning, and keeps what chooses the data") {
+TEST_CASE("a JDBC URL is converted without its wrappers and tuning options, and keeps its schema") {
   check_store_urls(
       {{"jdbc:postgresql://db:32768/test?loggerLevel=OFF&autosave=always&readOnly=false", "postgresql://db:32768/test"},
        {"jdbc:postgresql:shop?password=a%40b/c", "postgresql://:a%40b%2Fc@localhost/shop"},
@@ -55,7 +55,7 @@ TEST_CASE("a JDBC URL loses its wrappers and its tuning, and keeps what chooses 
   CHECK_THROWS_AS(Url::parse("jdbc:mysql://address=(host=db)(sslMode=REQUIRED)/shop"), ConfigError);
 }
 
-TEST_CASE("a driver's option of security is translated, or stays to be refused") {
+TEST_CASE("a driver's security option is translated or kept in the URL, but never silently dropped") {
   check_store_urls(
       {{"jdbc:mariadb://db/shop?useSsl=true", "mariadb://db/shop?tls=verify"},
        {"jdbc:mysql://db/shop?permitMysqlScheme&useSsl=true", "mysql://db/shop?tls=verify"},
@@ -94,7 +94,7 @@ TEST_CASE("a driver's address of SQLite names the same file") {
     CHECK_THROWS_WITH(Url::parse(detail::as_store_url(text)), Catch::Contains("keep it in a file"));
 }
 
-TEST_CASE("what may not be a driver's, or can't be followed, stays in a URL") {
+TEST_CASE("a URL that is not clearly a driver's, or can't be translated, is left unchanged") {
   for (const std::string text :
        {"mysql+mine://db/shop?charset=x", "nats://broker/?password=p&ssl=true", "mysql://db/shop?tls_ca=ca.pem",
         "mysql://db/shop?sslMode=odd", "postgres://db/shop?sslidentity=me.p12", "mysql://user:1/x?pool=@db/shop",

@@ -47,7 +47,7 @@ struct ModelledBreaker {
   }
 };
 
-TEST_CASE("a destination's condition follows from the failures since its last delivery") {
+TEST_CASE("a circuit breaker's state matches a model after any sequence of outcomes") {
   check_property("as the model", [] {
     ModelledBreaker model;
     for (int step = 0; step < 100; ++step) {
@@ -57,7 +57,7 @@ TEST_CASE("a destination's condition follows from the failures since its last de
   });
 }
 
-TEST_CASE("after any history, also of the clock, a breaker names a time within its longest pause at which it opens") {
+TEST_CASE("a circuit breaker always allows a probe within its longest pause, even after clock changes") {
   check_property("opens in time", [] {
     ModelledBreaker model;
     for (int step = 0; step < 100; ++step) {
@@ -73,7 +73,7 @@ TEST_CASE("after any history, also of the clock, a breaker names a time within i
   });
 }
 
-TEST_CASE("pauses that the user has set double, whatever the store's rules say") {
+TEST_CASE("circuit breaker pauses that the user has configured double each time, whatever the store's rules") {
   Breaker usual;
   Breaker chosen(BreakerOptions::parse("1s,30s"));
   for (const Duration time : {0s, 1s, 3s, 10s})

@@ -29,13 +29,13 @@ void pass_through(Gate& gate, const Outcome& outcome) {
   (void)gate.report(pass, events_on({"a", "a", "a"}), std::vector(3, outcome), kNow);
 }
 
-TEST_CASE("a wish for no pause trips no breaker") {
+TEST_CASE("a Retry-After of zero does not trip the circuit breaker") {
   Breaker breaker;
   breaker.prolong(kNow, 0s);
   CHECK(breaker.state(kNow) == Breaker::State::closed);
 }
 
-TEST_CASE("a worker that was turned away during a pause does not keep the probe from the others") {
+TEST_CASE("a worker that was refused during a pause does not stop other workers from probing") {
   Gate gate;
   pass_through(gate, Outcome::unavailable("down"));
   const Gate::Pass refused = gate.admit(1, kNow);
@@ -43,7 +43,7 @@ TEST_CASE("a worker that was turned away during a pause does not keep the probe 
   CHECK(gate.admit(1, kNow + 1s).events() == 1);
 }
 
-TEST_CASE("events that were not attempted are no failed probe") {
+TEST_CASE("events that were not attempted do not count as a failed probe") {
   Gate gate;
   gate.set_probe_interval(1min);
   pass_through(gate, Outcome::not_attempted("no time"));
@@ -51,13 +51,13 @@ TEST_CASE("events that were not attempted are no failed probe") {
   CHECK(gate.admit(1, kNow).events() == 1);
 }
 
-TEST_CASE("an endpoint's own refusal shows that its destination is there") {
+TEST_CASE("an error from one endpoint counts as a sign that the destination as a whole is up") {
   Gate gate;
   pass_through(gate, of_its_topic(Outcome::retry("no such topic")));
   CHECK(gate.tally().successes == 1);
 }
 
-TEST_CASE("a failed event holds a gate only for its probe interval, and not after a try by hand") {
+TEST_CASE("a failed event delays the next send only by the probe interval, and not after a manual try") {
   Gate gate;
   pass_through(gate, Outcome::retry("no"));
   CHECK(gate.next_time(kNow - 1ms) == kNow - 1ms);  // Another worker has read the clock a moment earlier.
@@ -67,14 +67,14 @@ TEST_CASE("a failed event holds a gate only for its probe interval, and not afte
   CHECK(gate.next_time(kNow) == kNow);
 }
 
-TEST_CASE("a gate that is paused by hand names no time to wait for") {
+TEST_CASE("a destination that is paused by hand has no time for a next probe") {
   Gate gate;
   pass_through(gate, Outcome::unavailable("down"));
   gate.set_paused(true);
   CHECK(gate.next_time(kNow) == kNow);
 }
 
-TEST_CASE("the limits of one route's endpoints leave other routes alone, and keep a claim from taking all") {
+TEST_CASE("a paused endpoint restricts claims on its own route only") {
   const auto paused = std::make_shared<const EndpointLimits>(EndpointLimits{{.topic = true}, {{{"a", "", ""}, 0}}});
   const RouteFilter routes{{RoutePattern::parse("b")}, {RoutePattern{}, true, paused}};
   EndpointQuota quota(routes);
@@ -115,7 +115,7 @@ TEST_CASE_METHOD(PausedTopic, "a paused endpoint does not change since when its 
   CHECK(described(down).down_since == kNow - 1h);
 }
 
-TEST_CASE_METHOD(PausedTopic, "a worker that gives way to another's probe does not end that probe") {
+TEST_CASE_METHOD(PausedTopic, "a worker that hands back an event does not end another worker's probe of the endpoint") {
   const Timestamp later = kNow + 1s;
   REQUIRE(breakers.screen(events_on({"a"}), later).empty());
   Outcome held;

@@ -6,13 +6,13 @@ namespace waybill::test {
 
 using namespace std::chrono_literals;
 
-TEST_CASE("a relay slows down only with the rule, and not while events keep coming") {
+TEST_CASE("a relay polls more slowly only if the rule is set and no event has come for two seconds") {
   CHECK_FALSE(IdlePace{0s, 1h}.is_slow());
   CHECK_FALSE(IdlePace{1s, 1999ms}.is_slow());
   CHECK(IdlePace{1s, 2s}.is_slow());
 }
 
-TEST_CASE("an idle relay's looks grow apart gradually, and never beyond the rule") {
+TEST_CASE("an idle relay's polling interval grows gradually, up to the configured maximum") {
   const auto [quiet, look] = GENERATE(table<Duration, Duration>({{2s, 50ms}, {10s, 250ms}, {40s, 1s}, {1000h, 1s}}));
   CHECK(IdlePace{1s, quiet}.look() == look);
   CHECK(IdlePace{100ms, quiet}.look() == std::min<Duration>(look, 100ms));

@@ -23,7 +23,7 @@ Event event_of_shop() {
   return event;
 }
 
-TEST_CASE("attributes that have a place in the event leave it without headers") {
+TEST_CASE("CloudEvent attributes that map to an event's columns are not also stored as headers") {
   for (const char* members :
        {R"("waybillorigin":"north")", R"("waybillid":"7")", R"("aggregatetype":"ORDER","aggregateid":"7")"}) {
     CAPTURE(members);
@@ -41,7 +41,7 @@ TEST_CASE("an attribute without a name, and more attributes than any event holds
   CHECK_THROWS_WITH(parsed_with(members), Catch::Contains("more than 20000 attributes"));
 }
 
-TEST_CASE("a header goes as an attribute only if it has a value that the attribute may have") {
+TEST_CASE("a header is sent as a CloudEvent attribute only if its value is valid for that attribute") {
   struct Header {
     const char* json;
     const char* attribute;
@@ -60,13 +60,13 @@ TEST_CASE("a header goes as an attribute only if it has a value that the attribu
   }
 }
 
-TEST_CASE("a remark that is not UTF-8 is no receipt, and does not keep its event back") {
+TEST_CASE("a remark with invalid UTF-8 is ignored when an event is sent as a CloudEvent") {
   Event event = event_of_shop();
   event.remark = "waybill:origin=north id=\xFF";
   CHECK_FALSE(contains(to_cloudevent(event), "north"));
 }
 
-TEST_CASE("a trace id gives a traceparent only if it is one, or is the id of a trace") {
+TEST_CASE("trace_id becomes a traceparent header only if it is a valid traceparent or trace id") {
   const std::string trace(32, 'a');
   const std::string parent = "00-" + trace + "-000000000000001a-01";
   for (const auto& [id, expected] : {std::pair{parent, parent}, {trace, parent}, {"request-7", ""}}) {

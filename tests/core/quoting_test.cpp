@@ -22,7 +22,7 @@ std::string steering_character() {
   return nlohmann::json::parse(escaped.data()).get<std::string>();
 }
 
-TEST_CASE("a printable line is valid text that steers nothing") {
+TEST_CASE("text for a terminal is valid UTF-8 without control characters") {
   CHECK(printable_line("订单 é \xFF שלום") == "订单 é ? שלום");
   check_property("lines and shell words", [] {
     const std::string steering = steering_character();
@@ -113,7 +113,7 @@ TEST_CASE("only the secrets of a URL are hidden") {
   }
 }
 
-TEST_CASE("a list of whole URLs is a list of hosts with one login") {
+TEST_CASE("comma-separated URLs are read as one URL with several hosts, and must share one login") {
   CHECK(Url::parse("nats://T@a:1,nats://T@b,nats://[::1]:3/s?x=1") == Url::parse("nats://T@a:1,b,[::1]:3/s?x=1"));
   CHECK(Url::parse("nats://a,nats://b") == Url::parse("nats://a,b"));
   CHECK_THROWS_WITH(Url::parse("nats://QZ@a,nats://ZQ@b"),

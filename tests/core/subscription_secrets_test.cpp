@@ -9,7 +9,7 @@ std::string secret_of_digit(std::uint32_t digit) {
   return new_webhook_secret([digit] { return digit; });
 }
 
-TEST_CASE("a rotation lets two secrets sign, and a second one has to wait") {
+TEST_CASE("after a rotation the old and the new secret both sign, and a second rotation has to wait") {
   using Secrets = std::vector<std::string>;
   const Duration hour = std::chrono::hours{1};
   const Timestamp now{hour};

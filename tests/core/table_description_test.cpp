@@ -25,7 +25,7 @@ std::string verdict_on(const TableModel& model) {
   return "valid";
 }
 
-TEST_CASE("a name chooses the described table, a known one, a product's, or Waybill's own") {
+TEST_CASE("a table name selects the configured mapping, a known layout, or Waybill's own table") {
   const TableModel described = described_table();
   CHECK((chosen_table("", described) == described));
   CHECK((chosen_table("outbox", described) == *known_table("outbox")));
@@ -44,7 +44,7 @@ TEST_CASE("a table's description needs a payload, unless it names a product's la
   CHECK_THAT(verdict_on(model), Catch::Contains("is not one of biz_outbox_event"));
 }
 
-TEST_CASE("a constant that can't stand in a statement is refused with the cause") {
+TEST_CASE("a mapping's constant that is unsafe or invalid in SQL is refused with the cause") {
   struct Constant {
     const char* name;
     const char* value;
@@ -64,7 +64,7 @@ TEST_CASE("a constant that can't stand in a statement is refused with the cause"
   }
 }
 
-TEST_CASE("status values that Waybill can't go by are refused with the cause") {
+TEST_CASE("a mapping with missing or contradictory status values is refused with the cause") {
   TableModel model = described_table();
   model.columns["publish_status"] = "state";
   const auto verdict_with = [&](std::vector<std::string> pending, std::vector<std::string> succeeded) {

@@ -47,7 +47,7 @@ class Cross(unittest.TestCase):
         self.assertEqual([one["id"] for one in delivered], [one["event_no"] for one in self.events])
         self.assertTrue([one["data"] for one in delivered] == [one["event_payload"] for one in self.events])
 
-    def test_a_file_of_one_architecture_goes_on_in_the_other(self):
+    def test_a_store_file_written_on_one_architecture_works_on_another(self):
         for first, second, store in ((WAYBILL, NATIVE, "sqlite:a.db"), (NATIVE, WAYBILL, "sqlite:b.db?profile=device")):
             with self.subTest(first):
                 self.call([first], "init", store=store)
@@ -57,7 +57,7 @@ class Cross(unittest.TestCase):
                 self.assert_all(self.drain([second], store=store))
                 self.assertEqual(self.drain([first], store=store), [])
 
-    def test_a_subscriber_gets_all(self):
+    def test_a_zeromq_subscriber_receives_all_events(self):
         self.call([WAYBILL], "put", events=self.events)
         self.rig.relay("zmq+pub")
         self.assertEqual(self.rig.subscribe("zmq+pub", len(self.events)).wait(timeout=3 * PATIENCE), 0)
@@ -68,7 +68,7 @@ class Cross(unittest.TestCase):
         for path in (self.rig.folder, *self.rig.folder.iterdir()):
             os.utime(path, (moment, moment))
 
-    def test_clock_and_files_of_2039(self):
+    def test_delivery_works_when_the_clock_and_file_times_are_in_2039(self):
         self.touch_in_2039()
         put = self.call([*IN_2039, WAYBILL], "put", "--log-format", "json", events=self.events)
         self.assertEqual(json.loads(put.stderr.splitlines()[-1])["time"][:4], "2039")
@@ -77,7 +77,7 @@ class Cross(unittest.TestCase):
         self.assert_all(delivered)
         self.assertEqual({one["time"][:4] for one in delivered}, {"2039"})
 
-    def test_a_file_of_3_gb_gets_its_mark(self):
+    def test_a_file_of_3_gb_gets_its_high_water_mark(self):
         mark = self.rig.folder / "device.db-mark"
         mark.unlink(missing_ok=True)
         os.truncate(self.rig.folder / "device.db", 3 << 30)

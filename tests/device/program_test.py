@@ -12,7 +12,7 @@ from rig import LARGEST_PROGRAM, MB, PATIENCE, WAYBILL, Rig, eventually, idle_re
 
 class DeviceProgram(unittest.TestCase):
     @unittest.skipUnless(platform.machine() == "x86_64", "the limit is that of amd64")
-    def test_size(self):
+    def test_the_program_stays_within_its_size_limit(self):
         size = os.path.getsize(WAYBILL)
         print(f"{size:,} bytes", flush=True)
         self.assertLessEqual(size, LARGEST_PROGRAM, "see docs/contributing/devices.md")
@@ -32,7 +32,7 @@ class DeviceProgram(unittest.TestCase):
             (rig.folder / "device.db").write_text("no database " * 1000)
             self.assertIn("device.db", rig.waybill("list", status=1).stderr)
 
-    def test_without_memory_it_says_so_and_ends(self):
+    def test_running_out_of_memory_prints_a_message_and_exits_with_1(self):
         with Rig(data_limit_kb=16384) as rig:
             (rig.folder / "huge.toml").write_text("#" * 15 * MB)
             put = rig.limited("put", "--config", "huge.toml", stdin=subprocess.DEVNULL, stderr=subprocess.PIPE)

@@ -33,7 +33,7 @@ class SmallMachine(unittest.TestCase):
             relays = idle_relays(stack, ("stdout", "zmq+pub", "zmq+ack"))
             eventually(lambda: max(wake_ups(relays, 3)) < 0.9, seconds=20)
 
-    def test_a_relay_does_not_keep_looking_after_its_own_commit(self):
+    def test_a_relay_does_not_keep_polling_after_its_own_commit(self):
         with Rig(DEFAULTS) as rig:
             rig.fill(1, 256)
             relay = rig.relay("stdout")

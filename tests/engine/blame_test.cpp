@@ -58,7 +58,7 @@ class Blaming : public Subscribing {
   std::vector<std::size_t> sizes;
 };
 
-TEST_CASE_METHOD(Blaming, "an event that crashes its relays ends dead alone") {
+TEST_CASE_METHOD(Blaming, "an event that crashes every relay ends up dead, and all other events are delivered") {
   const std::int32_t attempts = GENERATE(2, 5);
   const bool has_two_routes = GENERATE(false, true);
   for (int at = 0; at < 40; ++at) {
@@ -83,7 +83,7 @@ TEST_CASE_METHOD(Blaming, "an event that crashes its relays ends dead alone") {
   CHECK(most_attempts_but("e10") == std::min(2, attempts - 1));
 }
 
-TEST_CASE_METHOD(Blaming, "a delivery that crashes the relays of its subscription ends dead alone") {
+TEST_CASE_METHOD(Blaming, "an event that crashes a subscription's relays ends up dead, and all others are delivered") {
   subscribe({.name = "a"});
   append_many(20);
   crash_at("orders10");
@@ -98,7 +98,7 @@ TEST_CASE_METHOD(Blaming, "a delivery that crashes the relays of its subscriptio
   CHECK(std::tuple(first_stats().delivered, first_stats().dead) == std::tuple(19U, 1U));
 }
 
-TEST_CASE_METHOD(Blaming, "one crash leaves batches as large as they were") {
+TEST_CASE_METHOD(Blaming, "a single relay crash does not reduce the batch size") {
   append_many(40);
   options.claim.owner = "crashed";
   REQUIRE(store->claim(options.claim).events.size() == 40);
@@ -107,7 +107,7 @@ TEST_CASE_METHOD(Blaming, "one crash leaves batches as large as they were") {
   CHECK(routes.step().delivered == 40);
 }
 
-TEST_CASE("while a suspect is delivered no other worker gets a pass, and a few claims later all do") {
+TEST_CASE("an event that may crash the relay is sent alone, and full batches resume a few claims later") {
   const Timestamp now = kEarliestSetClock;
   Gate gate;
   Gate::Pass first = gate.admit(100, now);
@@ -122,7 +122,7 @@ TEST_CASE("while a suspect is delivered no other worker gets a pass, and a few c
   CHECK(passes == std::vector<std::size_t>{1, 1, 1, 1, 100});
 }
 
-TEST_CASE("an outage that another worker finds beside a suspect lasts one pause") {
+TEST_CASE("an outage that is found while a possibly poison event is in flight lasts only one pause") {
   const Timestamp now = kEarliestSetClock;
   Gate gate;
   Gate::Pass suspect = gate.admit(1, now);
@@ -146,7 +146,8 @@ TEST_CASE_METHOD(Blaming, "an outage of hours costs no attempt, and the backlog 
   CHECK(most_attempts_but("") == 0);
 }
 
-TEST_CASE_METHOD(Blaming, "an event that a gateway refuses lets others pass, and is charged once they have") {
+TEST_CASE_METHOD(Blaming,
+                 "an event that gets a gateway error uses up an attempt only after another event has succeeded") {
   append({"bad"});
   refuse({"bad"}, {.topic = GENERATE(false, true)});
   Relay routes = make_relay();
@@ -160,7 +161,7 @@ TEST_CASE_METHOD(Blaming, "an event that a gateway refuses lets others pass, and
   CHECK(get("bad").retry_count == 1);
 }
 
-TEST_CASE_METHOD(Blaming, "two refused events that take turns as the probe let others pass") {
+TEST_CASE_METHOD(Blaming, "two events that always get HTTP 401 do not block a third by taking turns as the probe") {
   append({"bad", "worse", "good"});
   destination->answer = [](std::span<const Event> events) {
     Outcome outcome = events.front().event_no == "good" ? Outcome::delivered() : Outcome::unavailable("HTTP 401");
@@ -172,7 +173,8 @@ TEST_CASE_METHOD(Blaming, "two refused events that take turns as the probe let o
   CHECK(get("good").publish_status == Status::succeeded);
 }
 
-TEST_CASE_METHOD(Blaming, "an event whose refusal never counts is put off, and then costs the others nothing") {
+TEST_CASE_METHOD(Blaming,
+                 "an event that always gets HTTP 401 is postponed, uses up no attempt and delays no other event") {
   const EndpointFields endpoint{.topic = GENERATE(false, true)};
   bool refuses_all = false;
   int refusals = 0;
@@ -241,7 +243,7 @@ TEST_CASE("a destination is failing from the third different event that fails un
   CHECK(report({8}, {failed}) == first_failure);
 }
 
-TEST_CASE_METHOD(Blaming, "what one endpoint takes is no proof against an event that another refuses") {
+TEST_CASE_METHOD(Blaming, "a success at one endpoint does not make a failure at another endpoint count as an attempt") {
   append(make_event("bad", "orders"));
   refuse({"bad"}, {.topic = true});
   Relay routes = make_relay();
@@ -252,7 +254,7 @@ TEST_CASE_METHOD(Blaming, "what one endpoint takes is no proof against an event 
   CHECK(get("bad").retry_count == 0);
 }
 
-TEST_CASE_METHOD(Blaming, "an event that was in doubt is dead at its first rejection") {
+TEST_CASE_METHOD(Blaming, "an event that got HTTP 502 earlier is dead at its first HTTP 400") {
   bool has_passed = false;
   int rejections = 0;
   destination->answer = [&](std::span<const Event> events) {
@@ -274,7 +276,7 @@ TEST_CASE_METHOD(Blaming, "an event that was in doubt is dead at its first rejec
   CHECK(rejections == 1);
 }
 
-TEST_CASE_METHOD(Blaming, "an event steps back more and more rarely, since that is a write") {
+TEST_CASE_METHOD(Blaming, "an event that keeps failing as the probe is rescheduled ever more rarely, to save writes") {
   append({"e"});
   refuse({});
   Relay routes = make_relay();
@@ -284,7 +286,8 @@ TEST_CASE_METHOD(Blaming, "an event steps back more and more rarely, since that 
   CHECK(probes_before == std::vector<std::size_t>{3, 9, 27});
 }
 
-TEST_CASE_METHOD(Blaming, "a few bad events cost a good one a few probes each, however many workers take turns") {
+TEST_CASE_METHOD(Blaming,
+                 "a few poison events delay a good one by only a few probes each, with any number of workers") {
   options.probes_in_proportion = GENERATE(false, true);
   const int workers = GENERATE(1, 4);
   CAPTURE(options.probes_in_proportion, workers);
@@ -311,7 +314,7 @@ TEST_CASE_METHOD(Blaming, "a few bad events cost a good one a few probes each, h
   CHECK(destination->calls <= 3 * (4 * (options.probes_in_proportion ? 1U : 3U) + 1));
 }
 
-TEST_CASE_METHOD(Blaming, "a bad event is found in its batch although another store sends every probe") {
+TEST_CASE_METHOD(Blaming, "a poison event is isolated from its batch even if another store sends all the probes") {
   options.probes_in_proportion = GENERATE(false, true);
   destination->answer = [](std::span<const Event> events) {
     const bool has_bad =
@@ -348,7 +351,7 @@ TEST_CASE_METHOD(Blaming, "on a slow link batches stay at a size that passes, an
   CHECK(*std::max_element(sizes.begin(), sizes.end()) == 100);
 }
 
-TEST_CASE_METHOD(Blaming, "a refusal at once, and a slow failure that is the events' own, limit no batch") {
+TEST_CASE_METHOD(Blaming, "an immediate refusal or a slow rejection does not reduce the batch size") {
   append_many(100);
   const bool is_slow = GENERATE(false, true);
   destination->answer = [&](std::span<const Event> events) {

@@ -55,8 +55,7 @@ TEST_CASE_METHOD(ClaimCost, "300 refused events of one aggregate cost one claim 
   CHECK(destination->seen.size() <= 900);  // a transport may send all that it is given
 }
 
-TEST_CASE_METHOD(ClaimCost,
-                 "where each event must be recorded before the next goes, 300 cost two claims each at most") {
+TEST_CASE_METHOD(ClaimCost, "300 ordered events that are each cancelled when dead take at most two claims each") {
   options.claim.ordering = Ordering::aggregate;
   options.cancel_dead = {"*"};
   std::vector<Route> routes;
@@ -75,7 +74,8 @@ TEST_CASE_METHOD(ClaimCost,
   CHECK(largest == options.claim.limit);
 }
 
-TEST_CASE_METHOD(ClaimCost, "claims grow with the attempts, whatever fails, and order holds") {
+TEST_CASE_METHOD(ClaimCost,
+                 "under random failures, the number of claims stays proportional to the attempts, and order holds") {
   const std::uint64_t seed = test_seed() + GENERATE(range(0U, 40U));
   CAPTURE(seed);
   std::mt19937_64 random(seed);
@@ -111,7 +111,8 @@ TEST_CASE_METHOD(ClaimCost, "claims grow with the attempts, whatever fails, and 
   CHECK(claims <= attempts * 3 / 2 + options.claim.limit);
 }
 
-TEST_CASE_METHOD(ClaimCost, "nothing more of a batch is offered after an outage, a stop, or a tenth of the time") {
+TEST_CASE_METHOD(ClaimCost,
+                 "after a failure, the rest of a batch is not sent if there is an outage, a stop or too little time") {
   append_run(2);
   options.delivery_budget = 5s;
   const int reason = GENERATE(0, 1, 2);

@@ -64,7 +64,7 @@ class ManyEndpoints : public Engine {
   std::size_t appended{0};
 };
 
-TEST_CASE_METHOD(ManyEndpoints, "what one endpoint answers concerns no other") {
+TEST_CASE_METHOD(ManyEndpoints, "an error at one endpoint does not delay the events of other endpoints") {
   const std::uint64_t seed = test_seed() + GENERATE(range(0U, 24U));
   CAPTURE(seed);
   std::mt19937_64 random(seed);
@@ -94,7 +94,8 @@ TEST_CASE_METHOD(ManyEndpoints, "what one endpoint answers concerns no other") {
   CHECK(store->query(paid, {}).empty());
 }
 
-TEST_CASE_METHOD(ManyEndpoints, "a paused endpoint's backlog costs one claim a pause, and is shown") {
+TEST_CASE_METHOD(ManyEndpoints,
+                 "a paused endpoint is probed with one claim per pause, and is shown in the route's state") {
   answers["slow"] = Outcome::unavailable("429", 1min);
   append_for("slow", 300);
   append_for("good", 1);
@@ -117,7 +118,7 @@ TEST_CASE_METHOD(ManyEndpoints, "a paused endpoint's backlog costs one claim a p
   }
 }
 
-TEST_CASE_METHOD(ManyEndpoints, "a host that is silent at every address is not probed at each") {
+TEST_CASE_METHOD(ManyEndpoints, "a host whose endpoints all time out is probed as a whole, and not once per endpoint") {
   const int endpoints = GENERATE(5, 60);
   Outcome silent = silence();
   silent.in_doubt = GENERATE(false, true);
@@ -136,7 +137,7 @@ TEST_CASE_METHOD(ManyEndpoints, "a host that is silent at every address is not p
   CHECK(destination->delivered.size() == appended - 1);
 }
 
-TEST_CASE("of the workers that claimed a probe for an endpoint one sends it") {
+TEST_CASE("only one worker at a time probes a paused endpoint") {
   const Timestamp now{1000h};
   const std::vector<Event> events(1);
   std::vector outcomes{Outcome::unavailable("429")};
@@ -149,7 +150,8 @@ TEST_CASE("of the workers that claimed a probe for an endpoint one sends it") {
   CHECK(breakers.screen(events, now + 2min).empty());  // the first one hangs
 }
 
-TEST_CASE_METHOD(ManyEndpoints, "events of more endpoints than are remembered wait in the store") {
+TEST_CASE_METHOD(ManyEndpoints,
+                 "when too many endpoints are paused to track, events for a further one are rescheduled in the store") {
   answers["gone"] = Outcome::unavailable("410", 1h);
   answers["gone"].endpoint = fields;
   std::vector<Event> others(EndpointBreakers::kMost);
@@ -164,7 +166,8 @@ TEST_CASE_METHOD(ManyEndpoints, "events of more endpoints than are remembered wa
   CHECK(gate->state().endpoints_paused == EndpointBreakers::kMost);
 }
 
-TEST_CASE_METHOD(ManyEndpoints, "a store that knows nothing of endpoints is not asked for their events without end") {
+TEST_CASE_METHOD(ManyEndpoints,
+                 "a store that can't filter by endpoint does not make the relay spin on a paused endpoint's events") {
   class Unaware final : public ForwardingRepository {
    public:
     using ForwardingRepository::ForwardingRepository;
@@ -183,7 +186,8 @@ TEST_CASE_METHOD(ManyEndpoints, "a store that knows nothing of endpoints is not 
   CHECK(destination->delivered.size() == 1);
 }
 
-TEST_CASE_METHOD(ManyEndpoints, "a run of deaths at one endpoint is warned of, between deliveries to others") {
+TEST_CASE_METHOD(ManyEndpoints,
+                 "five dead events in a row at one endpoint log a warning, even if other endpoints succeed") {
   Relay relay = worker(*store);
   for (int round = 0; round < 20; ++round) {
     answers["wrong"] = round == 4 ? Outcome::delivered() : Outcome::rejected("400");

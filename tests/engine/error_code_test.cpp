@@ -41,7 +41,7 @@ class EachErrorCode : public Running {
   std::atomic<bool> armed{false};
 };
 
-TEST_CASE_METHOD(EachErrorCode, "a drain of routes outlasts the errors that may pass, and only those") {
+TEST_CASE_METHOD(EachErrorCode, "a drain of routes survives transient store errors, and ends on permanent ones") {
   INFO(to_string(code));
   append(1);
   options.drain = true;
@@ -52,7 +52,8 @@ TEST_CASE_METHOD(EachErrorCode, "a drain of routes outlasts the errors that may 
   CHECK(sink.size() == (passes ? 1 : 0));
 }
 
-TEST_CASE_METHOD(EachErrorCode, "a drain of subscriptions outlasts the errors that may pass, and only those") {
+TEST_CASE_METHOD(EachErrorCode,
+                 "a drain of subscriptions survives transient store errors, and ends on permanent ones") {
   INFO(to_string(code));
   REQUIRE(Subscriptions(*make_memory_repository(database)).add({.name = "a", .to = "test:"}));
   append(1);
@@ -103,7 +104,7 @@ class StopInTrouble : public EachErrorCode {
   std::atomic<int> failures{0};
 };
 
-TEST_CASE_METHOD(StopInTrouble, "a stop of subscriptions waits for the store only where that can help") {
+TEST_CASE_METHOD(StopInTrouble, "stopping a subscription runner waits out a store error only if it is transient") {
   INFO(to_string(code));
   settings.shutdown_deadline = 1h;
   SubscriptionRunner runner(store_that_fails(3), settings, telemetry);
@@ -116,7 +117,8 @@ TEST_CASE_METHOD(StopInTrouble, "a stop of subscriptions waits for the store onl
   CHECK(runner.total().delivered == (passes ? 1 : 0));
 }
 
-TEST_CASE_METHOD(StopInTrouble, "a stuck runner of subscriptions can be destroyed while its store stays away") {
+TEST_CASE_METHOD(StopInTrouble,
+                 "a subscription runner with a hanging delivery can be destroyed while its store is unavailable") {
   INFO(to_string(code));
   settings.shutdown_deadline = 10ms;
   {
@@ -142,7 +144,7 @@ class WithoutRoom final : public ForwardingRepository {
   }
 };
 
-TEST_CASE_METHOD(Running, "a janitor purges a store that is too full to note whose turn it is") {
+TEST_CASE_METHOD(Running, "maintenance purges a store that is too full to record which process does the maintenance") {
   append(100);
   WithoutRoom store(make_memory_repository(database));
   REQUIRE(store.cancel({}, "no", 100) == 100);

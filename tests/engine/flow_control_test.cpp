@@ -85,7 +85,7 @@ class Flowing {
   std::int64_t last_id{0};
 };
 
-TEST_CASE_METHOD(Flowing, "failures hold back retries from the sixteenth on, and never a new event") {
+TEST_CASE_METHOD(Flowing, "sixteen failures in a row throttle retries, but never new events") {
   send_new(1);
   send_new(15, Outcome::retry("HTTP 500"));
   CHECK(flow.most_retries(now, settings) == kUnlimited);
@@ -106,7 +106,8 @@ TEST_CASE_METHOD(Flowing, "failures hold back retries from the sixteenth on, and
   CHECK(flow.is_calm());
 }
 
-TEST_CASE_METHOD(Flowing, "a failure beside which another event has arrived says nothing of the endpoint") {
+TEST_CASE_METHOD(Flowing,
+                 "a failure does not count against the endpoint if another event succeeded while it was in flight") {
   const std::vector<Sent> all = fill_slots();
   end(all.back());
   now += 2s;
@@ -114,7 +115,7 @@ TEST_CASE_METHOD(Flowing, "a failure beside which another event has arrived says
   CHECK(flow.is_calm());
 }
 
-TEST_CASE_METHOD(Flowing, "a doubtful answer makes an endpoint down after a second without a delivery, or sixteen") {
+TEST_CASE_METHOD(Flowing, "ambiguous failures mark an endpoint down after a second without success, or after sixteen") {
   send_new(1);
   SECTION("a second") {
     send_new(1, doubtful(), 999ms);
@@ -132,7 +133,7 @@ TEST_CASE_METHOD(Flowing, "a doubtful answer makes an endpoint down after a seco
   CHECK_FALSE(flow.down_since());
 }
 
-TEST_CASE_METHOD(Flowing, "refusals in a row bring a pause, and after it a round that is larger") {
+TEST_CASE_METHOD(Flowing, "consecutive refusals pause an endpoint, and more events are tried after each pause") {
   std::vector<int> rounds(7);
   const Duration retry_after = GENERATE(0s, 45s);
   for (int& round : rounds) {
@@ -147,7 +148,7 @@ TEST_CASE_METHOD(Flowing, "refusals in a row bring a pause, and after it a round
 }
 
 TEST_CASE_METHOD(Flowing,
-                 "the Retry-After of an endpoint that is down holds until a try, and then for its event alone") {
+                 "Retry-After holds all retries until a success or a manual try, and after a success only its event") {
   const Event event = fresh();
   send(event, refusal(1h));
   const Timestamp end = now + 1h;
@@ -161,7 +162,8 @@ TEST_CASE_METHOD(Flowing,
   CHECK(flow.take_retry_after(event) == Timestamp{});
 }
 
-TEST_CASE_METHOD(Flowing, "without a preset, one refusal pauses an endpoint, unless it is known to be the event's") {
+TEST_CASE_METHOD(Flowing,
+                 "without a preset, one refusal pauses an endpoint, unless only that event keeps being refused") {
   settings.probing = {};
   const Event bad = fresh();
   const Sent earlier = begin(fresh());
@@ -182,7 +184,7 @@ TEST_CASE_METHOD(Flowing, "without a preset, one refusal pauses an endpoint, unl
   CHECK_FALSE(flow.down_since());
 }
 
-TEST_CASE_METHOD(Flowing, "a probe has an unreachable endpoint to itself, until it ends or has hung for a minute") {
+TEST_CASE_METHOD(Flowing, "an unreachable endpoint gets one probe at a time, unless that probe hangs for a minute") {
   const Sent earlier = begin(fresh());
   send_new(1, Outcome::unavailable("refused"));
   now += 1s;
@@ -195,7 +197,7 @@ TEST_CASE_METHOD(Flowing, "a probe has an unreachable endpoint to itself, until 
   CHECK(flow.most_events(now) == 1);
 }
 
-TEST_CASE_METHOD(Flowing, "an endpoint that no event probes any more ceases to be down") {
+TEST_CASE_METHOD(Flowing, "an endpoint is no longer reported as down once no events are left to probe it") {
   send_new(1, GENERATE(Outcome::unavailable("refused", 1min), refusal(1min)));
   const auto is_down_after = [&](Duration time) {
     flow.note_claim(now += time, settings);
@@ -208,7 +210,8 @@ TEST_CASE_METHOD(Flowing, "an endpoint that no event probes any more ceases to b
   CHECK_FALSE(is_down_after(1s));
 }
 
-TEST_CASE_METHOD(Flowing, "retries get a quarter of the slots, and two more for each that arrives") {
+TEST_CASE_METHOD(Flowing,
+                 "retries get a quarter of the concurrent requests, and two more for each retry that succeeds") {
   CHECK(flow.take_share_of_retries(16, 1) == 3);
   CHECK(flow.take_share_of_retries(2, 0) == 1);
   send_new(5);
@@ -217,7 +220,8 @@ TEST_CASE_METHOD(Flowing, "retries get a quarter of the slots, and two more for 
   CHECK(flow.take_share_of_retries(16, 9) == 0);
 }
 
-TEST_CASE_METHOD(Flowing, "an overload cuts the rate once for each round trip, and deliveries raise it again") {
+TEST_CASE_METHOD(Flowing,
+                 "an overloaded receiver lowers the send rate once per round trip, and successes raise it again") {
   send_new(500);
   const std::vector<Sent> all = fill_slots();
   end(all[0], overload());
@@ -239,7 +243,8 @@ TEST_CASE_METHOD(Flowing, "an overload cuts the rate once for each round trip, a
   CHECK(limits().empty());
 }
 
-TEST_CASE_METHOD(Flowing, "a rate does not fall far below what arrives, nor below one a second") {
+TEST_CASE_METHOD(Flowing,
+                 "the adaptive send rate stays near the rate of successes, and never falls below one a second") {
   const Duration takes = GENERATE(Duration{10ms}, Duration{900ms});
   for (int count = 0; count < 500; ++count) {
     send_new(1, Outcome::delivered(), takes);
@@ -248,7 +253,7 @@ TEST_CASE_METHOD(Flowing, "a rate does not fall far below what arrives, nor belo
   CHECK(rate() == (takes == 10ms ? 70 : 1));
 }
 
-TEST_CASE_METHOD(Flowing, "a long Retry-After, an outage and one event's repeated refusals are no limit of the rate") {
+TEST_CASE_METHOD(Flowing, "a long Retry-After, an outage or one event's repeated refusals do not lower the send rate") {
   send_new(10);
   send_new(1, overload(3s));
   CHECK(limits().empty());
@@ -264,7 +269,7 @@ TEST_CASE_METHOD(Flowing, "a long Retry-After, an outage and one event's repeate
   CHECK(limits().empty());
 }
 
-TEST_CASE_METHOD(Flowing, "an overload is no event's own while other refused events get through") {
+TEST_CASE_METHOD(Flowing, "an event is not blamed for overload answers while other refused events succeed on retry") {
   send_new(10);
   const Event unlucky = fresh();
   for (int count = 0; count < 3; ++count) {
@@ -276,7 +281,7 @@ TEST_CASE_METHOD(Flowing, "an overload is no event's own while other refused eve
   CHECK(flow.repeats_of(unlucky) == 0);
 }
 
-TEST_CASE_METHOD(Flowing, "requests that queue up cut the concurrency to less than was under way") {
+TEST_CASE_METHOD(Flowing, "concurrency is reduced when requests queue up at the receiver, and recovers afterwards") {
   const std::vector<Sent> all = fill_slots();
   for (const Sent& one : std::span(all).first(14)) {
     now += 700ms;
@@ -290,7 +295,8 @@ TEST_CASE_METHOD(Flowing, "requests that queue up cut the concurrency to less th
   CHECK(limits().empty());
 }
 
-TEST_CASE_METHOD(Flowing, "a timeout behind a slow delivery is a queue, but slow and hanging requests are none") {
+TEST_CASE_METHOD(Flowing,
+                 "a timeout after a slow success reduces concurrency, but uniformly slow or hanging requests do not") {
   send_new(1);
   const std::vector<Sent> all = fill_slots();
   now += 6s;
@@ -315,7 +321,7 @@ TEST_CASE_METHOD(Flowing, "a timeout behind a slow delivery is a queue, but slow
   CHECK(flow.concurrency() == expected);
 }
 
-TEST_CASE_METHOD(Flowing, "a queue shows although the receiver takes a burst in another order") {
+TEST_CASE_METHOD(Flowing, "queueing at the receiver is detected even if it answers a burst in reverse order") {
   const std::vector<Sent> all = fill_slots();
   for (std::size_t at = 15; at > 7; --at) {
     now += 700ms;
@@ -324,7 +330,7 @@ TEST_CASE_METHOD(Flowing, "a queue shows although the receiver takes a burst in 
   CHECK(flow.concurrency() == 6);
 }
 
-TEST_CASE_METHOD(Flowing, "a burst for an endpoint that is down begins slowly, for a second at most") {
+TEST_CASE_METHOD(Flowing, "a burst to an endpoint that was down starts with one request, for a second at most") {
   (void)begin(fresh());
   CHECK(flow.has_room(15, now));
   send_new(1, doubtful());
@@ -345,7 +351,7 @@ TEST_CASE_METHOD(Flowing, "an endpoint at which everything times out gets fewer 
   CHECK(limits().empty());
 }
 
-TEST_CASE_METHOD(Flowing, "an outage during the recovery from another lowers the concurrency for a while") {
+TEST_CASE_METHOD(Flowing, "a second outage right after a recovery lowers the concurrency for a while") {
   const auto crash_and_recover = [&] {
     const Event victim = fresh();
     send(victim, doubtful(), 0s, 9);
@@ -369,7 +375,7 @@ TEST_CASE_METHOD(Flowing, "an outage during the recovery from another lowers the
 }
 
 TEST_CASE_METHOD(Flowing,
-                 "a failure costs an attempt if it is the first, or another event has arrived since the last") {
+                 "a failure counts as an attempt if it is the event's first, or another event has succeeded since") {
   const Outcome failure = Outcome::retry("HTTP 500");
   CHECK(flow.attempts_for(fresh(), failure, false, settings) == 1);
   CHECK(flow.attempts_for(fresh(), failure, true, settings) == 0);
@@ -384,7 +390,8 @@ TEST_CASE_METHOD(Flowing,
   CHECK(flow.condition() == DestinationCondition::suspect);
 }
 
-TEST_CASE_METHOD(Flowing, "a second outage of many events needs no retry to lower the concurrency, unless they hang") {
+TEST_CASE_METHOD(Flowing,
+                 "a second outage that fails many new events lowers the concurrency, unless the requests hang") {
   const Duration takes = GENERATE(Duration{100ms}, Duration{10s});
   send_new(1);
   for (int outage = 0; outage < 2; ++outage) {
@@ -394,7 +401,7 @@ TEST_CASE_METHOD(Flowing, "a second outage of many events needs no retry to lowe
   CHECK(flow.concurrency() == (takes == 10s ? kUnlimited : 6));
 }
 
-TEST_CASE_METHOD(Flowing, "stray failures of a slow endpoint are no outages") {
+TEST_CASE_METHOD(Flowing, "occasional failures at a slow endpoint do not lower the concurrency") {
   for (int count = 0; count < 5; ++count) {
     send(fresh(), doubtful(), 2s, 16);
     send(failed(fresh()), Outcome::delivered(), 2s, 16);
@@ -402,7 +409,8 @@ TEST_CASE_METHOD(Flowing, "stray failures of a slow endpoint are no outages") {
   CHECK(limits().empty());
 }
 
-TEST_CASE_METHOD(Flowing, "a run that another relay has noted holds retries, and is over once this one delivers") {
+TEST_CASE_METHOD(Flowing,
+                 "a failure streak recorded by another relay throttles retries until this relay has a success") {
   const FailureRun noted{now - 50s, now - 50s, true};
   CHECK_FALSE(flow.has_outlived(noted));
   flow.adopt(noted);

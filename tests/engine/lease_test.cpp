@@ -11,7 +11,7 @@
 namespace waybill::test {
 namespace {
 
-TEST_CASE("a step of the clock neither ends a lease nor prolongs it beyond its length") {
+TEST_CASE("a clock change neither ends a lease nor extends it beyond its length") {
   const Timestamp start = kEarliestSetClock + 24h;
   const Lease lease = Lease::starting(start, 30s);
   const Timestamp later = start + 10s;
@@ -23,7 +23,7 @@ TEST_CASE("a step of the clock neither ends a lease nor prolongs it beyond its l
   CHECK_FALSE(Lease::starting(later + 1h, 20s).corrected({later + 1h, later}));
 }
 
-TEST_CASE("a step of the clock shows until it is accepted, and one forward only beside a steady clock") {
+TEST_CASE("a clock change is reported until accepted, and a forward one only with a monotonic clock") {
   const Timestamp start = kEarliestSetClock + 24h;
   StepDetector steps;
   CHECK(steps.read(start, 5s).unstepped == start);
@@ -35,7 +35,7 @@ TEST_CASE("a step of the clock shows until it is accepted, and one forward only 
   CHECK(steps.read(start, std::nullopt).has_stepped_back());
 }
 
-TEST_CASE_METHOD(Engine, "a note that others keep changing is given up as busy") {
+TEST_CASE_METHOD(Engine, "updating a metadata entry fails with an error if others keep changing it") {
   int rounds = 0;
   const auto outrun = [&](std::string& text) {
     store->set_note("note", std::to_string(++rounds));
@@ -70,8 +70,7 @@ class TwoHolders : public Engine {
   PartitionLease second{"g", "b", 20s, 2, [this] { return stopwatch; }};
 };
 
-TEST_CASE_METHOD(TwoHolders,
-                 "after a step of the clock a silent relay keeps its partitions for the rest of its lease") {
+TEST_CASE_METHOD(TwoHolders, "after a clock change, a silent relay keeps its partitions for the rest of its lease") {
   const Duration step = GENERATE(Duration{-1h}, Duration{-8s}, Duration{25s}, Duration{1h});
   wait(5s);
   clock->advance(step);
@@ -94,7 +93,7 @@ TEST_CASE_METHOD(TwoHolders, "a renewal writes nothing until a quarter of the le
   CHECK(store->note(first.note_name()) != before);
 }
 
-TEST_CASE_METHOD(Engine, "a lease for one route needs no route named, as in earlier releases") {
+TEST_CASE_METHOD(Engine, "a partition lease for a single route works without naming the route") {
   PartitionLease first("g", "a", 20s);
   PartitionLease second("g", "b", 20s);
   const auto note = [&] { return store->note(first.note_name()).value_or(""); };
@@ -110,7 +109,8 @@ TEST_CASE_METHOD(Engine, "a lease for one route needs no route named, as in earl
   CHECK_FALSE(first.has_others_in(note(), store->now() + 21s));
 }
 
-TEST_CASE_METHOD(TwoHolders, "a relay leaves the partitions of a route that it does not want, and gets them back") {
+TEST_CASE_METHOD(TwoHolders,
+                 "a relay gives up the partitions of a route that it stops serving, and gets them back later") {
   CHECK(shares({{.wanted = false}, {}}) == Counts{0, 32, 64, 32});
   CHECK(first.share(0).is_whole);
   CHECK(shares() == Counts{32, 32, 32, 32});
@@ -119,15 +119,15 @@ TEST_CASE_METHOD(TwoHolders, "a relay leaves the partitions of a route that it d
   CHECK_FALSE(first.look(*store).owner);
 }
 
-TEST_CASE_METHOD(TwoHolders, "partitions that are busy on one route are handed over on the other") {
+TEST_CASE_METHOD(TwoHolders,
+                 "a relay hands over one route's partitions while it still has deliveries on another route") {
   second.resign(*store);
   REQUIRE(first.renew(*store));
   CHECK(shares({{.busy = Partitions{}}, {}}) == Counts{32, 32, 0, 32});
   CHECK_FALSE(second.share(0).is_whole);
 }
 
-TEST_CASE_METHOD(TwoHolders,
-                 "relays of earlier releases find the partitions of all routes in the form that they know") {
+TEST_CASE_METHOD(TwoHolders, "partition leases are stored in a format that earlier releases can read") {
   CHECK(store->note("partitions g")->find('\t') == std::string::npos);
   REQUIRE(shares({{.wanted = false}, {}}) == Counts{0, 32, 64, 32});
   CHECK_THAT(*store->note("partitions g"), Catch::Matchers::Contains(" 18446744073709551615 b\t"));
@@ -181,7 +181,7 @@ class WithRoutes : public WithoutClaims {
   int appended{0};
 };
 
-TEST_CASE_METHOD(WithRoutes, "a slow delivery keeps no partition of another route from a relay that joins") {
+TEST_CASE_METHOD(WithRoutes, "a slow delivery on one route does not keep another route's partitions from a new relay") {
   append_many("orders");
   const std::vector<Event> slow = take(of_route(0));
   REQUIRE(slow.size() == 60);
@@ -194,7 +194,8 @@ TEST_CASE_METHOD(WithRoutes, "a slow delivery keeps no partition of another rout
   CHECK(worker->settle(successes(slow)) == Statuses(60, SettleStatus::applied));
 }
 
-TEST_CASE_METHOD(WithRoutes, "a relay that can't deliver leaves its route to the other, but for the event of a probe") {
+TEST_CASE_METHOD(WithRoutes,
+                 "a relay whose destination is down leaves its events to another relay, except for a probe") {
   const Connection other = join();
   append_many("orders");
   std::vector<Settlement> releases;
@@ -219,7 +220,8 @@ TEST_CASE_METHOD(WithRoutes, "a relay that can't deliver leaves its route to the
   CHECK(deliver_all(*other, of_route(0)).size() == 59);
 }
 
-TEST_CASE_METHOD(WithRoutes, "a relay leaves a route that is down at its next claim for any route") {
+TEST_CASE_METHOD(WithRoutes,
+                 "a relay gives up the partitions of a route that is down at its next claim for any route") {
   const auto holds_orders = [&] {
     const std::vector<PartitionLease::Holder> holders = PartitionLease::holders(*store, "", 0);
     return std::any_of(holders.begin(), holders.end(), [](const auto& one) { return one.partitions.bits != 0; });
@@ -243,7 +245,8 @@ TEST_CASE_METHOD(WithRoutes, "a worker takes no event of a partition that its re
   CHECK(theirs + take(of_route(1)).size() == 60);
 }
 
-TEST_CASE_METHOD(WithRoutes, "a relay without a lease takes no event of a living one after a step of the clock") {
+TEST_CASE_METHOD(WithRoutes,
+                 "after a clock change, a relay without a lease does not take the events of a running relay") {
   const Connection other = worker_of("b");
   relays.at("a").resign(*store);
   REQUIRE(other->claim(of_route(0)).events.empty());
@@ -253,7 +256,8 @@ TEST_CASE_METHOD(WithRoutes, "a relay without a lease takes no event of a living
   CHECK(other->claim(of_route(0)).events.empty());
 }
 
-TEST_CASE_METHOD(WithRoutes, "beside a rival a relay writes its rows, gives up its lease and claims as usual") {
+TEST_CASE_METHOD(WithRoutes,
+                 "write-once: a relay that sees a conflicting relay updates its rows and falls back to claims") {
   const auto is_leased = [&] { return PartitionLease("", "a", 30s).look(*store).owner; };
   append_many("orders", 6);
   (void)worker->settle(successes(take(of_route(0, 2))));
@@ -278,7 +282,7 @@ TEST_CASE_METHOD(WithRoutes, "beside a rival a relay writes its rows, gives up i
 }
 
 TEST_CASE_METHOD(WithRoutes,
-                 "a relay that yields to a rival waits for the others of its group, and does not join again") {
+                 "write-once: a relay that falls back to claims does not take events that its peers have in flight") {
   const Connection other = join();
   append_many("orders");
   const std::vector<Event> under_way = other->claim(of_route(0)).events;
@@ -305,7 +309,7 @@ TEST_CASE_METHOD(WithoutClaims, "a row that was updated after it was read is not
   CHECK(status_of("changed") == Status::succeeded);
 }
 
-TEST_CASE_METHOD(WithoutClaims, "events that wait for a paused route are read whole once, however long they wait") {
+TEST_CASE_METHOD(WithoutClaims, "write-once: events that wait for a paused route are not read again and again") {
   start_busy();
   for (int at = 0; at < 1200; ++at) append(make_event("parked" + std::to_string(at), "paused"));
   std::size_t read = 0;

@@ -73,7 +73,7 @@ TEST_CASE_METHOD(BesideLock, "a drain waits for a locked row without spinning, a
   CHECK(sink.size() == 3);
 }
 
-TEST_CASE_METHOD(BesideLock, "a heartbeat that met a lock is repeated soon") {
+TEST_CASE_METHOD(BesideLock, "a heartbeat that fails on a locked row is retried soon") {
   options.relay.claim.lease = 4500ms;
   options.relay.delivery_budget = 1s;
   RelayRunner runner = make_runner();
@@ -89,7 +89,7 @@ TEST_CASE_METHOD(BesideLock, "a heartbeat that met a lock is repeated soon") {
   running.join();
 }
 
-TEST_CASE_METHOD(BesideLock, "a relay that ends settles all the rest before it waits for a locked row") {
+TEST_CASE_METHOD(BesideLock, "a stopping relay acknowledges all other events before it waits for a locked row") {
   const auto store = open();
   std::vector<Route> routes;
   routes.push_back({RoutePattern{}, "sink", std::make_unique<SinkTransport>(sink)});
@@ -105,7 +105,7 @@ TEST_CASE_METHOD(BesideLock, "a relay that ends settles all the rest before it w
   CHECK(relay.settled());
 }
 
-TEST_CASE_METHOD(BesideLock, "an outcome that is put off is named once, before the next batch is delivered") {
+TEST_CASE_METHOD(BesideLock, "an outcome that a locked row delays is logged once, before the next batch is delivered") {
   std::vector<std::string> lines;
   options.relay.debug = [&](std::string_view line) {
     lines.emplace_back(line);
@@ -121,7 +121,8 @@ TEST_CASE_METHOD(BesideLock, "an outcome that is put off is named once, before t
   CHECK(lines == std::vector<std::string>{"event 1: its row is locked; the outcome is put off"});
 }
 
-TEST_CASE_METHOD(BesideLock, "recovery goes on at once while there is more, and counts only what it took back") {
+TEST_CASE_METHOD(BesideLock,
+                 "recovery of expired leases continues while more are left, and counts only those it recovered") {
   ClaimRequest crashed = options.relay.claim;
   crashed.lease = 1us;
   const auto store = open();

@@ -55,7 +55,7 @@ class Probed : public Subscribing {
   OutageWatch watch;
 };
 
-TEST_CASE_METHOD(Probed, "a producer's own limit is the number of tries") {
+TEST_CASE_METHOD(Probed, "an event is tried as often as its own max_retry_count says") {
   const std::int32_t limit = GENERATE(1, 3, 8);
   append_limited("bad", limit);
   run_for(1h);
@@ -72,7 +72,7 @@ TEST_CASE_METHOD(Probed, "a user's own retry policy keeps its delays and five at
   CHECK(is_dead(get("bad")));
 }
 
-TEST_CASE_METHOD(Probed, "a bad event among good ones is tried 40 times in more than three days") {
+TEST_CASE_METHOD(Probed, "a poison event among good ones is tried 40 times over more than three days") {
   append({"bad"});
   for (int at = 0; at < 40; ++at) {
     append(make_event(std::to_string(at)));
@@ -85,7 +85,7 @@ TEST_CASE_METHOD(Probed, "a bad event among good ones is tried 40 times in more 
   CHECK(std::count(destination->seen.begin(), destination->seen.end(), "bad") == 40);
 }
 
-TEST_CASE_METHOD(Probed, "a step of the clock does not end the life of a lonely event") {
+TEST_CASE_METHOD(Probed, "setting the clock forward does not use up the attempts of the only pending event") {
   append({"bad"});
   run_for(1min);
   clock->advance(24h * 365);
@@ -96,7 +96,8 @@ TEST_CASE_METHOD(Probed, "a step of the clock does not end the life of a lonely 
   CHECK(is_dead(get("bad")));
 }
 
-TEST_CASE_METHOD(Probed, "a delivery from before the clock was set back is no proof against a lonely event") {
+TEST_CASE_METHOD(Probed,
+                 "a success from before the clock was set back does not make later failures count as attempts") {
   append({"good"});
   run_for(1s);
   clock->advance(-24h);
@@ -109,7 +110,7 @@ TEST_CASE_METHOD(Probed, "a delivery from before the clock was set back is no pr
   CHECK(get("lonely").publish_status == Status::succeeded);
 }
 
-TEST_CASE_METHOD(Probed, "bad events that have made a destination failing hold up no new one") {
+TEST_CASE_METHOD(Probed, "poison events that have made a destination failing do not delay new events") {
   append_many(300, "bad");
   run_for(1h);
   REQUIRE(gate->is_failing());
@@ -123,7 +124,8 @@ TEST_CASE_METHOD(Probed, "bad events that have made a destination failing hold u
   CHECK_FALSE(gate->is_failing());
 }
 
-TEST_CASE_METHOD(Probed, "events wait out a failing destination with their reason, also after a restart") {
+TEST_CASE_METHOD(Probed,
+                 "events for a failing destination show their error but use up no attempts, also after a restart") {
   is_broken = true;
   append_many(3);
   run_for(1h);
@@ -147,7 +149,7 @@ TEST_CASE_METHOD(Probed, "events wait out a failing destination with their reaso
   CHECK(store->note("outages") == "");
 }
 
-TEST_CASE_METHOD(Probed, "a handler that fails every call is failing beside one that works, and does not slow it") {
+TEST_CASE_METHOD(Probed, "a handler that always fails is reported as failing, and does not slow down other handlers") {
   failure.of_handler = true;
   for (int at = 0; at < 50; ++at) {
     NewEvent mail = make_event("bad" + std::to_string(at));
@@ -167,7 +169,7 @@ TEST_CASE_METHOD(Probed, "a handler that fails every call is failing beside one 
   CHECK(get("bad mail").fail_reason == "HTTP 500 (no attempt counted)");
 }
 
-TEST_CASE_METHOD(Probed, "an event that alone gets no answer keeps no other waiting for the next probe") {
+TEST_CASE_METHOD(Probed, "one event that always times out does not make new events wait for the next probe") {
   failure = Outcome::unavailable("timeout");
   failure.in_doubt = true;
   append({"bad"});
@@ -178,14 +180,14 @@ TEST_CASE_METHOD(Probed, "an event that alone gets no answer keeps no other wait
   CHECK(get("good").publish_status == Status::succeeded);
 }
 
-TEST_CASE_METHOD(Probed, "events that a handler postpones make no claim smaller") {
+TEST_CASE_METHOD(Probed, "events that a handler postpones do not reduce the batch size") {
   failure = {.kind = Outcome::Kind::not_attempted, .reason = "later", .retry_after = 1h, .claim_again = true};
   append_many(1000, "bad");
   run_for(0s);
   CHECK(destination->calls == 10);
 }
 
-TEST_CASE_METHOD(Probed, "a store that can't hold retries gets no failure that must not count") {
+TEST_CASE_METHOD(Probed, "on a store that can't hold back retries, events for a failing destination stay pending") {
   class Earlier final : public ForwardingRepository {
    public:
     using ForwardingRepository::ForwardingRepository;
@@ -200,8 +202,8 @@ TEST_CASE_METHOD(Probed, "a store that can't hold retries gets no failure that m
   routed.reset();
 }
 
-TEST_CASE_METHOD(Probed,
-                 "a webhook follows the presets' policy, and is no longer failing once its failures are cancelled") {
+TEST_CASE_METHOD(
+    Probed, "a webhook subscription retries as the presets do, and stops failing once its failures are cancelled") {
   REQUIRE(subscriptions.add({.name = "a", .to = "https://example.com/"}));
   append_many(3, "bad");
   (void)drain();
@@ -215,7 +217,7 @@ TEST_CASE_METHOD(Probed,
   CHECK(first_stats().failing_since.has_value() != cancels);
 }
 
-TEST_CASE_METHOD(Probed, "a subscription shows an address that is down beside one that works") {
+TEST_CASE_METHOD(Probed, "a subscription reports an endpoint that is down while another endpoint works") {
   subscribe({.name = "a"});
   failure = Outcome::unavailable("HTTP 429");
   failure.endpoint.topic = true;
@@ -227,7 +229,8 @@ TEST_CASE_METHOD(Probed, "a subscription shows an address that is down beside on
   CHECK(first_stats().endpoints_paused == 0);
 }
 
-TEST_CASE_METHOD(Probed, "a subscription's deliveries to an address that is down hide no retry for another") {
+TEST_CASE_METHOD(Probed,
+                 "a subscription's backlog for an endpoint that is down does not block retries for another endpoint") {
   const int waiting = GENERATE(50, 1500);
   subscribe({.name = "a"});
   bool is_down = true;

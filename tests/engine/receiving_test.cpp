@@ -27,7 +27,8 @@ class Receiving : public Engine {
   std::unique_ptr<IEventRepository> receiver = receive_by_sender(connect());
 };
 
-TEST_CASE_METHOD(Receiving, "an event that comes again in another form is a duplicate, at one transaction each") {
+TEST_CASE_METHOD(Receiving,
+                 "a received event that is repeated with other headers is a duplicate, and costs one transaction") {
   const auto [first, again] = GENERATE(table<NewEvent, NewEvent>(
       {{sent_by(""), sent_by("north", R"({"tenant":"eu"})")},
        {sent_by("north"), sent_by("")},
@@ -42,7 +43,8 @@ TEST_CASE_METHOD(Receiving, "an event that comes again in another form is a dupl
   CHECK(seen.calls["append"] == 2);
 }
 
-TEST_CASE_METHOD(Receiving, "an event from before its sender had an origin is compared with its repetition") {
+TEST_CASE_METHOD(Receiving,
+                 "a changed repetition of an event is a conflict, even if only one of the two has an origin") {
   NewEvent changed = sent_by("north");
   changed.event_payload = "1";
   NewEvent first = sent_by("");
@@ -54,7 +56,7 @@ TEST_CASE_METHOD(Receiving, "an event from before its sender had an origin is co
   CHECK_FALSE(renumbered_as(result));
 }
 
-TEST_CASE_METHOD(Receiving, "an event keeps its spare number after the holder of its own is purged") {
+TEST_CASE_METHOD(Receiving, "a renumbered event keeps its new number after the event that it collided with is purged") {
   (void)receive(sent_by("north"));
   const std::optional<std::string> spare = renumbered_as(receive(sent_by("south")));
   REQUIRE(spare);
@@ -65,7 +67,7 @@ TEST_CASE_METHOD(Receiving, "an event keeps its spare number after the holder of
   CHECK(renumbered_as(receive(sent_by("south"))) == spare);
 }
 
-TEST_CASE_METHOD(Receiving, "a store's own event stays as it is beside a received one") {
+TEST_CASE_METHOD(Receiving, "a local event is stored unchanged when it shares a batch with a received event") {
   if (GENERATE(false, true)) receiver = receive_by_number(connect());
   NewEvent own = make_event("own");
   own.remark = "by hand";
@@ -75,12 +77,13 @@ TEST_CASE_METHOD(Receiving, "a store's own event stays as it is beside a receive
   CHECK(seen.calls["append"] == 1);
 }
 
-TEST_CASE_METHOD(Receiving, "a store's own events are one transaction even if a number is there twice") {
+TEST_CASE_METHOD(Receiving, "a batch of local events takes one transaction even if it has a duplicate number") {
   (void)receiver->append(std::vector{make_event("own"), make_event("own")});
   CHECK(seen.calls["append"] == 1);
 }
 
-TEST_CASE_METHOD(Receiving, "a table is asked again only if it has refused the headers of a received event") {
+TEST_CASE_METHOD(Receiving,
+                 "an invalid event is appended again only if the table refused the headers of a received event") {
   receiver = receive_by_number(connect());
   NewEvent event = sent_by("north");
   SECTION("another field is wrong") { event.event_type.clear(); }
@@ -107,7 +110,7 @@ class FindsNothing final : public ForwardingRepository, public IOriginStore {
   Observation& seen_;
 };
 
-TEST_CASE_METHOD(Receiving, "numbers are looked up with one query, and not without end") {
+TEST_CASE_METHOD(Receiving, "received event numbers are looked up with one query, and the lookup never loops") {
   receiver = receive_by_sender(std::make_unique<FindsNothing>(connect(), seen));
   (void)receive(sent_by("north"));
   CHECK(seen.calls["find_all"] == 1);

@@ -72,7 +72,7 @@ TEST_CASE_METHOD(Resting, "a runner needs a route") {
   CHECK_THROWS_AS(make_runner(), ConfigError);
 }
 
-TEST_CASE_METHOD(Resting, "a drain goes on while the store says that it has not seen all") {
+TEST_CASE_METHOD(Resting, "a drain continues while the store reports that its scan is incomplete") {
   options.drain = true;
   asked.unfinished_claims = 5;
   append(1);
@@ -94,7 +94,7 @@ TEST_CASE_METHOD(Resting, "a drain waits for partitions that another relay is ab
   CHECK(sink.size() == 1);
 }
 
-TEST_CASE_METHOD(Resting, "a worker that overlaps records its last batch before it rests") {
+TEST_CASE_METHOD(Resting, "a worker with overlap acknowledges its last batch before it goes idle") {
   options.overlap = true;
   options.relay.claim.limit = 2;
   options.poll = options.relay.recovery_interval = kForever;
@@ -108,7 +108,7 @@ TEST_CASE_METHOD(Resting, "a worker does not wake for expired leases while its s
   run_until([&] { return asked.wait.load() > options.relay.recovery_interval; });
 }
 
-TEST_CASE_METHOD(Resting, "an idle worker is steered once for each look, and sends no heartbeat") {
+TEST_CASE_METHOD(Resting, "an idle worker calls the control hook once per poll, and sends no heartbeat") {
   options.poll = options.relay.delivery_budget = 1ms;
   options.relay.claim.lease = 3ms;
   std::atomic<int> steered{0};
@@ -120,7 +120,7 @@ TEST_CASE_METHOD(Resting, "an idle worker is steered once for each look, and sen
   CHECK(asked.empty_heartbeats == 0);
 }
 
-TEST_CASE_METHOD(Resting, "a run tells of a destination that is down only if it was to drain that one") {
+TEST_CASE_METHOD(Resting, "a run's summary reports a destination as down only if the run was draining it") {
   std::vector<Route> routes(2);
   routes[0] = {RoutePattern::parse("invoices"), "down", nullptr};
   routes[1] = {RoutePattern{}, "up", std::make_unique<SinkTransport>(sink)};
@@ -135,7 +135,8 @@ TEST_CASE_METHOD(Resting, "a run tells of a destination that is down only if it 
   CHECK_FALSE(runner.run().breaker_open);
 }
 
-TEST_CASE_METHOD(Resting, "a stuck delivery that its program ends is recorded by its worker, not released") {
+TEST_CASE_METHOD(Resting,
+                 "a hanging delivery that is ended at shutdown has its outcome recorded, and is not released") {
   const RelayRunner* stopped = nullptr;
   options.shutdown_deadline = 0s;
   options.on_stuck = [&] {

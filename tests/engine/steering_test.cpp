@@ -74,7 +74,7 @@ class Steered : public Running {
   std::future<RunSummary> summary;
 };
 
-TEST_CASE_METHOD(Steered, "workers that sleep miss neither an event nor the end of a pause") {
+TEST_CASE_METHOD(Steered, "idle workers wake up for a new event and for the end of a pause") {
   start();
   for (std::size_t round = 0; round < 6; ++round) {
     paused = round % 2 == 1;
@@ -93,7 +93,7 @@ TEST_CASE_METHOD(Steered, "workers that sleep miss neither an event nor the end 
   CHECK(activities >= 2);
 }
 
-TEST_CASE_METHOD(Steered, "a batch is given back when its route was paused while the claim waited") {
+TEST_CASE_METHOD(Steered, "a batch is released if its route was paused while the claim was running") {
   options.workers = {1};
   append(1);
   pauses_in_claim = true;
@@ -106,7 +106,7 @@ TEST_CASE_METHOD(Steered, "a batch is given back when its route was paused while
   CHECK(sink.size() == 1);
 }
 
-TEST_CASE_METHOD(Steered, "workers that sleep take over a lease that runs out") {
+TEST_CASE_METHOD(Steered, "idle workers take over an event as soon as its lease expires") {
   append(1);
   ClaimRequest request;
   request.owner = "crashed";
@@ -119,7 +119,7 @@ TEST_CASE_METHOD(Steered, "workers that sleep take over a lease that runs out") 
   CHECK(sink.size() == 1);
 }
 
-TEST_CASE_METHOD(Steered, "stop_now cuts the shutdown deadline short, and gives back what hangs") {
+TEST_CASE_METHOD(Steered, "stop_now skips the shutdown deadline, and releases the events of hanging deliveries") {
   options.on_stuck = [] { return false; };
   options.shutdown_deadline = 1h;
   append(3);
@@ -133,7 +133,7 @@ TEST_CASE_METHOD(Steered, "stop_now cuts the shutdown deadline short, and gives 
   CHECK(stats().of(Status::pending) == 3);
 }
 
-TEST_CASE("try now lets one probe through, whatever the destination has wished") {
+TEST_CASE("try_now allows one probe despite the destination's Retry-After") {
   Gate gate;
   Gate::Pass first = gate.admit(5, kNow);
   (void)gate.report(first, std::vector{Outcome::unavailable("busy", 1h)}, kNow);

@@ -38,7 +38,7 @@ class StepCost : public Engine {
   ObservedStore observed{make_memory_repository(database), seen};
 };
 
-TEST_CASE_METHOD(StepCost, "an idle step reads the time once and claims once, and an idle relay ends for free") {
+TEST_CASE_METHOD(StepCost, "an idle relay step makes only two store calls, and stopping an idle relay makes none") {
   Relay relay = observed_relay();
   (void)relay.step();
   seen.calls.clear();
@@ -48,7 +48,7 @@ TEST_CASE_METHOD(StepCost, "an idle step reads the time once and claims once, an
   CHECK_FALSE(step.limited);
 }
 
-TEST_CASE_METHOD(StepCost, "outcomes go with the next claim, also when expired leases are looked for") {
+TEST_CASE_METHOD(StepCost, "outcomes are sent to the store with the next claim, also when expired leases are checked") {
   append({"e"});
   Relay relay = observed_relay();
   (void)relay.step();
@@ -59,7 +59,7 @@ TEST_CASE_METHOD(StepCost, "outcomes go with the next claim, also when expired l
   CHECK(log.empty());
 }
 
-TEST_CASE_METHOD(StepCost, "a lease that another relay recovers first is neither counted nor warned of") {
+TEST_CASE_METHOD(StepCost, "an expired lease that another relay recovers first is neither counted nor logged") {
   append({"e"});
   (void)make_relay().step();
   clock->advance(1min);
@@ -90,7 +90,7 @@ TEST_CASE_METHOD(StepCost, "a batch reaches its destination without being copied
   CHECK(delivered == 2);
 }
 
-TEST_CASE_METHOD(StepCost, "a route that had no event in a batch measures no delivery") {
+TEST_CASE_METHOD(StepCost, "a route without an event in a batch records no delivery time") {
   struct Timings final : ITelemetry {
     void count(std::string_view, const Labels&, std::uint64_t) noexcept override {}
     void observe(std::string_view, const Labels& labels, std::span<const Duration>) noexcept override {
@@ -108,7 +108,8 @@ TEST_CASE_METHOD(StepCost, "a route that had no event in a batch measures no del
   CHECK(timings.routes == std::set<std::string>{"orders"});
 }
 
-TEST_CASE_METHOD(StepCost, "the follower of a delivered event goes in the same batch although another has failed") {
+TEST_CASE_METHOD(StepCost,
+                 "an aggregate's next event is delivered in the same batch although another aggregate has failed") {
   options.claim.ordering = Ordering::aggregate;
   append(make_event("x1", "orders", "x"));
   append({"bad"});
@@ -117,7 +118,7 @@ TEST_CASE_METHOD(StepCost, "the follower of a delivered event goes in the same b
   CHECK(observed_relay().step().delivered == 2);
 }
 
-TEST_CASE_METHOD(StepCost, "no try begins that would have less than its route's timeout") {
+TEST_CASE_METHOD(StepCost, "no attempt is started when less time is left than the route's timeout") {
   append({"bad", "next"});
   stop_at_bad(11s);
   CHECK(observed_relay(15s).step().released == 1);
@@ -140,7 +141,7 @@ TEST_CASE_METHOD(StepCost, "a relay takes no partitions that another has taken i
   CHECK(slow.held().bits == 0);
 }
 
-TEST_CASE_METHOD(StepCost, "resigning reads the lease once, and writes only if there is one") {
+TEST_CASE_METHOD(StepCost, "giving up a partition lease reads it once, and writes only if it is held") {
   PartitionLease lease("group", "relay", 30s);
   const bool is_held = GENERATE(false, true);
   if (is_held) REQUIRE(lease.renew(*store));
@@ -149,7 +150,7 @@ TEST_CASE_METHOD(StepCost, "resigning reads the lease once, and writes only if t
   CHECK(seen.calls["replace_note"] == (is_held ? 1 : 0));
 }
 
-TEST_CASE_METHOD(StepCost, "resuming a destination that is down but not paused yet tells nobody") {
+TEST_CASE_METHOD(StepCost, "resuming a destination that is down but not yet paused announces nothing") {
   store->set_note("outages", "{\"key\":\"route:*\",\"since\":\"" + format_time(kNow) + "\"}\n");
   CHECK_FALSE(resume_destination(observed, "route:*", "somebody"));
   CHECK(seen.calls["replace_note"] == 1);

@@ -22,7 +22,7 @@ TEST_CASE_METHOD(Subscribing, "an unknown subscription is neither changed nor re
   CHECK(subscriptions.all().size() == 1);
 }
 
-TEST_CASE_METHOD(Subscribing, "an event from before a subscription is none of its deliveries until it is replayed") {
+TEST_CASE_METHOD(Subscribing, "an event from before a subscription was added is delivered to it only by a replay") {
   append({"old"});
   subscribe({.name = "a"});
   CHECK(subscriptions.deliveries_of(get("old")).empty());
@@ -32,7 +32,7 @@ TEST_CASE_METHOD(Subscribing, "an event from before a subscription is none of it
   CHECK(subscriptions.replay("a", {}) == 1);
 }
 
-TEST_CASE_METHOD(Subscribing, "a delivery that is cancelled with its event has that reason, and does not wait") {
+TEST_CASE_METHOD(Subscribing, "cancelling an event cancels its subscription delivery with the same reason") {
   subscribe({.name = "a"});
   append({"e"});
   if (GENERATE(false, true)) subscriptions.update();
@@ -55,7 +55,8 @@ TEST_CASE_METHOD(Subscribing, "a delivery that was retried by hand still waits a
   CHECK(delivery_of("e").state == State::waiting);
 }
 
-TEST_CASE_METHOD(Subscribing, "a delivery waits only once when a route has given up on its event") {
+TEST_CASE_METHOD(Subscribing,
+                 "a subscription still counts one waiting delivery after the route's dead event is cancelled") {
   subscribe({.name = "a"});
   append({"e"});
   subscriptions.update();
@@ -101,7 +102,7 @@ TEST_CASE_METHOD(Subscribing, "a subscription's last error outlives the relay th
   CHECK(first_stats().last_error == "HTTP 400");
 }
 
-TEST_CASE_METHOD(Subscribing, "a relay rests while a subscription's batch is under way, and begins no second one") {
+TEST_CASE_METHOD(Subscribing, "a relay starts no second batch for a subscription while one is in flight") {
   settings.relay.claim.limit = 1;
   subscribe({.name = "a"});
   append({"e1", "e2"});
@@ -127,7 +128,8 @@ TEST_CASE_METHOD(Subscribing, "the rest of a batch is not offered again once its
   CHECK(destination->calls == 1);
 }
 
-TEST_CASE_METHOD(Subscribing, "a subscription that is given order lets no retry overtake or come early") {
+TEST_CASE_METHOD(Subscribing,
+                 "switching a subscription to ordered delivery keeps pending retries in order and on schedule") {
   subscribe({.name = "a"});
   append(make_event("x1", "orders", "x"));
   answer_with(Outcome::retry("later", 1h));
@@ -145,7 +147,8 @@ TEST_CASE_METHOD(Subscribing, "a subscription that is given order lets no retry 
   CHECK(destination->delivered == Names{"x1", "x2"});
 }
 
-TEST_CASE_METHOD(Subscribing, "a delivery that was queued under a clock that was behind ages from the correction") {
+TEST_CASE_METHOD(Subscribing,
+                 "max_age of a delivery queued while the clock was behind counts from the clock's correction") {
   subscribe({.name = "a", .max_age = 1h});
   clock->advance(-24h);
   append({"e"});
@@ -176,7 +179,7 @@ TEST_CASE_METHOD(DrainedSubscriptions, "a runner for subscriptions needs a threa
   CHECK_THROWS_AS(make_runner(0), ConfigError);
 }
 
-TEST_CASE_METHOD(DrainedSubscriptions, "a drain of subscriptions gets past many events that none of them wants") {
+TEST_CASE_METHOD(DrainedSubscriptions, "a drain of subscriptions gets past many events that match no subscription") {
   append_many(3000, "invoices");
   append({"wanted"});
   SubscriptionRunner runner = make_runner();

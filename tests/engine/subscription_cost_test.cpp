@@ -5,7 +5,8 @@
 namespace waybill::test {
 namespace {
 
-TEST_CASE_METHOD(Subscribing, "a subscription's batch that meets no trouble makes none of the rare queries") {
+TEST_CASE_METHOD(Subscribing,
+                 "a subscription's batch without failures runs none of the queries for retries and blocked events") {
   const bool ordered = GENERATE(false, true);
   subscribe({.name = "a", .order = ordered ? Ordering::aggregate : Ordering::none});
   drain();
@@ -20,7 +21,7 @@ TEST_CASE_METHOD(Subscribing, "a subscription's batch that meets no trouble make
   if (!ordered) CHECK(seen.calls["held"] == 0);
 }
 
-TEST_CASE_METHOD(Subscribing, "a retry looks for no followers in a subscription without order") {
+TEST_CASE_METHOD(Subscribing, "a retry in an unordered subscription does not query for its aggregate's later events") {
   subscribe({.name = "a"});
   append({"e"});
   answer_with(Outcome::retry("no"));
@@ -67,7 +68,8 @@ TEST_CASE_METHOD(Subscribing, "nothing is written about subscriptions when nothi
   CHECK(seen.calls["set_head"] == 0);
 }
 
-TEST_CASE_METHOD(Subscribing, "a relay asks what others have queued only after they wrote, and not at each step") {
+TEST_CASE_METHOD(Subscribing,
+                 "a relay checks for deliveries queued by others only after they wrote, and not at each step") {
   subscribe({.name = "a"});
   drain();
   wait(1s);
@@ -82,7 +84,8 @@ TEST_CASE_METHOD(Subscribing, "a relay asks what others have queued only after t
   CHECK(seen.calls["next_times"] == 1);
 }
 
-TEST_CASE_METHOD(Subscribing, "with a backlog to queue, a relay takes the longest pause between its searches") {
+TEST_CASE_METHOD(Subscribing,
+                 "while it queues a large backlog, a relay rescans for late events only every five seconds") {
   subscribe({.name = "a"});
   drain();
   append_many(3001);
@@ -137,7 +140,8 @@ TEST_CASE_METHOD(Subscribing, "a payload is read only where a subscription's con
   CHECK(seen.calls["payload"] == 0);
 }
 
-TEST_CASE_METHOD(Subscribing, "a store without subscriptions pays one look for their statistics and their upkeep") {
+TEST_CASE_METHOD(Subscribing,
+                 "statistics and maintenance of subscriptions make no extra queries on a store that has none") {
   CHECK(subscriptions.stats().empty());
   CHECK(seen.calls["note"] == 0);
   seen.calls.clear();
@@ -145,7 +149,8 @@ TEST_CASE_METHOD(Subscribing, "a store without subscriptions pays one look for t
   CHECK(seen.calls["read"] == 0);
 }
 
-TEST_CASE_METHOD(Subscribing, "forgetting successes leaves the pages of failures alone") {
+TEST_CASE_METHOD(Subscribing,
+                 "removing old successes from a subscription's history does not rewrite its stored failures") {
   subscribe({.name = "a"});
   append({"e"});
   drain();

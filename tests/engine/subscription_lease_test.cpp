@@ -5,7 +5,7 @@
 namespace waybill::test {
 namespace {
 
-TEST_CASE_METHOD(Subscribing, "a subscription's batch keeps its lease for as long as its relay steps when it is due") {
+TEST_CASE_METHOD(Subscribing, "a subscription's slow batch keeps its lease as long as the relay keeps running") {
   subscribe({.name = "a"});
   append({"e"});
   relay = start("slow");
@@ -25,7 +25,8 @@ TEST_CASE_METHOD(Subscribing, "a subscription's batch keeps its lease for as lon
   CHECK(relay->finish().fenced == 0);
 }
 
-TEST_CASE_METHOD(Subscribing, "a subscription's batch keeps its lease while each write waits nearly as long") {
+TEST_CASE_METHOD(Subscribing,
+                 "a subscription's batch keeps its lease even if each write is blocked for nearly a whole lease") {
   subscribe({.name = "a"});
   append({"e"});
   relay = start("slow");
@@ -77,7 +78,8 @@ TEST_CASE_METHOD(Subscribing, "a subscription's batch gets the whole timeout of 
   CHECK(budget > 5min);
 }
 
-TEST_CASE_METHOD(Subscribing, "a delivery that waits for its event's time goes when the row has none any more") {
+TEST_CASE_METHOD(Subscribing,
+                 "a subscription delivers a scheduled event early once its due time is removed from the row") {
   subscribe({.name = "a", .order = Ordering::aggregate});
   NewEvent delayed = make_event("delayed", "orders", "x");
   delayed.next_retry_time = clock->now() + 1h;
@@ -115,7 +117,7 @@ TEST_CASE_METHOD(Subscribing, "a subscription goes on when the store is lost jus
   CHECK(destination->delivered == Names{"e"});
 }
 
-TEST_CASE_METHOD(Subscribing, "a delivery that its destination has put off keeps that time") {
+TEST_CASE_METHOD(Subscribing, "a subscription does not retry a postponed delivery before its time") {
   subscribe({.name = "a"});
   append({"e"});
   Outcome refusal = Outcome::unavailable("HTTP 502");

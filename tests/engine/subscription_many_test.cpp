@@ -44,7 +44,8 @@ TEST_CASE_METHOD(ManyCustomers, "events for different customers are claimed and 
   check_no_call_for_one_subscription();
 }
 
-TEST_CASE_METHOD(ManyCustomers, "customers that are owed nothing cost no statement at a start, an expiry or a purge") {
+TEST_CASE_METHOD(ManyCustomers,
+                 "subscriptions without a backlog cost no statement of their own at a start, an expiry or a purge") {
   append_for_each("e");
   drain();
   wait(1min);

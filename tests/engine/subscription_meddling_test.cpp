@@ -57,7 +57,7 @@ TEST_CASE_METHOD(Subscribing, "the outcomes for a subscription that was removed 
   CHECK(relay->under_way() == 0);
 }
 
-TEST_CASE_METHOD(Subscribing, "a restored event returns only to the subscriptions that lost it by its cancellation") {
+TEST_CASE_METHOD(Subscribing, "restoring a cancelled event does not restore a delivery that was cancelled separately") {
   for (const char* name : {"a", "by-hand", "removed"}) subscribe({.name = name});
   append({"e"});
   REQUIRE(subscriptions.cancel("by-hand", {}) == 1);
@@ -110,7 +110,7 @@ TEST_CASE_METHOD(Subscribing, "an event that is deleted far back in a paused sub
   CHECK(first_stats().lost == 1);
 }
 
-TEST_CASE_METHOD(Subscribing, "a delivery that a full buffer drops while it expires is passed over") {
+TEST_CASE_METHOD(Subscribing, "expiry skips a delivery that a full store drops at the same moment") {
   subscribe({.name = "a", .max_age = 1min});
   append({"e"});
   subscriptions.update();
@@ -139,7 +139,8 @@ TEST_CASE_METHOD(Subscribing, "an event that comes while a subscription is added
   CHECK(destination->delivered == Names{"new", "old"});
 }
 
-TEST_CASE_METHOD(Subscribing, "a relay queues the old events of a subscription whose adding was cut short") {
+TEST_CASE_METHOD(Subscribing,
+                 "a relay finishes queueing old events for a subscription whose creation was interrupted") {
   subscribe({.name = "first", .wants = {.topics = {"none"}}});
   append_many(1000, "invoices");
   append({"wanted"});
@@ -173,7 +174,8 @@ TEST_CASE_METHOD(Subscribing, "an outcome is fenced after its lease was recovere
   CHECK(slow->finish().fenced == 1);
 }
 
-TEST_CASE_METHOD(Subscribing, "a lease moves once with a clock that is set forward, however many relays see that") {
+TEST_CASE_METHOD(Subscribing,
+                 "a subscription's lease is adjusted once when the clock is set forward, however many relays see it") {
   subscribe({.name = "a"});
   append({"e"});
   REQUIRE(start("doomed")->step(1).result.claimed == 1);
@@ -201,7 +203,7 @@ TEST_CASE_METHOD(Subscribing, "a clock that is set forward in the middle of a st
   CHECK(drain().recovered == 1);
 }
 
-TEST_CASE_METHOD(Subscribing, "a line of a history that was damaged by hand counts as not there") {
+TEST_CASE_METHOD(Subscribing, "a damaged line in a subscription's history is ignored") {
   subscribe({.name = "a"});
   append({"e"});
   drain();

@@ -46,7 +46,7 @@ TEST_CASE_METHOD(Subscribing, "a relay whose lease was taken over begins no furt
 }
 
 TEST_CASE_METHOD(Subscribing,
-                 "the follower of a cancelled delivery waits for it while another relay may be sending it") {
+                 "an aggregate's next event waits while another relay may still be sending a cancelled delivery") {
   subscribe({.name = "a", .order = Ordering::aggregate});
   append(make_event("first", "orders", "x"));
   const auto sending = start("sending");

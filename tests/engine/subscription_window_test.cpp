@@ -59,7 +59,8 @@ TEST_CASE_METHOD(SubscriptionWindow, "a subscription delivers and records other 
   CHECK(slots.begun.size() == 302);
 }
 
-TEST_CASE_METHOD(SubscriptionWindow, "followers of a hanging delivery wait in their order, and hold up nobody") {
+TEST_CASE_METHOD(SubscriptionWindow,
+                 "events behind a hanging delivery wait in order, and do not block other aggregates") {
   const bool fails = GENERATE(false, true);
   append(make_event("slow", "orders", "hot"));
   Names hot;

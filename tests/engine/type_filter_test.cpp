@@ -30,7 +30,7 @@ class TypedGate {
   std::vector<std::string> told;
 };
 
-TEST_CASE_METHOD(TypedGate, "a type is named while it waits, and claims come back to look for it") {
+TEST_CASE_METHOD(TypedGate, "an event type without a handler is reported while its events wait") {
   claim_after(0s, 1);
   CHECK_FALSE(names_a_type());
   CHECK(gate.next_probe(now).has_value());
@@ -46,7 +46,8 @@ TEST_CASE_METHOD(TypedGate, "a type is named while it waits, and claims come bac
   CHECK_FALSE(gate.next_probe(now).has_value());
 }
 
-TEST_CASE_METHOD(TypedGate, "a type whose events another relay takes at once is never named") {
+TEST_CASE_METHOD(TypedGate,
+                 "an event type without a handler is not reported if another relay takes its events at once") {
   for (int round = 0; round < 10; ++round) {
     claim_after(400ms, 1);
     claim_after(400ms, 0);
@@ -54,7 +55,7 @@ TEST_CASE_METHOD(TypedGate, "a type whose events another relay takes at once is 
   CHECK(told.empty());
 }
 
-TEST_CASE_METHOD(TypedGate, "a long run of such events stays named while the store rests from walking it") {
+TEST_CASE_METHOD(TypedGate, "a large backlog of a type without a handler stays reported between the store's scans") {
   claim_after(0s, 100'000);
   for (int sweep = 0; sweep < 2; ++sweep) {
     for (int claims = 0; claims < 10; ++claims) claim_after(1s, 0);

@@ -71,7 +71,7 @@ class IdleCrew {
 
 }  // namespace
 
-TEST_CASE("an alarm between a worker's claim and its wait is not lost") {
+TEST_CASE("a wake-up that comes between a worker's claim and its wait is not lost") {
   WakeUps wake_ups;
   const std::uint64_t before_claim = wake_ups.alarms();
   wake_ups.raise_alarm();
@@ -79,7 +79,7 @@ TEST_CASE("an alarm between a worker's claim and its wait is not lost") {
   CHECK_FALSE(wake_ups.is_woken(wake_ups.begin_wait(0, true, wake_ups.alarms())));
 }
 
-TEST_CASE("idle workers always have a watcher that hears commits if any does, and wake exactly when they must") {
+TEST_CASE("one idle worker always watches for commits, and workers wake exactly when they must") {
   check_property("any order of waits, commits and alarms", [] {
     const auto workers = *rc::gen::resize(100, rc::gen::inRange<std::size_t>(1, 6));
     IdleCrew crew(workers);

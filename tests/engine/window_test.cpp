@@ -74,7 +74,7 @@ class Windowed : public Engine {
   std::unique_ptr<Relay> relay;
 };
 
-TEST_CASE_METHOD(Windowed, "an event that hangs holds up no other, and their outcomes are recorded beside it") {
+TEST_CASE_METHOD(Windowed, "a hanging delivery delays neither other events nor the recording of their outcomes") {
   options.claim.ordering = GENERATE(Ordering::none, Ordering::aggregate);
   slots.answer = all_but_slow;
   append({"slow"});
@@ -94,7 +94,7 @@ TEST_CASE_METHOD(Windowed, "an event that hangs holds up no other, and their out
   CHECK(slots.begun.size() == 502);
 }
 
-TEST_CASE_METHOD(Windowed, "of slow work, a window takes one event for each slot") {
+TEST_CASE_METHOD(Windowed, "when deliveries are slow, a worker claims only one event for each slot") {
   append_each("job", 50);
   run();
   for (int job = 0; job < 20; ++job) {
@@ -107,7 +107,7 @@ TEST_CASE_METHOD(Windowed, "of slow work, a window takes one event for each slot
   CHECK(relay->routes().front().gate->is_slow());
 }
 
-TEST_CASE_METHOD(Windowed, "what was taken ahead goes back when the work turns out to be slow") {
+TEST_CASE_METHOD(Windowed, "events that were claimed ahead are released when deliveries turn out to be slow") {
   warm_up();
   append_each("slow", 60);
   run();
@@ -117,7 +117,7 @@ TEST_CASE_METHOD(Windowed, "what was taken ahead goes back when the work turns o
   CHECK(get("slow59").retry_count == 0);
 }
 
-TEST_CASE_METHOD(Windowed, "a relay that has stood still begins nothing that it took before") {
+TEST_CASE_METHOD(Windowed, "a relay that was frozen releases the events that it had claimed instead of sending them") {
   append({"a", "b"});
   start();
   CHECK(relay->step().claimed == 2);
@@ -127,7 +127,7 @@ TEST_CASE_METHOD(Windowed, "a relay that has stood still begins nothing that it 
   CHECK(relay->finish().released == 2);
 }
 
-TEST_CASE_METHOD(Windowed, "followers that fill the window behind a slow event make room for other aggregates") {
+TEST_CASE_METHOD(Windowed, "many events queued behind a slow one in its aggregate do not block other aggregates") {
   warm_up();
   append(make_event("slow", "orders", "hot"));
   append_each("follower", 300, "hot");
@@ -138,7 +138,8 @@ TEST_CASE_METHOD(Windowed, "followers that fill the window behind a slow event m
   CHECK_FALSE(slots.has_begun("follower0"));
 }
 
-TEST_CASE_METHOD(Windowed, "without order, followers of an event that hangs step behind other aggregates") {
+TEST_CASE_METHOD(Windowed,
+                 "without order, events queued behind a hanging one in its aggregate do not block other aggregates") {
   options.claim.ordering = Ordering::none;
   warm_up();
   append(make_event("slow", "orders", "hot"));
@@ -150,7 +151,8 @@ TEST_CASE_METHOD(Windowed, "without order, followers of an event that hangs step
   CHECK_FALSE(slots.has_begun("follower0"));
 }
 
-TEST_CASE_METHOD(Windowed, "a failure gives back its followers, unless they may pass it") {
+TEST_CASE_METHOD(Windowed,
+                 "after a failure, the aggregate's later events are sent only if the ordering rules allow it") {
   options.claim.ordering = GENERATE(Ordering::none, Ordering::aggregate);
   options.claim.dead_head = GENERATE(DeadHead::block, DeadHead::skip);
   const bool is_fatal = GENERATE(false, true);
@@ -173,7 +175,7 @@ TEST_CASE_METHOD(Windowed, "events of one aggregate run side by side only withou
   CHECK(slots.under_way.size() == (options.claim.ordering == Ordering::none && slots.overlaps_claims ? 4 : 1));
 }
 
-TEST_CASE_METHOD(Windowed, "a window holds one batch until its outcomes are recorded, and two with overlap") {
+TEST_CASE_METHOD(Windowed, "a worker has one batch unacknowledged at most, or two with overlap") {
   options.claim.limit = 10;
   options.overlap = GENERATE(false, true);
   warm_up();
@@ -184,7 +186,8 @@ TEST_CASE_METHOD(Windowed, "a window holds one batch until its outcomes are reco
   CHECK(count(Status::succeeded) == 20);
 }
 
-TEST_CASE_METHOD(Windowed, "an outage, a pause and a stop give back what waits, and let the rest end") {
+TEST_CASE_METHOD(Windowed,
+                 "an outage, a pause or a stop releases the events not yet started, and lets those in flight finish") {
   const std::string trouble = GENERATE("outage", "pause", "stop");
   warm_up();
   append_each("slow", 20);
@@ -201,7 +204,7 @@ TEST_CASE_METHOD(Windowed, "an outage, a pause and a stop give back what waits, 
   CHECK(count(Status::succeeded) == (trouble == "outage" ? 23 : 24));
 }
 
-TEST_CASE_METHOD(Windowed, "an event that hangs alone is not the next probe") {
+TEST_CASE_METHOD(Windowed, "after an event times out, a different event is used as the next probe") {
   slots.answer = all_but_slow;
   append({"slow"});
   run();
@@ -231,7 +234,8 @@ TEST_CASE_METHOD(Windowed, "a slow topic gets half of the slots at most") {
   CHECK(slots.has_begun("good"));
 }
 
-TEST_CASE_METHOD(Windowed, "an event that may crash its relay does not begin beside deliveries that have just begun") {
+TEST_CASE_METHOD(Windowed,
+                 "an event that may crash the relay is not sent together with deliveries that have just begun") {
   append_suspect();
   append({"slow"});
   run();
@@ -274,7 +278,7 @@ TEST_CASE_METHOD(Windowed, "a sender that throws costs one event an attempt") {
   CHECK(count(Status::in_progress) == 0);
 }
 
-TEST_CASE_METHOD(Windowed, "an error of the store loses no outcome of a window") {
+TEST_CASE_METHOD(Windowed, "a store error loses no outcome of concurrent deliveries") {
   struct Failing final : ForwardingRepository {
     using ForwardingRepository::ForwardingRepository;
     ExchangeResult exchange(std::span<const Settlement> settlements, const ClaimRequest& request) override {
@@ -295,7 +299,7 @@ TEST_CASE_METHOD(Windowed, "an error of the store loses no outcome of a window")
   CHECK(slots.begun.size() == 10);
 }
 
-TEST_CASE_METHOD(Windowed, "a transport without a sender delivers within the step, unless the relay overlaps") {
+TEST_CASE_METHOD(Windowed, "a batch-only transport delivers within the relay's step, unless overlap is on") {
   options.claim.limit = 2;
   options.overlap = GENERATE(false, true);
   append_each("e", 10);

@@ -5,7 +5,8 @@
 namespace waybill::test {
 namespace {
 
-TEST_CASE_METHOD(WithoutClaims, "due delayed events follow each other when there is no new event") {
+TEST_CASE_METHOD(WithoutClaims,
+                 "write-once: due scheduled events are delivered one after another when there is no new event") {
   start_busy();
   append_delayed("d1", 1s);
   append_delayed("d2", 1s);
@@ -15,7 +16,7 @@ TEST_CASE_METHOD(WithoutClaims, "due delayed events follow each other when there
   CHECK(names(take(up_to(1))) == Names{"d2"});
 }
 
-TEST_CASE_METHOD(WithoutClaims, "a row that a claim sets aside is reported although delayed events are due") {
+TEST_CASE_METHOD(WithoutClaims, "write-once: a malformed row is reported as dead even while scheduled events are due") {
   start_busy();
   append_delayed("d1", 1s);
   append_delayed("d2", 1s);
@@ -28,7 +29,8 @@ TEST_CASE_METHOD(WithoutClaims, "a row that a claim sets aside is reported altho
   CHECK(names(worker->claim(up_to(1)).dead) == Names{"unfit"});
 }
 
-TEST_CASE_METHOD(WithoutClaims, "batches keep their limit and repeat nothing after many events were passed over") {
+TEST_CASE_METHOD(WithoutClaims,
+                 "write-once: batches keep their size limit and repeat nothing after many events were skipped") {
   start_busy();
   append_to("x", {"x1", "x2", "x3", "x4", "x5"});
   append({"gone", "y1", "y2", "y3"});
@@ -40,14 +42,14 @@ TEST_CASE_METHOD(WithoutClaims, "batches keep their limit and repeat nothing aft
   CHECK(names(take(in_order(1))) == Names{"y2"});
 }
 
-TEST_CASE_METHOD(WithoutClaims, "a batch is empty when all its rows go away just before they are read") {
+TEST_CASE_METHOD(WithoutClaims, "write-once: a batch is empty if all its rows are deleted just before they are read") {
   start_busy();
   append({"e"});
   meddling.edit_rows = [](UnclaimedEvents& read) { read.events = std::vector<Event>(); };
   CHECK(take().empty());
 }
 
-TEST_CASE_METHOD(WithoutClaims, "recorded events do not come again although their ids have gaps") {
+TEST_CASE_METHOD(WithoutClaims, "write-once: events recorded as delivered are not repeated when their ids have gaps") {
   start_busy(100);
   append({"e1", "e2", "gap", "e3", "e4", "e5"});
   cancel("gap");
@@ -56,7 +58,7 @@ TEST_CASE_METHOD(WithoutClaims, "recorded events do not come again although thei
   CHECK(names(take()) == Names{"e5"});
 }
 
-TEST_CASE_METHOD(WithoutClaims, "a heartbeat extends the lease of an event that was claimed as usual") {
+TEST_CASE_METHOD(WithoutClaims, "write-once: a heartbeat extends the lease of an event that was claimed normally") {
   worker = worker_of("a");
   append({"e"});
   const Token token = token_of(take().at(0));
@@ -64,7 +66,8 @@ TEST_CASE_METHOD(WithoutClaims, "a heartbeat extends the lease of an event that 
   CHECK(get("e").lock_until == clock->now() + 1h);
 }
 
-TEST_CASE_METHOD(WithoutClaims, "a command that is no outcome is refused, and leaves the row of an event under way") {
+TEST_CASE_METHOD(WithoutClaims,
+                 "write-once: acknowledging with a command that is not an outcome fails, and changes no row") {
   start_busy();
   append({"e"});
   const Event event = take().at(0);
@@ -72,7 +75,8 @@ TEST_CASE_METHOD(WithoutClaims, "a command that is no outcome is refused, and le
   CHECK(status_of("e") == Status::pending);
 }
 
-TEST_CASE_METHOD(WithoutClaims, "an exchange that is repeated after a long outage still knows what it had written") {
+TEST_CASE_METHOD(WithoutClaims,
+                 "write-once: an acknowledgement that is retried after a long store outage is not fenced") {
   worker = worker_of("a");
   append({"claimed1", "claimed2", "unclaimed"});
   std::vector<Event> taken = take(up_to(2));
@@ -83,7 +87,8 @@ TEST_CASE_METHOD(WithoutClaims, "an exchange that is repeated after a long outag
   CHECK(worker->exchange(successes(taken), up_to(100)).settled == Statuses(3, SettleStatus::applied));
 }
 
-TEST_CASE_METHOD(WithoutClaims, "an event that could not be given back after a crash comes when its lease ends") {
+TEST_CASE_METHOD(WithoutClaims,
+                 "write-once: an event that could not be released after a crash is delivered when its lease expires") {
   start_after_crash();
   append_to("x", {"x1", "x2", "x3"});
   meddling.locked = {get("x1").id};
@@ -96,7 +101,8 @@ TEST_CASE_METHOD(WithoutClaims, "an event that could not be given back after a c
   CHECK(deliver_all(*worker, in_order()) == Names{"x1", "x2", "x3"});
 }
 
-TEST_CASE_METHOD(WithoutClaims, "a late success leaves the event to the worker that got it after its release") {
+TEST_CASE_METHOD(WithoutClaims,
+                 "write-once: a late success does not fence the worker that took the event after its release") {
   start_busy();
   append({"e"});
   const Event stuck = take().at(0);
@@ -112,7 +118,8 @@ TEST_CASE_METHOD(WithoutClaims, "a late success leaves the event to the worker t
   CHECK(colleague->settle(successes(again)) == Statuses{SettleStatus::applied});
 }
 
-TEST_CASE_METHOD(WithoutClaims, "a failure is fenced if its event is released and cancelled while it is recorded") {
+TEST_CASE_METHOD(WithoutClaims,
+                 "write-once: a failure is fenced if its event is released and cancelled at the same moment") {
   start_busy();
   append({"e"});
   const Event stuck = take().at(0);
@@ -123,7 +130,8 @@ TEST_CASE_METHOD(WithoutClaims, "a failure is fenced if its event is released an
   CHECK(settle(failure(stuck)) == SettleStatus::fenced);
 }
 
-TEST_CASE_METHOD(WithoutClaims, "rows are written at once while a colleague waits to claim as usual") {
+TEST_CASE_METHOD(WithoutClaims,
+                 "write-once: row updates are not deferred while another worker waits to make a normal claim") {
   start_busy(100);
   append({"e1", "e2", "e3"});
   const std::vector<Event> taken = take(up_to(2));
@@ -133,7 +141,8 @@ TEST_CASE_METHOD(WithoutClaims, "rows are written at once while a colleague wait
   CHECK(unwritten() == 0);
 }
 
-TEST_CASE_METHOD(WithoutClaims, "a delivered row that is locked does not keep its relay from claiming as usual") {
+TEST_CASE_METHOD(WithoutClaims,
+                 "write-once: a locked row of a delivered event does not block the fallback to normal claims") {
   start_busy();
   append({"locked"});
   meddling.locked = {get("locked").id};
@@ -146,7 +155,8 @@ TEST_CASE_METHOD(WithoutClaims, "a delivered row that is locked does not keep it
   CHECK(names(take(request)) == Names{"e"});
 }
 
-TEST_CASE_METHOD(WithoutClaims, "deliveries that a relay has lost keep no partition from a relay that joins") {
+TEST_CASE_METHOD(WithoutClaims,
+                 "write-once: a relay's fenced deliveries do not keep partitions from a relay that joins") {
   start_busy();
   for (int number = 0; number < 50; ++number) append(make_event(std::to_string(number)));
   const std::vector tokens{token_of(take().at(0))};
@@ -160,7 +170,8 @@ TEST_CASE_METHOD(WithoutClaims, "deliveries that a relay has lost keep no partit
   CHECK_FALSE(joining->claim(up_to(1)).limited);
 }
 
-TEST_CASE_METHOD(WithoutClaims, "an event whose success came too late is not overtaken in its aggregate") {
+TEST_CASE_METHOD(WithoutClaims,
+                 "write-once: an event whose success was fenced is sent again before its aggregate's next event") {
   start_busy();
   append_to("x", {"x1", "x2"});
   append({"other"});
@@ -175,7 +186,7 @@ TEST_CASE_METHOD(WithoutClaims, "an event whose success came too late is not ove
   CHECK(names(take(in_order(1))) == Names{"x1"});
 }
 
-TEST_CASE_METHOD(WithoutClaims, "a relay does not trust its list of new events after a read has failed") {
+TEST_CASE_METHOD(WithoutClaims, "write-once: a relay lists the new events again after a read has failed") {
   start_busy();
   append({"e1", "e2", "e3"});
   REQUIRE(take(up_to(1)).size() == 1);
@@ -186,7 +197,8 @@ TEST_CASE_METHOD(WithoutClaims, "a relay does not trust its list of new events a
   CHECK(meddling.longest_list > 0);
 }
 
-TEST_CASE_METHOD(WithoutClaims, "a relay leaves a young record to the relay that made it") {
+TEST_CASE_METHOD(WithoutClaims,
+                 "write-once: a relay does not apply a delivery record that another relay has just written") {
   start_busy();
   append({"e"});
   const std::vector tokens{token_of(take().at(0))};
@@ -197,7 +209,8 @@ TEST_CASE_METHOD(WithoutClaims, "a relay leaves a young record to the relay that
   CHECK_FALSE(worker->write_deferred());
 }
 
-TEST_CASE_METHOD(WithoutClaims, "a relay that gains partitions reads none of its own records again") {
+TEST_CASE_METHOD(WithoutClaims,
+                 "write-once: a relay that gains partitions does not read its own delivery records again") {
   record_two();
   const Connection other = worker_of("b");
   (void)other->claim(up_to(1));
@@ -209,14 +222,15 @@ TEST_CASE_METHOD(WithoutClaims, "a relay that gains partitions reads none of its
   CHECK_NOTHROW(take());
 }
 
-TEST_CASE_METHOD(WithoutClaims, "a record with a damaged fingerprint marks no row as delivered") {
+TEST_CASE_METHOD(WithoutClaims, "write-once: a delivery record with a damaged fingerprint marks no row as delivered") {
   record_two();
   const std::string name = store->write_once_table()->note_names("delivered ").at(0);
   store->set_note(name, store->note(name).value() + "!");
   CHECK_FALSE(recorded_delivery(*store, get("e1")));
 }
 
-TEST_CASE_METHOD(WithoutClaims, "a relay without a log goes on when others cancel what it has delivered") {
+TEST_CASE_METHOD(WithoutClaims,
+                 "write-once: a relay without a logger does not crash when a delivered event is cancelled") {
   relays.try_emplace("a", WriteOnceOptions{.owner = "a"});
   start_busy();
   append({"e"});

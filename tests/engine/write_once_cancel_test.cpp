@@ -18,7 +18,8 @@ std::vector<std::string> refused_numbers(const ChangeResult& result) {
   return numbers;
 }
 
-TEST_CASE_METHOD(WriteOnceCancel, "the store knows which cancelled events a relay had begun") {
+TEST_CASE_METHOD(WriteOnceCancel,
+                 "write-once: the store knows which events were cancelled after their delivery had begun") {
   start_busy(GENERATE(0U, 100U));
   append({"delivered", "failed", "hanging", "waiting"});
   const std::vector<Event> taken = take(up_to(4));
@@ -40,7 +41,9 @@ TEST_CASE_METHOD(WriteOnceCancel, "the store knows which cancelled events a rela
   CHECK(is_late("hanging"));
 }
 
-TEST_CASE_METHOD(WriteOnceCancel, "the delivery of an event says nothing of a cancelled one that has got its id") {
+TEST_CASE_METHOD(
+    WriteOnceCancel,
+    "write-once: a cancelled event that reuses a delivered event's id is not marked as cancelled too late") {
   start_busy();
   append({"new"});
   meddling.edit_rows = [](UnclaimedEvents& read) { read.events.at(0).event_no = "old"; };
@@ -68,7 +71,7 @@ TEST_CASE_METHOD(WriteOnceCancel, "a cancel reports the events that a write-once
   CHECK(refused_numbers(result) == Names{"delivered", "hanging"});
 }
 
-TEST_CASE_METHOD(WriteOnceCancel, "a cancel waits for no relay that can't have read its events") {
+TEST_CASE_METHOD(WriteOnceCancel, "cancel does not wait for a write-once relay that can't have read the events") {
   if (GENERATE(false, true)) {
     start_busy();
     append_delayed("e", 1h);

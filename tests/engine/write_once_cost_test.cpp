@@ -21,7 +21,8 @@ class WriteOnceCost : public WithoutClaims {
   Observation seen;
 };
 
-TEST_CASE_METHOD(WriteOnceCost, "a batch of a burst is only read and marked as delivered") {
+TEST_CASE_METHOD(WriteOnceCost,
+                 "write-once: a batch in a burst is read and marked as delivered, with no other store call") {
   append({"e1", "e2", "e3", "e4"});
   REQUIRE(worker->settle(successes(take(up_to(2)))).size() == 2);
   forbid({Call::list, Call::claim, Call::settle, Call::names});
@@ -40,7 +41,8 @@ TEST_CASE_METHOD(WriteOnceCost, "a batch of a burst is only read and marked as d
   CHECK(seen.calls.empty());
 }
 
-TEST_CASE_METHOD(WriteOnceCost, "successes that are given again after a failure are not written twice") {
+TEST_CASE_METHOD(WriteOnceCost,
+                 "write-once: successes that are acknowledged again after a store error are not written twice") {
   append({"e1", "e2"});
   std::vector<Event> taken = take(up_to(1));
   clock->advance(1ms);
@@ -52,7 +54,7 @@ TEST_CASE_METHOD(WriteOnceCost, "successes that are given again after a failure 
   CHECK(worker->settle(outcomes) == Statuses(2, SettleStatus::applied));
 }
 
-TEST_CASE_METHOD(WriteOnceCost, "the followers of an event under way are read once while they wait") {
+TEST_CASE_METHOD(WriteOnceCost, "write-once: events that wait behind an event in flight are read only once") {
   append_to("x", {"x1", "x2", "x3"});
   REQUIRE(take(in_order(1)).size() == 1);
   REQUIRE(take(in_order()).empty());
@@ -60,7 +62,7 @@ TEST_CASE_METHOD(WriteOnceCost, "the followers of an event under way are read on
   CHECK(take(in_order()).empty());
 }
 
-TEST_CASE_METHOD(WriteOnceCost, "events under way are not listed again, until they are given back") {
+TEST_CASE_METHOD(WriteOnceCost, "write-once: events in flight are not listed again until they are released") {
   append({"e1", "e2", "e3"});
   const std::vector<Event> taken = take();
   REQUIRE(taken.size() == 3);
@@ -72,7 +74,7 @@ TEST_CASE_METHOD(WriteOnceCost, "events under way are not listed again, until th
   CHECK(names(take()) == Names{"e2"});
 }
 
-TEST_CASE_METHOD(WriteOnceCost, "a worker that asks for no partition claims nothing") {
+TEST_CASE_METHOD(WriteOnceCost, "write-once: a worker that asks for no partition claims nothing") {
   append_delayed("delayed", 1h);
   meddling.is_list_incomplete = GENERATE(false, true);
   REQUIRE(take().empty());
@@ -82,7 +84,8 @@ TEST_CASE_METHOD(WriteOnceCost, "a worker that asks for no partition claims noth
   CHECK(take(request).empty());
 }
 
-TEST_CASE_METHOD(WithoutClaims, "asking whether an event was delivered reads no record of later events") {
+TEST_CASE_METHOD(WithoutClaims,
+                 "write-once: checking whether an event was delivered reads no delivery record of later events") {
   append_delayed("earlier", 1h);
   record_two();
   Event earlier = get("earlier");
@@ -91,7 +94,7 @@ TEST_CASE_METHOD(WithoutClaims, "asking whether an event was delivered reads no 
   CHECK_FALSE(recorded_delivery(*connect(), earlier));
 }
 
-TEST_CASE_METHOD(WithoutClaims, "a store that can't write once is used as it is") {
+TEST_CASE_METHOD(WithoutClaims, "write-once: a store that does not support the mode is used unwrapped") {
   Observation seen;
   seen.has_tables = false;
   Connection plain = std::make_unique<ObservedStore>(connect(), seen);

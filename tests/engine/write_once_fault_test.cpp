@@ -6,7 +6,7 @@
 namespace waybill::test {
 namespace {
 
-TEST_CASE_METHOD(WithoutClaims, "outcomes that the store fails to take halfway can be given again") {
+TEST_CASE_METHOD(WithoutClaims, "write-once: outcomes can be acknowledged again after the store fails halfway") {
   start_busy();
   append({"good", "bad"});
   const std::vector<Event> taken = take();
@@ -18,7 +18,8 @@ TEST_CASE_METHOD(WithoutClaims, "outcomes that the store fails to take halfway c
   CHECK(get("bad").retry_count == 1);
 }
 
-TEST_CASE_METHOD(WithoutClaims, "an exchange whose claim fails still says what was settled") {
+TEST_CASE_METHOD(WithoutClaims,
+                 "write-once: outcomes are reported as acknowledged even if the claim in the same call fails") {
   start_busy();
   append({"e1"});
   const std::vector<Event> taken = take();
@@ -30,7 +31,7 @@ TEST_CASE_METHOD(WithoutClaims, "an exchange whose claim fails still says what w
   CHECK(deliver_all(*worker) == Names{"e2"});
 }
 
-TEST_CASE_METHOD(WithoutClaims, "a store that fails while a batch is read makes no event lose its turn") {
+TEST_CASE_METHOD(WithoutClaims, "write-once: a store error while a batch is read does not reorder events") {
   start_busy();
   append_to("x", {"x1", "cancelled", "x2", "x3", "x4"});
   // The cancellation leaves room in the batch, so that a second read follows the one that has brought x1.
@@ -42,7 +43,8 @@ TEST_CASE_METHOD(WithoutClaims, "a store that fails while a batch is read makes 
   CHECK(deliver_all(*worker, in_order(2)) == Names{"x1", "x2", "x3", "x4"});
 }
 
-TEST_CASE_METHOD(WithoutClaims, "events come again when the first claim after a crash fails") {
+TEST_CASE_METHOD(WithoutClaims,
+                 "write-once: events are still delivered in order when the first claim after a crash fails") {
   start_after_crash();
   append_to("x", {"x1", "x2", "x3"});
   meddling.fail(Call::claim);
@@ -50,7 +52,7 @@ TEST_CASE_METHOD(WithoutClaims, "events come again when the first claim after a 
   CHECK(deliver_all(*worker, in_order(1)) == Names{"x1", "x2", "x3"});
 }
 
-TEST_CASE_METHOD(WithoutClaims, "a usual claim that has failed holds up no later event") {
+TEST_CASE_METHOD(WithoutClaims, "write-once: a normal claim that has failed does not block later events") {
   const ClaimRequest request = up_to(100);
   worker = worker_of("a");
   meddling.fail(Call::claim);
@@ -60,7 +62,9 @@ TEST_CASE_METHOD(WithoutClaims, "a usual claim that has failed holds up no later
   CHECK(names(take()) == Names{"e"});
 }
 
-TEST_CASE_METHOD(WithoutClaims, "a relay that has no room for its lease claims as usual, and reports other errors") {
+TEST_CASE_METHOD(
+    WithoutClaims,
+    "write-once: a relay falls back to claims if a full disk refuses its lease, and reports other errors") {
   worker = worker_of("a");
   append({"e1", "e2", "e3"});
   REQUIRE(take(up_to(2)).size() == 2);
@@ -71,7 +75,8 @@ TEST_CASE_METHOD(WithoutClaims, "a relay that has no room for its lease claims a
   CHECK(status_of("e3") == Status::in_progress);
 }
 
-TEST_CASE_METHOD(WithoutClaims, "a full disk does not make a relay repeat the events of a record") {
+TEST_CASE_METHOD(WithoutClaims,
+                 "write-once: a full disk does not make a relay repeat events that are recorded as delivered") {
   record_two();
   clock->advance(20s);
   meddling.fail(Call::replace_note, ErrorCode::full);
@@ -79,7 +84,7 @@ TEST_CASE_METHOD(WithoutClaims, "a full disk does not make a relay repeat the ev
   CHECK(deliver_all(*worker) == Names{"e3"});
 }
 
-TEST_CASE_METHOD(WithoutClaims, "a record stays until its rows are written and it is erased") {
+TEST_CASE_METHOD(WithoutClaims, "write-once: a delivery record is kept if updating its rows or erasing it fails") {
   record_two();
   meddling.fail(GENERATE(Call::complete, Call::erase));
   CHECK_THROWS_AS(worker->write_deferred(), StorageError);
@@ -89,7 +94,7 @@ TEST_CASE_METHOD(WithoutClaims, "a record stays until its rows are written and i
   CHECK(unwritten() == 0);
 }
 
-TEST_CASE_METHOD(WithoutClaims, "a record that is lost while its relay lives repeats no event") {
+TEST_CASE_METHOD(WithoutClaims, "write-once: losing a delivery record repeats no event while its relay is running") {
   record_two();
   IWriteOnceTable& table = *store->write_once_table();
   table.erase_notes(table.note_names("delivered "));
@@ -97,7 +102,7 @@ TEST_CASE_METHOD(WithoutClaims, "a record that is lost while its relay lives rep
   CHECK(deliver_all(*worker) == Names{"e3"});
 }
 
-TEST_CASE_METHOD(WithoutClaims, "two workers do not write the same record") {
+TEST_CASE_METHOD(WithoutClaims, "write-once: two workers do not apply the same delivery record") {
   record_two();
   const Connection colleague = worker_of("a");
   meddling.next[Call::complete] = [&] { REQUIRE_FALSE(colleague->write_deferred()); };
@@ -105,7 +110,8 @@ TEST_CASE_METHOD(WithoutClaims, "two workers do not write the same record") {
   CHECK(unwritten() == 0);
 }
 
-TEST_CASE_METHOD(WithoutClaims, "a record that was saved without the relay learning of it is erased in the end") {
+TEST_CASE_METHOD(WithoutClaims,
+                 "write-once: a delivery record whose commit had an unknown outcome is erased in the end") {
   start_busy(100);
   append({"e1", "e2"});
   const std::vector<Event> taken = take(up_to(2));
@@ -119,7 +125,8 @@ TEST_CASE_METHOD(WithoutClaims, "a record that was saved without the relay learn
   CHECK(unwritten() == 0);
 }
 
-TEST_CASE_METHOD(WithoutClaims, "a record that is one lease old is written although the burst goes on") {
+TEST_CASE_METHOD(WithoutClaims,
+                 "write-once: rows are updated at the latest one lease after their delivery, even during a burst") {
   record_two();
   append({"e4", "e5"});
   const std::vector<Event> taken = take(up_to(2));
@@ -128,7 +135,8 @@ TEST_CASE_METHOD(WithoutClaims, "a record that is one lease old is written altho
   CHECK(status_of("e1") == Status::succeeded);
 }
 
-TEST_CASE_METHOD(WithoutClaims, "only the locked rows of a record wait, and a crash does not repeat them") {
+TEST_CASE_METHOD(WithoutClaims,
+                 "write-once: only the locked rows of delivered events are updated late, and a crash repeats none") {
   record_two();
   meddling.locked = {get("e2").id};
   CHECK(worker->write_deferred());
@@ -144,7 +152,8 @@ TEST_CASE_METHOD(WithoutClaims, "only the locked rows of a record wait, and a cr
   CHECK(status_of("e2") == Status::succeeded);
 }
 
-TEST_CASE_METHOD(WithoutClaims, "a record that is shortened while a new relay reads it repeats no event") {
+TEST_CASE_METHOD(WithoutClaims,
+                 "write-once: a delivery record that shrinks while a new relay reads it repeats no event") {
   record_two();
   clock->advance(31s);
   meddling.locked = {get("e2").id};
@@ -155,7 +164,7 @@ TEST_CASE_METHOD(WithoutClaims, "a record that is shortened while a new relay re
   CHECK(deliver_all(*worker_of("b")) == Names{"e3"});
 }
 
-TEST_CASE_METHOD(WithoutClaims, "writing the records at a stop says how many are left") {
+TEST_CASE_METHOD(WithoutClaims, "write-once: applying the delivery records at shutdown reports how many are left") {
   record_two();
   const Connection plain = connect();
   CHECK(write_recorded(*plain, [] { return false; }) == 1);
@@ -168,7 +177,7 @@ TEST_CASE_METHOD(WithoutClaims, "writing the records at a stop says how many are
   CHECK(status_of("e1") == Status::succeeded);
 }
 
-TEST_CASE_METHOD(WithoutClaims, "a record that can't be read in full is erased, and marks no row as delivered") {
+TEST_CASE_METHOD(WithoutClaims, "write-once: a malformed delivery record is erased, and marks no row as delivered") {
   record_two();
   const std::string name = store->write_once_table()->note_names("delivered ").at(0);
   const std::string text = store->note(name).value();
@@ -186,7 +195,8 @@ TEST_CASE_METHOD(WithoutClaims, "a record that can't be read in full is erased, 
   CHECK_FALSE(store->note(name));
 }
 
-TEST_CASE_METHOD(WithoutClaims, "a note that only begins like a record is neither counted nor erased") {
+TEST_CASE_METHOD(WithoutClaims,
+                 "write-once: a metadata entry whose name only resembles a delivery record's is left alone") {
   const std::string name = GENERATE(as<std::string>{}, "delivered x.1 1", "delivered 1.x 1", "delivered 1.1 1x");
   store->set_note(name, "by a person");
   CHECK_FALSE(count_unwritten(*store).oldest);
@@ -194,7 +204,9 @@ TEST_CASE_METHOD(WithoutClaims, "a note that only begins like a record is neithe
   CHECK(store->note(name) == "by a person");
 }
 
-TEST_CASE_METHOD(WithoutClaims, "a record speaks only for the pending events that it names") {
+TEST_CASE_METHOD(
+    WithoutClaims,
+    "write-once: a delivery record does not apply to a cancelled row, or to another event with the same id") {
   record_two();
   Event other = get("e1");
   REQUIRE(recorded_delivery(*store, other) == clock->now());
@@ -203,7 +215,8 @@ TEST_CASE_METHOD(WithoutClaims, "a record speaks only for the pending events tha
   CHECK_FALSE(recorded_delivery(*store, other));
 }
 
-TEST_CASE_METHOD(WithoutClaims, "the unwritten events are as old as the first record") {
+TEST_CASE_METHOD(WithoutClaims,
+                 "write-once: the age of the deferred row updates is that of the oldest delivery record") {
   record_two();
   const Timestamp first = clock->now();
   clock->advance(1s);
@@ -212,7 +225,9 @@ TEST_CASE_METHOD(WithoutClaims, "the unwritten events are as old as the first re
   CHECK(count_unwritten(*store).oldest == first);
 }
 
-TEST_CASE_METHOD(WithoutClaims, "a user who may not read the notes sees no records, but other errors are reported") {
+TEST_CASE_METHOD(
+    WithoutClaims,
+    "write-once: a user who may not read metadata sees no delivery records, but other errors are reported") {
   record_two();
   const Connection plain = connect();
   meddling.fail(Call::names, ErrorCode::denied);

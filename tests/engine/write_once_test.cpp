@@ -5,7 +5,8 @@
 namespace waybill::test {
 namespace {
 
-TEST_CASE_METHOD(WithoutClaims, "a failure whose row is locked counts its attempt once the lock is gone") {
+TEST_CASE_METHOD(WithoutClaims,
+                 "write-once: a failed event whose row is locked counts its attempt once the lock is released") {
   start_busy();
   append({"e"});
   const Event event = take().at(0);
@@ -20,7 +21,8 @@ TEST_CASE_METHOD(WithoutClaims, "a failure whose row is locked counts its attemp
   CHECK(deliver_all(*worker) == Names{"e"});
 }
 
-TEST_CASE_METHOD(WithoutClaims, "a failure is recorded although its row is locked between the claim and the outcome") {
+TEST_CASE_METHOD(WithoutClaims,
+                 "write-once: a failure is recorded even if its row gets locked between the claim and the outcome") {
   start_busy();
   append({"e"});
   const Event event = take().at(0);
@@ -35,7 +37,8 @@ TEST_CASE_METHOD(WithoutClaims, "a failure is recorded although its row is locke
   CHECK(get("e").retry_count == 1);
 }
 
-TEST_CASE_METHOD(WithoutClaims, "a failure that can't be recorded is called locked only if trying again may help") {
+TEST_CASE_METHOD(WithoutClaims,
+                 "write-once: a failure that can't be recorded is fenced, unless a retry could get past a row lock") {
   start_busy();
   append({"e"});
   const Event event = take().at(0);
@@ -54,7 +57,8 @@ TEST_CASE_METHOD(WithoutClaims, "a failure that can't be recorded is called lock
   CHECK(get("e").retry_count == 0);
 }
 
-TEST_CASE_METHOD(WithoutClaims, "a delivered event whose row is locked holds up nothing, and is written later") {
+TEST_CASE_METHOD(WithoutClaims,
+                 "write-once: a delivered event whose row is locked blocks nothing, and its row is updated later") {
   start_busy();
   append_to("x", {"x1", "x2"});
   const Event head = take(in_order(1)).at(0);
@@ -98,7 +102,8 @@ TEST_CASE_METHOD(WithoutClaims, "after a crash, a locked row delays no other eve
   CHECK(names(take()) == Names{"x2"});
 }
 
-TEST_CASE_METHOD(WithoutClaims, "a worker takes no event of partitions that its relay gave away during the claim") {
+TEST_CASE_METHOD(WithoutClaims,
+                 "write-once: a worker takes no event from partitions that its relay gave away during the claim") {
   constexpr std::size_t kEvents = 40;
   start_busy();
   append_delayed("later", 1h);
@@ -133,7 +138,8 @@ TEST_CASE_METHOD(WithoutClaims, "a relay that waits for partitions searches for 
   CHECK(meddling.longest_list == 1);  // One row is read so that the next wait for work does not end at once.
 }
 
-TEST_CASE_METHOD(WithoutClaims, "a usual claim takes nothing if another relay has just taken the partitions") {
+TEST_CASE_METHOD(WithoutClaims,
+                 "write-once: a normal claim takes nothing if another relay has just leased the partitions") {
   worker = worker_of("a");
   const Connection other = worker_of("b");
   std::vector<Event> theirs;
@@ -147,7 +153,8 @@ TEST_CASE_METHOD(WithoutClaims, "a usual claim takes nothing if another relay ha
   CHECK(names(theirs) == Names{"e"});
 }
 
-TEST_CASE_METHOD(WithoutClaims, "a worker leaves new events to a colleague whose usual claim is running") {
+TEST_CASE_METHOD(WithoutClaims,
+                 "write-once: a worker takes no new event while another worker's normal claim is running") {
   worker = worker_of("a");
   const Connection colleague = worker_of("a");
   meddling.next[Call::claim] = [&] {
@@ -160,7 +167,8 @@ TEST_CASE_METHOD(WithoutClaims, "a worker leaves new events to a colleague whose
   CHECK(deliver_all(*worker) == Names{"e"});
 }
 
-TEST_CASE_METHOD(WithoutClaims, "a heartbeat tells a relay that it has lost its events, even if it has them back") {
+TEST_CASE_METHOD(WithoutClaims,
+                 "write-once: a heartbeat is fenced after a takeover, even if the relay has its partitions back") {
   start_busy();
   append({"e"});
   const Event event = take().at(0);
@@ -170,7 +178,7 @@ TEST_CASE_METHOD(WithoutClaims, "a heartbeat tells a relay that it has lost its 
   CHECK(settle(outcome(event, Command::succeed)) == SettleStatus::fenced);
 }
 
-TEST_CASE_METHOD(WithoutClaims, "a relay that has resigned records no delivery") {
+TEST_CASE_METHOD(WithoutClaims, "write-once: a relay that has given up its partitions can't record a delivery") {
   start_busy();
   append({"e"});
   const Event event = take().at(0);
@@ -179,7 +187,8 @@ TEST_CASE_METHOD(WithoutClaims, "a relay that has resigned records no delivery")
   CHECK(deliver_all(*worker) == Names{"e"});
 }
 
-TEST_CASE_METHOD(WithoutClaims, "neither an expiry nor another owner's outcome ends a delivery under way") {
+TEST_CASE_METHOD(WithoutClaims,
+                 "write-once: a lease expiry or another owner's outcome does not end a delivery in flight") {
   start_busy();
   append({"e"});
   const Event event = take().at(0);
@@ -191,7 +200,7 @@ TEST_CASE_METHOD(WithoutClaims, "neither an expiry nor another owner's outcome e
   CHECK(settle(outcome(event, Command::succeed)) == SettleStatus::applied);
 }
 
-TEST_CASE_METHOD(WithoutClaims, "an event that is released until later waits for that time") {
+TEST_CASE_METHOD(WithoutClaims, "write-once: an event that is released with a delay waits for that time") {
   start_busy();
   append({"e"});
   Settlement release = outcome(take().at(0), Command::release);
@@ -203,7 +212,7 @@ TEST_CASE_METHOD(WithoutClaims, "an event that is released until later waits for
   CHECK(get("e").retry_count == 0);
 }
 
-TEST_CASE_METHOD(WithoutClaims, "an event does not come again in the exchange that releases it") {
+TEST_CASE_METHOD(WithoutClaims, "write-once: an event is not claimed again by the same call that releases it") {
   start_busy();
   append({"e"});
   const ExchangeResult result = worker->exchange(std::vector{outcome(take().at(0), Command::release)}, up_to(100));
@@ -212,7 +221,7 @@ TEST_CASE_METHOD(WithoutClaims, "an event does not come again in the exchange th
   CHECK(names(take()) == Names{"e"});
 }
 
-TEST_CASE_METHOD(WithoutClaims, "the outcome of an event does not befall another that has got its id") {
+TEST_CASE_METHOD(WithoutClaims, "write-once: an event's outcome is not applied to another event that reuses its id") {
   start_busy();
   append({"new"});
   meddling.edit_rows = [](UnclaimedEvents& read) { read.events.at(0).event_no = "old"; };
@@ -225,7 +234,7 @@ TEST_CASE_METHOD(WithoutClaims, "the outcome of an event does not befall another
 }
 
 TEST_CASE_METHOD(WithoutClaims,
-                 "a chosen event's claim leaves the row alone that has got its id in another aggregate") {
+                 "write-once: a claim does not touch a row of another aggregate that reuses the event's id") {
   const bool has_failed = GENERATE(false, true);
   has_failed ? start_busy() : start_after_crash();
   append_to("theirs", {"new"});
@@ -244,7 +253,8 @@ TEST_CASE_METHOD(WithoutClaims,
   CHECK(deliver_all(*worker) == Names{"new"});
 }
 
-TEST_CASE_METHOD(WithoutClaims, "a row that needs repair is claimed, and delivered as the claim finds it") {
+TEST_CASE_METHOD(WithoutClaims,
+                 "write-once: a row that needs repair is claimed normally, and delivered in its repaired form") {
   start_busy();
   append({"e"});
   meddling.edit_rows = [](UnclaimedEvents& read) {
@@ -258,7 +268,7 @@ TEST_CASE_METHOD(WithoutClaims, "a row that needs repair is claimed, and deliver
   CHECK(status_of("e") == Status::succeeded);
 }
 
-TEST_CASE_METHOD(WithoutClaims, "an event that goes away just before it is read is skipped and holds up nothing") {
+TEST_CASE_METHOD(WithoutClaims, "write-once: an event that is cancelled or deleted just before it is read is skipped") {
   start_busy();
   append_to("x", {"x1", "x2"});
   SECTION("it is cancelled") {
@@ -283,7 +293,8 @@ TEST_CASE_METHOD(WithoutClaims, "an event that another program claims just befor
   CHECK(status_of("other") == Status::pending);
 }
 
-TEST_CASE_METHOD(WithoutClaims, "an id that has gone to an event of another partition is left alone") {
+TEST_CASE_METHOD(WithoutClaims,
+                 "write-once: a row is not taken if its id now belongs to an event of another partition") {
   start_busy();
   append({"e"});
   ClaimRequest request = up_to(100);
@@ -293,7 +304,8 @@ TEST_CASE_METHOD(WithoutClaims, "an id that has gone to an event of another part
   CHECK(take(request).empty());
 }
 
-TEST_CASE_METHOD(WithoutClaims, "the log tells of delivered events that others have cancelled meanwhile") {
+TEST_CASE_METHOD(WithoutClaims,
+                 "write-once: a delivered event that was cancelled before its row was updated is logged") {
   start_busy(GENERATE(0U, 100U));
   append({"e1", "e2"});
   const std::vector<Event> taken = take(up_to(2));
@@ -303,7 +315,8 @@ TEST_CASE_METHOD(WithoutClaims, "the log tells of delivered events that others h
   CHECK(log == Names{"others have changed, claimed or removed 1 delivered event before the delivery was written"});
 }
 
-TEST_CASE_METHOD(WithoutClaims, "a relay that falls back to usual claims repeats nothing under way or recorded") {
+TEST_CASE_METHOD(WithoutClaims,
+                 "write-once: falling back to normal claims repeats no event that is in flight or delivered") {
   start_busy(100);
   append({"e1", "e2", "e3"});
   const std::vector<Event> under_way = take(up_to(2));
@@ -318,7 +331,7 @@ TEST_CASE_METHOD(WithoutClaims, "a relay that falls back to usual claims repeats
   CHECK(take().empty());
 }
 
-TEST_CASE_METHOD(WithoutClaims, "a replay waits for no event that another owner or another route has under way") {
+TEST_CASE_METHOD(WithoutClaims, "write-once: a replay does not wait for events in flight at another relay or route") {
   start_busy();
   append({"e"});
   const Event event = take().at(0);
@@ -338,7 +351,8 @@ TEST_CASE_METHOD(WithoutClaims, "due delayed events and a burst of new ones take
   CHECK(names(take(up_to(4))) == Names{"new4", "new5", "new6", "new7"});
 }
 
-TEST_CASE_METHOD(WithoutClaims, "a full scan asks the store again although listed events are left") {
+TEST_CASE_METHOD(WithoutClaims,
+                 "write-once: a full scan queries the store again even if events from the last query are left") {
   start_busy();
   append({"e1", "e2", "e3", "e4"});
   REQUIRE(take(up_to(1)).size() == 1);
@@ -350,7 +364,7 @@ TEST_CASE_METHOD(WithoutClaims, "a full scan asks the store again although liste
   CHECK(has_listed);
 }
 
-TEST_CASE_METHOD(WithoutClaims, "an event does not come again in the exchange that finds it fenced") {
+TEST_CASE_METHOD(WithoutClaims, "write-once: an event is not claimed again by the same call that fences its outcome") {
   start_busy();
   append({"e"});
   const std::vector<Event> taken = take();
@@ -367,7 +381,8 @@ TEST_CASE_METHOD(WithoutClaims, "a released event is not overtaken in its aggreg
   CHECK(deliver_all(*worker, in_order(1)) == Names{"x1", "x2", "x3"});
 }
 
-TEST_CASE_METHOD(WithoutClaims, "a relay that has gone quiet does not repeat a slow delivery") {
+TEST_CASE_METHOD(WithoutClaims,
+                 "write-once: a relay without new events does not repeat a slow delivery that is still in flight") {
   start_busy();
   append({"slow"});
   REQUIRE(take().size() == 1);
@@ -375,7 +390,8 @@ TEST_CASE_METHOD(WithoutClaims, "a relay that has gone quiet does not repeat a s
   CHECK(take().empty());
 }
 
-TEST_CASE_METHOD(WithoutClaims, "a fall back to usual claims does not wait for the deliveries of another route") {
+TEST_CASE_METHOD(WithoutClaims,
+                 "write-once: falling back to normal claims does not wait for another route's deliveries") {
   start_busy();
   append({"order"});
   REQUIRE(take().size() == 1);
@@ -387,7 +403,7 @@ TEST_CASE_METHOD(WithoutClaims, "a fall back to usual claims does not wait for t
   CHECK(names(take(request)) == Names{"invoice"});
 }
 
-TEST_CASE_METHOD(WithoutClaims, "probes of a destination that is down take no lease") {
+TEST_CASE_METHOD(WithoutClaims, "write-once: probing a destination that is down leases no partition") {
   worker = worker_of("a");
   append({"e1", "e2", "e3"});
   ClaimRequest probe = up_to(1);

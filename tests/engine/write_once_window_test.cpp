@@ -35,7 +35,9 @@ class WriteOnceWindow : public WithoutClaims {
   bool has_rival{false};
 };
 
-TEST_CASE_METHOD(WriteOnceWindow, "an event that takes long is claimed by its own worker, and quick ones are not") {
+TEST_CASE_METHOD(
+    WriteOnceWindow,
+    "write-once: a slow event is claimed by the worker that delivers it, and quick events are not claimed") {
   append({"slow"});
   const Event slow = take().at(0);
   clock->advance(1s);
@@ -59,7 +61,8 @@ TEST_CASE_METHOD(WriteOnceWindow, "an event that takes long is claimed by its ow
   CHECK(status_of("slow") == Status::succeeded);
 }
 
-TEST_CASE_METHOD(WriteOnceWindow, "a worker that must claim as usual does not wait for its own events under way") {
+TEST_CASE_METHOD(WriteOnceWindow,
+                 "write-once: a worker that falls back to normal claims does not wait for its own events in flight") {
   append_to("x", {"x1", "x2"});
   const Event head = take(in_order(1)).at(0);
   append({"other"});
@@ -75,7 +78,8 @@ TEST_CASE_METHOD(WriteOnceWindow, "a worker that must claim as usual does not wa
   CHECK(names(take(in_order())) == Names{"x2"});
 }
 
-TEST_CASE_METHOD(WriteOnceWindow, "a relay whose window is full of slow work leaves the other events to others") {
+TEST_CASE_METHOD(WriteOnceWindow,
+                 "write-once: a relay that is busy with slow deliveries leaves the remaining events to other relays") {
   append({"job1", "job2", "job3", "job4"});
   const std::vector<Event> jobs = take(up_to(3));
   const Connection idle = worker_of("b");
@@ -93,8 +97,9 @@ TEST_CASE_METHOD(WriteOnceWindow, "a relay whose window is full of slow work lea
   CHECK(settle(outcome(jobs.at(1), Command::succeed)) == SettleStatus::applied);
 }
 
-TEST_CASE_METHOD(WriteOnceWindow,
-                 "a relay keeps its partitions for a row that it can't claim, unless that is cancelled") {
+TEST_CASE_METHOD(
+    WriteOnceWindow,
+    "write-once: a relay keeps its partitions while a slow event's row is locked, unless it is cancelled") {
   append({"e"});
   const Event event = take().at(0);
   meddling.locked = {event.id};
@@ -110,7 +115,8 @@ TEST_CASE_METHOD(WriteOnceWindow,
   CHECK(status_of("e") == Status::cancelled);
 }
 
-TEST_CASE_METHOD(WriteOnceWindow, "a relay finds the claim of an event under way whose answer was lost") {
+TEST_CASE_METHOD(WriteOnceWindow,
+                 "write-once: an event in flight can be acknowledged after the answer to its claim was lost") {
   append({"e"});
   const Event event = take().at(0);
   REQUIRE(store->claim(up_to(1)).events.size() == 1);
@@ -120,7 +126,8 @@ TEST_CASE_METHOD(WriteOnceWindow, "a relay finds the claim of an event under way
   CHECK(status_of("e") == Status::succeeded);
 }
 
-TEST_CASE_METHOD(WriteOnceWindow, "the successes of several claims share one commit, and keep their positions") {
+TEST_CASE_METHOD(WriteOnceWindow,
+                 "write-once: the successes of several batches share one commit, and keep their replay positions") {
   append({"e1", "e2"});
   std::vector<Event> taken = take(up_to(1));
   clock->advance(1ms);
@@ -149,7 +156,8 @@ TEST_CASE_METHOD(WriteOnceWindow, "a long backlog of one aggregate is not polled
   CHECK(names(claim_until_quiet().events) == Names{"behind"});
 }
 
-TEST_CASE_METHOD(WithoutClaims, "the followers of a usual claim do not keep a relay from writing once") {
+TEST_CASE_METHOD(WithoutClaims,
+                 "write-once: a backlog behind normally claimed events is delivered without claims again") {
   worker = worker_of("a");
   for (int number = 0; number < 1500; ++number) append(make_event("x" + std::to_string(number), "orders", "x"));
   const std::vector<Event> claimed = take(in_order(2));

@@ -164,11 +164,12 @@ void live_months(int months, int days) {
             << std::endl;
 }
 
-TEST_CASE("a week of damage moves and revives no row, is named in the log, and lets the program go on", "[slow]") {
+TEST_CASE("a week of daily file damage misplaces and revives no row, is logged, and does not stop the program",
+          "[slow]") {
   live_months(3, 7);
 }
 
-TEST_CASE("months of damage move and revive no row, are named in the log, and let the program go on", "[slow]") {
+TEST_CASE("months of daily file damage misplace and revive no row, are logged, and do not stop the program", "[slow]") {
   live_months(test_rounds(34), 30);
 }
 
@@ -181,7 +182,7 @@ void zero_root_of(Gateway& gateway, const std::string& tree) {
   overwrite(gateway.path(), (root - 1) * size, std::string(static_cast<std::size_t>(size), '\0'));
 }
 
-TEST_CASE("twins that have both lost their roots get their rows back only where a pointer map proves it") {
+TEST_CASE("two similar tables that lost their root pages get rows back only if the pointer map shows whose they are") {
   Chance chance(1);
   const bool is_own_file = GENERATE(false, true);
   Gateway gateway({.query = "recover=salvage", .is_own_file = is_own_file});
@@ -212,7 +213,7 @@ TEST_CASE("a salvage rebuilds a full-text index and names broken references, and
   CHECK(gateway.take_log().empty());
 }
 
-TEST_CASE("damage that only the application's appends meet is salvaged by its relay, or reported") {
+TEST_CASE("damage that only the application's appends run into is salvaged or reported by the relay") {
   Chance chance(1);
   const bool salvages = GENERATE(true, false);
   Gateway gateway({.query = salvages ? "recover=salvage" : "recover=none", .relay_runs_always = true});
@@ -245,7 +246,7 @@ TEST_CASE("damage that only the application's appends meet is salvaged by its re
   if (!salvages) CHECK(writer_findings(*open_store(gateway.url()).connect()).at(0).name == "damage");
 }
 
-TEST_CASE("a definition that only a newer SQLite can parse is no damage, and a garbled one is") {
+TEST_CASE("a schema that needs a newer SQLite is not treated as damage, but a garbled schema is") {
   Gateway gateway({.query = "recover=salvage"});
   const bool is_garbled = GENERATE(false, true);
   gateway.database().exec(

@@ -55,7 +55,7 @@ TEST_CASE("a connection that is configured keeps the WAL short without any relay
   CHECK(growth.largest_wal < 5 * kMiB);
 }
 
-TEST_CASE("a relay that has nothing to write checkpoints for a program that does not") {
+TEST_CASE("an idle relay checkpoints the WAL for an application that has checkpoints turned off") {
   Growth growth({.query = "checkpoint_pages=100", .relay_runs_always = true});
   growth.gateway.database().exec("PRAGMA wal_autocheckpoint = 0");
   const bool with_events = GENERATE(false, true);

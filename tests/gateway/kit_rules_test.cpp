@@ -85,7 +85,7 @@ TEST_CASE("a full store in memory keeps the events that a SQLite store keeps") {
         story_of("sqlite:" + (folder.path() / "a.db").string() + query + "&synchronous=normal&reserve=0", changes));
 }
 
-TEST_CASE("the kit has a preset's order, waits and way with dead events") {
+TEST_CASE("the test kit applies a preset's ordering, retry delays and handling of dead events") {
   const std::string preset = GENERATE("production", "device");
   Kit kit({.preset = preset});
   kit.destination.fail_next(1);

@@ -41,7 +41,8 @@ TEST_CASE_METHOD(Shop, "the kit delivers what is committed, once and with all it
   CHECK(relay.destination().delivered() == testing::Numbers{"kept"});
 }
 
-TEST_CASE_METHOD(Shop, "the kit follows its clock, and sees what a destination commits") {
+TEST_CASE_METHOD(Shop,
+                 "the test kit delivers scheduled events by its fake clock, and events that a destination appends") {
   NewEvent later = paid("later");
   later.next_retry_time = relay.clock().now() + std::chrono::hours{1};
   append(later);

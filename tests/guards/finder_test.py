@@ -31,23 +31,23 @@ def found(code):
 
 
 class Finder(unittest.TestCase):
-    def test_only_an_if_that_leaves_is_a_guard(self):
+    def test_only_an_if_that_returns_throws_or_breaks_is_a_guard(self):
         self.assertEqual(found("if (a) return; if (b) f(); if (c) { f(); throw x; } if (d) { if (e) break; }"),
                          ["a", "c", "e"])
 
-    def test_each_alternative_is_a_guard(self):
+    def test_each_side_of_an_or_is_a_separate_guard(self):
         self.assertEqual(found("if (a && b || f(c || d)) return;"), ["a && b", "f(c || d)"])
         self.assertEqual(found("if (a || b ? c : d) return;"), ["a || b ? c : d"])
         self.assertEqual(found("if (auto x = a || b; x || c) return;"), ["x", "c"])
 
-    def test_comments_and_literals_are_no_code(self):
+    def test_guards_are_not_found_in_comments_or_string_literals(self):
         self.assertEqual(found('// if (a) return;\nif (s == ")||" || c == \')\') return;'), ['s == ")||"', "c == ')'"])
 
-    def test_a_number_outlives_an_edit_elsewhere(self):
+    def test_a_guard_keeps_its_number_when_other_code_is_edited(self):
         before, after = find_guards("a.cpp", "if (a) return;"), find_guards("a.cpp", "if (b) return;\nif (a) return;")
         self.assertEqual((before[0].number, after[1].line), (after[1].number, 2))
 
-    def test_a_program_loses_the_named_guard_and_tells_those_that_applied(self):
+    def test_an_instrumented_program_can_disable_one_guard_and_traces_those_that_fired(self):
         guards = find_guards("a.cpp", PROGRAM)
         self.assertEqual([guard.line for guard in guards], [3, 7, 8, 9])
         with tempfile.TemporaryDirectory() as folder:

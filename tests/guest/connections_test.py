@@ -74,12 +74,12 @@ class Connections(unittest.TestCase):
         seen = []
         eventually(stays_calm, lambda: f"3 open connections and no new one, not {seen}")
 
-    def test_an_idle_relay_keeps_three(self):
+    def test_an_idle_relay_keeps_three_database_connections(self):
         self.start("--preset", "production")
         self.handle_an_event()
         self.assert_three_that_stay()
 
-    def test_maintenance_that_waits_holds_up_neither_events_nor_answers(self):
+    def test_blocked_maintenance_delays_neither_events_nor_status_requests(self):
         self.start()
         with Session(self.url) as other:
             other.each("BEGIN", "LOCK TABLE waybill_stat_day" + ("" if kind == "postgres" else " WRITE"))
@@ -104,7 +104,7 @@ class Connections(unittest.TestCase):
             with suppress(*admin.errors):  # It may have ended by itself.
                 admin(f"KILL {session}")
 
-    def test_many_routes_and_subscriptions_share_a_few_also_after_failures(self):
+    def test_many_routes_and_subscriptions_share_a_few_connections_also_after_failures(self):
         routes, customers = 40, 30
         receiver = self.enterContext(Receiver())
         waybill("init", self.url, "--preset", "production")
@@ -129,7 +129,7 @@ class Connections(unittest.TestCase):
             eventually(lambda: self.count_open() <= 12, lambda: f"12 connections, not {self.count_open()}")
             self.end_all_connections()
 
-    def test_a_burst_of_requests_waits_for_sixteen(self):
+    def test_a_burst_of_requests_opens_at_most_sixteen_database_connections(self):
         waybill("init", self.url)
         said = self.run_verb("serve", "--listen", "0", "--upkeep-every", "never")
         port = eventually(lambda: re.search(r"listening on \S+:(\d+)", said()), said)[1]

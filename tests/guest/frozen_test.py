@@ -60,23 +60,23 @@ class Frozen(unittest.TestCase):
         self.relays.await_count(count)
         self.relays.await_settlement(self.url)
 
-    def test_in_a_claim(self):
+    def test_delivery_continues_when_a_relay_freezes_during_a_claim(self):
         self.events.put(self.url, [0])
         self.freeze_at("UPDATE ON biz_outbox_event", "NEW.publish_status = 1", self.start)
         self.assert_goes_on(2)
 
-    def test_in_a_claim_whose_events_do_not_fit_into_the_sockets(self):
+    def test_delivery_continues_when_a_relay_freezes_during_a_claim_of_very_large_events(self):
         self.events = Events(payload='{"n":%d,"padding":"' + "x" * 900_000 + '"}')
         self.events.put(self.url, range(20))
         waybill("rules", self.url, "order=none")
         self.freeze_at("UPDATE ON biz_outbox_event", "NEW.publish_status = 1", lambda: self.start("--batch", "20"))
         self.assert_goes_on(21)
 
-    def test_in_its_entry_among_the_relays(self):
+    def test_delivery_continues_when_a_relay_freezes_while_registering_itself(self):
         self.freeze_at("INSERT ON waybill_note", "NEW.name = 'relays'", self.start)
         self.assert_goes_on(1)
 
-    def test_in_the_work_for_subscriptions(self):
+    def test_delivery_continues_when_a_relay_freezes_while_queueing_for_subscriptions(self):
         waybill("subscriptions", self.url, "add", "crm", "--to", "exec:true")
         self.events.put(self.url, [0])
         self.freeze_at("INSERT ON waybill_subscription_queue", "TRUE",

@@ -110,7 +110,7 @@ class Replica(unittest.TestCase):
                         self.assertNotEqual(done.returncode, 0)
                 self.assertEqual(state_of(self.replica), before)
 
-    def test_no_command_changes_it(self):
+    def test_no_command_writes_to_a_replica(self):
         verbs = set(re.findall(r"^  (\w+)  ", run(WAYBILL, "--help").stdout, re.MULTILINE))
         self.assertEqual({line.split()[0] for line in WRITING + READING} | WITHOUT_A_STORE | {"serve"}, verbs)
         backup = self.folder / "backup"
@@ -125,7 +125,7 @@ class Replica(unittest.TestCase):
         self.assertEqual(state_of(self.replica), before)
         self.catch_up(9)
 
-    def test_no_command_changes_an_existing_table(self):
+    def test_no_command_writes_to_an_existing_table_on_a_replica(self):
         sql(self.primary.url, "CREATE TABLE outbox (id varchar(36) PRIMARY KEY, aggregatetype varchar(255) NOT NULL, "
                               "aggregateid varchar(255) NOT NULL, type varchar(255) NOT NULL, payload text)")
         mapping = {"table": "outbox", "layout": "debezium"}
@@ -136,7 +136,7 @@ class Replica(unittest.TestCase):
         self.assert_unchanged_by(["list", "show E6", "stats", "check", "doctor"],
                                  ["init", "relay --to stdout: --drain", "cancel E6", "purge --older-than 1d"])
 
-    def test_writes_follow_a_promotion_and_a_demotion(self):
+    def test_writes_start_when_a_replica_is_promoted_and_stop_when_it_is_demoted(self):
         self.catch_up(8)
         post = self.serve()
         said = self.start("relay", "--to", "stdout:")

@@ -151,7 +151,7 @@ class HealthyFiles(unittest.TestCase):
             self.assertEqual(re.findall(".*(?:(?:is|was) damaged|is salvaged|Usage|unknown flag).*", said), [])
             return said
 
-    def test_each_command_leaves_the_application_its_definitions_rows_and_settings(self):
+    def test_no_command_changes_the_applications_schema_rows_or_settings(self):
         seed = int(os.environ.get("WAYBILL_TEST_SEED") or random.randrange(2**32))
         print(f"SQLite {apsw.sqlite_lib_version()}; repeat with WAYBILL_TEST_SEED={seed}", flush=True)
         chance = random.Random(seed)

@@ -159,7 +159,7 @@ def source_story(story, _):
 
 
 class Alerts(unittest.TestCase):
-    def test_each_way_of_being_stuck_fires_its_alert_and_health_fires_none(self):
+    def test_each_kind_of_stuck_delivery_fires_its_alert_and_a_healthy_relay_fires_none(self):
         def tell(name, plot, names):
             story = Story(name)
             try:

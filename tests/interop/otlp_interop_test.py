@@ -118,7 +118,7 @@ class Export(unittest.TestCase):
         self.assertNotIn("Eunsampled", found)
         self.assertEqual(len({trace for trace, parent in found.values() if trace != TRACE and not parent}), 8)
 
-    def test_a_ratio_keeps_whole_traces(self):
+    def test_ratio_sampling_keeps_or_drops_whole_traces(self):
         self.environment.update(OTEL_TRACES_SAMPLER="traceidratio", OTEL_TRACES_SAMPLER_ARG="0.25")
         self.put(*map(event, range(300)))
         self.drain()
@@ -178,7 +178,7 @@ class Export(unittest.TestCase):
         self.assertGreaterEqual(dropped, 560)
         self.assertEqual(dropped + len(self.receiver.spans()), 600)
 
-    def test_a_command_ends_well_though_the_collector_never_answers(self):
+    def test_a_command_succeeds_even_if_the_collector_never_answers(self):
         self.receiver.may_answer.clear()
         self.assertIn("spans dropped: 1;", self.put(event(1), OTEL_EXPORTER_OTLP_TIMEOUT="").stderr)
 
@@ -217,7 +217,7 @@ class Export(unittest.TestCase):
         self.put(event(2), OTEL_EXPORTER_OTLP_CERTIFICATE=str(certificate))
         self.assertEqual(len(collector.requests), 1)
 
-    def test_an_invalid_variable_is_one_warning_and_its_default(self):
+    def test_an_invalid_otel_variable_logs_one_warning_and_falls_back_to_its_default(self):
         invalid = {"EXPORTER_OTLP_PROTOCOL": "grpc", "TRACES_SAMPLER": "xray", "BSP_MAX_QUEUE_SIZE": "nan",
                    "EXPORTER_OTLP_HEADERS": "key=hunter2%0D%0Aa:b", "RESOURCE_ATTRIBUTES": "a", "SDK_DISABLED": "1",
                    "EXPORTER_OTLP_CERTIFICATE": "gone.pem", "BSP_SCHEDULE_DELAY": "5s", "TRACES_EXPORTER": "zipkin",

@@ -23,7 +23,7 @@ class Renames(ShardCase):
         for before, after in zip(names, names[1:], strict=False):
             self.sql(f"ALTER TABLE {before} RENAME TO {after}")
 
-    def test_rows_under_a_passing_name_are_events_also_after_a_restart(self):
+    def test_rows_inserted_while_the_table_is_temporarily_renamed_are_delivered(self):
         self.expect([], **ONE)
         self.rename("shop", "aside", "further")
         for key in 1, 2, 3:
@@ -54,7 +54,7 @@ class Renames(ShardCase):
                 self.sql.each("REPLACE INTO _old SELECT * FROM shop", "DROP TABLE _old")
             self.expect(range(first, first + 3), **tables)
 
-    def test_rows_outside_the_pattern_are_a_loss_once_their_shard_comes_back(self):
+    def test_rows_inserted_while_a_shard_is_renamed_out_of_the_pattern_are_reported_as_lost(self):
         self.create("shop_2")
         self.expect([], **SHARDS)
         self.rename("shop_2", "aside", "shop_2", "aside")
@@ -84,21 +84,21 @@ class Statements(ShardCase):
         self.drain()
         self.sql("SET binlog_format = 'STATEMENT'")
 
-    def test_insert_through_a_trigger_a_function_or_a_view_is_a_loss(self):
+    def test_an_indirect_insert_that_is_logged_as_a_statement_is_reported_as_a_possible_loss(self):
         self.sql.each("UPDATE orders SET n = 2", "INSERT INTO orders VALUES (2) ON DUPLICATE KEY UPDATE n = 3",
                       "SELECT pay(4)", "INSERT INTO sums VALUES ('it\\'s'), (1 + (pay(5)))", "CALL emit(6)")
         self.drain()
         self.assertEqual(self.said.count("may have inserted through"), 5, self.said)
         self.assert_loss("binlog_format")
 
-    def test_statements_that_lead_to_no_insert_are_no_loss(self):
+    def test_logged_statements_that_cannot_insert_events_are_not_reported_as_a_loss(self):
         self.sql.each("INSERT INTO orders VALUES (2)", "REPLACE INTO sums SELECT count(*) FROM orders, shown",
                       "INSERT INTO sums VALUES ('\\' pay(1) \U0001f600')", "DELETE FROM shown")
         self.drain()
         self.assertNotIn("may be lost", self.said)
         self.assertEqual(self.said.count("is logged as a statement"), 1)
 
-    def test_account_that_sees_no_definition_gets_a_warning_since_the_log_has_no_trace(self):
+    def test_an_account_that_cannot_see_triggers_or_routines_is_warned_about_logged_statements(self):
         name = self.database
         self.server.sql(f"CREATE USER {name} IDENTIFIED BY 'secret'", f"GRANT SELECT ON {name}.outboxevent TO {name}",
                         f"GRANT REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO {name}", "FLUSH BINARY LOGS")
@@ -116,7 +116,7 @@ class Publications(ShardCase):
         self.write("brief", [1])
         self.sql.each("DROP TABLE brief", "ANALYZE outboxevent")
 
-    def test_only_child_is_asked_about_although_its_parent_has_forgotten_it(self):
+    def test_rows_of_a_dropped_child_table_are_sent_only_once_own_tables_names_it(self):
         self.sql("CREATE PUBLICATION everything FOR ALL TABLES")
         self.drain(slot="everything")
         self.come_and_go("() INHERITS (outboxevent)")
@@ -124,7 +124,7 @@ class Publications(ShardCase):
         self.assertIn("own_tables=public.brief", self.said)
         self.assertEqual(self.drained(slot="everything", own_tables="brief"), [1])
 
-    def test_dropped_copy_stops_nothing(self):
+    def test_creating_and_dropping_a_copy_of_the_outbox_does_not_stop_the_source(self):
         self.sql("CREATE PUBLICATION everything FOR ALL TABLES")
         self.drain(slot="everything")
         self.come_and_go("(LIKE outboxevent)")
@@ -135,7 +135,7 @@ class Publications(ShardCase):
         self.assertEqual(self.drained(slot="everything"), [])
         self.assertNotIn("warning", self.said)
 
-    def test_filtered_rows_and_an_unpublished_child_leave_no_trace_so_the_filter_is_named(self):
+    def test_a_row_filter_in_the_publication_is_reported_as_a_warning(self):
         self.drain(slot="part")
         self.sql("ALTER PUBLICATION part SET TABLE outboxevent WHERE (aggregateid = '2')")
         self.drain(slot="part")
@@ -149,7 +149,7 @@ class Publications(ShardCase):
         self.assertIn("has only the rows WHERE", self.said)
         self.assertNotIn("may be lost", self.said)
 
-    def test_unknown_message_stops_the_source_before_its_row(self):
+    def test_an_unknown_replication_message_stops_the_source_without_skipping_its_row(self):
         self.drain()
         for place, what in (0, "message"), (25, "change"):
             self.insert([place])
@@ -207,10 +207,10 @@ class Exits(ShardCase):
         self.assertEqual(json.loads(done.stdout)["type"], "T" * 99)
         self.assertNotRegex(done.stdout, "waybill:?(row|long)|~")
 
-    def test_inbox(self):
+    def test_an_inbox_prints_the_event_as_it_was_written(self):
         self.assert_as_written(self.waybill("consume", *self.source, "--inbox", "billing", "--drain"))
 
-    def test_replay_of_zeromq(self):
+    def test_a_zeromq_replay_returns_the_event_as_it_was_written(self):
         url = f"zmq+pub+ipc://{self.folder}/pub"
         self.start("relay", "--from", *self.source, "--to", f"{url}?replay={self.folder}/replay&heartbeat=100ms")
         self.wait(lambda: self.stats()["by_status"]["succeeded"] == 1)

@@ -53,7 +53,7 @@ class Binlog(Case):
         self.assertEqual(self.drained(), [1])
 
     @only_on("mariadb")  # MySQL 9 takes them out of its log.
-    def test_rows_that_a_savepoint_takes_back_are_no_events_though_the_log_has_them(self):
+    def test_rows_rolled_back_to_a_savepoint_are_not_delivered_though_the_binlog_has_them(self):
         self.sql("CREATE TABLE untransacted (n integer) ENGINE = MyISAM")
         self.drain()
         self.sql("BEGIN")
@@ -95,7 +95,7 @@ class Binlog(Case):
         self.assertNotIn("may be lost", self.said)
 
     @only_on("mysql9")
-    def test_server_without_gtids_is_followed_by_file_and_a_reset_is_a_loss(self):
+    def test_a_server_without_gtids_is_followed_by_file_and_a_reset_is_reported_as_a_loss(self):
         self.use(new_server(self.stack, "--gtid-mode=OFF").start())
         self.assertIn("gtid_mode", self.doctor(1)["log-gtids"]["detail"])
         self.drain()
@@ -108,7 +108,7 @@ class Binlog(Case):
         self.assertEqual(self.drained(), list(range(3, 50)))
         self.assert_loss("")
 
-    def test_gtids_with_tags_or_domains(self):
+    def test_gtids_with_tags_or_domains_are_followed_without_repetition(self):
         self.drain()
         for number, tag in enumerate(["billing", "shop", "billing"]):
             self.sql(f"SET gtid_domain_id = {len(tag)}" if IS_MARIADB else f"SET gtid_next = 'AUTOMATIC:{tag}'")
@@ -117,7 +117,7 @@ class Binlog(Case):
             self.assertIn("seen before 0", self.said)
         self.assertEqual(self.drained(MEMORY, slot="new", existing="skip"), [])
 
-    def test_rows_that_the_log_lacks_are_a_loss_or_dead(self):
+    def test_incomplete_row_images_become_dead_events_and_statement_format_is_reported_as_a_loss(self):
         self.sql("ALTER TABLE outboxevent ALTER COLUMN type SET DEFAULT 'Paid'")
         self.sql("CREATE TABLE copies LIKE outboxevent")
         self.drain()
@@ -143,14 +143,14 @@ class Binlog(Case):
             self.sql(f"ALTER TABLE outboxevent ADD COLUMN {change}")
             self.insert([number])
 
-    def test_source_that_is_two_alters_behind_asks_for_the_columns_instead_of_guessing(self):
+    def test_a_source_that_is_two_alter_tables_behind_asks_for_the_column_order_instead_of_guessing(self):
         self.drain()
         self.alter_twice()
         self.assertEqual(self.drained(status=1), [])
         self.assertIn("columns=", self.said)
         self.assertEqual(self.drained(columns="first,id,aggregatetype,aggregateid,type,payload"), [0, 1])
 
-    def test_statement_that_moves_no_column_is_no_reason_to_take_the_order_of_today(self):
+    def test_old_rows_are_not_decoded_with_the_current_column_order_after_columns_were_moved(self):
         self.drain()
         self.sql.each("CREATE TABLE IF NOT EXISTS outboxevent (n integer)",
                       "CREATE INDEX by_type ON outboxevent (type)")
@@ -181,7 +181,7 @@ class Binlog(Case):
             self.assertEqual([(one["aggregate_id"], one["event_type"]) for one in self.drain()],
                              [(str(number), "Paid")], settings)
 
-    def test_relay_of_another_database_with_the_same_slot_is_no_standby(self):
+    def test_a_relay_of_another_database_with_the_same_slot_name_is_an_error_and_not_a_standby(self):
         self.start_relay(MEMORY, slot="shared")
         self.wait_for_log("consuming")
         self.database += "x"
@@ -189,13 +189,13 @@ class Binlog(Case):
         self.drain(status=1, slot="shared")
         self.assertIn("no relay of this database", self.said)
 
-    def test_names_in_the_log_serve_any_number_of_alters(self):
+    def test_with_full_row_metadata_any_number_of_alter_tables_can_be_followed(self):
         self.set_globally("binlog_row_metadata", "FULL")
         self.drain()
         self.alter_twice()
         self.assertEqual(self.drained(), [0, 1])
 
-    def test_columns_that_were_only_appended_need_no_names_and_a_swapped_table_is_followed(self):
+    def test_appended_columns_and_a_swapped_table_are_followed_without_row_metadata(self):
         self.drain()
         for number in range(3):
             self.sql(f"ALTER TABLE outboxevent ADD COLUMN extra{number} integer")
@@ -222,7 +222,7 @@ class Binlog(Case):
             self.sql("RENAME TABLE sales TO outboxevent")
             self.drain()
 
-    def test_first_start_does_not_begin_behind_a_rename(self):
+    def test_a_rename_during_the_first_start_is_reported_and_not_skipped(self):
         self.drain(MEMORY, slot="other")
         holder = self.session()
         holder("LOCK TABLES waybill_log_position WRITE")  # The relay waits here, after it has seen its table.
@@ -263,7 +263,7 @@ class Binlog(Case):
         self.waybill("consume", self.url(position_file="position", **login), "--store", FILE, "--remove")
         self.assertFalse((self.folder / "position").exists())
 
-    def test_position_that_was_found_by_gtids_is_not_taken_for_a_place_in_that_servers_files(self):
+    def test_a_position_found_by_gtids_stays_valid_after_moving_to_a_replica(self):
         primary = new_server(self.stack).start()
         replica = new_server(self.stack, "--server-id=2", "--log-slave-updates").start().follow(primary)
         replica.sql("SET GLOBAL read_only = ON")

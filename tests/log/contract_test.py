@@ -40,7 +40,7 @@ class Source(Case):
             self.assertEqual(self.drained(store, slot=store[:6]), [])
             self.assertIn("seen before 0", self.said)
 
-    def test_place_is_kept_from_the_first_contact(self):
+    def test_existing_skip_keeps_the_position_from_the_first_start_on(self):
         self.insert([1])
         self.assertEqual(self.drained(existing="skip"), [])
         self.insert([2])
@@ -136,7 +136,7 @@ class Source(Case):
         self.assertEqual(self.arrived, [1, 2])
         self.assertNotIn("may be lost", self.log())
 
-    def test_row_that_gives_no_event_is_kept_dead_and_can_be_read_again(self):
+    def test_an_unreadable_row_is_stored_as_dead_and_can_be_reread(self):
         self.drain()
         self.insert([1], note="x" * 3000)
         self.sql("INSERT INTO outboxevent VALUES ('untyped', 'Order', '1', NULL, '{}')")
@@ -194,7 +194,7 @@ class Source(Case):
 
 
 class StraightThrough(Case):
-    def test_failing_event_holds_the_position_and_its_aggregate_but_no_other(self):
+    def test_a_failing_event_blocks_the_log_position_and_its_aggregate_but_no_other_aggregate(self):
         self.drain(MEMORY)
         self.insert([0])
         relay = self.start_relay(MEMORY, "--retry", "1h", answer=lambda n: 500 if n == 1 else 200, buffer="64KiB")
@@ -207,7 +207,7 @@ class StraightThrough(Case):
         self.assertNotIn(4, self.arrived)
         self.assertEqual(self.drained(MEMORY), [1, 4, *others])
 
-    def test_dead_event_is_named_and_a_file_takes_it_over(self):
+    def test_a_dead_event_is_logged_and_a_file_store_can_take_over_from_a_memory_store(self):
         self.drain(MEMORY)
         self.insert([1, 2])
         relay = self.start_relay(MEMORY, answer=lambda n: 400 if n == 1 else 200)
@@ -216,7 +216,7 @@ class StraightThrough(Case):
         relay.wait()
         self.assertEqual(self.wait(lambda: self.drain(FILE, status=None))[0]["event_no"], "E00001")
 
-    def test_cancelled_dead_event_lets_the_position_go_on(self):
+    def test_cancelling_a_dead_event_lets_the_log_position_advance(self):
         self.drain(MEMORY)
         self.insert([1, 4])
         relay = self.start_relay(MEMORY, "--cancel-dead", "*", answer=lambda n: 400 if n == 1 else 200)
@@ -224,14 +224,14 @@ class StraightThrough(Case):
         self.stop(relay)
         self.assertEqual(self.drained(MEMORY), [])
 
-    def test_row_that_gives_no_event_holds_the_position(self):
+    def test_an_oversized_row_keeps_the_log_position_from_advancing(self):
         self.drain(MEMORY)
         self.insert([1], note="x" * 3000)
         self.insert([2])
         self.assertEqual(self.drained(MEMORY + "?max_payload=2000", status=1), [2])
         self.assertEqual(self.drained(MEMORY), [1, 2])
 
-    def test_position_moves_while_the_relay_runs(self):
+    def test_the_position_of_a_quiet_table_advances_while_the_relay_runs(self):
         relay = self.start_relay(MEMORY)
         self.wait_for_log("consuming")
         kept = ("SELECT confirmed_flush_lsn FROM pg_replication_slots WHERE database = current_database()"
@@ -242,7 +242,7 @@ class StraightThrough(Case):
         self.wait(lambda: self.sql(kept) != before, "a quiet table's position to move")
         self.stop(relay)
 
-    def test_destination_that_is_down_for_long_frees_the_server_and_repeats_nothing(self):
+    def test_a_long_destination_outage_disconnects_the_log_reader_and_repeats_nothing(self):
         self.drain(MEMORY)
         self.insert(range(300), note="x" * 9000)
         is_up = threading.Event()

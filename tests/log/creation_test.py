@@ -96,18 +96,18 @@ class Creation(Case):
         self.insert([1])
         self.assertEqual([self.drained(MEMORY, slot=slot, publication="shared") for slot in "ab"], [[1], [1]])
 
-    def test_inits_create_a_store_for_an_existing_table(self) -> None:
+    def test_concurrent_inits_for_an_existing_table_all_succeed(self) -> None:
         self.insert([1])
         store = self.store("debezium")
         self.assertEqual(self.race(*[["init", *store]] * 3), [0, 0, 0], self.log())
         self.assertEqual(self.waybill("relay", *store, "--to", "stdout:", "--drain").stdout.count("\n"), 1)
 
     @only_on("postgres")
-    def test_inits_create_a_schema(self) -> None:
+    def test_concurrent_inits_of_a_new_schema_all_succeed(self) -> None:
         self.assertEqual(self.race(*[["init", *self.store(schema="apart")]] * 3), [0, 0, 0], self.log())
         self.assertEqual(self.sql("SELECT * FROM apart.biz_outbox_event"), [])
 
-    def test_subscriptions_and_init_create_the_tables_of_subscriptions(self) -> None:
+    def test_concurrent_subscription_adds_and_init_create_the_missing_tables_without_errors(self) -> None:
         init = ["init", *self.store()]
         self.waybill(*init)
         self.sql("DROP TABLE waybill_subscription, waybill_subscription_mark, waybill_subscription_queue, "

@@ -82,7 +82,7 @@ class Health(Case):
         self.drain(status=1)
         self.await_verdict(("--store", FILE), 0, "OK")
 
-    def test_lag_is_the_age_of_the_last_commit_read_also_without_a_disk(self):
+    def test_lag_is_the_age_of_the_last_commit_read_also_with_a_memory_store(self):
         self.drain(MEMORY)
         for first in range(0, 300, 50):
             self.insert(range(first, first + 50), note="x" * 10_000)
@@ -103,7 +103,7 @@ class Health(Case):
         self.assert_all_is_well(port)
         self.assertEqual(self.metric(port, "waybill_source_lag_bytes"), 0)
 
-    def test_receiver_that_fails_is_named_and_not_the_log(self):
+    def test_check_blames_a_failing_receiver_and_not_the_log_source(self):
         status = [500]
         _, port = self.watched_relay(MEMORY, "--retry", "1s", answer=lambda n: status[0])
         self.wait_for_log("consuming")
@@ -116,7 +116,7 @@ class Health(Case):
         self.wait_for(range(3))
         self.assert_all_is_well(port)
 
-    def test_standby_is_healthy(self):
+    def test_a_standby_relay_reports_itself_as_healthy(self):
         _, leader = self.watched_relay(MEMORY)
         self.wait_for_log("consuming")
         _, standby = self.watched_relay(MEMORY)

@@ -54,7 +54,7 @@ class Identity(ShardCase):
         done = self.waybill("consume", self.url(tables="shop_*"), "--store", FILE, "--inbox", "billing", "--drain")
         self.assertEqual(done.stdout.count("\n"), 2)
 
-    def test_oversized_row_holds_back_its_aggregate_and_is_sent_from_its_place(self):
+    def test_an_oversized_row_blocks_its_aggregate_and_is_delivered_in_order_after_a_reread(self):
         self.expect([])
         self.insert([1, 2], note="x" * 3000)
         self.insert([3, 4, 5])
@@ -78,7 +78,7 @@ class Identity(ShardCase):
         self.waybill("cancel", "--store", FILE, number)
         self.assertEqual(self.drained(), [1])
 
-    def test_number_that_the_application_has_given_twice_is_dead_until_it_is_read_again(self):
+    def test_a_row_with_a_reused_event_number_is_dead_until_it_is_reread(self):
         self.drain()
         for note in "first", "second":
             self.insert([1], note=note)
@@ -87,7 +87,7 @@ class Identity(ShardCase):
         self.waybill("consume", self.url(), "--store", FILE, "--reread")
         self.assertEqual([event["event_payload"]["note"] for event in self.drain()], ["second"])
 
-    def test_deleted_row_that_is_read_after_its_time_is_counted_and_can_be_sent(self):
+    def test_a_scheduled_row_deleted_before_it_is_read_is_cancelled_and_can_be_sent_by_hand(self):
         def follow(store):
             more = (', publish_status = "state", next_retry_time = "due"}\n'
                     'status = {pending = "NEW", succeeded = "OK"}')

@@ -113,7 +113,7 @@ class Connecting(Case):
 
 
 class PasswordCommand(Connecting):
-    def test_failure_is_named_without_arguments_or_output(self) -> None:
+    def test_a_failing_password_command_is_reported_without_its_arguments_or_output(self) -> None:
         for script, refusal in [("echo $1; echo $1 >&2; exit 3", "ended with status 3"),
                                 ("echo $1; kill $$", "ended with signal 15"),
                                 ("echo Token:; echo $1", "gave no password"),
@@ -128,7 +128,7 @@ class PasswordCommand(Connecting):
 
 @only_on("mariadb", "mysql9")
 class MysqlTls(Connecting):
-    def test_certificates_of_both_sides(self) -> None:
+    def test_mutual_tls_works_and_a_wrong_server_certificate_is_refused(self) -> None:
         authority, server_key = new_certificate(self.folder, "localhost")
         certificate, key = new_certificate(self.folder, "client")
         other, other_key = new_certificate(self.folder, "other")

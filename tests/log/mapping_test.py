@@ -91,7 +91,7 @@ class Mapping(Case):
         self.assertEqual(self.drain(table=None), [])
         self.assertIn("2090-0", self.waybill("show", "--store", FILE, "E").stdout)
 
-    def test_debeziums_table_with_long_texts_bytes_and_a_numeric_key(self):
+    def test_the_log_matches_polling_for_debeziums_table_with_long_texts_bytes_and_numeric_keys(self):
         self.sql.each("DROP TABLE outboxevent",
                       "CREATE TABLE outboxevent (id varchar(100) PRIMARY KEY, aggregatetype varchar(255) NOT NULL, "
                       f"aggregateid bigint NOT NULL, type varchar(255) NOT NULL, payload {self.server.binary})")
@@ -123,7 +123,7 @@ class Mapping(Case):
 
         self.assertEqual(self.compare(table, write, 4, "create_time")[0]["create_time"], "2026-07-01T00:00:00.500000Z")
 
-    def test_times_of_each_kind_and_a_time_as_status(self):
+    def test_the_log_matches_polling_for_each_time_format_and_a_time_as_status(self):
         self.sql(f"CREATE TABLE shop (id {self.server.serial} PRIMARY KEY, body text, sent {LOCAL_TIME} NULL)")
         table = """name = "shop"\ncolumns = {event_payload = "body", published_time = "sent"}
             paths = {create_time = "$.at"}"""
@@ -161,7 +161,7 @@ class Mapping(Case):
         self.sql.each(insert, f"TRUNCATE {name}" if IS_POSTGRES else f"/*!50100 TRUNCATE TABLE */ {name}", insert)
         self.assertRegex(" ".join(event["event_no"] for event in self.follow()), r"^delayed:1 delayed:1@\d+$")
 
-    def test_columns_that_are_added_retyped_and_dropped_while_the_source_is_away(self):
+    def test_columns_may_be_added_retyped_and_dropped_while_the_source_is_stopped(self):
         retype = "ALTER COLUMN {} TYPE {}" if IS_POSTGRES else "MODIFY {} {}"
         self.drain()
         for number, change in enumerate(["ADD COLUMN extra varchar(255)" + " FIRST" * (not IS_POSTGRES),
@@ -330,7 +330,7 @@ class Values(Case):
         self.compare_with_select(types, rounds(200))
 
     @only_on("mysql9")
-    def test_json_with_values_of_column_types(self):
+    def test_json_that_holds_decimals_dates_and_bytes_is_read_as_select_shows_it(self):
         values = iter(["1.50", "-123456789012345678901.000000000123", "DATE '2026-01-02'", "TIME '-12:00:00.5'",
                        "TIMESTAMP '2026-01-02 03:04:05.6'", "x'00ff'", "CAST(18446744073709551615 AS UNSIGNED)"] * 2)
         self.compare_with_select({"json": lambda: f"JSON_ARRAY({next(values)})"}, 9)

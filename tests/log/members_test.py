@@ -38,12 +38,12 @@ class Members(ShardCase):
         self.expect([], other_tables="shop_backup,shop_h*,shop_0*", **SHARDS)
         self.assertNotIn("warning", self.said)
 
-    def test_second_move_is_recognised_by_the_keys_that_the_shard_has_lost(self):
+    def test_rows_moved_out_of_a_shard_a_second_time_are_not_sent_again(self):
         self.move("shop_january", "id = 1")
         self.move("shop_february", "id = 2")
         self.expect([], says="shop_february are not sent", **SHARDS)
 
-    def test_each_answer_does_what_the_question_says(self):
+    def test_own_tables_and_new_rows_of_select_which_rows_of_an_ambiguous_table_are_sent(self):
         self.move("shop_all", "id < 3")
         self.create("shop_new")
         self.sql("INSERT INTO shop_new SELECT * FROM shop_1")
@@ -85,12 +85,12 @@ class Members(ShardCase):
         self.expect([], **SHARDS)
         self.assertNotIn("warning", self.said)
 
-    def test_member_can_be_left_out(self):
+    def test_other_tables_excludes_a_table_that_matches_the_pattern(self):
         self.write("shop_1", [4])
         self.write("shop_2", [5])
         self.expect([4], other_tables="shop_2", **SHARDS)
 
-    def test_running_relay_asks_through_check_until_the_table_is_gone(self):
+    def test_check_reports_a_table_of_moved_rows_until_that_table_is_dropped(self):
         self.start_relay(FILE, slot="sqlite", **SHARDS)
         self.wait_for_log("consuming")
         self.move("shop_history", "id < 3")
@@ -102,7 +102,7 @@ class Members(ShardCase):
         self.assertEqual(self.arrived, [4])
 
     @only_on("postgres")
-    def test_table_with_copies_is_not_published(self):
+    def test_a_table_that_holds_copied_rows_is_not_added_to_the_publication(self):
         self.move("shop_history", "id < 3")
         self.expect([], **SHARDS)
         self.assertEqual(self.sql("SELECT FROM pg_publication_tables WHERE tablename = 'shop_history'"), [])
@@ -115,7 +115,7 @@ class Times(ShardCase):
             'columns = {event_payload = "body", create_time = "made"}')
         return [event["event_payload"] for event in self.drain(FILE, "--config", "source.toml", "--sources")]
 
-    def test_table_that_begins_with_an_old_row_is_asked_about(self):
+    def test_a_new_table_whose_first_row_is_older_than_the_table_is_not_sent_unasked(self):
         now = "extract(epoch FROM now())" if IS_POSTGRES else "unix_timestamp()"
         for table, key, age, sent in ("shop_1", 1, 0, [1]), ("shop_2", 2, 0, [2]), ("shop_old", 3, 86400, []):
             self.sql.each(f"CREATE TABLE {table} (id bigint PRIMARY KEY, body text, made bigint)",

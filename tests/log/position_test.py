@@ -57,7 +57,7 @@ class Position(Case):
         self.assertEqual(self.drained(), [4])
         self.assertNotIn("may be lost", self.said)
 
-    def test_changed_mapping_or_name_of_the_table_does_not_strand_the_slot(self):
+    def test_the_slot_can_still_be_used_after_the_table_is_renamed(self):
         self.insert([1])
         self.drain()
         self.insert([2])
@@ -106,7 +106,7 @@ class Position(Case):
             self.assertEqual(self.drained(store, slot=store[:6]), [3, 4])
             self.assertNotRegex(self.said, "warning|seen before [1-9]")
 
-    def test_gap_of_100_events_among_100_000_costs_few_repetitions(self):
+    def test_refilling_a_gap_of_100_events_among_100_000_repeats_few_events(self):
         self.sql("CREATE TABLE shop (id bigint PRIMARY KEY, body text)")
         self.configure('name = "shop"\ncolumns = {event_payload = "body"}')
         # The other table has random keys and no time, and only PostgreSQL knows when its rows were written.
@@ -130,7 +130,7 @@ class Position(Case):
             self.assertIn(count, range(100, 1100))
         self.assertEqual(set(delivered()), {0})
 
-    def test_source_that_skips_existing_rows_fills_a_gap_without_them(self):
+    def test_refilling_a_gap_does_not_send_rows_that_existing_skip_has_skipped(self):
         self.sql.each("CREATE TABLE shop (id bigint PRIMARY KEY, body text)", "INSERT INTO shop VALUES (1, '1')")
         self.configure('name = "shop"\ncolumns = {event_payload = "body"}', existing="skip")
         for key in 2, 3:
@@ -139,7 +139,7 @@ class Position(Case):
         self.lose_log()
         self.assertEqual([event["event_no"] for event in self.follow(MEMORY)], ["shop:3"])
 
-    def test_first_read_goes_on_within_an_order_that_has_ties_and_nulls(self):
+    def test_the_initial_table_read_resumes_when_the_order_column_has_ties_and_nulls(self):
         self.sql(f"CREATE TABLE shop (a varchar(9), b {'bytea' if IS_POSTGRES else 'varbinary(9)'}, seq integer, "
                  "body text, PRIMARY KEY (a, b))")
         for n in range(24):
@@ -151,7 +151,7 @@ class Position(Case):
         self.assertEqual(len(self.follow()), 24)
         self.assertEqual([text.count("seen before 0") for text in [*said, self.said]], [1] * 4)
 
-    def test_operator_sees_the_position_and_moves_it(self):
+    def test_an_operator_can_show_the_log_position_and_seek_to_another(self):
         self.assertEqual(self.consume(MEMORY, "--position")["position"], "none")
         self.drain(MEMORY)
         places = []
@@ -228,7 +228,7 @@ class Shards(Case):
         self.assertLessEqual(max(counts), 4)
         self.assertEqual(self.follow(), [f"{name}:1" for name in names] + [f"{name}:2" for name in reversed(names)])
 
-    def test_tables_of_several_schemas_come_are_altered_and_go(self):
+    def test_tables_in_several_schemas_can_be_created_altered_and_dropped_while_followed(self):
         first, second = (f"{self.database}_{number}" for number in (1, 2))
         for schema in first, second:
             self.sql(f"CREATE SCHEMA {schema}")

@@ -43,7 +43,7 @@ class Children(Case):
         self.assertEqual(sorted(self.drained(store, **options)), numbers, self.said)
         self.assertNotIn("may be lost", self.said)
 
-    def test_partitions_count_at_any_depth_and_in_any_order_of_columns(self):
+    def test_rows_of_nested_partitions_are_delivered_in_any_order_of_columns(self):
         self.publish("TABLE outboxevent")
         self.sql.each(partition("b") + " PARTITION BY LIST (id)", f"CREATE TABLE deep ({REVERSED})",
                       "ALTER TABLE outboxevent_b ATTACH PARTITION deep DEFAULT", row(1), row(2, "b"), row(3),
@@ -52,7 +52,7 @@ class Children(Case):
         self.sql.each(row(5), "ALTER PUBLICATION theirs SET (publish_via_partition_root = true)", row(6, "b"))
         self.assert_delivers([5, 6])
 
-    def test_recorded_partition_counts_after_it_is_dropped_or_detached(self):
+    def test_rows_of_a_known_partition_are_delivered_after_it_is_dropped_or_detached(self):
         self.sql(partition("b"))
         self.publish()
         self.drain(MEMORY)
@@ -63,7 +63,7 @@ class Children(Case):
         self.sql.each(row(4, "b", "outboxevent_b"), row(5, "c"))
         self.assert_delivers([5], MEMORY)
 
-    def test_rows_of_a_partition_that_came_and_went_unseen_wait_alone_until_the_source_is_told(self):
+    def test_rows_of_an_unseen_detached_partition_are_held_back_until_own_tables_names_it(self):
         self.publish()
         self.drain()
         self.sql.each(partition("b"), row(1, "b"), "ALTER TABLE outboxevent DETACH PARTITION outboxevent_b", row(2),
@@ -111,7 +111,7 @@ class Children(Case):
         self.sql.each("BEGIN", partition("b"), row(1, "b"), "DELETE FROM outboxevent", "COMMIT")
         self.wait_for([1])
 
-    def test_partition_of_a_shard_is_no_shard(self):
+    def test_a_partition_of_a_shard_is_not_treated_as_another_shard(self):
         self.sql.each(parted("outbox2"), "CREATE TABLE rest PARTITION OF outbox2 DEFAULT")
         self.publish()
         self.sql.each(row(1), row(2, table="outbox2"))
@@ -124,7 +124,7 @@ class Children(Case):
         self.wait_for([3])
         self.assertNotIn("may be lost", self.log())
 
-    def test_partition_that_the_log_lacks_stops_the_source(self):
+    def test_a_partition_that_is_unlogged_or_unpublished_stops_the_source(self):
         self.publish("TABLE outboxevent_a")
         self.sql(row(1))
         self.assert_delivers([1])
@@ -135,7 +135,7 @@ class Children(Case):
         self.assertEqual(self.drained(), [2])
         self.assertIn("may be lost", self.said)
 
-    def test_inheritance_children_count_and_a_new_one_is_published(self):
+    def test_rows_of_inheriting_tables_are_delivered_and_a_new_child_is_published(self):
         self.make_plain()
         self.sql("CREATE TABLE child (more text) INHERITS (outboxevent)")
         self.drain()
@@ -147,7 +147,7 @@ class Children(Case):
         self.assertEqual(self.drained(), [4])
         self.assertIn("may be lost", self.said)
 
-    def test_list_of_columns_stops_the_source_and_its_rows_are_not_sent_in_part(self):
+    def test_a_publication_with_a_column_list_is_an_error_and_sends_no_partial_rows(self):
         self.publish("TABLE outboxevent_a (id, aggregatetype, aggregateid, type) WHERE (id <> 'x')")
         self.sql(row(1))
         self.assertLessEqual({"log-column-list", "log-row-filter"}, self.doctor(2).keys())
@@ -158,7 +158,7 @@ class Children(Case):
 
 @only_on("mariadb", "mysql9")
 class Binlog(Case):
-    def test_partitions_and_tables_that_are_made_of_a_query(self):
+    def test_partitioned_tables_are_followed_and_create_table_as_select_is_ignored(self):
         self.sql("ALTER TABLE outboxevent PARTITION BY KEY (id) PARTITIONS 3")
         self.drain()
         self.insert([1, 2, 3])
@@ -166,7 +166,7 @@ class Binlog(Case):
         self.assertEqual(sorted(self.drained()), [1, 2, 3, 4])
 
     @only_on("mariadb")
-    def test_insert_that_is_wrapped_in_another_statement_is_a_loss(self):
+    def test_an_insert_wrapped_in_another_logged_statement_is_reported_as_a_possible_loss(self):
         self.drain()
         self.sql("SET binlog_format = 'STATEMENT'")
         for statement in ("SET STATEMENT max_statement_time = 60 FOR " + row(1), "ANALYZE FORMAT=JSON " + row(2),
@@ -177,7 +177,7 @@ class Binlog(Case):
             self.assertEqual("may be lost" in self.said, "TABLE twin" not in statement, statement)
 
     @only_on("mariadb")  # MySQL can't change this setting once it has data.
-    def test_names_in_another_case_where_the_server_ignores_that(self):
+    def test_table_names_match_in_any_case_when_the_server_ignores_case(self):
         self.database = "Ärger"
         self.use(new_server(self.stack, "--lower-case-table-names=1").start())
         self.sql("RENAME TABLE outboxevent TO ÜBER")

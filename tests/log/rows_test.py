@@ -70,7 +70,7 @@ class Rows(Case):
         self.assertEqual(content(events), content(polled))
         self.assertEqual({one["event_no"] for one in events}, SENT)
 
-    def test_delayed_row_that_changes_while_no_relay_runs(self):
+    def test_changes_to_scheduled_rows_while_no_relay_runs_give_the_same_events_as_polling(self):
         """The file has stored the events before, and the relay without one has not read them."""
         for store in FILE, MEMORY:
             self.drain(store, *self.source(store))
@@ -122,7 +122,7 @@ class Rows(Case):
                                                "pending"))
         self.assertIn("without a DELETE", self.said)
 
-    def test_events_of_an_emptied_table_are_sent_at_their_time_also_straight_through(self):
+    def test_scheduled_events_of_a_truncated_table_are_still_sent_also_with_a_memory_store(self):
         for store in FILE, MEMORY:
             self.drain(store, *self.source(store))
         due = int(time.time()) + 4
@@ -134,7 +134,7 @@ class Rows(Case):
         for store in FILE, MEMORY:
             self.assertEqual([one["event_no"] for one in self.drain(store, *self.source(store))], ["emptied"])
 
-    def test_delete_cancels_after_the_table_was_written_anew(self):
+    def test_deleting_a_scheduled_row_cancels_its_event_after_the_table_was_rewritten(self):
         self.take_in()
         self.add("deleted", int(time.time()) + FAR)
         self.take_in()
@@ -143,7 +143,7 @@ class Rows(Case):
         self.wait(lambda: self.stats()["by_status"]["cancelled"] == 1)
 
     @only_on("postgres")
-    def test_delete_cancels_in_a_partition_that_has_kept_another_row_through_a_rewrite(self):
+    def test_deleting_a_scheduled_row_cancels_its_event_in_a_rewritten_partition(self):
         self.partition_jobs()
         self.add_with_keys(int(time.time()) + FAR, deleted=10, kept=11)
         self.take_in()
@@ -162,7 +162,7 @@ class Rows(Case):
         self.assertEqual(self.stats()["by_status"]["cancelled"], 1)
 
     @only_on("mariadb", "mysql9")
-    def test_delete_cancels_from_further_on_in_the_log_and_in_each_form_but_not_after_the_due_time(self):
+    def test_any_form_of_delete_cancels_a_scheduled_event_but_only_before_its_due_time(self):
         self.drain(MEMORY, *self.source(MEMORY))
         due = int(time.time()) + 4
         for number in "whole", "key_alone", "compressed", "cleaned_up":
@@ -186,7 +186,7 @@ class Rows(Case):
                                "--to", "stdout:?format=event", stdout=output)
         return relay, lambda: [json.loads(line) for line in file.read_text().split("\n")[:-1]]
 
-    def test_delayed_row_that_changes_beside_the_relays(self):
+    def test_changes_to_scheduled_rows_while_relays_run_give_the_same_events_as_polling(self):
         relays = [self.start_printing(store) for store in (FILE, MEMORY)]
         self.wait_for_log("consuming", times=2)
         self.write_histories(FAR)
@@ -213,7 +213,7 @@ class Rows(Case):
         self.sql("DELETE FROM jobs")
         self.wait(lambda: self.stats()["by_status"]["cancelled"] == 1)
 
-    def test_delayed_event_waits_while_its_row_is_out_of_reach_unless_the_operator_sends_it(self):
+    def test_a_scheduled_event_waits_while_its_database_is_down_unless_the_operator_sends_it(self):
         self.use(new_server(self.stack).start())
         self.create_jobs()
         due = int(time.time()) + 4
@@ -248,7 +248,7 @@ class Rows(Case):
         return self.start(self.url(table=None), "--command", statement, program=postgres_program("psql"))
 
     @only_on("mariadb", "mysql9")
-    def test_writer_in_the_servers_zone_is_named(self):
+    def test_a_writer_that_uses_the_servers_time_zone_gets_a_warning(self):
         self.waybill("init", "--store", self.url(table=None))
         for number in "existing", "logged":
             self.sql("INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, event_source, "
@@ -278,7 +278,7 @@ class Rows(Case):
         self.drain(FILE, *self.source(FILE, delete_after="0s"))
         self.assertEqual(self.left(), [])
 
-    def test_straight_through_a_row_is_deleted_but_no_later_row_with_its_key(self):
+    def test_delete_after_with_a_memory_store_spares_a_later_row_with_the_same_key(self):
         self.drain(MEMORY, *self.source(MEMORY, delete_after="1s"), status=2)
         self.add("existing", None)
         self.drain(MEMORY, *self.source(MEMORY, delete_after="0s"))
@@ -316,7 +316,7 @@ class Rows(Case):
             self.drain(store, **options)
             self.assertEqual(self.ids(), [], self.said)
 
-    def test_straight_through_a_dead_event_and_a_row_without_one_keep_only_their_rows(self):
+    def test_delete_after_with_a_memory_store_keeps_only_the_rows_of_undelivered_events(self):
         self.sql("INSERT INTO outboxevent VALUES ('unfit', '', '', NULL, NULL)")
         self.start_relay(MEMORY, answer=lambda n: 400 if n == 0 else 200, delete_after="0s")
         self.insert(range(7))

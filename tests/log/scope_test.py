@@ -17,7 +17,7 @@ class Floor(ShardCase):
         for store in BOTH:
             self.waybill("consume", self.url(slot=store[:6], **options), "--store", store, "--seek", place)
 
-    def test_first_gap_after_a_seek_sends_no_history_of_any_shard(self):
+    def test_refilling_the_first_gap_after_a_seek_sends_no_skipped_row_of_any_shard(self):
         self.create("shop_1", "shop_2")
         self.write("shop_1", range(1, 50))
         self.write("shop_2", [1], plus=100)
@@ -27,7 +27,7 @@ class Floor(ShardCase):
         self.lose_log()
         self.expect([50, 102], says="may be lost", **SHARDS)
 
-    def test_gap_does_not_bring_back_what_a_later_seek_has_skipped(self):
+    def test_refilling_a_gap_does_not_send_rows_that_a_seek_has_skipped(self):
         self.create("shop")
         self.write("shop", [1])
         self.expect([1], **ONE)
@@ -39,7 +39,7 @@ class Floor(ShardCase):
         self.lose_log()
         self.expect([5], says="may be lost", **ONE)
 
-    def test_keys_that_begin_again_within_a_gap_are_not_taken_for_history(self):
+    def test_keys_that_restart_within_a_gap_stop_the_source_instead_of_being_skipped(self):
         self.create("shop")
         self.write("shop", [7])
         self.seek("end", **ONE)
@@ -92,7 +92,7 @@ class Floor(ShardCase):
 
 
 class Pattern(ShardCase):
-    def test_table_that_becomes_a_pattern_goes_on_under_its_slot(self):
+    def test_changing_the_table_to_a_pattern_continues_with_the_same_slot(self):
         self.create("shop", "shop_2")
         self.write("shop", [1])
         self.write("shop_2", [11])
@@ -106,7 +106,7 @@ class Pattern(ShardCase):
         self.write("shop", [4])
         self.expect([4], **ONE)
 
-    def test_default_slot_is_not_left_behind(self):
+    def test_a_change_of_the_default_slot_name_is_refused_until_the_old_slot_is_named(self):
         self.create("shop")
         for store, before, after in (FILE, ONE, SHARDS), (MEMORY, {"tables": "sho*"}, SHARDS):
             self.drain(store, **before)
@@ -164,7 +164,7 @@ class NewShard(ShardCase):
         self.expect([11, 12], says=UNPUBLISHED, login=role, **SHARDS)
 
     @only_on("postgres")
-    def test_logged_rows_wait_alone_for_an_early_writer_and_come_once_through_restarts(self):
+    def test_a_shard_waits_for_an_open_transaction_without_blocking_others_or_repeating_rows(self):
         early = self.session()
         self.create("shop_2")
         early("BEGIN")
@@ -188,7 +188,7 @@ class NewShard(ShardCase):
         self.expect([17], **SHARDS)
 
     @only_on("postgres")
-    def test_other_shards_go_on_amid_the_existing_rows(self):
+    def test_other_shards_are_delivered_while_a_new_shards_existing_rows_are_read(self):
         self.create("shop_2")
         self.write("shop_2", range(100, 600))
 
@@ -217,7 +217,7 @@ class NewShard(ShardCase):
         self.wait(lambda: self.stats()["by_status"]["succeeded"] == delivered)
 
     @only_on("postgres")
-    def test_other_shards_go_on_while_the_server_works_on_the_query(self):
+    def test_other_shards_are_delivered_while_the_query_for_existing_rows_is_slow(self):
         self.create("shop_2")
         self.write("shop_2", [11])
         self.sql("SELECT pg_advisory_lock(11)")
@@ -232,7 +232,7 @@ class NewShard(ShardCase):
         self.assertEqual(self.drained(slot="sqlite", **SHARDS), [11])
 
     @only_on("postgres")
-    def test_shard_that_cannot_be_published_holds_no_delayed_event_and_ends_no_connection(self):
+    def test_a_shard_that_cannot_be_published_blocks_no_scheduled_event_and_causes_no_reconnect(self):
         role = self.database
         self.expect([2], **SHARDS)
         self.sql.each("ALTER TABLE shop_1 ADD state text DEFAULT 'NEW', ADD due bigint",

@@ -10,7 +10,7 @@ class Slot(Case):
     def slots(self):
         return [name for (name,) in self.sql("SELECT slot_name FROM pg_replication_slots")]
 
-    def test_lock_of_a_reader_that_is_ending_is_awaited(self):
+    def test_the_source_waits_for_the_lock_of_a_reader_that_is_shutting_down(self):
         """A real session can't be ended in time on a busy machine, so the lock's function refuses every other call."""
         self.sql(f"""
             CREATE SEQUENCE tries;
@@ -77,7 +77,7 @@ class Slot(Case):
         self.wait_for([1])
         self.assertNotIn("log-slot-reader", self.doctor(0, slot="held"))
 
-    def test_slot_that_the_server_gave_up_is_a_loss(self):
+    def test_an_invalidated_slot_is_reported_as_a_loss_and_the_table_is_read_again(self):
         self.use(new_server(self.stack, "--max-slot-wal-keep-size=1MB", "--wal-keep-size=0").start())
         self.drain()
         for number in range(4):
@@ -87,7 +87,7 @@ class Slot(Case):
         self.assertEqual(self.drained(), [0, 1, 2, 3])
         self.assert_loss("max_slot_wal_keep_size")
 
-    def test_store_that_is_restored_behind_its_slot_is_a_loss(self):
+    def test_restoring_a_store_to_before_its_slot_is_reported_as_a_loss(self):
         self.drain()
         self.waybill("backup", "--store", FILE, "old.db")
         self.insert([1])
@@ -123,7 +123,7 @@ class Slot(Case):
         self.waybill("consume", self.url(slot="debezium", publication="dbz_publication"), "--remove")
         self.assertEqual((self.slots(), self.sql("SELECT pubname FROM pg_publication")), ([], [("dbz_publication",)]))
 
-    def test_slot_of_somebody_else_begins_with_the_table_unless_it_has_been_read(self):
+    def test_an_unused_foreign_slot_starts_with_the_existing_rows_and_a_used_one_does_not(self):
         self.insert([1])
         for slot in "fresh", "used":
             self.sql.each(f"CREATE PUBLICATION {slot} FOR TABLE outboxevent",
@@ -136,7 +136,7 @@ class Slot(Case):
         self.assertEqual(self.drained(MEMORY, slot="used"), [3])
         self.assertIn("--seek table", self.said)
 
-    def test_slot_without_a_record_whose_table_was_made_anew_has_a_gap(self):
+    def test_recreating_the_table_of_a_slot_without_a_stored_position_is_reported_as_a_loss(self):
         self.drain(MEMORY)
         self.sql("DROP TABLE outboxevent, waybill_log_position")
         self.create_outbox()
@@ -144,7 +144,7 @@ class Slot(Case):
         self.assertEqual(self.drained(MEMORY), [1])
         self.assertIn("may be lost", self.said)
 
-    def test_role_that_may_keep_no_record_marks_its_first_read_with_a_slot(self):
+    def test_a_role_that_cannot_store_a_position_tracks_the_initial_read_with_a_second_slot(self):
         role = self.database
         self.sql.each(f"CREATE ROLE {role} LOGIN REPLICATION", f"GRANT SELECT ON outboxevent TO {role}",
                       "REVOKE CREATE ON SCHEMA public FROM PUBLIC", "CREATE PUBLICATION own FOR TABLE outboxevent")
@@ -155,7 +155,7 @@ class Slot(Case):
         self.assertEqual((self.slots(), self.drained(MEMORY, login=role, slot="own")), (["own"], []))
         self.assertIn("lacks the rights", self.doctor(0, login=role, slot="own")["log-record"]["detail"])
 
-    def test_no_table_is_created_that_another_publication_would_pass_on(self):
+    def test_the_position_table_is_not_created_if_another_publication_would_replicate_it(self):
         self.sql("CREATE PUBLICATION everything FOR ALL TABLES")
         self.insert([1])
         self.assertEqual(self.drained(), [1])
@@ -173,7 +173,7 @@ class Slot(Case):
         self.assertEqual(self.drained(), list(range(30)))
         self.assertRegex(self.said, "(?s)may not be the order of their commits.*seen before 0")
 
-    def test_table_that_is_swapped_or_partitioned_under_a_publication_of_all_tables(self):
+    def test_a_swapped_or_newly_partitioned_table_is_followed_with_a_publication_of_all_tables(self):
         self.sql("CREATE PUBLICATION everything FOR ALL TABLES")
         self.drain(MEMORY, publication="everything")
         self.insert([1])
@@ -224,7 +224,7 @@ class Slot(Case):
         self.assertEqual(self.drained(), [1])
         self.assertNotIn("may be lost", self.said)
 
-    def test_partitioned_table_in_a_schema_with_unusual_settings(self):
+    def test_a_partitioned_table_is_followed_with_quoted_names_and_escaped_bytea_output(self):
         self.sql.each("CREATE SCHEMA \"Sales\"", f"ALTER DATABASE {self.database} SET bytea_output = 'escape'",
                       "CREATE TABLE \"Sales\".\"Outbox\" (id integer PRIMARY KEY, body bytea) PARTITION BY RANGE (id)",
                       "CREATE TABLE low PARTITION OF \"Sales\".\"Outbox\" FOR VALUES FROM (0) TO (10)")

@@ -34,7 +34,7 @@ class Standby(Case):
         for aggregate in range(3):
             self.assertEqual([n for n in self.arrived if n % 3 == aggregate], list(range(aggregate, count, 3)))
 
-    def test_reader_with_a_full_buffer_stays_the_reader(self):
+    def test_a_standby_does_not_take_over_from_a_reader_whose_buffer_is_full(self):
         self.insert(range(300), note="x" * 8000)  # The buffer fills while the table is read.
         self.start_relay(MEMORY, answer=self.answer, buffer="1MiB")
         self.wait(self.was_tried.is_set)
@@ -47,7 +47,7 @@ class Standby(Case):
         self.wait_for(range(400))
         self.assert_each_once_in_order(400)
 
-    def test_frozen_reader_sends_nothing_after_its_successor(self):
+    def test_a_frozen_reader_repeats_nothing_that_its_successor_has_delivered(self):
         """It has a route and a subscription, and its successor is gone again when it wakes."""
         subscribed = []
 
@@ -77,7 +77,7 @@ class Standby(Case):
         self.assertEqual(subscribed, [18])
         self.assertNotIn("may be lost", self.log())
 
-    def test_relay_of_another_store_is_no_standby(self):
+    def test_a_relay_of_another_store_on_the_same_slot_is_an_error_and_not_a_standby(self):
         self.start_relay("sqlite:other.db", "--create-tables")
         self.wait_for_log("consuming")
         self.start_relay(FILE)

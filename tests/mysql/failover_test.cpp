@@ -8,7 +8,8 @@ namespace {
 
 using Catch::Matchers::Contains;
 
-TEST_CASE_METHOD(OnPrivateServers, "who waits for work is told that the server has become read-only", "[failover]") {
+TEST_CASE_METHOD(OnPrivateServers, "a relay that waits for events gets an error when the server becomes read-only",
+                 "[failover]") {
   const MysqlOptions user = user_with("SELECT, INSERT, UPDATE, DELETE");
   const auto of_routes = open_mysql(user);
   const auto of_subscriptions = open_mysql(user);
@@ -30,7 +31,7 @@ TEST_CASE_METHOD(OnPrivateServers, "who waits for work is told that the server h
 }
 
 // A session that began read-only stays so, as an old primary does, while new connections may write.
-TEST_CASE_METHOD(OnPrivateServers, "a connection that only reads moves to where it could write, and says so",
+TEST_CASE_METHOD(OnPrivateServers, "a connection that was opened read-only reconnects once it can write, and logs that",
                  "[failover]") {
   std::string log;
   options.log = [&](LogLevel, std::string_view line) { log.append(line).append("\n"); };

@@ -27,7 +27,7 @@ class Dozing : protected OnSharedServers {
   IStoreCare& care = *store->care();
 };
 
-TEST_CASE_METHOD(Dozing, "an idle look tells once of what a claim would have found", "[idle]") {
+TEST_CASE_METHOD(Dozing, "the idle check reports each change that a claim would find exactly once", "[idle]") {
   add("later", 2, "next_retry_time = UTC_TIMESTAMP() + INTERVAL 2 DAY");
   SECTION("a new due time") {
     come_to_rest();
@@ -52,7 +52,7 @@ TEST_CASE_METHOD(Dozing, "an idle look tells once of what a claim would have fou
   CHECK_FALSE(care.has_news());
 }
 
-TEST_CASE_METHOD(Dozing, "an event that is due is news until somebody takes it", "[idle]") {
+TEST_CASE_METHOD(Dozing, "the idle check keeps reporting a due event until it is claimed", "[idle]") {
   come_to_rest();
   (void)append(*other, make_event("e1"));
   for (int round = 0; round < 2; ++round) CHECK(care.has_news());
@@ -60,7 +60,7 @@ TEST_CASE_METHOD(Dozing, "an event that is due is news until somebody takes it",
   CHECK_FALSE(care.has_news());
 }
 
-TEST_CASE_METHOD(Dozing, "wake() ends a doze", "[idle]") {
+TEST_CASE_METHOD(Dozing, "wake() interrupts an idle wait", "[idle]") {
   store->wake();
   care.doze(kForever);
   SUCCEED();
@@ -94,7 +94,7 @@ class Counted : protected OnPrivateServers {
   long asked{0};
 };
 
-TEST_CASE_METHOD(Counted, "an idle look takes two statements", "[idle]") {
+TEST_CASE_METHOD(Counted, "an idle check costs two SQL statements", "[idle]") {
   const std::unique_ptr<IEventRepository> store = open();
   (void)store->care()->has_news();
   const long before = statements();

@@ -105,7 +105,9 @@ TEST_CASE("a Galera node loses no event while an arbitrator comes and goes", "[i
   opened_in_company.append_around_the_archived();
 }
 
-TEST_CASE_METHOD(OnPrivateServers, "ids of a batch are right at any distance, and when a trigger gives them", "[ids]") {
+TEST_CASE_METHOD(OnPrivateServers,
+                 "a batch gets the right ids with any auto_increment_increment, and when a trigger sets them",
+                 "[ids]") {
   const GlobalSetting distance(server, "auto_increment_increment", "3");
   options.attempts = 10;
   LongSessions sessions(options);
@@ -214,7 +216,7 @@ TEST_CASE_METHOD(OnPrivateServers, "ids from 0 to beyond 2^63 are delivered in t
   CHECK(value("SELECT COUNT(*) FROM biz_outbox_event_archive") == "0");
 }
 
-TEST_CASE_METHOD(OnSharedServers, "counters at their end and dates that are none stop no event", "[ids]") {
+TEST_CASE_METHOD(OnSharedServers, "counters at their limits and invalid dates block no event", "[ids]") {
   const std::vector<std::string> oddities{"version = 2147483647",
                                           "version = -2147483648",
                                           "retry_count = 2147483647",
@@ -261,7 +263,8 @@ TEST_CASE_METHOD(OnSharedServers, "counters at their end and dates that are none
   CHECK(succeed_with_all(*store) == Numbers{"lost"});
 }
 
-TEST_CASE_METHOD(OnSharedServers, "a claim gets past many waiting events of one time, the zero date too", "[ids]") {
+TEST_CASE_METHOD(OnSharedServers,
+                 "a claim gets past many blocked events with the same due time, including the zero date", "[ids]") {
   const std::string time = GENERATE("0000-00-00", "2020-01-01");
   (void)open()->append(make_events("e", 120));
   PlainClient lax(database.options());

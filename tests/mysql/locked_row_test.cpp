@@ -84,7 +84,7 @@ TEST_CASE_METHOD(LockedRow, "a locked row keeps neither its batch from being set
   CHECK(store->stats({}).of(Status::succeeded) == 3);
 }
 
-TEST_CASE_METHOD(LockedRow, "a row that is gone is not taken for a locked one", "[locked]") {
+TEST_CASE_METHOD(LockedRow, "a deleted row is not mistaken for a locked one", "[locked]") {
   const auto store = open_mysql(options);
   const std::vector<Settlement> done = successes(claim_three(*store));
   database.run(adopted ? "DELETE FROM shop_event WHERE nr = 'e2'"
@@ -126,7 +126,8 @@ TEST_CASE_METHOD(LockedRow, "a heartbeat extends the leases beside a locked row"
   CHECK(store->find("e3")->lock_until == clock->now() + 1h);
 }
 
-TEST_CASE_METHOD(LockedRow, "recovery passes a locked row, and leaves its holder a moment after the lock", "[locked]") {
+TEST_CASE_METHOD(LockedRow, "lease recovery skips a locked row, and gives its owner a grace period after the lock ends",
+                 "[locked]") {
   const auto store = open_mysql(options);
   const std::vector<Event> events = claim_three(*store);
   lock("e1");

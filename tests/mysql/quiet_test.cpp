@@ -42,7 +42,7 @@ class Quiet : protected OnSharedServers {
   ClaimRequest request = claim_request();
 };
 
-TEST_CASE_METHOD(Quiet, "waiting and a quiet claim read the claim index with one statement", "[quiet]") {
+TEST_CASE_METHOD(Quiet, "an idle wait, and the claim after it, read the claim index with one statement", "[quiet]") {
   insert(1, 3, Status::failed);
   (void)take_sent_statements();
   (void)store->wait_for_work(0ms);
@@ -80,7 +80,8 @@ TEST_CASE_METHOD(Quiet, "a late commit ends a wait and is claimed, whatever else
   }
 }
 
-TEST_CASE_METHOD(Quiet, "a quiet claim finds retries behind many dead events, and rows that were reset", "[quiet]") {
+TEST_CASE_METHOD(Quiet, "a claim after an idle wait finds retries behind many dead events, and rows that were reset",
+                 "[quiet]") {
   insert(100, 40, Status::failed);
   come_to_rest();
   insert(1, 1, Status::failed, kPast);
@@ -92,7 +93,7 @@ TEST_CASE_METHOD(Quiet, "a quiet claim finds retries behind many dead events, an
   CHECK(claimed.next_due.has_value());
 }
 
-TEST_CASE_METHOD(Quiet, "each new event ends a wait of a caller that leaves new events pending", "[quiet]") {
+TEST_CASE_METHOD(Quiet, "each new event wakes a waiting caller, even one that leaves new events pending", "[quiet]") {
   const ClaimRestriction timed{.scope = ClaimRestriction::Scope::timed};
   request.restriction = &timed;
   insert(100, GENERATE(1, 250));

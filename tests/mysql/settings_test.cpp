@@ -60,7 +60,7 @@ class SetUpServer : protected OnPrivateServers {
   }
 };
 
-TEST_CASE_METHOD(SetUpServer, "whatever sessions begin with, own and adopted tables work", "[settings]") {
+TEST_CASE_METHOD(SetUpServer, "Waybill's and existing tables work with unusual session defaults", "[settings]") {
   MysqlOptions user = user_with("ALL");
   const TableModel model = longest_named_table();
   const GlobalSetting short_keys(server, "innodb_default_row_format", "compact");
@@ -88,7 +88,9 @@ TEST_CASE_METHOD(SetUpServer, "whatever sessions begin with, own and adopted tab
   CHECK(diagnosed(user, "engine").level == Finding::Level::ok);
 }
 
-TEST_CASE_METHOD(SetUpServer, "what keeps a user out is named, and what doctor advises lets him work", "[settings]") {
+TEST_CASE_METHOD(SetUpServer,
+                 "a missing privilege or locked account is named, and doctor's advice fixes the privileges",
+                 "[settings]") {
   MysqlOptions user = user_with("");
   const auto refusal = [&] { return error_of([&] { (void)open_mysql(user); }); };
   value("GRANT SELECT ON biz_outbox_event TO " + user.user);
@@ -141,8 +143,8 @@ TEST_CASE("a binary log of statements is refused at the start, and found by doct
   }
 }
 
-TEST_CASE_METHOD(OnSharedServers, "a caller's snapshot isolation ends its transaction as a deadlock does",
-                 "[settings]") {
+TEST_CASE_METHOD(OnSharedServers,
+                 "a snapshot isolation conflict in the caller's transaction is handled like a deadlock", "[settings]") {
   PlainClient program(database.options());
   if (program.attempt("SET innodb_snapshot_isolation = ON") != 0) return;  // only MariaDB has it
   MysqlOutbox outbox(program.handle());
@@ -155,7 +157,8 @@ TEST_CASE_METHOD(OnSharedServers, "a caller's snapshot isolation ends its transa
   CHECK(outbox.append(make_event("e1")).status == AppendStatus::duplicate);
 }
 
-TEST_CASE_METHOD(OnSharedServers, "an update from a time zone in the west makes no event old", "[settings]") {
+TEST_CASE_METHOD(OnSharedServers, "an UPDATE from a session in a western time zone does not get an event purged early",
+                 "[settings]") {
   const auto store = open();
   deliver_one(*store, "delivered");
   (void)append(*store, make_event("cancelled"));
@@ -169,7 +172,7 @@ TEST_CASE_METHOD(OnSharedServers, "an update from a time zone in the west makes 
   CHECK(store->purge(store->now() + 1min, 10) == 2);
 }
 
-TEST_CASE_METHOD(OnSharedServers, "the log hears once of a number just when the server drops digits of it",
+TEST_CASE_METHOD(OnSharedServers, "a warning is logged once if, and only if, the server rounds a number in a payload",
                  "[settings]") {
   int warnings = 0;
   const LogSink count = [&](LogLevel, std::string_view) { ++warnings; };

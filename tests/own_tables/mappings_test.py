@@ -23,7 +23,7 @@ class Archives(InDatabase):
     def archive(self, table, **how):
         return self.waybill("archive", "--older-than", "0s", query=f"table={table}", **how)
 
-    def test_added_columns_are_archived_or_named(self):
+    def test_archive_refuses_to_lose_added_columns_until_init_adds_them_to_the_archive(self):
         self.waybill("init")
         for table in CONTENT:
             self.sql(f"ALTER TABLE {table} ADD tenant VARCHAR(8)")
@@ -80,7 +80,7 @@ class Renames(InDatabase):
         self.assertEqual({name: event[name] for name in ("event_payload", *fields)},
                          {"event_payload": {"cents": 1}, **fields})
 
-    def test_a_rename_beside_a_new_column(self):
+    def test_pending_events_keep_their_values_when_one_column_is_renamed_and_another_added(self):
         self.alter("RENAME COLUMN body TO payload", "ADD trace TEXT")
         self.map(event_payload="payload", remark="hint", trace_id="trace")
         self.assert_delivers(remark="old", trace_id=None)
@@ -96,12 +96,12 @@ class Renames(InDatabase):
         self.map(event_payload="payload", remark="hint")
         self.assert_delivers(remark="old")
 
-    def test_several_renames_and_that_of_the_key(self):
+    def test_pending_events_keep_their_values_when_several_columns_and_the_key_are_renamed(self):
         self.alter("RENAME COLUMN id TO zid", "RENAME COLUMN body TO y", "RENAME COLUMN hint TO x", "ADD trace TEXT")
         self.map(event_payload="y", remark="x", trace_id="trace")
         self.assert_delivers(remark="old", event_no="sent:1")
 
-    def test_a_name_that_passes_to_another_column_is_refused_with_a_cure(self):
+    def test_renaming_a_column_to_another_mapped_columns_old_name_is_refused_with_advice(self):
         changes = ("RENAME COLUMN hint TO note", "RENAME COLUMN body TO hint")
         self.alter(*changes)
         self.assertIn("another mapped column had", self.map(status=1, event_payload="hint", remark="note"))
@@ -110,7 +110,7 @@ class Renames(InDatabase):
         self.map(event_payload="hint", remark="note")
         self.assert_delivers(remark="old")
 
-    def test_copies_without_a_record_are_refused_with_a_cure(self):
+    def test_an_ambiguous_rename_is_refused_with_advice_when_the_old_mapping_is_unknown(self):
         self.sql("DELETE FROM waybill_note WHERE name = 'fields of waybill_delivery_copy'")
         self.alter("RENAME COLUMN body TO payload", "ADD trace TEXT")
         columns = {"event_payload": "payload", "remark": "hint", "trace_id": "trace"}
@@ -138,7 +138,7 @@ class Layouts(InDatabase):
         self.config = []
         self.assertIn("is not one of", self.waybill("init", query="layout=outbx&table=by_url", status=2).stderr)
 
-    def test_a_domain_event_table_has_the_time_and_the_order_of_its_create_time(self):
+    def test_a_domain_event_table_is_ordered_and_purged_by_its_create_time(self):
         self.sql("""CREATE TABLE domain_event_outbox (event_id VARCHAR(36) PRIMARY KEY, aggregate_type VARCHAR(9),
             aggregate_id VARCHAR(9), event_name VARCHAR(9), payload TEXT, status SMALLINT,
             create_time TIMESTAMP NULL)""")
@@ -154,7 +154,7 @@ class Layouts(InDatabase):
         self.waybill("purge", "--older-than", "1d", query=query)
         self.assertEqual(self.value("SELECT COUNT(*) FROM domain_event_outbox"), 0)
 
-    def test_the_first_of_several_paths_with_a_value_counts(self):
+    def test_the_first_of_several_json_paths_that_has_a_value_is_used(self):
         self.make_messages("outbox")
         for key, payload in enumerate(('{"a":"1","b":"2"}', '{"a":null,"b":"2"}', '{"b":"3"}'), 2):
             self.sql("INSERT INTO outbox (id, business_id, message_type, payload) "
@@ -163,7 +163,7 @@ class Layouts(InDatabase):
         self.waybill("init")
         self.assertEqual([event["routing_key"] for event in self.drain()], [None, "1", "2", "3"])
 
-    def test_an_address_that_no_row_can_fill_is_refused(self):
+    def test_a_destination_with_a_placeholder_that_no_row_can_fill_is_refused(self):
         self.make_messages("outbox")
         receiver, query = self.enterContext(Receiver()), "table=outbox"
         host = f"127.0.0.1:{receiver.port}"

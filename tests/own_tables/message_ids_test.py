@@ -61,10 +61,10 @@ class InStore(MessageIds):
     def test_claimed_events(self):
         self.send_again()
 
-    def test_events_that_are_written_once(self):
+    def test_write_once_gives_an_event_that_is_sent_again_a_new_message_id(self):
         self.send_again("--preset", "production")
 
-    def test_a_subscription(self):
+    def test_a_replay_to_a_subscription_gets_a_new_message_id(self):
         self.waybill("init")
         self.waybill("subscriptions", "add", "billing", "--to", self.to)
         Events().put(self.url, [1])
@@ -82,16 +82,16 @@ class InStore(MessageIds):
         self.sql("UPDATE shop SET state = 0")
         self.assertEqual([event["published_time"] for event in self.drain()], [None])
 
-    def test_an_existing_table(self):
+    def test_a_row_of_an_existing_table_that_is_reset_to_pending_gets_a_new_message_id(self):
         self.set_back("BIGINT")
 
-    def test_an_existing_table_with_a_text_as_its_key(self):
+    def test_a_row_with_a_text_key_that_is_reset_to_pending_gets_a_new_message_id(self):
         self.set_back("VARCHAR(36)")
 
-    def test_an_existing_table_with_the_time_of_delivery(self):
+    def test_a_row_with_a_sent_time_that_is_reset_to_pending_gets_a_new_message_id(self):
         self.set_back("BIGINT", ', published_time = "sent"')
 
-    def test_a_failure_leaves_the_placeholder_for_the_time_of_delivery(self):
+    def test_a_failure_does_not_overwrite_the_not_null_sent_time_column(self):
         time, never = {"postgres": ("timestamp", "-infinity"), "sqlite": ("TEXT", "1970-01-01")}.get(
             self.kind, ("DATETIME", "1000-01-01"))
         self.sql(f"CREATE TABLE shop (id BIGINT PRIMARY KEY, body TEXT, state INT NOT NULL, sent {time} NOT NULL)")

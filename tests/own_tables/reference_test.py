@@ -145,23 +145,23 @@ class ToABroker(OnReference):
         self.assertEqual(list(self.complaints(query)), ["order-index"] if table == "biz_outbox_event" else [])
         self.assertEqual(self.definition(table), before)
 
-    def test_biz_outbox_event(self):
+    def test_the_applications_biz_outbox_event_table_is_delivered(self):
         self.check_table("biz_outbox_event")
 
-    def test_biz_message_event(self):
+    def test_the_applications_biz_message_event_table_is_delivered(self):
         self.check_table("biz_message_event")
 
-    def test_outbox(self):
+    def test_the_applications_outbox_table_is_delivered(self):
         self.check_table("outbox")
 
-    def test_domain_event_outbox(self):
+    def test_the_applications_domain_event_outbox_table_is_delivered(self):
         self.check_table("domain_event_outbox")
 
 
 class AsTheyAre(OnReference):
     table = "biz_outbox_event"
 
-    def test_no_option_of_init_alters_them_or_their_rows(self):
+    def test_no_option_of_init_alters_the_applications_tables_or_their_rows(self):
         for table in STATUS:
             self.make(table)
             self.sql(insert(table, 1, next_retry_time="NOW() + INTERVAL 1 HOUR"))
@@ -180,7 +180,7 @@ class AsTheyAre(OnReference):
             self.assertEqual(self.waybill("init", "--dry-run", query=query).stdout, "")
             self.assertEqual(state(), before)
 
-    def test_the_printed_script_leaves_them_alone(self):
+    def test_the_script_from_print_sql_does_not_alter_the_applications_table(self):
         self.make(self.table)
         self.sql(insert(self.table, 1))
         before = self.definition(self.table)
@@ -191,7 +191,7 @@ class AsTheyAre(OnReference):
         self.assertEqual(self.waybill("init", "--dry-run").stdout, "")
         self.assertEqual(self.definition(self.table), before)
 
-    def test_a_table_that_an_orm_made_stays_the_applications(self):
+    def test_init_does_not_alter_a_table_that_an_orm_has_made(self):
         self.make(self.table)
         self.sql(f"ALTER TABLE {self.table} MODIFY id BIGINT AUTO_INCREMENT, MODIFY create_time DATETIME(6), "
                  "MODIFY update_time DATETIME(6), MODIFY publish_status INT")
@@ -202,7 +202,7 @@ class AsTheyAre(OnReference):
         self.sql(insert(self.table, 1))
         self.assertIn("UPDATE", self.complaints()["null-rows"]["advice"])
 
-    def test_a_table_that_replaces_waybills_is_the_applications(self):
+    def test_init_does_not_alter_an_applications_table_that_has_replaced_waybills(self):
         self.waybill("init")
         self.sql(f"DROP TABLE {self.table}")
         self.make(self.table)
@@ -212,20 +212,20 @@ class AsTheyAre(OnReference):
         self.assert_recent(self.drain()[0]["create_time"])
         self.assertEqual(self.definition(self.table), before)
 
-    def test_an_unrelated_table_of_such_a_name_gives_the_store_no_zone(self):
+    def test_an_unrelated_table_with_a_known_name_does_not_set_the_stores_time_zone(self):
         self.sql("CREATE TABLE biz_message_event (id INT PRIMARY KEY)")
         self.waybill("init")
         self.sql(insert(self.table, 1, written="UTC_TIMESTAMP()"))
         self.assert_recent(self.drain()[0]["create_time"])
 
-    def test_writers_in_utc_are_believed(self):
+    def test_time_zone_utc_is_kept_for_an_applications_table(self):
         self.make(self.table)
         self.waybill("init", query="time_zone=UTC")
         self.waybill("init")
         self.sql(insert(self.table, 1, written="UTC_TIMESTAMP()"))
         self.assert_recent(self.drain()[0]["create_time"])
 
-    def test_without_its_indexes_every_verb_works_and_doctor_has_the_cure(self):
+    def test_every_command_works_on_a_table_without_indexes_and_doctor_suggests_them(self):
         self.make(self.table, parts=1)
         before = self.definition(self.table)
         self.waybill("init")
@@ -241,7 +241,7 @@ class AsTheyAre(OnReference):
         self.sql(complaints["keys"]["advice"])
         self.assertEqual(self.complaints(), {})
 
-    def test_what_needs_another_table_is_refused_until_it_is_converted(self):
+    def test_put_and_replay_are_refused_on_the_applications_table_until_it_is_converted(self):
         self.make(self.table)
         self.waybill("init")
         event = json.dumps({"event_no": "put", "aggregate_type": "O", "aggregate_id": "1", "event_type": "T",
@@ -259,7 +259,7 @@ class AsTheyAre(OnReference):
         self.sql(f"ALTER TABLE {self.table} MODIFY create_time DATETIME(3), MODIFY update_time DATETIME(3)")
         self.assertIn("changed column create_time", self.waybill("init").stderr)
 
-    def test_their_layouts_fit_tables_of_other_names(self):
+    def test_the_known_layouts_work_for_tables_with_other_names(self):
         for table in DEFINITIONS:
             self.make(table)
             self.sql(insert(table, 1))
@@ -273,7 +273,7 @@ class AsTheyAre(OnReference):
 
 
 class TheirQueries(OnReference):
-    def test_a_rejected_event_is_in_the_manual_list(self):
+    def test_a_rejected_event_shows_up_in_the_applications_own_query_for_failures(self):
         receiver = self.enterContext(Receiver())
         receiver.status = 400
         for table in ("outbox", *STATUS):
@@ -291,7 +291,7 @@ class TheirQueries(OnReference):
             self.waybill("retry", "E1", query=f"table={table}")
             self.assertEqual(len(self.drain(query=f"table={table}")), 1)
 
-    def test_leases_and_retries_are_in_the_zone_of_now_and_never_too_short(self):
+    def test_leases_and_retries_use_the_servers_time_zone_and_are_never_too_short(self):
         table, seen = "biz_outbox_event", []
         self.make(table)
         self.sql(insert(table, 1))
@@ -331,7 +331,7 @@ class ByTheLog(OnReference):
             self.sql(insert(table, 1))
             self.assert_recent(json.loads(self.follow(f"table={table}", "stdout:").stdout)["time"])
 
-    def test_a_layout_under_another_name_and_an_address_that_it_cannot_fill(self):
+    def test_a_layout_works_under_another_table_name_and_refuses_placeholders_it_cannot_fill(self):
         self.make("outbox")
         self.sql(insert("outbox", 1))
         self.sql("RENAME TABLE outbox TO messages")

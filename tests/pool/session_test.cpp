@@ -82,7 +82,8 @@ class PooledConnection {
   MysqlInbox inbox{handle};
 };
 
-TEST_CASE_METHOD(PooledConnection, "the first request of a new session succeeds, and none outside a transaction") {
+TEST_CASE_METHOD(PooledConnection,
+                 "an outbox works at once after a session reset or reconnect, but never outside a transaction") {
   const std::string how = GENERATE("reset", "change of user", "reconnect");
   INFO(server.name << ": " << how);
   request("a");
@@ -124,7 +125,8 @@ TEST_CASE_METHOD(PooledConnection, "an event goes to the database that the conne
   CHECK(other.value("SELECT event_no FROM biz_outbox_event") == "b");
 }
 
-TEST_CASE_METHOD(PooledConnection, "a user who may not read the store's notes appends with a kept and a new outbox") {
+TEST_CASE_METHOD(PooledConnection,
+                 "a user who may not read the store's metadata can append, with a reused and a new outbox") {
   const std::string& name = database.options().database;
   database.run("CREATE USER IF NOT EXISTS pooled_writer IDENTIFIED BY 'pooled'");
   for (const std::string right :
@@ -140,7 +142,7 @@ TEST_CASE_METHOD(PooledConnection, "a user who may not read the store's notes ap
   CHECK(numbers_in("biz_outbox_event") == "a,b,c");
 }
 
-TEST_CASE_METHOD(PooledConnection, "a reconnect does not continue a transaction that append has seen lost") {
+TEST_CASE_METHOD(PooledConnection, "after a lost connection, append refuses to go on until rolled_back() is called") {
   ::mysql_options(handle, MYSQL_INIT_COMMAND, "SET autocommit = 0");
   program.run("SET autocommit = 0");
   append("first half");

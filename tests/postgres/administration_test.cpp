@@ -31,7 +31,9 @@ TEST_CASE("a PostgreSQL URL becomes libpq's parameters", "[url]") {
   CHECK(Url::parse("postgres://app:secret@a:1,b:2/shop").redacted() == "postgres://app:***@a:1,b:2/shop");
 }
 
-TEST_CASE_METHOD(PostgresSchema, "the printed schema leaves init nothing to do, until a part is lost", "[init]") {
+TEST_CASE_METHOD(PostgresSchema,
+                 "after the printed schema is applied init has nothing to do, and it recreates a dropped index",
+                 "[init]") {
   CHECK_THAT(postgres_init_plan(options()), Catch::VectorContains(std::string("create table biz_outbox_event")));
   // A migration tool sends what stands before each empty line by itself.
   const std::string script = postgres_schema_sql(options());

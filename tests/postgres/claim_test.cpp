@@ -30,7 +30,9 @@ std::vector<Settlement> successes_of(const std::vector<Event>& events) {
   return settlements;
 }
 
-TEST_CASE_METHOD(PostgresDatabase, "a locked row keeps an exchange from settling only that row", "[claim]") {
+TEST_CASE_METHOD(PostgresDatabase,
+                 "a locked row keeps only its own event from being acknowledged, and the next batch is claimed",
+                 "[claim]") {
   const auto store = open_postgres(options());
   run(inserting(1, 4));
   const std::vector<Event> first = store->claim(claim_request(2)).events;
@@ -68,7 +70,9 @@ TEST_CASE_METHOD(PostgresSchema, "plans made for an empty table read few rows of
             "SELECT SUM(idx_tup_read) FROM pg_stat_user_indexes WHERE relid = 'biz_outbox_event'::regclass")) < 20'000);
 }
 
-TEST_CASE_METHOD(PostgresDatabase, "an event waits for a predecessor whose own id is below the floor", "[claim]") {
+TEST_CASE_METHOD(PostgresDatabase,
+                 "an event waits for an earlier one of its aggregate that was inserted with a low explicit id",
+                 "[claim]") {
   const auto insert = [&](int id, const std::string& aggregate, int status) {
     run("INSERT INTO biz_outbox_event (id, event_no, aggregate_type, aggregate_id, event_type, event_source, "
         "publish_channel, event_payload, publish_status) VALUES (" +

@@ -99,7 +99,9 @@ std::string copying(const std::string& ids) {
          ids + ") AS n";
 }
 
-TEST_CASE_METHOD(PostgresSchema, "a batch keeps its order among taken ids, or is refused with the cause", "[outbox]") {
+TEST_CASE_METHOD(PostgresSchema,
+                 "a batch keeps its order when some ids are already taken, or fails and names the sequence",
+                 "[outbox]") {
   const auto store = init();
   run(copying("2, 200, 2") + "; " + copying("201, 300"));
   PostgresOutbox outbox(handle(), {.schema = options().schema});

@@ -38,7 +38,7 @@ class RowSecurity(WithRoles):
             self.assertNotEqual(done.returncode, 0, verb)
             self.assertRegex(done.stdout + done.stderr, f"row-level security may hide rows of {table} from {self.role}")
 
-    def test_whatever_reads_a_table_with_hidden_rows_fails(self):
+    def test_commands_fail_when_row_level_security_may_hide_rows(self):
         for table in ("biz_outbox_event", "biz_outbox_event_archive", "waybill_note", "waybill_schema"):
             sql(self.url, f"ALTER TABLE {table} ENABLE ROW LEVEL SECURITY")
             self.assert_refused(table, self.as_role, ["relay", *DRAIN], ["check"], ["doctor"], ["stats"], ["list"],
@@ -46,7 +46,7 @@ class RowSecurity(WithRoles):
             sql(self.url, f"ALTER TABLE {table} DISABLE ROW LEVEL SECURITY")
         self.assertFalse(self.file.exists())
 
-    def test_only_a_policy_that_admits_all_rows_will_do(self):
+    def test_only_a_row_level_security_policy_that_admits_all_rows_is_accepted(self):
         sql(self.url, "ALTER TABLE biz_outbox_event ENABLE ROW LEVEL SECURITY; "
                       "CREATE POLICY tenant ON biz_outbox_event USING (event_no <> 'E1'); "
                       f"CREATE POLICY theirs ON biz_outbox_event TO {self.other} USING (true)")
@@ -60,13 +60,13 @@ class RowSecurity(WithRoles):
         sql(self.url, "CREATE POLICY narrows ON biz_outbox_event AS RESTRICTIVE USING (id > 1)")
         self.assert_refused("biz_outbox_event", self.as_role, ["stats"])
 
-    def test_a_running_relay_notices_it(self):
+    def test_a_running_relay_notices_when_row_level_security_is_enabled(self):
         self.relays.start(self.as_role)
         self.expect(range(3))
         sql(self.url, "ALTER TABLE biz_outbox_event ENABLE ROW LEVEL SECURITY")
         eventually(lambda: "row-level security may hide" in self.relays.logged(), "the relay's error")
 
-    def test_existing_tables_count_too(self):
+    def test_row_level_security_on_an_existing_table_is_refused_too(self):
         sql(self.url, "CREATE TABLE outboxevent (id uuid PRIMARY KEY, aggregatetype text, aggregateid text, type text, "
                       f"payload jsonb); ALTER TABLE outboxevent OWNER TO {self.role}; "
                       f"GRANT CREATE ON SCHEMA public TO {self.role}; "
@@ -90,7 +90,7 @@ class Names(WithRoles):
     def count(self, table):
         return sql(self.url, f"SELECT count(*) FROM {table}")[0][0]
 
-    def test_the_function_writes_beside_itself_for_every_caller(self):
+    def test_waybill_append_writes_to_its_own_schema_whatever_the_callers_search_path(self):
         sql(self.url, f"CREATE SCHEMA AUTHORIZATION {self.other}")
         waybill("init", changed(self.url, user=self.other))
         waybill("init", self.url)
@@ -100,7 +100,7 @@ class Names(WithRoles):
         self.assertEqual(sql(self.as_role, shadow + APPEND.format(self.other + ".", "E1")), [("inserted",)])
         self.assertEqual((self.count(self.other + ".biz_outbox_event"), self.count("biz_outbox_event")), (1, 0))
 
-    def test_the_applications_triggers_have_their_usual_path(self):
+    def test_the_applications_triggers_run_with_their_usual_search_path(self):
         store = changed(self.url, schema="outbox")
         waybill("init", store)
         sql(self.url, "CREATE TABLE audit (status int); CREATE FUNCTION audited() RETURNS trigger LANGUAGE plpgsql AS "
@@ -110,7 +110,7 @@ class Names(WithRoles):
         waybill("relay", store, *DRAIN, "--create-tables")
         self.assertEqual(sql(self.url, "SELECT status FROM audit ORDER BY 1"), [(0,), (1,), (2,)])
 
-    def test_a_store_never_uses_the_tables_of_another_one_on_the_path(self):
+    def test_a_store_never_uses_another_stores_tables_from_the_search_path(self):
         store, file = changed(self.url, schema="outbox"), self.folder / "backup.sql"
         waybill("init", self.url)
         self.events.put(self.url, range(3))
@@ -122,13 +122,13 @@ class Names(WithRoles):
         waybill("restore", store, "--force", file, status=1)
         self.assertEqual(self.stats(self.url)["by_status"]["pending"], 3)
 
-    def test_init_adds_to_the_stores_schema_and_not_to_its_roles(self):
+    def test_init_creates_missing_tables_in_the_stores_schema_and_not_in_the_roles(self):
         waybill("init", self.url)
         sql(self.url, "CREATE SCHEMA AUTHORIZATION CURRENT_USER; DROP TABLE waybill_attempt")
         waybill("init", self.url)
         self.assertEqual(self.count("public.waybill_attempt"), 0)
 
-    def test_a_conflict_that_the_function_can_not_find_ends_it(self):
+    def test_waybill_append_raises_on_a_foreign_unique_index_instead_of_looping(self):
         waybill("init", self.url)
         sql(self.url, APPEND.format("", "E1") + "; ALTER TABLE biz_outbox_event ALTER id RESTART")
         self.assertEqual(sql(self.url, APPEND.format("", "E2")), [("inserted",)])
@@ -137,7 +137,7 @@ class Names(WithRoles):
         with self.assertRaisesRegex(psycopg2.errors.UniqueViolation, "A unique index"):
             sql(self.url, "SET statement_timeout = '5min'; " + APPEND.format("", "E3"))
 
-    def test_init_renews_an_old_function_beside_its_callers(self):
+    def test_init_replaces_an_outdated_waybill_append_while_it_is_in_use(self):
         waybill("init", self.url)
         self.grant()
         sql(self.url, f"{OUTDATE}; ALTER FUNCTION waybill_append SECURITY DEFINER SET search_path = public, pg_temp")

@@ -8,7 +8,7 @@ from testkit import sql, waybill
 
 
 class Bench(Case):
-    def test_it_leaves_the_database_as_it_was(self):
+    def test_bench_leaves_the_database_as_it_was(self):
         url = self.new_store()
         sql(url, self.events.insert(range(3)))
         state = """SELECT (SELECT array_agg(nspname ORDER BY nspname) FROM pg_namespace)::text,

@@ -118,7 +118,7 @@ class Connecting(Case):
         self.assertNotIn(f"process {idle} ", said)
         self.assertNotIn("SQLite", said)
 
-    def test_a_relay_adds_no_session_to_those_that_wait_for_a_standby(self):
+    def test_sessions_do_not_pile_up_while_commits_wait_for_a_synchronous_standby(self):
         server = self.server("primary").start()
         waybill("init", server.url)
         sql(server.url, self.events.insert(range(20)))

@@ -50,10 +50,10 @@ class Failover(Case):
         self.start_relay(changed(self.first.url, hosts=[self.second.host, self.first.host]))
         self.deliver(range(20))
 
-    def test_ids_that_a_lagging_standby_gives_again_are_delivered(self):
+    def test_events_whose_ids_are_reused_after_a_failover_to_a_lagging_standby_are_delivered(self):
         self.lose_the_last_commits()
 
-    def test_ids_that_a_lagging_standby_gives_again_are_delivered_with_write_once(self):
+    def test_write_once_delivers_events_whose_ids_are_reused_after_a_failover(self):
         self.lose_the_last_commits("--write-once")
 
     def lose_the_last_commits(self, *flags):

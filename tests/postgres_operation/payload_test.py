@@ -48,7 +48,7 @@ def transaction(event, end):
 
 
 class Payloads(Case):
-    def test_they_arrive_byte_for_byte_and_in_order(self):
+    def test_payloads_arrive_at_kafka_and_a_webhook_byte_for_byte_and_in_order(self):
         path = os.environ.get("WAYBILL_TEST_EVENTS")
         events = list(events_of(path)) if path else awkward_events()
         url, kafka = self.new_store(), Kafka(self.folder / "broker")

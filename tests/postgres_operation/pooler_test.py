@@ -32,7 +32,7 @@ class Pooler(Case):
             client("COMMIT")
         return rows
 
-    def test_all_works_on_changing_sessions_and_leaves_nothing_in_them(self):
+    def test_all_commands_work_through_a_pooler_and_leave_no_session_state_behind(self):
         url = changed(self.start(3), schema="outbox")
         self.assertEqual(self.in_each_session(SESSION_STATE), [])
         sql(self.primary.url, "CREATE SCHEMA outbox")
@@ -41,7 +41,7 @@ class Pooler(Case):
         self.assertEqual(self.in_each_session(SESSION_STATE), [])
         self.assertEqual(sql(self.primary.url, "SELECT tablename FROM pg_tables WHERE schemaname = 'public'"), [])
 
-    def test_one_session_is_enough_whatever_other_clients_have_left_in_it(self):
+    def test_one_pooled_session_is_enough_whatever_settings_other_clients_left_in_it(self):
         url = self.start(1)
         waybill("init", url)
         run(postgres_program("pg_dump"), "--schema-only", url)  # It leaves an empty search_path.

@@ -46,14 +46,14 @@ class Rights(Case):
     def store_with(self, grants):
         return changed(self.url_with(grants), schema="outbox")
 
-    def test_producers(self):
+    def test_producers_can_append_with_only_their_own_grants(self):
         sql(self.url_with(PRODUCER), f"SET search_path = outbox; {self.events.insert(range(10))}")
         self.assertEqual(sql(self.url_with(APPEND), "SELECT outbox.waybill_append('E', 'ORDER', '1', 'PAID', '{}')"),
                          [("inserted",)])
         self.events.put(self.store_with(PUT), range(10, 20))
         self.assertEqual(self.stats(self.owner)["by_status"]["pending"], 21)
 
-    def test_a_relay_and_a_monitor(self):
+    def test_a_relay_and_a_monitor_work_with_only_their_own_grants(self):
         relay = self.store_with(RELAY)
         self.tour(relay)
         monitor = self.store_with(MONITOR)

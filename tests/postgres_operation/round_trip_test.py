@@ -17,7 +17,7 @@ class RoundTrip(Case):
     def drain(self, *flags):
         return waybill("relay", self.url, "--to", "stdout:", "--drain", *flags).stdout.splitlines()
 
-    def test_one_answer_has_the_settlement_and_the_next_events(self):
+    def test_acknowledging_a_batch_and_claiming_the_next_take_one_round_trip(self):
         for turn, flags in enumerate(((), ("--order", "aggregate"))):
             sql(self.direct, self.events.insert(range(70 * turn, 70 * turn + 70)))
             self.proxy.answers.clear()

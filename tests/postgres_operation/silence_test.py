@@ -41,7 +41,7 @@ class Silence(Case):
         self.write(range(10, 20))
         self.expect(range(20), repetitions=True)
 
-    def test_events_move_again_whose_claim_the_server_still_waits_to_finish(self):
+    def test_events_are_delivered_after_the_connection_goes_silent_during_their_claim(self):
         self.start_relay()
         self.proxy.last_words = PADDING.encode()
         self.write(range(10, 20))

@@ -112,7 +112,7 @@ class Bytes(Case):
         types = self.arrive(debezium_with(payload=BINARY_TYPES), "payload", binary + texts, binary + texts)
         self.assertEqual((set(types[:7]), set(types[100:])), ({"application/octet-stream"}, {"application/json"}))
 
-    def test_the_value_of_cap_leaves_as_written(self):
+    def test_the_value_of_a_cap_message_is_delivered_unchanged(self):
         binary, texts = binary_payloads(), json_payloads()
         bodies = [json.dumps({"waybill:datacontenttype": "avro/binary", "data_base64": base64.b64encode(one).decode()})
                   for one in binary]
@@ -169,7 +169,7 @@ class Fields(Case):
         self.assertEqual([event["aggregate_id"] for event in self.events(shop)],
                          [*keys.values(), *(str(n) for n in range(len(keys) + 1, len(metas + without) + 1))])
 
-    def test_a_due_time_in_json_is_kept_to(self):
+    def test_a_due_time_inside_the_json_is_respected(self):
         shop = self.letters("""columns.event_payload = 'meta'\npaths.next_retry_time = '$.at'
             time_zone = '+08:00'""")
 
@@ -200,7 +200,7 @@ class Fields(Case):
         shop.insert([{"id": 1, "body": b"{}"}])
         self.assertEqual([event["event_no"] for event in self.events(shop)], ["letters:1"])
 
-    def test_mistakes_are_named(self):
+    def test_mistakes_in_a_mapping_are_refused_with_their_cause(self):
         shop = self.shop(Letters)
         for line, said in (("paths.topic = '$.a[x]'", "is none"), ("paths.topic = \"$.a'b\"", "is none"),
                            ("paths.retry_count = '$.a'", "a column of its own"),
@@ -221,7 +221,7 @@ class Senders(Case):
             self.assertEqual([(event["aggregate_id"], event["event_headers"]) for event in self.events(shop)],
                              [("7", headers)])
 
-    def test_cap_has_its_kafka_key_and_a_delayed_message_holds_nothing_back(self):
+    def test_cap_uses_its_kafka_key_as_the_aggregate_and_a_delayed_message_blocks_nothing(self):
         shop, later = self.shop(products.Cap), plain(datetime.now(UTC) + timedelta(days=2))
         content = json.dumps({"Headers": {"cap-kafka-key": "order-7"}, "Value": 1})
         shop.write([0], Content=content, StatusName="Delayed", ExpiresAt=later)
@@ -233,7 +233,7 @@ class Senders(Case):
         self.assertEqual([(event["id"], event["aggregate_id"]) for event in self.events(shop, "--order", "aggregate")],
                          [(str(shop.form.key(1)), "order-7"), (str(shop.form.key(4)),) * 2])
 
-    def test_masstransit_sends_many_types_past_a_delayed_message_with_its_routing_key(self):
+    def test_masstransit_keeps_long_type_lists_and_routing_keys_and_a_delayed_message_blocks_nothing(self):
         shop, types = self.shop(products.MassTransit), ";".join(f"urn:message:Shop:Type{n}" for n in range(40))
         shop.waybill("init")
         shop.write([0], EnqueueTime=plain(datetime.now(UTC) + timedelta(days=1)))
@@ -242,7 +242,7 @@ class Senders(Case):
         self.assertEqual([request.headers[name] for name in ("ce-type", "ce-routingkey", "Content-Type")],
                          [types, "eu", "application/vnd.masstransit+json"])
 
-    def test_copies_that_lack_a_column_of_the_layout_serve_until_init(self):
+    def test_a_newly_mapped_column_is_empty_until_init_adds_it_to_the_copy_table(self):
         shop = self.shop(products.MassTransit)
         shop.configure("layout = 'masstransit'\nconstants = { routing_key = '', content_type = 'application/json' }")
         shop.waybill("init")

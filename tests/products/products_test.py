@@ -114,25 +114,25 @@ class Products(ShopCase):
             self.assertGreaterEqual(place, latest.get(subject, 0), subject)
             latest[subject] = place
 
-    def test_debezium(self):
+    def test_debeziums_table_delivers_each_row_once_despite_kills(self):
         self.delivers_each_row_once_through_kills(products.Debezium)
 
-    def test_debezium_with_quarkus(self):
+    def test_debeziums_quarkus_table_delivers_each_row_once_despite_kills(self):
         self.delivers_each_row_once_through_kills(products.Quarkus)
 
-    def test_modulith_1(self):
+    def test_the_table_of_modulith_1_delivers_each_row_once_despite_kills(self):
         self.delivers_each_row_once_through_kills(products.Modulith1)
 
-    def test_modulith_2(self):
+    def test_the_table_of_modulith_2_delivers_each_row_once_despite_kills(self):
         self.delivers_each_row_once_through_kills(products.Modulith2)
 
-    def test_modulith_with_jpa(self):
+    def test_the_jpa_table_of_modulith_delivers_each_row_once_despite_kills(self):
         self.delivers_each_row_once_through_kills(products.ModulithJpa)
 
-    def test_cap(self):
+    def test_the_table_of_cap_delivers_each_row_once_despite_kills(self):
         self.delivers_each_row_once_through_kills(products.Cap)
 
-    def test_masstransit(self):
+    def test_the_table_of_masstransit_delivers_each_row_once_despite_kills(self):
         self.delivers_each_row_once_through_kills(products.MassTransit)
 
     def test_rows_that_debezium_has_sent_can_be_skipped(self):
@@ -144,7 +144,7 @@ class Products(ShopCase):
         shop.waybill("init")
         self.check_events(shop, shop.drain(), range(3, 5))
 
-    def test_the_time_decides_whatever_status_modulith_2_has_or_lacks(self):
+    def test_a_modulith_2_row_is_pending_by_its_completion_date_whatever_its_status(self):
         shop = self.shop(products.Modulith2)
         shop.write([0], STATUS=None, COMPLETION_DATE=plain(products.START))
         shop.write([1], STATUS=None)
@@ -168,7 +168,7 @@ class Products(ShopCase):
         shop.waybill("relay", "--to", "exec:false", "--drain", statuses=range(9))
         self.assertEqual(shop.rows(shop.names("StatusName", "ExpiresAt")), [("Failed", None)])
 
-    def test_masstransit_keeps_what_its_consumers_send_and_what_is_not_due(self):
+    def test_masstransit_rows_of_consumers_and_rows_that_are_not_due_are_not_delivered(self):
         shop = self.shop(products.MassTransit)
         for first in (0, 10):  # before `init` and after it
             shop.write([first], OutboxId=None, InboxMessageId=shop.form.guid(0), InboxConsumerId=shop.form.guid(1))

@@ -42,7 +42,7 @@ class Reading(unittest.TestCase):
     def setUp(self):
         self.file = Path(self.enterContext(tempfile.TemporaryDirectory()), "segment")
 
-    def test_a_batch_counts_once_it_is_whole(self):
+    def test_a_kafka_record_batch_is_counted_only_once_it_is_complete(self):
         first, second = batch(7, [(b"a", b"x" * 300), (None, b"y")]), batch(9, [(b"b", None)])
         segment = Segment(self.file)
         for size in range(len(first + second) + 1):
@@ -51,25 +51,25 @@ class Reading(unittest.TestCase):
         self.assertEqual(list(segment.records()),
                          [(7, b"a", b"x" * 300, b"\0"), (7, b"", b"y", b"\0"), (9, b"b", b"", b"\0")])
 
-    def test_compression_and_the_producers_time_are_refused(self):
+    def test_compressed_batches_and_producer_timestamps_are_refused(self):
         for attributes in 0, 8 + 3:
             self.file.write_bytes(batch(7, [(b"a", b"x")], attributes))
             self.assertRaises(Failure, list, Segment(self.file).records())
 
 
 class Verifying(unittest.TestCase):
-    def test_payloads_have_their_size(self):
+    def test_every_generated_payload_is_256_bytes_long(self):
         self.assertEqual({len(events.payload(number)) for number in (0, 1023, 9_999_999)}, {256})
 
-    def test_the_first_copy_counts_and_aggregates_may_pass_each_other(self):
+    def test_the_first_arrival_of_an_event_counts_and_order_is_checked_only_per_aggregate(self):
         arrivals = events.verify([record(6, 1000), record(5, 2000), record(6, 3000)], range(5, 7))
         self.assertEqual((arrivals.seconds(range(5, 7)), arrivals.repeats), ([2.0005, 1.0005], 1))
 
-    def test_blanks_of_jsonb_are_no_damage(self):
+    def test_whitespace_added_by_jsonb_does_not_count_as_a_changed_payload(self):
         appended, key, value, headers = record(5)
         events.verify([(appended, key, value.replace(b":", b": "), headers)], range(5, 6))
 
-    def test_each_fault_is_named(self):
+    def test_missing_changed_and_reordered_events_are_each_reported(self):
         appended, key, value, headers = record(5)
         for words, records, expected in [
             ("1 of 2 events are missing, the first is 6", [record(5), record(5)], range(5, 7)),
@@ -96,13 +96,13 @@ def results():
 
 
 class Computing(unittest.TestCase):
-    def test_rates(self):
+    def test_rates_are_computed_for_the_whole_run_and_for_its_second_half(self):
         arrivals = [18, 10, 17.5, 14, 16, 17]
         self.assertEqual(figures.rates(arrivals, None), {"settled": 6 / 8, "second_half": 3 / 2})
         self.assertEqual(figures.rates(arrivals, 22), {"settled": 6 / 12, "second_half": 3 / 2})
         self.assertEqual(figures.rates([1, 1], None), {"settled": 2000, "second_half": 1000})
 
-    def test_latencies(self):
+    def test_latency_percentiles_are_computed_and_never_negative(self):
         self.assertEqual(figures.latencies([1] * 100, range(101, 1, -1)), {"p50_ms": 50_000, "p99_ms": 99_000})
         self.assertEqual(figures.latencies([2], [1]), {"p50_ms": 0, "p99_ms": 0})
 
@@ -118,7 +118,7 @@ class Computing(unittest.TestCase):
         del alone.rounds["MySQL <9>"]["debezium"]
         self.assertNotIn("Debezium's", alone.tables())
 
-    def test_json_keeps_all(self):
+    def test_results_survive_a_round_trip_through_json(self):
         self.assertEqual(figures.Results.from_json(results().to_json()), results())
         self.assertEqual(figures.Results.from_json(results().to_json().replace("settled", "sustained")), results())
         for text in "", "[]", '{"events": 1}', '{"events": 1, "setting": "", "rounds": {"a": 1}}':

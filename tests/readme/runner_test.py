@@ -20,7 +20,7 @@ def steps(label, text):
 
 
 class Comparison(unittest.TestCase):
-    def test_what_differs_from_run_to_run_is_ignored(self):
+    def test_times_hosts_and_ids_in_a_pages_output_are_ignored_when_comparing(self):
         for shown, real in [
             ("2026-11-30T17:38:00.123456Z info ready", "2027-01-02T03:04:05.000001Z info ready"),
             ("pending   1  oldest 2s ago", "pending 1 oldest 1m 5s ago"),
@@ -37,7 +37,7 @@ class Comparison(unittest.TestCase):
             with self.subTest(shown):
                 self.assertTrue(matches(shown.splitlines(), real.splitlines()))
 
-    def test_counts_states_and_words_are_compared(self):
+    def test_counts_states_and_words_in_a_pages_output_must_match(self):
         for shown, real in [
             ("delivered 1, failed 0", "delivered 2, failed 0"),
             ("pending 1 …", "pending 12 oldest"),
@@ -52,19 +52,19 @@ class Comparison(unittest.TestCase):
             with self.subTest(shown):
                 self.assertFalse(matches(shown.splitlines(), real.splitlines()))
 
-    def test_the_start_of_a_longer_output(self):
+    def test_shown_lines_can_match_the_start_of_a_longer_output(self):
         self.assertEqual(matching_start(["a"], ["a", "b"]), 1)
         self.assertEqual(matching_start(["…", "b"], ["a", "b", "b"]), 2)
         self.assertIsNone(matching_start(["b"], ["a", "b"]))
 
 
 class Transcripts(unittest.TestCase):
-    def test_commands_continue(self):
+    def test_a_command_may_continue_with_a_backslash_or_a_here_document(self):
         found = steps("console", "$ a \\\n  b\nout\n$ c <<'END'\n$ d\nEND\n$ e")
         self.assertEqual([(step.line, step.text, step.shown) for step in found],
                          [(2, "a \\\n  b", ["out"]), (5, "c <<'END'\n$ d\nEND", []), (8, "e", [])])
 
-    def test_only_what_reads_is_repeated(self):
+    def test_only_read_only_commands_may_be_run_again(self):
         for command in ("waybill list --json | jq '.a > 1'", "A=b waybill stats", "curl -s URL", "kcat -b B -C -e",
                         "sqlite3 a.db 'SELECT 1; SELECT 2'"):
             self.assertTrue(only_reads(command), command)
@@ -80,7 +80,7 @@ class Transcripts(unittest.TestCase):
 
 
 class Swapping(unittest.TestCase):
-    def test_an_address_without_a_stand_in_is_refused(self):
+    def test_an_example_address_without_a_local_stand_in_is_refused(self):
         for address in ("https://hooks.example.com/in", "db.example.com", "db.example.com:3307", "http://a@example.com",
                         "x.db.example.com:3306", "db.example.com:33060"):
             with self.subTest(address), self.assertRaises(Fault):
@@ -88,7 +88,7 @@ class Swapping(unittest.TestCase):
         self.assertEqual(stand_ins_of(steps("sh", "echo ann@example.com '*.example.com' //a@db.example.com:3306/b")),
                          ["db.example.com:3306"])
 
-    def test_ports_are_swapped_and_back(self):
+    def test_ports_in_a_page_are_mapped_to_real_ones_and_back(self):
         self.assertEqual(ports_of(steps("sh", "a --listen 8080 http://127.0.0.1:9000/ 127.0.0.1:0 --batch 1000")),
                          {"8080", "9000"})
         addresses = Addresses({"9000": "61234"})
@@ -132,10 +132,10 @@ print(6 * 7)
         self.assertEqual(done.returncode != 0, bool(done.stderr))
         return done.stderr
 
-    def test_a_true_page_passes(self):
+    def test_a_page_whose_examples_are_right_passes(self):
         self.assertEqual(self.complaint(self.PAGE), "")
 
-    def test_a_false_page_fails_at_its_line(self):
+    def test_a_page_with_a_wrong_example_fails_and_names_the_line(self):
         self.assertRegex(self.complaint(self.PAGE.replace("42", "43")),
                          r"(?s)page.md:19: .*--- expected\n43\n--- real\n42\n")
         self.assertIn("page.md:15: ", self.complaint(self.PAGE.replace("^C\nbye", "^C\nfarewell")))

@@ -95,11 +95,11 @@ class Cases(WithOutbox):
             self.expect("inconclusive", [], *chosen, arrived=1, purged=5)
             self.assertEqual(self.expect("complete", [], "--since", after_purge, arrived=1, purged=5), "")
 
-    def test_the_archive_is_compared_and_a_purge_is_told(self) -> None:
+    def test_the_archive_is_compared_and_a_purge_is_reported(self) -> None:
         self.init()
         self.archive_and_purge()
 
-    def test_so_are_those_of_the_job_queue(self) -> None:
+    def test_the_job_queues_archive_is_compared_too(self) -> None:
         self.init("?table=biz_message_event")
         self.archive_and_purge()
 
@@ -119,13 +119,13 @@ class Cases(WithOutbox):
         self.expect("missing", ["E2"], *FOREVER, grace="1h", arrived=1, too_recent=1)
         self.assertIn("back to pending", self.expect("missing", ["E2", "E3"], *FOREVER, "--send-again", arrived=1))
 
-    def test_rows_that_another_poller_has_sent(self) -> None:
+    def test_rows_of_an_existing_table_that_another_poller_has_sent_are_compared(self) -> None:
         self.existing_table("BIGINT")
 
-    def test_rows_with_text_keys_that_no_relay_has_seen(self) -> None:
+    def test_rows_with_text_keys_are_compared_even_if_no_relay_has_seen_them(self) -> None:
         self.existing_table("VARCHAR(36)")
 
-    def test_a_subscription_has_its_own_deliveries(self) -> None:
+    def test_a_subscriptions_deliveries_are_compared_and_sent_again_separately(self) -> None:
         self.init()
         receiver = self.enterContext(Receiver())
         self.put("earlier")
@@ -145,7 +145,7 @@ class Cases(WithOutbox):
 
 
 class Sqlite(Cases):
-    def test_a_route_and_patterns_select(self) -> None:
+    def test_route_and_topic_options_select_the_events_to_compare(self) -> None:
         self.init()
         self.put("E1", "E2", topic="order.paid")
         self.put("U1", topic="user.new")
@@ -181,7 +181,7 @@ class Sqlite(Cases):
         self.assertIn("send --again", self.expect("missing", ["E1", "E2"], *FOREVER, "--send-again", "--type", "PAID"))
         self.expect("missing", ["E2"], *FOREVER, "--send-again", "--event-no", "E2", sent_again=1)
 
-    def test_what_a_subscription_may_have_lost_is_not_sent_to_the_route(self) -> None:
+    def test_an_event_that_a_subscription_may_have_lost_is_not_sent_again_on_the_route(self) -> None:
         self.init()
         waybill("subscriptions", self.store, "add", "hook", "--to", "http://127.0.0.1:1/")
         self.put("E1", "E2")
@@ -197,7 +197,7 @@ class Sqlite(Cases):
         sql(self.inbox, "INSERT INTO biz_event_inbox VALUES ('billing', 'E1', strftime('%s'))")
         self.expect("inconclusive", [], "--send-again", arrived=1, too_old=1)
 
-    def test_more_are_missing_than_are_sorted_in_memory(self) -> None:
+    def test_more_missing_events_than_fit_in_memory_are_sorted_in_a_temporary_file(self) -> None:
         self.init()
         numbers = [f"E{number}" for number in range(12_000)]
         self.put(*numbers)
@@ -220,7 +220,7 @@ class Sqlite(Cases):
 
 
 class OnServer(Cases):
-    def test_an_event_whose_row_write_once_has_not_written_is_delivered(self) -> None:
+    def test_a_write_once_event_counts_as_delivered_before_its_row_is_updated(self) -> None:
         self.init()
         numbers = [f"E{number}" for number in range(20)]
         self.put(*numbers)
@@ -269,15 +269,15 @@ class Mariadb(OnServer):
         sql(self.inbox, f"GRANT SELECT ON biz_event_inbox TO {name}")
         return changed(self.inbox, user=f"{name}:secret")
 
-    def test_an_outbox_in_a_local_zone(self) -> None:
+    def test_an_outbox_in_a_local_time_zone_is_compared_correctly(self) -> None:
         self.init("?time_zone=%2B08:00")
         self.archive_and_purge()
 
-    def test_a_job_queue_in_a_local_zone(self) -> None:
+    def test_a_job_queue_in_a_local_time_zone_is_compared_correctly(self) -> None:
         self.init("?time_zone=-05:00&table=biz_message_event")
         self.archive_and_purge()
 
-    def test_a_producer_with_its_own_ids_and_local_times_beside_an_inbox_in_utc(self) -> None:
+    def test_explicit_ids_and_local_times_are_compared_correctly_with_an_inbox_in_utc(self) -> None:
         self.init("?time_zone=%2B08:00")
         for key, number, age in [(2**60, "forgotten", 4), (2**62, "kept", 3), (2**63 + 5, "dropped", 2)]:
             sql(self.shop, "INSERT INTO biz_outbox_event (id, event_no, aggregate_type, aggregate_id, event_type, "

@@ -40,7 +40,7 @@ class Topics(WithOutbox):
     def write(self, key: str, value: bytes = b"{}", producer: Any = None, **more: Any) -> None:
         (producer or self.producer).send(self.topic, value, key.encode(), partition=0, **more).get(PATIENCE)
 
-    def test_each_mode_of_the_relay(self) -> None:
+    def test_missing_events_are_found_in_a_topic_for_each_message_mode(self) -> None:
         for mode, accept in [("binary", "events"), ("structured", "events"), ("minimal", "minimal"),
                              ("debezium", "debezium"), ("debezium-json", "debezium")]:
             with self.subTest(mode):
@@ -81,7 +81,7 @@ class Topics(WithOutbox):
         self.expect("missing", ["lost"], *known, elsewhere=3)
         self.expect("missing", ["lost"], *known, "--topic", empty, sent_again=1)
 
-    def test_another_sender_before_a_switch(self) -> None:
+    def test_records_of_another_sender_are_matched_by_a_configurable_event_number(self) -> None:
         self.new_topic()
         self.put("1900000000000000001", "1900000000000000002")
         number = b"1900000000000000001"
@@ -96,7 +96,7 @@ class Topics(WithOutbox):
             notes = self.expect("missing", ["1900000000000000002"], "--include-undelivered", arrived=1)
             self.assertIn("no event number in 1 record", notes)
 
-    def test_debeziums_table_before_a_switch(self) -> None:
+    def test_debeziums_table_is_compared_with_its_topic_before_waybill_takes_over(self) -> None:
         self.new_topic(accept="debezium")
         shop, self.store = self.store, self.store + "?table=debezium&existing=skip"
         sql(shop, "CREATE TABLE outboxevent (id TEXT PRIMARY KEY, aggregatetype TEXT, aggregateid TEXT, type TEXT, "
@@ -108,7 +108,7 @@ class Topics(WithOutbox):
         self.expect("missing", ["b"], "--include-undelivered", arrived=1)
         self.expect("complete", [], "--include-undelivered", grace="1h", arrived=1, too_recent=1)
 
-    def test_it_reads_several_topics_and_leaves_no_trace(self) -> None:
+    def test_reconcile_reads_several_topics_and_creates_no_topic_or_consumer_group(self) -> None:
         self.put("E1", "E2")
         topics = []
         for number in ("E1", "E2"):

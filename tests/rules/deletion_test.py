@@ -40,7 +40,7 @@ class OnFile(Case):
         eventually(lambda: self.count() == 0)
         self.assertEqual(self.count("biz_outbox_event_archive"), 1)
 
-    def test_purge_overrides_the_rule_that_it_finds_but_no_later_one(self):
+    def test_a_purge_overrides_the_current_rule_but_stops_when_the_rule_is_changed(self):
         self.ask("rules", "purge-after=7d")
         self.deliver(*range(2000))
         purge = self.start("purge", "--older-than", "0s", "--batch", "1", "--pause", "100ms")
@@ -103,7 +103,7 @@ class OnServer:
                       "aggregateid varchar(99), type varchar(99), payload text)")
         return self.ask("init", query="table=debezium").stderr
 
-    def test_the_copies_that_a_restore_makes_itself_need_no_force(self):
+    def test_restoring_a_table_with_a_copy_trigger_needs_no_force(self):
         self.init_debezium()
         sql(self.url, "INSERT INTO outboxevent VALUES ('E1', 'Order', '1', 'Paid', '{}')")
         self.ask("backup", self.folder / "backup", query="table=debezium")

@@ -108,7 +108,7 @@ class OnEveryStore:
         self.assertEqual({name: one["value"] for name, one in self.rules().items()}, newest)
         self.assertEqual(advice(), [])
 
-    def test_a_failure_raises_the_default_limit_of_attempts_in_the_row_and_no_other(self):
+    def test_a_preset_raises_the_default_attempt_limit_but_not_an_events_own_limit(self):
         for table, query in ("biz_outbox_event", ""), ("biz_message_event", "table=biz_message_event"):
             self.ask("init", "--preset", "production", query=query)
             self.ask("put", query=query, stdin="".join(
@@ -119,7 +119,7 @@ class OnEveryStore:
             rows = sql(self.url, f"SELECT retry_count, max_retry_count FROM {table} ORDER BY id")
             self.assertEqual([tuple(map(int, row)) for row in rows], [(1, 40), (1, 1)])
 
-    def test_the_zone_of_a_table_is_given_once(self):
+    def test_the_stores_time_zone_rule_overrides_the_zone_in_a_url(self):
         kind = {"sqlite": "TEXT", "mysql": "DATETIME", "postgres": "timestamp"}[self.url.split(":")[0]]
         sql(self.url, "CREATE TABLE jobs (id INT PRIMARY KEY, body VARCHAR(20), done INT, "
                       f"due {kind}, no VARCHAR(20))")
@@ -212,7 +212,7 @@ class OnPostgres(OnStore, OnEveryStore):
 
 
 class OnMysql(OnEveryStore):
-    def test_a_relay_that_may_create_the_tables_finishes_what_another_has_begun(self):
+    def test_create_tables_completes_a_half_created_schema(self):
         script = self.ask("init", "--print-sql").stdout
         for statement in script[:script.index("VALUES (4, ")].split(";\n\n")[:-1]:
             sql(self.url, statement)
@@ -221,7 +221,7 @@ class OnMysql(OnEveryStore):
         self.ask("relay", *words, "--create-tables")
         self.assertEqual(self.rules()["order"]["value"], "aggregate")
 
-    def test_a_new_zone_moves_waybills_own_tables(self):
+    def test_changing_the_time_zone_rule_converts_the_times_in_waybills_tables(self):
         self.ask("init", query="time_zone=%2B02:00")
         self.assertEqual(self.rules()["time_zone"]["value"], "+02:00")
         self.put("E1")

@@ -50,7 +50,7 @@ class AccessTest(unittest.TestCase):
         self.assertIn("line 3: the same token has the role read on line 1", done.stderr)
         self.assertNotIn(TOKEN[:16], done.stderr)
 
-    def test_a_stranger_with_a_long_body_is_told_why_it_is_refused(self):
+    def test_an_unauthorized_request_with_a_long_body_still_gets_its_401_or_403(self):
         self.world.serve(tokens=True)
         body = event(1, event_payload="x" * 300_000)
         statuses = [self.world.ask("POST", "/api/v1/events", body, role).status for role in (None, "read", "ingest")]
@@ -62,7 +62,7 @@ class AccessTest(unittest.TestCase):
             said = self.world.waybill("serve", "--check", "--tokens", "tokens", "--listen", address).stderr
             self.assertEqual("without TLS" in said, warns, said)
 
-    def test_old_tls_is_told_once_or_refused(self):
+    def test_old_tls_versions_are_logged_once_or_refused_by_tls_min_version(self):
         subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
                         "-subj", "/CN=localhost", "-keyout", "tls.key", "-out", "tls.pem"],
                        cwd=self.world.folder, check=True, capture_output=True)
@@ -86,7 +86,7 @@ class AccessTest(unittest.TestCase):
                                    ("/livez", "other.example", 200)):
             self.assertEqual(self.world.ask("GET", path, headers={"Host": host}).status, status)
 
-    def test_a_full_store_is_told_until_it_takes_events_again(self):
+    def test_a_full_store_answers_503_and_is_not_ready_until_it_has_room_again(self):
         server = Server(self.world, store="sqlite:events.db?max_events=1")
         self.world.port = server.port
         self.assertEqual([server.post(event(number))[0] for number in range(4)], [201, 503, 503, 503])

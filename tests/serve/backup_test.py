@@ -28,7 +28,7 @@ class Backup(unittest.TestCase):
         self.assertIn("2 events backed up", self.said("backup", "copy"))
         self.world.put([event(3), event(4)])
 
-    def test_it_is_of_one_moment_while_others_write(self):
+    def test_a_backup_is_a_consistent_snapshot_while_others_write(self):
         done = threading.Event()
 
         def write():
@@ -55,7 +55,7 @@ class Backup(unittest.TestCase):
         self.assertIn("is in use", self.said("restore", "copy", "--force", status=1))
         self.assertEqual(stop(relay), 0)
 
-    def test_a_restore_is_no_loss_and_gives_no_id_twice(self):
+    def test_a_restore_is_not_reported_as_data_loss_and_reuses_no_id(self):
         self.back_up_two_of_four()
         (self.folder / "events.db").chmod(0o660)
         self.assertIn("--force", self.said("restore", "copy", status=1))
@@ -66,7 +66,7 @@ class Backup(unittest.TestCase):
         self.assertEqual(sorted(row["id"] for row in self.world.lines("list")), ["1", "2", "5"])
         self.said("show", "E4", store="sqlite:events.db.replaced-1")
 
-    def test_a_backup_copied_by_hand_is_told_from_a_lost_file(self):
+    def test_a_backup_copied_into_place_by_hand_is_distinguished_from_a_lost_file(self):
         self.back_up_two_of_four()
         shutil.copy(self.folder / "copy", self.folder / "events.db")
         self.assertIn("the backup of", self.said("doctor"))

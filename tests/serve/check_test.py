@@ -30,7 +30,7 @@ class Check(DaemonTest):
                 self.assertIn(checked.returncode, (1, 2), checked.stderr)
                 self.assertEqual(checked.returncode, self.call(verb).returncode)
 
-    def test_relay(self):
+    def test_relay_check_fails_with_the_same_status_as_starting_the_relay(self):
         port, path = free_port(), self.folder / "socket"
         self.agrees_with_the_start("relay", [
             OUT + 'store = "sqlite:none.db"',
@@ -51,23 +51,23 @@ class Check(DaemonTest):
             f'to = "zmq+pub+ipc://{path}{"x" * 100}"',
             f'to = "zmq+pub+ipc://{path}?replay={path}2"\nstore = "sqlite:events.db?table=biz_message_event"'])
 
-    def test_work(self):
+    def test_work_check_finds_a_missing_store_or_program(self):
         self.agrees_with_the_start("work", ['exec = "true"\nstore = "sqlite:none.db"'])
         self.configure('exec = "./none"')
         self.assertIn("'./none' is not found", self.call("work", "--check").stderr)
 
-    def test_serve(self):
+    def test_serve_check_fails_with_the_same_status_as_starting_the_server(self):
         self.agrees_with_the_start("serve", [
             f"listen = {self.taken}", 'listen = 0\naudit = "none/audit"', 'listen = 0\nstore = "sqlite:none.db"'])
 
-    def test_it_makes_no_file(self):
+    def test_check_creates_no_file(self):
         self.configure(OUT + 'store = "sqlite:new.db"\ncreate-tables = true\naudit = "audit"\nlisten = 0')
         before = self.state()
         self.assertEqual([self.call(verb, "--check").returncode for verb in ("relay", "serve")], [0, 0])
         self.assertEqual(self.state(), before)
 
     @unittest.skipUnless(has("zmq+pub"), "built without ZeroMQ")
-    def test_beside_the_relay_that_holds_the_places(self):
+    def test_check_works_while_a_running_relay_holds_the_same_ports_and_sockets(self):
         path = self.folder / "replay"
         text = f'to = ["x=zmq+pub://127.0.0.1:{free_port()}?replay={path}", "stdout:"]\n'
         listen = f"listen = {free_port()}\n"

@@ -66,7 +66,7 @@ class WrongClock(unittest.TestCase):
         lines = self.world.waybill("relay", "--drain", "--order", "aggregate", "--to", "stdout:", **environment).stdout
         return [json.loads(line)["id"] for line in lines.splitlines()]
 
-    def test_a_lease_from_the_future_is_told_and_lasts_its_own_length(self):
+    def test_a_lease_from_before_the_clock_was_set_back_is_reported_and_keeps_its_length(self):
         self.die_with_a_lease("10m")
         self.assertRegex(self.said("show", "E1"), "the clock was set back; it runs out 10m")
         self.assertRegex(self.said("doctor", status=1), "warning +clock-step .* 1 event began in the future")
@@ -77,7 +77,7 @@ class WrongClock(unittest.TestCase):
         self.assertEqual(self.drain(**self.faked), ["E1", "E2"])
         self.assertNotIn("ahead", self.said("check"))
 
-    def test_cancel_needs_no_relay_to_get_at_such_an_event(self):
+    def test_cancel_needs_no_relay_to_free_an_event_leased_before_the_clock_was_set_back(self):
         self.die_with_a_lease("10m")
         before = self.row("E1")
         self.assertIn("try again in 10m", self.said("cancel", "E1", "--dry-run", status=1))
@@ -87,7 +87,7 @@ class WrongClock(unittest.TestCase):
         self.world.waybill("cancel", "E1", **self.faked)
         self.assertEqual(self.drain(), ["E2"])
 
-    def test_a_running_relay_brings_retry_times_back_and_leaves_schedules(self):
+    def test_setting_the_clock_back_corrects_retry_times_but_not_scheduled_times(self):
         wanted = (datetime.now(timezone.utc) + timedelta(days=4000)).strftime("%Y-%m-%dT00:00:00.000000Z")
         self.world.waybill("put", stdin=json.dumps(event(0, 0, next_retry_time=wanted)), **self.faked)
         self.world.put([event(1), event(2)])
@@ -101,7 +101,7 @@ class WrongClock(unittest.TestCase):
         eventually(lambda: self.taken() == ["E1", "E1", "E2"])
         self.assertEqual(self.row("E0")["next_retry_time"], wanted)
 
-    def test_a_requeued_event_is_found_behind_more_scheduled_ones_than_one_look_reads(self):
+    def test_a_retried_event_is_found_behind_many_scheduled_ones_after_the_clock_is_set_back(self):
         self.world.put([event(1, max_retry_count=1)])
         self.world.waybill("relay", "--drain", "--to", "exec:false")
         self.world.waybill("retry", "E1", **self.faked)
@@ -114,7 +114,7 @@ class WrongClock(unittest.TestCase):
         self.relay(to="exec:true")
         eventually(lambda: self.row("E1")["published_time"])
 
-    def test_no_step_takes_an_event_from_a_worker_that_is_delivering_it(self):
+    def test_a_clock_change_takes_no_event_from_a_worker_that_is_delivering_it(self):
         self.set_clock(0)
         self.world.put([event(1), event(2)])
         (self.folder / "hold").touch()
@@ -132,7 +132,7 @@ class WrongClock(unittest.TestCase):
         eventually(lambda: self.row("E2")["published_time"])
         self.assertEqual(self.taken(), ["E1", "E2"])
 
-    def test_after_a_boot_in_1970_positions_rise_and_nothing_is_old(self):
+    def test_after_a_boot_in_1970_replay_positions_still_rise_and_nothing_is_purged(self):
         if not has("zmq+pub"):
             self.skipTest("built without ZeroMQ")
         url = f"zmq+pub+ipc://{self.folder}/pub"
@@ -152,7 +152,7 @@ class WrongClock(unittest.TestCase):
             self.assertIn("clock is not set", self.world.waybill(verb, status=1, **self.faked).stdout)
         self.assertIn("0 events purged", self.said("purge", "--older-than", "30d"))
 
-    def test_an_event_from_the_future_hides_no_old_one(self):
+    def test_an_event_dated_in_the_future_does_not_hide_an_old_one_from_check(self):
         self.world.waybill("put", stdin=json.dumps(event(1)), **self.faked)
         self.assertIn("from the future", self.said("check", status=1))
         self.set_clock(-2 * 86400)

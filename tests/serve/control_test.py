@@ -63,11 +63,11 @@ class Orders(Controlled):
         self.assertEqual([stop(relay) for relay in relays], [0, 0])
         self.assertEqual(self.ask("who")["relays"], [])
 
-    def test_all_relays_obey(self):
+    def test_all_relays_obey_a_pause_and_a_resume(self):
         self.all_relays_obey()
 
     @unittest.skipUnless(has("mysql:"), "no MySQL in this build")
-    def test_all_relays_obey_on_mysql(self):
+    def test_all_relays_obey_a_pause_and_a_resume_on_mysql(self):
         for url in mysql_servers():
             with self.subTest(url), Shop(url, "control") as shop:
                 (self.folder / "out").write_text("")
@@ -75,7 +75,7 @@ class Orders(Controlled):
                 self.say("init")
                 self.all_relays_obey()
 
-    def test_a_pause_outlasts_restarts_and_addresses(self):
+    def test_a_pause_survives_restarts_and_a_change_of_the_destinations_address(self):
         self.put(event(1))
         self.say("pause", "*", status=2)
         self.say("pause", "exec:false", "--to", "exec:false")
@@ -89,7 +89,7 @@ class Orders(Controlled):
         self.say("resume", "*")
         self.assertIn("E1", self.say("relay", "--drain", "--to", "stdout:"))
 
-    def test_orders_at_the_same_time_all_hold(self):
+    def test_concurrent_pause_commands_all_take_effect(self):
         routes = [f"--to=t{number}=stdout:" for number in range(6)]
         self.say("relay", "--drain", *routes)
         orders = [self.world.start(WAYBILL, "pause", "--store", self.store, f"t{number}", stdout=subprocess.DEVNULL)
@@ -97,7 +97,7 @@ class Orders(Controlled):
         self.assertEqual([order.wait(timeout=PATIENCE) for order in orders], [0] * 6)
         self.assertEqual([bool(route["paused"]) for route in self.routes().values()], [True] * 6)
 
-    def test_the_api_has_roles_and_an_audit(self):
+    def test_pausing_through_the_api_needs_the_operate_role_and_is_audited(self):
         self.say("relay", "--drain", "--to", "stdout:")
         self.world.serve("--audit", "audit", tokens=True)
         for verb, changed in [("pause", 1), ("pause", 0), ("try", 0), ("resume", 1), ("try", 1)]:
@@ -129,7 +129,7 @@ class Orders(Controlled):
 
 
 class Findings(Controlled):
-    def test_a_killed_relay_is_lost_with_its_leases(self):
+    def test_a_killed_relay_is_shown_as_lost_with_its_leases(self):
         self.put(event(1), event(2))
         (self.folder / "hang").write_text("touch taken; while kill -0 $PPID; do sleep 0.2; done\n")
         relay = self.relay("--to", "exec:sh hang?timeout=5m", "--workers", "2", "--owner", "a/b", "--lease", "10m")
@@ -144,7 +144,7 @@ class Findings(Controlled):
         self.relay("--to", "stdout:", "--owner", "next")
         eventually(lambda: [one["owner"] for one in self.ask("who")["relays"]] == ["next"])
 
-    def test_doctor_and_check_name_destination_cause_and_cure_and_keep_their_status(self):
+    def test_doctor_and_check_explain_a_destination_that_is_down_without_changing_their_exit_status(self):
         self.put(event(1))
         before = self.world.waybill("doctor", status=None).returncode
         self.say("relay", "--drain", "--to", "exec:./not|there", status=1)
@@ -156,7 +156,7 @@ class Findings(Controlled):
         self.assertIn(" down=", figures)
         self.assertIn("install", self.ask("check", "--down-crit", "1us", status=2)["down"]["routes"][0]["advice"])
 
-    def test_a_device_notes_only_that_its_destination_went_down(self):
+    def test_the_device_profile_records_an_outage_once_and_not_each_probe(self):
         self.store += "?profile=device"
         self.put(event(1))
         (self.folder / "a.toml").write_text('[[route]]\nto = "exec:./none"\nbreaker = "200ms,200ms"\n')
@@ -183,7 +183,7 @@ class History(Controlled):
         self.say("relay", "--drain", "--to", "order.*=stdout:", "--to", "exec:false", "--retry", "30d",
                  **wrong_clock(FAKETIME=f"-{minutes_ago}m"))
 
-    def test_it_reaches_back_before_the_server_and_forgets_what_is_too_old(self):
+    def test_route_history_includes_the_time_before_the_server_started_and_drops_old_minutes(self):
         for number, minutes_ago in enumerate((400, 30, 30)):  # the ring has 370 minutes
             self.put(event(number), event(10 + number, topic="mail"))
             self.drain(minutes_ago)
@@ -195,7 +195,7 @@ class History(Controlled):
         self.assertEqual((len(by_hour["times"]), sum(by_hour["routes"][0]["delivered"])), (48, 3))
         self.assertIsNone(by_hour["routes"][0]["backlog"][0])
 
-    def test_percentiles_are_right_to_an_eighth_and_the_server_counts_without_a_relay(self):
+    def test_latency_percentiles_are_within_an_eighth_and_the_backlog_is_counted_without_a_relay(self):
         chance = random.Random(21)
         ages = sorted(10 ** chance.uniform(4, 8) for _ in range(100))
         self.put(*map(event, range(100)))

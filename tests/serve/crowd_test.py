@@ -86,7 +86,7 @@ class CrowdTest(unittest.TestCase):
         with contextlib.closing(sqlite3.connect(self.world.folder / "events.db")) as db, db:
             db.execute("UPDATE biz_outbox_event SET event_payload = ?", (json.dumps("x" * MEGABYTE),))
 
-    def test_all_at_once_leave_time_and_memory_for_others(self):
+    def test_many_slow_and_large_requests_at_once_do_not_starve_other_clients(self):
         self.put_large(40)
         self.start("serve")
         self.crowd(300, post(MEGABYTE) + b" " * 400_000)
@@ -108,7 +108,7 @@ class CrowdTest(unittest.TestCase):
         self.check_memory()
         self.assertEqual(stop(self.process), 0)
 
-    def test_each_kind_gives_way_when_there_are_few_files(self):
+    def test_stalled_connections_of_each_kind_are_closed_when_file_descriptors_run_out(self):
         kinds = {"silent": b"", "headers": HEAD, "idle": HEAD + b"\r\n", "body": post(1000) + b"{",
                  "refused body": HEAD + b"Content-Length: 9\r\n\r\n1", "never reads": get("/dashboard/chart.js") * 9}
         for kind, says in kinds.items():
@@ -134,14 +134,14 @@ class CrowdTest(unittest.TestCase):
         self.process.send_signal(signal.SIGCONT)
         self.assertEqual(answer_on(crowd[0])[0], 200)
 
-    def test_a_relay_stays_alive_and_delivers(self):
+    def test_a_relay_stays_alive_and_delivers_under_a_flood_of_silent_connections(self):
         self.start("relay", "--to", "exec:true", files=256)
         self.crowd(500)
         self.check_answered(get("/livez"))
         self.world.put([event(1)])
         eventually(lambda: self.world.lines("list", "--status", "succeeded"))
 
-    def test_an_upload_and_a_kept_connection_outlive_a_silent_crowd(self):
+    def test_an_upload_and_a_keep_alive_connection_survive_a_flood_of_silent_connections(self):
         self.start("serve", files=256)
         body = json.dumps(event(1)).encode()
         device = self.connect(post(len(body)) + body[:50])
@@ -176,7 +176,7 @@ class CrowdTest(unittest.TestCase):
             self.assertEqual(events[9]["event_headers"], {"a": "b"})
             self.assertEqual(events[9].get("event_payload"), event(9)["event_payload"] if query else None)
 
-    def test_operations_stop_reading_what_can_be_no_call(self):
+    def test_oversized_or_deeply_nested_api_bodies_are_refused_with_400(self):
         self.start("serve")
         keys = json.dumps({f"k{number}": 1 for number in range(100_000)})
         for path, name in (("retry", "filter"), ("cancel", "event_no"), ("archive", "older_than")):

@@ -83,7 +83,7 @@ class Delivery(unittest.TestCase):
         self.assertEqual(stop(relay), 0)
         self.assertEqual(self.receiver.taken, [f"E{n}" for n in range(150)])
 
-    def test_deaths_are_warned_of_with_a_command_that_revives_them(self):
+    def test_dead_events_log_a_warning_with_a_command_that_retries_them(self):
         self.receiver.statuses["/"] = 400
         self.world.put(event(n) for n in range(6))
         words = ("relay", "--to", self.receiver.url, "--drain")

@@ -18,7 +18,7 @@ class Destinations(unittest.TestCase):
     def subscription(self, name):
         return self.world.lines("subscriptions", "list", name)[0]
 
-    def test_a_subscription_is_paused_by_name_and_all_leaves_it_out(self):
+    def test_a_subscription_can_be_paused_by_name_and_resume_all_leaves_it_paused(self):
         for name in ("billing", "audit"):
             self.say("subscriptions", "add", name, "--to", "stdout:")
         self.assertEqual(self.say("pause", "billing", "--reason", "moving"), "subscription billing is paused\n")

@@ -18,7 +18,7 @@ class Environment(DaemonTest):
         self.assertEqual(done.returncode, status, done.stderr)
         return done
 
-    def test_a_flag_wins_over_the_verbs_variable_that_over_the_common_one_that_over_the_file(self):
+    def test_a_flag_beats_the_verbs_variable_then_the_common_variable_then_the_file(self):
         self.configure('store = "sqlite:file.db"\n')
         both = {"STORE": "sqlite:common.db", "INIT_STORE": "sqlite:verb.db"}
         for name, words, variables in (("flag", ["--store", "sqlite:flag.db"], both), ("verb", [], both),
@@ -28,7 +28,7 @@ class Environment(DaemonTest):
             self.assertTrue((self.folder / f"{name}.db").exists(), name)
         self.assertIn("WAYBILL_STORE wins", self.waybill("stats", "--config", "a.toml").stderr)
 
-    def test_lists_have_a_value_a_line_and_switches_go_both_ways(self):
+    def test_list_variables_take_one_value_per_line_and_booleans_can_be_set_either_way(self):
         self.world.put([event(1, event_payload=1), event(2, topic="bill.sent")])
         self.configure('check = true\n[[route]]\nto = "exec:false"\n')
         routes = "order.*=stdout:?format=payload\r\n\nexec:tee a,b?env=PATH,LANG\n"
@@ -43,14 +43,14 @@ class Environment(DaemonTest):
             self.assertIn(f"WAYBILL_{name}: ", said)
             self.assertNotIn("hunter2", said)
 
-    def test_a_misspelt_name_gets_a_warning_and_those_of_others_none(self):
+    def test_a_misspelt_variable_gets_a_warning_but_service_discovery_variables_do_not(self):
         others = {f"{service}{name}": "tcp://127.0.0.1:1" for service in ("", "RELAY_", "STORE_")
                   for name in ("PORT", "SERVICE_HOST", "SERVICE_PORT", "PORT_8080_TCP", "PORT_8080_TCP_ADDR")}
         done = self.waybill("relay", "--check", "--quiet", TO="stdout:", WORKER="2", RETRY_BATCH="2", **others)
         self.assertRegex(done.stderr,
                          r"\A\S+ warning WAYBILL_WORKER is not a setting; did you mean WAYBILL_WORKERS\?\n\Z")
 
-    def test_what_a_service_or_its_program_has_does_not_steer_other_verbs(self):
+    def test_variables_meant_for_a_service_do_not_affect_other_commands(self):
         self.world.put([event(1, 1), event(2, 2)])
         around = {"EVENT_NO": "E1", "AGGREGATE_ID": "1", "LIMIT": "1", "ALL": "true", "JSON": "true"}
         self.assertEqual(len(self.waybill("list", **around).stdout.splitlines()), 2)
@@ -71,7 +71,7 @@ class Environment(DaemonTest):
         self.delivers(1)
         self.end()
 
-    def test_no_name_means_two_settings_and_the_container_files_use_only_known_ones(self):
+    def test_variable_names_are_unambiguous_and_the_container_files_use_only_known_ones(self):
         verbs = re.findall(r"^  (?!waybill)([a-z]+) ", self.waybill("help").stdout, re.M)
         flags = {verb: set(re.findall(r"^  --([\w-]+)", self.waybill(verb, "--help").stdout, re.M)) for verb in verbs}
         common = set().union(*(flags.get(verb, ()) for verb in ("relay", "work", "serve", "consume")))

@@ -73,11 +73,11 @@ class Failing(unittest.TestCase):
                 sample = rf'waybill_{name}_limit{{.*reason="overloaded"}} \d'
                 eventually(lambda sample=sample: re.search(sample, get(int(port), "/metrics")[1]))
 
-    def test_a_route_that_takes_nothing_is_failing(self):
+    def test_a_route_whose_receiver_fails_every_event_is_reported_as_failing(self):
         with Receiver() as receiver:
             self.fail_and_recover(receiver, ("--to", receiver.url), lambda stats: stats["routes"])
 
-    def test_a_subscription_that_takes_nothing_is_failing(self):
+    def test_a_subscription_whose_receiver_fails_every_event_is_reported_as_failing(self):
         with Receiver() as receiver:
             self.say("subscriptions", "add", "crm", "--to", receiver.url + "/", "--retry", "1h")
             self.fail_and_recover(receiver, ("--allow-destination", receiver.url + "/*"),

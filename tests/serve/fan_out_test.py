@@ -65,7 +65,7 @@ class FanOutTest(DaemonTest):
             self.addCleanup(sql, f"DROP DATABASE {name}")
             yield changed(server, database=name)
 
-    def test_five_subscriptions_with_four_ailments_and_relays_that_are_killed(self):
+    def test_five_subscriptions_recover_from_different_receiver_faults_while_relays_are_killed(self):
         for store in self.stores():
             with self.subTest(store=urlsplit(store).port):
                 self.configure(f'store = "{store}"\n')
@@ -132,7 +132,7 @@ class FanOutTest(DaemonTest):
         released.set()
         eventually(lambda: len({(one.path, one.headers.get("ce-id")) for one in receiver.requests}) == 30 * 16 + 2)
 
-    def test_a_running_relay_takes_up_a_subscription_beside_its_route(self):
+    def test_a_running_relay_starts_serving_a_newly_added_subscription(self):
         receiver = self.keep(Receiver())
         self.start("relay", '[relay]\nto = "stdout:"\nallow-destination = "http://127.0.0.1:*"\n')
         self.delivers(1)
@@ -144,7 +144,7 @@ class FanOutTest(DaemonTest):
         self.assertTrue(all(one.is_signed_by(secret) for one in receiver.requests))
         self.end()
 
-    def test_what_the_store_says_runs_no_program_and_reaches_no_address_unless_it_is_allowed(self):
+    def test_a_stored_subscription_runs_no_program_and_reaches_no_address_unless_allowed(self):
         receiver = self.keep(Receiver())
         self.configure("")
         self.program("touch", "touch ran\n")
@@ -160,7 +160,7 @@ class FanOutTest(DaemonTest):
         self.succeed("relay", "--drain", *LOOPBACK, "--allow-destination", "exec:./touch")
         self.assertEqual((len(receiver.requests), (self.folder / "ran").exists()), (1, True))
 
-    def test_subscriptions_of_the_configuration_go_anywhere(self):
+    def test_subscriptions_in_the_configuration_file_need_no_allow_list(self):
         self.configure('[[subscription]]\nname = "all"\nto = "stdout:"\nfrom = "start"\n'
                        '[[subscription]]\nname = "some"\nto = "stdout:"\ntopic = ["b.*"]\nfrom = "start"\n')
         self.put([1], topic="a.x")
@@ -172,7 +172,7 @@ class FanOutTest(DaemonTest):
         self.configure('[[subscription]]\nname = "all"\nto = "stdout:"\nretry = "soon"\n')
         self.assertIn("a.toml:2: retry", self.succeed("relay", "--drain", status=2).stderr)
 
-    def test_a_relay_without_routes_finishes_no_event_that_may_have_another_way(self):
+    def test_a_relay_without_routes_refuses_to_finish_events_that_another_route_may_need(self):
         self.configure("")
         self.put([1])
         self.assertIn("there is no route", self.succeed("relay", "--drain", status=2).stderr)

@@ -56,7 +56,7 @@ class Forms(unittest.TestCase):
                 self.subscribed("pub", f"replay={self.world.folder}/replay", "--from", "start"),
                 self.subscribed("ack", "quorum=1", "--name", "me")]
 
-    def test_what_the_table_takes_is_delivered_and_shown_as_it_is(self):
+    def test_unusual_json_that_the_table_accepts_is_delivered_and_shown_unchanged(self):
         payload = '{"a":' + "[" * 300 + ODD + "]" * 300 + "}"
         self.world.put([event(1)])
         self.sql("UPDATE biz_outbox_event SET event_payload = ?1, event_headers = ?1", payload)
@@ -64,7 +64,7 @@ class Forms(unittest.TestCase):
         for text in [*shown, *self.as_lines(), *(self.deliver(f"stdout:?format={f}") for f in ("event", "payload"))]:
             self.assertIn(payload, text)
 
-    def test_such_json_is_compared_as_json_or_refused_by_its_server(self):
+    def test_unusual_json_is_compared_by_value_for_duplicates_or_refused_by_the_database(self):
         respelled = r'{"\uDC00": [1e400, -' + "9" * 400 + r'], "name": "\u0048i \uD83D"}'
         others = [ODD.replace("d83d", "d83e"), ODD.replace("e400", "e401")]
         server = Server(self.world)
@@ -79,7 +79,7 @@ class Forms(unittest.TestCase):
                 for payload, cause in zip(payloads, ("surrogate", "too big", "never refused"), strict=True):
                     self.assertTrue(payload in got or cause in said, said)
 
-    def test_a_refusal_names_its_cause(self):
+    def test_invalid_json_is_refused_with_its_cause(self):
         causes = {"NaN": "NaN", '"\t"': "control character", r'"\x"': "escape", "[" * 101 + "]" * 101: "deeper",
                   "{'a':1}": "double quotes"}
         lines = [*map(line_with, causes), json.dumps(event("\ud83d"))]
@@ -87,7 +87,7 @@ class Forms(unittest.TestCase):
         for cause, message in zip([*causes.values(), "surrogate"], said[:-1], strict=True):
             self.assertIn(cause, message)
 
-    def test_headers_arrive_in_every_line(self):
+    def test_event_headers_arrive_in_every_line_based_output_format(self):
         self.world.put([event(1, event_headers=HEADERS)])
         first, *others = map(json.loads, self.as_lines())
         self.assertEqual(others, [first] * 3)
@@ -98,7 +98,7 @@ class Forms(unittest.TestCase):
         self.deliver("exec:sh keep?format=payload")
         self.assertEqual(json.loads((self.world.folder / "got").read_text()), HEADERS)
 
-    def test_headers_leave_those_of_http_alone(self):
+    def test_event_headers_cannot_inject_or_override_http_headers(self):
         self.world.put([event(1, event_headers=HEADERS), event(2, event_headers={**MANY, "traceparent": "t" * 300})])
         (self.world.folder / "own").write_text("Ce-Flag: mine\n")
         with Receiver() as receiver:
@@ -110,7 +110,7 @@ class Forms(unittest.TestCase):
         self.assertEqual(sum(f"ce-{name}" in requests[1] for name in MANY) + int(requests[1]["ce-waybillomitted"]), 200)
         self.assertIn("ce-traceparent", requests[1])
 
-    def test_the_next_waybill_says_the_same(self):
+    def test_an_event_forwarded_to_another_waybill_arrives_unchanged(self):
         given = cloudevent("i" * 99, source="/s" * 99, type="t" * 99, subject="a.jpg", dataschema="urn:a", count=5,
                            datacontenttype="application/Vnd.a+json; v=1", data=[1])
         self.world.waybill("put", "--format", "cloudevents", stdin=json.dumps(given))

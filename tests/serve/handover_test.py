@@ -93,7 +93,7 @@ class Handover(WithSubscriptions):
         self.assertEqual((answer["queued"], answer["failed"]), (4, 2))
         self.assertEqual(self.drain(), 1)
 
-    def test_the_troubled_subscriptions_come_first_except_in_the_whole_list_as_json(self):
+    def test_subscriptions_with_problems_are_listed_first_except_in_the_full_json_list(self):
         by_name, by_trouble = ["dead", "fine", "paused", "retried"], ["dead", "paused", "retried", "fine"]
         self.assertEqual([line.split()[0] for line in self.say("subscriptions").splitlines()[1:]], by_trouble)
         self.assertIn("1 more; --offset 3", self.say("subscriptions", "list", "--limit", "3"))
@@ -113,7 +113,7 @@ class Handover(WithSubscriptions):
 
 
 class Deliveries(WithSubscriptions):
-    def test_giving_up_on_a_route_that_has_failed_spares_the_deliveries_unless_told(self):
+    def test_cancelling_a_failed_event_keeps_its_subscription_deliveries_unless_asked(self):
         self.add("paused", "stdout:")
         self.say("pause", "paused")
         self.world.put([event(number, topic="paused", aggregate_id=str(number)) for number in (1, 2)])

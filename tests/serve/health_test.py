@@ -23,7 +23,7 @@ class Health(unittest.TestCase):
     def statuses(self, of="routes"):
         return [one["status"] for one in self.world.stats()[of]]
 
-    def test_between_two_drains_no_relay_is_seen_and_no_exit_status_changes(self):
+    def test_no_relay_between_two_drains_is_reported_without_changing_exit_statuses(self):
         self.world.put([event(1)])
         self.say("relay", "--drain", "--to", "stdout:")
         self.assertEqual((self.statuses(), self.kinds()), (["no_relay"], []))
@@ -42,7 +42,7 @@ class Health(unittest.TestCase):
         eventually((self.world.folder / "taken").exists)
         return relay
 
-    def test_a_device_is_seen_by_its_lease(self):
+    def test_a_relay_with_the_device_profile_is_detected_by_its_lease(self):
         self.relay_that_hangs("--to", HANG, store="sqlite:events.db?profile=device")
         self.assertEqual((self.statuses(), self.kinds()), (["up"], []))
 

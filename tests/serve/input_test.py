@@ -165,7 +165,7 @@ class Input(unittest.TestCase):
                 self.assertEqual((status, self.numbers()), (400, ""))
                 self.assertIn(cause, answer["error"]["message"])
 
-    def test_what_is_ambiguous_can_be_said(self):
+    def test_the_encoding_and_backslash_handling_of_input_can_be_specified(self):
         def row(number):
             return (HEADER + f"E{number},A,1,T,{{}},€\\t.").replace(",", "\t")
 
@@ -175,7 +175,7 @@ class Input(unittest.TestCase):
         server.post(lines(event(3, topic="€")), "application/json; charset=ISO-8859-1")
         self.assertEqual(self.stored("topic"), [("€\\t.",), ("€\t.",), ("€",)])
 
-    def test_values_are_read_as_exports_spell_them(self):
+    def test_times_and_numbers_are_accepted_in_the_formats_of_common_exports(self):
         times = ["2026-11-30 17:38:00.000000", "2026/11/30 17:38", "2026-11-30 18:38:00+01", "2026-11-30T12:08:00-0530",
                  "2026-11-30 17:38:00 UTC", 1796060280, "1796060280000000", "/Date(1796060280000)/",
                  "30.11.2026 17:38", "30 Nov 2026 17:38", "November 30, 2026 5:38 PM", "Mon, 30 Nov 2026 17:38:00 GMT"]
@@ -187,7 +187,7 @@ class Input(unittest.TestCase):
         wrong = lines(event(20, event_version=2.5), event(21, event_version="2.000"), event(22, aggregate_id=9.1e15))
         self.assertIn("3 refused", self.put(wrong, status=3))
 
-    def test_a_table_may_have_the_dates_of_any_region_while_they_have_one_reading(self):
+    def test_csv_dates_in_regional_formats_are_accepted_if_unambiguous(self):
         times = ["30/11/2026 17:38", "11/30/2026 5:38:00 PM", "30-11-2026 18:38+01", "30-Nov-2026 17:38",
                  "11/11/2026 17:38", "1.12.2026 17:38"]
         self.put((HEADER.replace("topic", "create_time,event_version") +
@@ -195,7 +195,7 @@ class Input(unittest.TestCase):
         self.assertEqual(self.stored("create_time, event_version"),
                          [((1796060280 + 86400 * days) * 1_000_000, 12) for days in (0, 0, 0, 0, -19, 1)])
 
-    def test_what_looks_like_a_mistake_keeps_its_meaning_and_is_warned_of(self):
+    def test_suspicious_input_is_stored_as_given_with_a_warning(self):
         self.assertRegex(self.put(lines(event(1, "7 ", event_payload="[1]"))), "aggregate_id .* blank.*\n.*as a string")
         self.put(lines(event(2, event_payload="[1]")), "--decode-payload")
         self.assertEqual(self.stored("aggregate_id, event_payload"), [("7 ", '"[1]"'), ("1", "[1]")])
@@ -204,13 +204,13 @@ class Input(unittest.TestCase):
         self.assertEqual(server.post(HEADER.replace("topic", "tpoic") + "E3,A,1,T,1,t", "text/csv")[0], 201)
         self.assertIn("did you mean 'topic'", server.headers["Waybill-Warning"])
 
-    def test_a_line_that_is_torn_anywhere_costs_no_other(self):
+    def test_a_truncated_line_does_not_affect_the_other_lines(self):
         whole = json.dumps(event(0, event_payload=[{"a": '\\"'}, {}]))
         torn = [whole[:end] for end in range(1, len(whole))] + [whole + ',"remark":"r"}', "[INFO] ready", "// note"]
         said = self.put(lines(*(one for at, bad in enumerate(torn) for one in (bad, event(at + 1)))), status=3)
         self.assertIn(f"{len(torn)} inserted, 0 duplicates, 0 conflicts, {len(torn)} refused", said)
 
-    def test_overtaking_is_told_or_prevented(self):
+    def test_put_warns_or_stops_when_an_event_would_overtake_a_refused_one(self):
         data = lines(event(1), event(2, event_payload=float("nan")), event(3, "other"), event(4), event(5))
         self.assertIn("stopped at line 2", self.put(data, "--stop-on-error", status=3))
         self.put(lines(event(1, topic="conflict"), event(9)), "--stop-on-error", status=3)
@@ -243,7 +243,7 @@ class Input(unittest.TestCase):
 
         self.assertLess(peak_kib(100) - peak_kib(1), 30000)
 
-    def test_many_keys_are_refused(self):
+    def test_an_event_with_too_many_keys_is_refused(self):
         keys = {f"k{number}": 1 for number in range(100000)}
         cloudevent = {"specversion": "1.0", "id": "1", "source": "s", "type": "t"}
         said = self.put(lines(keys, {**cloudevent, **keys}), status=3)

@@ -65,27 +65,27 @@ class Warnings(DaemonTest):
         self.assertEqual(done.returncode, 0, done.stderr)
         return done.stderr
 
-    def test_a_deadline_that_cuts_a_timeout_short(self):
+    def test_a_deadline_shorter_than_the_timeout_gets_a_warning(self):
         route = '[[route]]\nto = "exec:true?timeout=15s"\ndeadline = "{}"\n'
         self.assertIn("its deadline of 5s ends a try before its timeout of 15s", self.warnings(route.format("5s")))
         self.assertNotIn("deadline", self.warnings(route.format("15s")))
 
     @unittest.skipUnless(has("subscriptions"), "this build has no subscriptions")
-    def test_a_lease_that_cuts_the_deadline_of_a_subscription_short(self):
+    def test_a_lease_too_short_for_a_subscriptions_deadline_gets_a_warning(self):
         text = '[[subscription]]\nname = "slow"\nto = "exec:true?timeout=1m"\n'
         self.assertNotIn("--lease", self.warnings(text))  # The heartbeat lets a time-out outlast the lease.
         text += 'deadline = "1m"\n'
         self.assertIn("say --lease 3m", self.warnings(text))
         self.assertNotIn("--lease", self.warnings(text, "--lease", "3m"))
 
-    def test_partitions_on_a_device(self):
+    def test_partitions_with_the_device_profile_get_a_warning(self):
         device = 'store = "sqlite:events.db?profile=device"\nto = "stdout:"\n'
         self.assertIn("leave --partitions out", self.warnings(device, "--partitions"))
         self.assertNotIn("--partitions", self.warnings(device) + self.warnings('to = "stdout:"', "--partitions"))
 
 
 class Pause(DaemonTest):
-    def test_the_batch_claimed_ahead_for_a_route_of_two_stores_is_given_back(self):
+    def test_a_pause_releases_the_batch_claimed_ahead_on_a_route_of_two_stores(self):
         self.program("job", "echo $WAYBILL_EVENT_NO >> runs\n"
                             "while test $WAYBILL_EVENT_NO = E2 -a -e hold; do sleep 0.02; done")
         self.write("hold", "")

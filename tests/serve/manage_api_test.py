@@ -29,7 +29,7 @@ class ManageApiTest(unittest.TestCase):
     def audited(self):
         return [json.loads(line) for line in (self.world.folder / "audit").read_text().splitlines()]
 
-    def test_only_a_manager_manages_and_a_manager_does_not_operate(self):
+    def test_only_the_manage_role_changes_subscriptions_and_it_cannot_retry_or_cancel(self):
         self.add()
         calls = [("POST", ALL), ("PATCH", f"{ALL}/a"), ("DELETE", f"{ALL}/a"),
                  *(("POST", f"{ALL}/a/{verb}") for verb in ("pause", "resume", "rotate", "test", "replay"))]
@@ -56,7 +56,7 @@ class ManageApiTest(unittest.TestCase):
         shown = self.ask("GET", f"{ALL}/a")["to"]
         self.assertIn("hidden", self.ask("PATCH", f"{ALL}/a", {"to": shown}, 400)["error"]["message"])
 
-    def test_what_the_server_does_not_allow_is_neither_saved_nor_tested(self):
+    def test_a_destination_that_is_not_allow_listed_is_neither_saved_nor_tested(self):
         other = Receiver()
         self.addCleanup(other.close)
         self.add()
@@ -72,7 +72,7 @@ class ManageApiTest(unittest.TestCase):
         self.world.serve()
         self.ask("POST", ALL, {"name": "b", "to": self.receiver.url}, 400, None)
 
-    def test_a_body_that_is_wrong_is_told_where(self):
+    def test_an_invalid_request_body_is_refused_with_the_name_of_the_field(self):
         sound = {"name": "a", "to": self.receiver.url}
         for body, message in [
                 ({"name": "a"}, "to: "), ({**sound, "topics": "a"}, "did you mean 'topic'"), ("[", "JSON object"),

@@ -31,7 +31,7 @@ class Case(unittest.TestCase):
 
 
 class FieldsTest(Case):
-    def test_every_field_is_kept_changed_and_unset(self):
+    def test_every_subscription_field_can_be_set_changed_and_unset(self):
         texts = {"retry": "1m,5m", "rate": "100/s", "breaker": "1s,30s", "deadline": "10s", "order": "aggregate",
                  "dead_head": "skip", "on_dead": "cancel", "max_age": "7d", "pause_after": "1h", "fields": "sum",
                  "template": '{"text":"{{event_type}} & #1"}'}
@@ -65,7 +65,7 @@ class FieldsTest(Case):
             self.assertIn(message, self.refused("subscriptions", "add", name, "--to", to))
         self.assertEqual(self.world.lines("subscriptions", "list"), [])
 
-    def test_a_name_is_taken_once_and_a_mistyped_one_is_corrected(self):
+    def test_a_duplicate_subscription_name_is_refused_and_a_mistyped_one_gets_a_suggestion(self):
         self.manage("add", "billing", "--to", "stdout:")
         self.assertIn("already", self.refused("subscriptions", "add", "billing", "--to", "stdout:", status=1))
         for action in ("list", "pause", "resume", "remove", "test", "rotate"):
@@ -74,7 +74,7 @@ class FieldsTest(Case):
         self.manage("remove", "billing")
         self.assertEqual(self.world.lines("subscriptions", "list"), [])
 
-    def test_the_settings_of_a_relay_never_become_fields(self):
+    def test_relay_settings_from_a_file_or_variable_do_not_change_a_subscription(self):
         self.manage("add", "a", "--to", "exec:true")
         (self.world.folder / "a.toml").write_text('retry = "1h"\n[relay]\nto = ["a=stdout:", "stdout:"]\n')
         self.world.waybill("subscriptions", "change", "a", "--topic", "x", "--config", "a.toml")
@@ -96,7 +96,7 @@ class WebhookTest(Case):
                 shown += self.world.waybill(*words).stdout + self.world.waybill(*words, "--json").stdout
             self.assertNotRegex(shown, "whsec_|hush")
 
-    def test_a_secret_may_be_ones_own_or_none(self):
+    def test_a_subscription_can_have_a_user_supplied_secret_or_none(self):
         secret = self.world.folder / "secret"
         secret.write_text("whsec_c2hvcnQ=\n")
         words = ["add", "a", "--to", self.receiver.url, "--secret-file", "secret"]
@@ -109,7 +109,7 @@ class WebhookTest(Case):
         self.sample("a")
         self.assertNotIn("webhook-signature", self.receiver.requests[-1].headers)
 
-    def test_a_sample_goes_only_where_it_is_allowed_and_shows_the_answer(self):
+    def test_a_test_event_goes_only_to_an_allowed_destination_and_shows_the_answer(self):
         self.manage("add", "a", "--to", self.receiver.url + "/{topic}", "--topic", "order.*", "--fields", "a")
         self.assertIn("--allow-destination " + self.receiver.url, self.refused("subscriptions", "test", "a"))
         self.assertEqual(self.receiver.requests, [])
@@ -136,7 +136,7 @@ class QueueTest(Case):
         self.world.put([event(1, create_time="2020-01-01T00:00:00Z"), event(2, event_type="REFUND"), event(3),
                         event(4, topic="other")])
 
-    def test_it_begins_now_at_a_time_or_at_the_start(self):
+    def test_a_subscription_starts_now_at_a_given_time_or_with_the_oldest_event(self):
         for name, start, wanted in (("a", "now", []), ("b", "2021-01-01", ["E2", "E3"]),
                                     ("c", "start", ["E1", "E2", "E3"])):
             self.manage("add", name, "--to", "stdout:", "--topic", "order.*", "--from", start)
@@ -180,7 +180,7 @@ class QueueTest(Case):
         self.assertEqual(self.world.lines("purge", "--older-than", "1d")[0]["expired"], 0)
         self.assertEqual(self.numbers("a", "--status", "expired"), ["E1", "E2", "E3"])
 
-    def test_a_pause_is_told_wherever_one_looks(self):
+    def test_a_paused_subscription_is_shown_by_stats_show_check_and_doctor(self):
         self.assertNotIn("subscriptions", self.world.stats())
         self.assertNotIn("deliveries", self.world.lines("show", "E3")[0])
         self.manage("add", "a", "--to", "stdout:", "--from", "start")
@@ -193,7 +193,7 @@ class QueueTest(Case):
 
 
 class RelayTest(Case):
-    def test_a_dead_delivery_is_found_told_and_retried(self):
+    def test_a_dead_delivery_is_listed_reported_and_retried(self):
         self.manage("add", "good", "--to", "exec:true")
         self.manage("add", "hook", "--to", self.receiver.url, "--attempts", "1")
         self.world.put([event(1)])
@@ -221,7 +221,7 @@ class RelayTest(Case):
         eventually(lambda: self.world.get("events/E1")["deliveries"][0]["down"])
         self.assertIn('waybill_subscription_up{subscription="a"} 0\n', self.world.metrics())
 
-    def test_a_configured_one_is_paused_and_replayed_but_not_changed_or_tested(self):
+    def test_a_subscription_from_the_file_can_be_paused_and_replayed_but_not_changed_or_tested(self):
         (self.world.folder / "a.toml").write_text('[[subscription]]\nname = "a"\nto = "exec:true"\n')
         self.world.put([event(1)])
         self.world.waybill("relay", "--config", "a.toml", "--drain")

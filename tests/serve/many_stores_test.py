@@ -115,14 +115,14 @@ class Settings(StoresTest):
             for path in [*self.folder.glob("[abc].db*"), self.folder / "own"]:
                 path.unlink()
 
-    def test_a_name_takes_one_store_with_its_routes_unless_a_flag_replaces_them(self):
+    def test_the_store_flag_selects_one_store_with_its_routes_unless_to_replaces_them(self):
         self.prepare('to = "stdout:"\n' + store("a") + store("b", '[[store.route]]\nto = "exec:tee own"\n'), a=1, b=1)
         self.assertEqual((self.drain("--store", "b").stdout, numbers(self.read("own"))), ("", ["b0"]))
         self.assertNotIn("stores", self.summary)
         self.put("b", 1)
         self.assertEqual(numbers(self.drain("--store", "b", "--to", "stdout:").stdout), ["b1"])
 
-    def test_other_verbs_want_a_name_but_init_makes_all(self):
+    def test_init_creates_all_stores_and_other_commands_need_a_store_name(self):
         self.configure(store("lost", url="sqlite:nowhere/x.db") + stores("a", "b"))
         done = self.call("init")
         self.assertEqual(done.returncode, 1)
@@ -146,7 +146,7 @@ class Settings(StoresTest):
         types = sorted(json.loads(line)["type"] for line in self.drain().stdout.splitlines())
         self.assertEqual(types, ["MAIL", "ORDER_PAID"])
 
-    def test_work_takes_the_messages_of_all(self):
+    def test_work_handles_the_jobs_of_all_stores(self):
         self.configure(store("a") + store("b", '[[store.route]]\nto = "stdout:"\n'))
         self.succeed("init")
         for name in "ab":
@@ -192,7 +192,7 @@ class Settings(StoresTest):
 
 
 class Sharing(StoresTest):
-    def test_the_rate_is_that_of_all_stores_and_a_drain_leaves_nothing(self):
+    def test_a_rate_limit_is_shared_by_all_stores_and_a_drain_leaves_nothing(self):
         self.prepare(STDOUT + 'rate = "20/s"\n' + stores(*"abcdef"), **dict.fromkeys("abcdef", 10))
         begun = time.monotonic()
         self.assertEqual(len(numbers(self.drain().stdout)), 60)
@@ -207,7 +207,7 @@ class Sharing(StoresTest):
         self.assertEqual((self.summary["delivered"], self.summary["failed"]), (5, 0))
         self.assertGreater(self.summary["released"], 0)  # the last ones had to wait for more than a third of the lease
 
-    def test_http_has_shared_workers_and_each_stores_origin(self):
+    def test_stores_share_http_workers_and_each_sends_its_own_origin(self):
         if not has("http:"):
             self.skipTest("this build has no HTTP")
         receiver = self.keep(SlowReceiver())
@@ -220,7 +220,7 @@ class Sharing(StoresTest):
         self.assertEqual(origins, {f"{name}0": f"of-{name}" for name in "abcde"})
         self.assertLessEqual(receiver.most_inside, 2)
 
-    def test_zmq_ack_binds_once_and_zmq_pub_is_one_stores(self):
+    def test_stores_can_share_a_zmq_ack_socket_but_not_a_zmq_pub_socket(self):
         if not has("zmq+ack"):
             self.skipTest("this build has no ZeroMQ")
         url = f"zmq+ack+ipc://{self.folder}/ack"
@@ -241,7 +241,7 @@ class Sharing(StoresTest):
         self.configure(store("a", own("a")) + store("b", own("a") + 'rate = "1/s"\n'))
         self.refused("store ", "relay")
 
-    def test_a_pause_holds_in_its_store_alone(self):
+    def test_a_pause_applies_only_to_its_own_store(self):
         self.listens()
         self.prepare(LISTEN + STDOUT + stores("a", "b"), a=1, b=1)
         self.succeed("pause", "--store", "a", "--all")
@@ -260,7 +260,7 @@ class Sharing(StoresTest):
         self.succeed("resume", "--store", "a", "--all")
         self.arrives("a1")
 
-    def test_a_reader_that_ends_ends_the_relay(self):
+    def test_the_relay_exits_when_its_stdout_is_closed(self):
         self.prepare(STDOUT + store("a") + store("b", '[[store.route]]\nto = "exec:true"\n') + store("c"), a=0, b=0)
         relay = self.world.start(WAYBILL, "relay", "--config", "a.toml", stdout=subprocess.PIPE,
                                  stderr=subprocess.DEVNULL)
@@ -270,7 +270,7 @@ class Sharing(StoresTest):
 
 
 class Outages(StoresTest):
-    def test_a_missing_store_is_told_of_and_joins_when_it_is_there(self):
+    def test_a_missing_store_is_reported_and_served_once_it_exists(self):
         self.listens()
         self.start("relay", self.prepare(LISTEN + STDOUT + stores("late", "a"), a=1))
         self.arrives("a0")
@@ -290,7 +290,7 @@ class Outages(StoresTest):
                          ["waybill_store_syncs_total"])
         self.end()
 
-    def test_without_any_store_it_is_not_ready(self):
+    def test_the_relay_is_not_ready_while_none_of_its_stores_can_be_opened(self):
         self.listens()
         self.start("relay", LISTEN + STDOUT + stores("a", "b"))
         status, text = self.page("/readyz")
@@ -298,7 +298,7 @@ class Outages(StoresTest):
         self.end()
         self.assertEqual(self.call("relay", "--check").returncode, 1)
 
-    def test_a_drain_does_the_others_and_fails(self):
+    def test_a_drain_with_a_missing_store_delivers_the_others_and_then_fails(self):
         self.prepare(STDOUT + stores("lost", "a"), a=1)
         self.assertEqual(numbers(self.drain(status=1).stdout), ["a0"])
         self.assertTrue(self.summary["store_error"].startswith("store lost: "))
@@ -315,7 +315,7 @@ class Outages(StoresTest):
         self.arrives("b0")
         self.end()
 
-    def test_a_server_that_says_nothing_holds_up_neither_the_others_nor_the_end(self):
+    def test_an_unresponsive_database_blocks_neither_other_stores_nor_shutdown(self):
         if not has("mysql:"):
             self.skipTest("this build has no MySQL")
         silent = self.keep(socket.create_server(("127.0.0.1", 0)))

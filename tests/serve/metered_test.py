@@ -63,13 +63,13 @@ class Metered(unittest.TestCase):
         self.assertEqual([(one["event_no"], one["event_payload"]) for one in map(json.loads, stored)],
                          [(one["event_no"], one["event_payload"]) for one in readings])
 
-    def test_bench_reports_the_bytes_beside_those_without_gzip(self) -> None:
+    def test_bench_reports_the_bytes_sent_with_and_without_gzip(self) -> None:
         lines = json.loads(self.world.waybill("bench", "--only", "wire", "--json").stdout)["measures"]
         self.assertTrue(5 < lines[0]["ours"] <= 30 and 200 < lines[0]["other"]["value"], lines[0])
         self.assertGreater(lines[0]["details"]["received_bytes"], 0)
         self.assertIsNone(lines[-1]["ours"])  # No broker was named.
 
-    def test_serve_spares_its_answer_only_when_all_are_in(self) -> None:
+    def test_prefer_return_minimal_gets_204_only_when_all_events_are_stored(self) -> None:
         server = Server(self.world)
         connection = server.connect()
         self.addCleanup(connection.close)
@@ -104,7 +104,7 @@ class Metered(unittest.TestCase):
         self.assertIn(REFUSES, log)
         self.assertEqual(self.fates()[1:], (0, 0))
 
-    def test_a_bad_event_dies_alone_and_gzip_is_not_blamed(self) -> None:
+    def test_only_a_rejected_event_of_a_batch_becomes_dead_and_gzip_is_not_blamed(self) -> None:
         for at, to_empty in enumerate([204, 400]):
             with self.subTest(to_empty):
                 self.world.put([event(f"{at}-{number}", number) for number in range(20)])

@@ -35,7 +35,7 @@ class OutageTest(DaemonTest):
             changes.setdefault(one["aggregate_id"], []).append(one["event_type"].split(".")[-1])
         return {name: sorted(words) for name, words in changes.items()}
 
-    def test_a_route_and_both_kinds_of_subscription_follow_one_rule_with_relays_that_are_killed(self):
+    def test_pause_after_works_alike_for_routes_and_subscriptions_while_relays_are_killed(self):
         url = self.receiver.url
         self.configure(f'{NOTICES}[[route]]\nmatch = "order.*"\nto = "{url}/route"\n{POLICY}'
                        f'[[subscription]]\nname = "own"\nto = "{url}/own"\nfrom = "start"\ntopic = "order.*"\n{POLICY}'

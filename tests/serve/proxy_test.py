@@ -31,21 +31,21 @@ class ProxyTest(unittest.TestCase):
         own = {"Host": host, "Origin": f"http://{host}", "Sec-Fetch-Site": "same-origin"}
         return self.world.ask("POST", "/waybill/api/v1/cancel", {"all": True}, headers={**own, **headers})
 
-    def test_with_tokens(self):
+    def test_the_dashboard_works_behind_a_proxy_with_tokens(self):
         self.start(tokens=True)
         self.assertIn('src="dashboard/main.js"', self.world.ask("GET", "/waybill/").text)
         self.assertEqual(self.world.ask("GET", "/waybill/dashboard/main.js").status, 200)
         self.assertEqual(self.press_cancel().status, 401)
         self.assertEqual(self.press_cancel(Authorization=f"Bearer {TOKENS['operate']}").json["changed"], 1)
 
-    def test_a_password_does_not_hide_the_token(self):
+    def test_a_token_still_works_when_the_proxy_asks_for_basic_auth(self):
         self.start(tokens=True, in_location=PASSWORD)
         self.assertIn("Waybill-Token", self.press_cancel(**BASIC).json["error"]["message"])
         for password, token, status in (({}, TOKENS["operate"], 401), (BASIC, "not-a-known-token", 401),
                                         (BASIC, TOKENS["read"], 403), (BASIC, TOKENS["operate"], 200)):
             self.assertEqual(self.press_cancel(**password, **{"Waybill-Token": token}).status, status)
 
-    def test_without_tokens_only_the_own_page_may_act(self):
+    def test_without_tokens_cross_origin_requests_are_refused(self):
         self.start(tokens=False, in_location=PASSWORD, in_server=WITHOUT_TOKENS)
         self.assertEqual(self.press_cancel().status, 401)
         self.assertEqual(self.press_cancel("rebound.example", **BASIC).status, 421)
@@ -53,7 +53,7 @@ class ProxyTest(unittest.TestCase):
             self.assertEqual(self.press_cancel(**BASIC, **foreign).status, 403)
         self.assertEqual(self.press_cancel(**BASIC).json["changed"], 1)
 
-    def test_without_tokens_or_the_recipe_the_refusal_names_the_cure(self):
+    def test_a_misconfigured_proxy_without_tokens_is_refused_with_advice(self):
         for in_location, cause in (("", "Origin header"), ("proxy_set_header Host $http_host;", "Host header")):
             self.start(tokens=False, in_location=in_location)
             refusal = self.press_cancel()

@@ -38,7 +38,7 @@ class RelayPage(unittest.TestCase):
     def check(self, *words, status):
         return self.world.waybill("check", "--at", *words, status=status)
 
-    def test_check_asks_the_relay_with_its_own_thresholds(self):
+    def test_check_queries_a_running_relay_with_the_given_thresholds(self):
         self.start("--listen", "0")
         self.assertRegex(self.check(str(self.port), status=0).stdout, "^WAYBILL OK - backlog 1, .*can't start")
         url = f"http://localhost:{self.port}/"
@@ -55,7 +55,7 @@ class RelayPage(unittest.TestCase):
             done = self.check(str(unused.getsockname()[1]), status=3)
         self.assertIn("no answer from 127.0.0.1", done.stdout + done.stderr)
 
-    def test_this_machine_sees_the_dashboard_without_payloads_and_changes_nothing(self):
+    def test_localhost_gets_a_read_only_dashboard_without_payloads(self):
         self.start("--listen", "0")
         self.assertIn("<title>Waybill", self.ask("/")[1])
         session = json.loads(self.ask("/api/v1/session")[1])
@@ -67,7 +67,7 @@ class RelayPage(unittest.TestCase):
         self.assertEqual(self.ask("/api/v1/events", Host="rebound.example")[0], 403)
         self.assertNotIn("can't start", self.ask("/check", Host="rebound.example")[1])
 
-    def test_an_open_address_gives_strangers_names_only(self):
+    def test_a_public_address_without_tokens_shows_neither_events_nor_error_texts(self):
         # Any address but the three usual ones counts as open, so the test need not leave loopback.
         self.start("--listen", "[::ffff:127.0.0.1]:0")
         self.assertEqual(self.ask("/api/v1/events")[0], 404)
@@ -75,7 +75,7 @@ class RelayPage(unittest.TestCase):
         for path in "/check", "/check?json=true":
             self.assertNotIn("can't start", self.ask(path)[1])
 
-    def test_a_token_opens_it_for_reading_only(self):
+    def test_a_token_gives_read_only_access_to_the_relays_dashboard(self):
         self.start("--listen", "0", "--listen-tokens", "tokens")
         self.assertEqual(self.ask("/api/v1/events")[0], 401)
         self.assertNotIn("can't start", self.ask("/check")[1])

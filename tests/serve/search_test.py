@@ -75,10 +75,10 @@ class SearchTest(unittest.TestCase):
         self.assertEqual(self.paged(status="dead"), ["E0", "E8"])
         server.stop(serving.process)
 
-    def test_sqlite(self):
+    def test_searching_events_works_on_sqlite(self):
         self.check_store()
 
-    def test_mysql(self):
+    def test_searching_events_works_on_mysql(self):
         for url in server.mysql_servers():
             with self.subTest(url), server.Shop(url, "search") as shop:
                 self.store = shop.url

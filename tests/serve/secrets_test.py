@@ -86,13 +86,13 @@ class Secrets(unittest.TestCase):
         self.assertNotIn(TOKEN, self.said("setup", *routes, "-o", "new.toml") + (self.folder / "new.toml").read_text())
         self.assertIn(TOKEN, "".join(file.read_text() for file in self.folder.glob("*.env")))
 
-    def test_an_error_does_not_quote_it(self):
+    def test_a_url_error_does_not_reveal_the_token(self):
         for url in (f"tls://{TOKEN}@{self.nobody}/a", f"nats://{TOKEN}@{self.nobody}/a?nonsense=1",
                     f"nats://{TOKEN}@{self.nobody},nats://other@{self.nobody}/a", f"NATS://{TOKEN}@{self.nobody}/a",
                     f"kafka://{TOKEN}@{self.nobody}:x/a"):
             self.assertNotIn(TOKEN, waybill("relay", self.store, "--check", "--to", url, status=2).stderr)
 
-    def test_notes_of_an_earlier_release_keep_their_pause_and_lose_the_token(self):
+    def test_metadata_of_an_earlier_release_keeps_its_pause_and_no_longer_shows_the_token(self):
         self.need("nats")
         url = f"nats://{TOKEN}@{self.nobody}/a"
         waybill("relay", self.store, "--drain", "--to", f"MQ:old={url}")
@@ -114,7 +114,7 @@ class Secrets(unittest.TestCase):
         for server.wanted, told in (({"auth_token": TOKEN}, "connected"), ({"user": TOKEN}, "connected"), ({}, "Auth")):
             self.assertIn(told, self.said("setup", "--to", url, "--force"))
 
-    def test_what_weakens_an_option_of_security_is_named(self):
+    def test_a_setting_that_weakens_a_security_option_gets_a_warning(self):
         self.need("kafka", "https")
         certificate, key = new_certificate(self.folder, "shop")
         (self.folder / "kafka").write_text("# ssl.key.pem=x\n ssl.keystore.location = client.p12\n")

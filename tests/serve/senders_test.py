@@ -32,7 +32,7 @@ class Senders(unittest.TestCase):
         with contextlib.closing(sqlite3.connect(self.world.folder / file, isolation_level=None)) as database:
             return database.execute(statement).fetchall()
 
-    def test_two_devices_reach_the_subscribers(self):
+    def test_equal_event_numbers_from_two_devices_both_reach_the_subscribers(self):
         same = {"event_source": "waybill", "create_time": "2026-01-01T00:00:00Z"}
         for device, count in (("a", 2), ("b", 3)):
             shutil.copy(self.world.folder / "events.db", self.world.folder / device)  # one image for all devices
@@ -54,7 +54,7 @@ class Senders(unittest.TestCase):
         self.assertEqual([one.get("waybillid", one["id"]) for one in got], ["E0", "E1", "E0", "E1", "E2"])
         self.assertEqual([len({one[name] for one in got}) for name in ("id", "waybillorigin")], [5, 2])
 
-    def test_a_device_is_named_once(self):
+    def test_a_device_keeps_its_origin_across_a_second_init(self):
         self.world.waybill("init", "--origin", "a b", store="sqlite:a", status=2)
         self.world.waybill("init", "--origin", "device-7", store="sqlite:a")
         self.world.waybill("init", store="sqlite:a")
@@ -62,7 +62,7 @@ class Senders(unittest.TestCase):
         self.world.waybill("relay", "--drain", "--to", Server(self.world).url + PATH, store="sqlite:a")
         self.assertEqual(self.stored("sqlite:events.db")[0]["remark"], "waybill:origin=device-7")
 
-    def test_on_every_store(self):
+    def test_senders_are_told_apart_on_every_kind_of_store(self):
         with contextlib.ExitStack() as shops:
             urls = [shops.enter_context(Shop(url, "senders")).url for url in mysql_servers()]
             for store in ["sqlite:events.db", *urls]:

@@ -59,7 +59,7 @@ class Signatures(unittest.TestCase):
                 expected = [own, *("v1," + text(hmac.digest(key, content, "sha256")) for key in shared), own]
                 self.assertEqual(headers["webhook-signature"].split(" "), expected)
 
-    def test_a_wrong_secret_is_refused_by_its_place_and_not_shown(self):
+    def test_an_invalid_signing_secret_is_refused_by_its_position_and_never_printed(self):
         good = text(secret(24))
         self.world.put([event(1)])
         for line, why in [("whpk_" + text(secret(32)), "begins neither"),

@@ -91,7 +91,7 @@ def tell_tales(request):
 
 @unittest.skipUnless(has("http:"), "no HTTP in this build")
 class DebugLog(AtTerminal):
-    def test_it_shows_request_and_response_without_secrets(self):
+    def test_debug_logging_shows_request_and_response_without_secrets(self):
         receiver = self.enterContext(Receiver(tell_tales))
         (self.folder / "sign").write_text("whsec_" + base64.b64encode(bytes(range(32))).decode())
         (self.folder / "token").write_text("token-secret")
@@ -123,7 +123,7 @@ class Completion(AtTerminal):
         (self.folder / file).write_text(self.world.waybill("manual", "--completion", shell).stdout)
         return {"PATH": f"{Path(WAYBILL).parent}:{os.environ['PATH']}", "HOME": str(self.folder), "TERM": "vt100"}
 
-    def test_fish(self):
+    def test_completion_works_in_fish(self):
         script = "source waybill.fish\n"
         script += "".join(f"complete -C 'waybill {typed}' | head -n 1\n" for typed, _ in COMPLETED)
         done = subprocess.run(["fish", "--no-config", "-c", script], cwd=self.folder, capture_output=True, text=True,
@@ -131,7 +131,7 @@ class Completion(AtTerminal):
         self.assertEqual(done.stderr, "")
         self.assertEqual([line.split("\t")[0] for line in done.stdout.splitlines()], [word for _, word in COMPLETED])
 
-    def test_zsh_from_its_path_and_sourced(self):
+    def test_completion_works_in_zsh_from_fpath_and_when_sourced(self):
         (self.folder / ".zshrc").write_text(
             "fpath=(~ $fpath); autoload compinit; compinit -u -D; PS1='ready> '; waybill() { print \"<<$@[-1]>>\" }\n")
         self.world.start("zsh", "-di", env=self.prepare("zsh", "_waybill"), stdin=self.terminal, stdout=self.terminal,

@@ -85,18 +85,18 @@ class Copies(InWorld):
         self.assertEqual(self.listed("--status", "pending", store=store), numbers[by_command])
         self.assertFalse((self.world.folder / "ran").exists())
 
-    def test_each_copy_finds_just_its_event_on_sqlite(self):
+    def test_commands_copied_from_the_output_find_exactly_their_event_on_sqlite(self):
         file = "it's $(touch ran) a@b.db"
         self.copy_and_paste(f"sqlite:{file}", [lambda sql: ["sqlite3", file, sql]], slice(None))
 
-    def test_each_copy_finds_just_its_event_on_mysql_whatever_the_session(self):
+    def test_commands_copied_from_the_output_find_exactly_their_event_on_mysql_in_any_session(self):
         sessions = ["", "SET NAMES latin1;", "SET NAMES utf8mb3; SET sql_mode='ANSI,NO_BACKSLASH_ESCAPES';"]
         for url in mysql_servers():
             with Shop(url, "text") as shop:
                 clients = [lambda sql, one=one, shop=shop: shop.client(one + sql, shop.name) for one in sessions]
                 self.copy_and_paste(shop.url, clients, slice(2, None, 14))
 
-    def test_advice_makes_the_store_that_was_meant(self):
+    def test_the_suggested_init_command_quotes_an_odd_store_path_correctly(self):
         for verb in ("doctor", "list"):
             file = f"{verb} $(touch ran);'.db"
             done = self.world.waybill(verb, store=f"sqlite:{file}?synchronous=full&indexes=lean", status=None)
@@ -117,7 +117,7 @@ class Lines(InWorld):
         stop(relay)
         return arguments + log.read_text() + self.output("sqlite3", "events.db", ".dump")
 
-    def test_a_mistyped_proxy_keeps_its_password(self):
+    def test_the_error_for_a_mistyped_proxy_url_hides_its_password(self):
         address, proxy = f"http://127.0.0.1:{free_port()}/@me", f"htp://u:{SECRET} @127.0.0.1:x"
         refusal = self.world.waybill("relay", "--to", f"{address}?proxy={proxy}", "--drain", status=2).stderr
         seen = self.relay_until_error(address, http_proxy=proxy)
@@ -125,7 +125,7 @@ class Lines(InWorld):
         self.assertIn("http_proxy", seen)
         self.assertNotIn(SECRET, refusal + seen)
 
-    def test_secrets_of_an_address_stay_in_although_the_receiver_repeats_them(self):
+    def test_secrets_in_a_url_are_masked_even_if_the_receiver_echoes_them(self):
         moved = Reply(301, headers={"Location": "https://127.0.0.1/sesame/order.paid"})
         port = self.enterContext(Receiver(lambda _: moved)).port
         address = f"http://u:{SECRET}@127.0.0.1:{port}/sesame/{{topic}}?hide_path=yes"
@@ -133,13 +133,13 @@ class Lines(InWorld):
         self.assertIn("301 to https://127.0.0.1/***", seen)
         self.assertNotRegex(seen, f"{SECRET}|sesame")
 
-    def test_a_misplaced_url_keeps_its_password(self):
+    def test_a_url_given_in_the_wrong_place_is_printed_without_its_password(self):
         url = f"mysql://u:{SECRET}@127.0.0.1/db"
         for words in ([url], ["list", url], ["list", "--limit", url], ["check", "--config", url]):
             done = self.world.waybill(*words, status=None)
             self.assertIn("u:***@", done.stdout + done.stderr)
 
-    def test_a_row_of_an_adopted_table_forges_no_line_of_the_log(self):
+    def test_a_row_of_an_existing_table_cannot_forge_a_log_line(self):
         for form in ("text", "json"):
             self.output("sqlite3", form, """
                 CREATE TABLE domain_event_outbox (id INTEGER PRIMARY KEY, event_id TEXT, aggregate_type TEXT,
@@ -173,7 +173,7 @@ class Filters(InWorld):
             answer = connection.getresponse()
             return None if answer.status == 400 else [one["event_no"] for one in json.load(answer)["events"]]
 
-    def test_times_in_usual_spellings(self):
+    def test_time_filters_accept_the_usual_spellings(self):
         times = ["29T23:59:59.9", "30T00:00:00", "30T17:37:59.9", "30T17:38:00"]
         self.world.put([event(at, create_time=f"2020-11-{time}Z") for at, time in enumerate(times)])
         server = Server(self.world)
@@ -192,7 +192,7 @@ class Filters(InWorld):
         printed = re.findall(r"2020\S+ \S+", self.world.waybill("list").stdout)[-1]
         self.assertEqual(self.listed("--since", printed, TZ="EST5"), ["E3"])
 
-    def test_statuses_in_any_case_and_aggregates_with_slashes(self):
+    def test_filters_accept_statuses_in_any_case_and_aggregates_with_slashes(self):
         aggregates = [("shop/order", "1"), ("shop/order", "2/3"), ("a", "b/c"), ("a/b", "c")]
         self.world.put([event(at, key, aggregate_type=kind) for at, (kind, key) in enumerate(aggregates)])
         self.world.waybill("cancel", "--aggregate-type", "a/b", "--aggregate-id", "c")

@@ -59,7 +59,7 @@ class Device(unittest.TestCase):
 
 
 class GoingOn(Device):
-    def test_with_the_settings_of_the_manual_it_keeps_alarms_and_goes_on_by_itself(self) -> None:
+    def test_the_manuals_device_settings_keep_alarms_through_an_outage_and_recover_unattended(self) -> None:
         for bound, size, flags in (("max_events=20", 10, ()), ("max_bytes=1MiB", 20_000, ("--write-once",))):
             with self.subTest(bound):
                 self.begin(f"{bound}&{DROPS}")
@@ -124,7 +124,7 @@ class Telling(Device):
                  f"('last_salvage', {int(time.time() - seconds_ago) * 10**6});"
                  "REPLACE INTO waybill_note VALUES ('salvaged', '2026-12-29T10:00:00Z: 3 events are lost: 151 to 153')")
 
-    def test_every_view_has_the_drops_of_each_class(self) -> None:
+    def test_stats_check_and_metrics_show_the_dropped_events_of_each_priority(self) -> None:
         self.begin(f"max_events=1&{DROPS}")
         self.put(*(reading(f"E{n}", topic) for n, topic in enumerate(["alarm", "debug.a", "debug.b", "temp"])))
         self.assertRegex(self.world.waybill("stats").stdout, r"\ndropped +3 .*\n  \* +1 .*\n  debug\.\* +2 ")

@@ -28,7 +28,7 @@ class Upkeep(DaemonTest):
     def kept(self):
         return [self.value(f"SELECT count(*) FROM biz_outbox_event{suffix}") for suffix in ("", "_archive")]
 
-    def test_serve_keeps_to_its_configuration_and_is_silent_then(self):
+    def test_serve_applies_its_retention_and_then_neither_logs_nor_writes(self):
         size = (self.folder / "events.db").stat().st_size
         self.start("serve", 'listen = "0"\narchive-after = "7d"\npurge-after = "30d"\nupkeep-every = "50ms"')
         self.logs("maintenance: 7 events archived, 89 purged")
@@ -41,14 +41,14 @@ class Upkeep(DaemonTest):
         self.end()
         self.assertEqual(self.value(turn), "")
 
-    def test_without_a_retention_a_relay_only_counts(self):
+    def test_without_retention_a_relay_updates_the_daily_counts_and_removes_nothing(self):
         self.start("relay", 'to = ["stdout:"]\nupkeep-every = "50ms"')
         eventually(lambda: self.value("SELECT sum(event_count) FROM biz_event_stat") == 100)
         self.end()
         self.assertEqual(self.kept(), [100, 0])
         self.assertEqual(self.value("SELECT count(*) FROM sqlite_schema WHERE name = 'idx_create_time'"), 0)
 
-    def test_a_drain_ends_with_a_pass_and_an_idle_pass_writes_nothing(self):
+    def test_a_drain_ends_with_maintenance_and_idle_maintenance_writes_nothing(self):
         drain = ("relay", "--to", "stdout:", "--drain", "--purge-after", "30d")
         self.world.waybill(*drain, "--upkeep-every", "never")
         self.world.waybill(*drain, "--check")
@@ -66,7 +66,7 @@ class Upkeep(DaemonTest):
             self.assertEqual(self.value("PRAGMA data_version"), version)
             self.assertIn(f"{count} events", self.world.waybill(verb, "--older-than", age).stdout)
 
-    def test_what_would_delete_by_mistake_is_refused(self):
+    def test_a_purge_age_that_is_likely_a_mistake_is_refused(self):
         for words in (["0s"], ["30"], ["1d", "--archive-after", "7d"], ["1d", "--archive-after", "7d", "--check"]):
             done = self.world.waybill("relay", "--to", "stdout:", "--purge-after", *words, status=2)
             self.assertIn("purge-after", done.stderr)

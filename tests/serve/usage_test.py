@@ -37,7 +37,7 @@ class UsageTest(unittest.TestCase):
         self.assertEqual(len(set(groups)), len(groups))
         self.assertEqual(re.findall(r"^\.SH COMMANDS: (.*)", self.call("manual").stdout, re.M), groups)
 
-    def test_no_help_shows_the_notation_of_the_parser(self):
+    def test_help_texts_contain_no_raw_notation_of_the_argument_parser(self):
         helps = {verb: self.call(verb, "--help").stdout for verb in self.verbs()}
         for name, text in {**helps, "man page": self.call("manual").stdout}.items():
             self.assertNotRegex(text, r"(?m)[A-Z]:\{|Excludes:|Needs:|REQUIRED|Positionals| \.\.\.\]|^  --\S+ [A-Z]+=\d"
@@ -57,7 +57,7 @@ class UsageTest(unittest.TestCase):
         self.assertIn("a.toml:1: --order must be none or", self.check_config('order = "x"'))
         self.assertIn("WAYBILL_ORDER: --order must be none or", self.call("relay", status=2, WAYBILL_ORDER="x").stderr)
 
-    def test_a_choice_has_any_letter_case(self):
+    def test_option_values_are_accepted_in_any_letter_case(self):
         self.world.put([event(1, event_payload={"a": 1})])
         self.check_config('order = "AGGREGATE"\ndead-head = "Skip"\npurge-after = "Never"', status=0)
         done = self.call("relay", "--to", "stdout:?format=PAYLOAD", "--drain", "--order", "Aggregate",
@@ -69,7 +69,7 @@ class UsageTest(unittest.TestCase):
             self.assertEqual(json.loads(added.stdout)["name"], "a")
             self.check_config('[[subscription]]\nname="b"\nto="stdout:"\norder="AGGREGATE"\ndead_head="SKIP"', status=0)
 
-    def test_a_mistake_in_toml_gets_its_cure(self):
+    def test_a_toml_syntax_error_is_reported_with_advice(self):
         for cure, texts in {"straight quotes": ["order = aggregate", "order = none", "lease = 30s", "drain = True"],
                             "key is given twice": ["batch = 1\nbatch = 2"], "section is given twice": ["[relay]\n" * 2],
                             "single quotes": [rf'store = "sqlite:D:\{name}"' for name in ("Users", "data", "temp")],

@@ -85,7 +85,7 @@ class Waiting(unittest.TestCase):
         eventually(lambda: "to edge-1, which seems to be gone" in self.log())
         self.expect("E1", "stale_lease", "it is leased until", "1 event for *=exec:sh hang")
 
-    def test_the_partition_of_a_relay_that_has_crashed(self):
+    def test_show_explains_that_an_event_waits_for_a_crashed_relays_partition(self):
         self.world.put([event(number) for number in range(3, 403)])  # A relay takes partitions for a burst only.
         first = self.relay("--to", "stdout:", "--write-once", "--lease", "10m", "--owner", "edge-1")
         eventually(lambda: self.world.stats()["by_status"]["succeeded"] == 400)
@@ -94,7 +94,7 @@ class Waiting(unittest.TestCase):
         self.world.put([event(2)])
         self.assertEqual(self.expect("E2", "stale_lease", "in a partition", "in a partition")["holder"], "edge-1")
 
-    def test_a_named_route_that_is_down_and_then_paused(self):
+    def test_show_explains_that_an_events_route_is_down_and_then_paused(self):
         self.world.put([event(1)])
         self.configured_relay(f'[[route]]\nname = "billing"\nto = "http://127.0.0.1:{free_port()}/"\n')
         self.expect("E1", "down", "*=billing is down", "nothing listens there")
@@ -104,19 +104,19 @@ class Waiting(unittest.TestCase):
         self.assertIn("E1", self.say("list", "--route", "billing"))
         self.assertEqual(self.world.ask("GET", "/api/v1/destination", route="other").status, 404)
 
-    def test_a_route_at_its_rate(self):
+    def test_show_explains_that_an_event_waits_for_its_routes_rate_limit(self):
         self.world.put([event(number, number) for number in range(30)])
         self.configured_relay('[[route]]\nto = "stdout:"\nrate = "1/m"\n')
         self.expect("E29", "rate", "takes at most 1/m")
         self.assertIn("so its backlog needs", self.say("stats"))
 
-    def test_no_route_and_no_relay(self):
+    def test_show_explains_that_an_event_has_no_route_or_no_relay(self):
         self.world.put([event(1, topic="invoice.paid")])
         self.expect("E1", "no_relay", "no relay or consumer is seen", "no relay is seen")
         self.say("relay", "--drain", "--to", "order.*=stdout:")
         self.expect("E1", "no_route", "no route takes MQ:invoice.paid", "1 event unroutable")
 
-    def test_rows_without_a_status_are_a_fault_of_the_table_and_in_no_count(self):
+    def test_rows_with_a_null_status_are_reported_as_a_table_problem_and_not_counted(self):
         self.world.put([event(1), event(2)])
         with closing(sqlite3.connect(self.world.folder / "events.db", isolation_level=None)) as database:
             database.executescript("""PRAGMA writable_schema = 1;
@@ -135,11 +135,11 @@ class Waiting(unittest.TestCase):
         self.assertIn("dropped 20 undelivered events in all (WARNING)", self.say("check"))
         self.assertIn("WAYBILL OK", self.say("check", "--lost-within", "0s"))
 
-    def test_the_line_of_a_waiting_event_is_still_good_for_put(self):
+    def test_the_json_that_show_prints_for_a_waiting_event_is_accepted_by_put(self):
         self.world.put([event(1)])
         self.assertIn("1 duplicate", self.world.waybill("put", stdin=self.say("show", "E1", "--json")).stderr)
 
-    def test_of_an_error_page_the_words_are_kept(self):
+    def test_an_html_error_page_is_reduced_to_its_text_in_the_fail_reason(self):
         style = "<style>" + "p > a { color: red } " * 300 + "</style><script>if (a < b) x('<p>')</script>"
         pages = {
             f"<!DOCTYPE html><html><head><title>Bad Request</title>{style}</head><body><h1>Bad Request</h1>"
@@ -168,14 +168,14 @@ class Jobs(unittest.TestCase):
     def say(self, *words):
         return self.world.waybill(*words).stdout.strip()
 
-    def test_dead_means_events_and_deliveries(self):
+    def test_status_dead_covers_both_events_and_subscription_deliveries(self):
         self.assertIn("dead=5", self.world.waybill("check", status=None).stdout)
         self.assertEqual([one["dead_for"] for one in self.world.lines("list", "--status", "dead")], [["billing"]] * 4)
         self.assertEqual(len(self.world.lines("list", "--status", "dead", "--deliveries", "exclude")), 1)
         self.assertEqual(self.say("retry", "E1"), "1 delivery requeued")
         self.assertEqual(self.say("retry", "--status", "dead"), "1 event and 3 deliveries requeued")
 
-    def test_cancel_gives_up_deliveries_only_when_told(self):
+    def test_cancel_includes_subscription_deliveries_only_when_asked(self):
         self.assertIn("left out 4 deliveries", self.world.waybill("cancel", "--status", "dead").stderr)
         self.world.waybill("cancel", "--deliveries", "include", status=2)
         self.world.serve()
@@ -190,7 +190,7 @@ class Jobs(unittest.TestCase):
         sent = self.say("relay", "--drain", "--to", "stdout:", "--allow-destination", "exec:false")
         self.assertEqual([json.loads(line)["id"] for line in sent.splitlines()], ["E2"])
 
-    def test_one_token_retries_and_replays(self):
+    def test_a_token_with_two_roles_can_both_retry_and_replay(self):
         token = "a-token-for-the-night"
         (self.world.folder / "both").write_text(f"Operate, manage oncall {token}\n")
         self.world.serve("--tokens", "both")
@@ -250,7 +250,7 @@ class Settings(unittest.TestCase):
         said = run(WAYBILL, "check", "--store", "memory:", status=3).stdout
         self.assertIn("belongs to one process", said)
 
-    def test_waits_may_be_a_list_and_mistakes_have_their_own_cause(self):
+    def test_retry_delays_may_be_a_list_and_configuration_mistakes_name_their_cause(self):
         waits = 'retry = ["1s", "5s"]\n'
         self.deliver(f'{waits}[[route]]\nto = "URL"\n{waits}[[subscription]]\nname = "a"\nto = "stdout:"\n{waits}')
         self.assertIn("takes one value, not a list", self.deliver('[[route]]\nto = "URL"\nrate = ["1/s"]\n', 2)[0])

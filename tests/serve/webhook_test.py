@@ -13,7 +13,7 @@ class HeadersTest(Case):
     def sent(self, *names, receiver=None):
         return [(receiver or self.receiver).requests[-1].headers.get(name) for name in names]
 
-    def test_routes_and_configured_subscriptions_send_them_and_never_tell(self):
+    def test_configured_headers_and_tokens_are_sent_but_never_logged_or_stored(self):
         own = 'header = ["X-Key: hush & #1%", "X-Of: {aggregate_type}"]\nbearer_token = "hush-token"\n'
         (self.world.folder / "a.toml").write_text(
             f'[[route]]\nto = "{self.receiver.url}/a%2Fb"\n{own}'
@@ -55,7 +55,7 @@ class HeadersTest(Case):
         self.world.waybill("subscriptions", "test", "a", "--allow-destination", other.url)
         self.assertEqual(self.sent("x-key", "authorization", receiver=other), [None, None])
 
-    def test_what_is_wrong_is_refused_without_the_value(self):
+    def test_an_invalid_header_is_refused_without_printing_its_value(self):
         for to, header, cause in [(self.receiver.url, "hush", "'Name: value'"),
                                   ("stdout:", "A: hush", "http and https"),
                                   (self.receiver.url, "A: hush\nB: 1", "one line"),
@@ -65,7 +65,7 @@ class HeadersTest(Case):
             self.assertIn(cause, told)
             self.assertNotIn("hush", told)
 
-    def test_the_api_sets_them_and_shows_them_to_nobody(self):
+    def test_headers_and_tokens_set_through_the_api_are_sent_but_never_shown(self):
         self.world.serve("--allow-destination", self.receiver.url, "--audit", "audit", tokens=True)
         fields = {"name": "a", "to": self.receiver.url, "header": ["X-Key: hush"], "bearer_token": "hush-token"}
         told = self.world.ask("POST", ALL, fields, "manage").text
@@ -102,7 +102,7 @@ class TextTest(Case):
         self.world.waybill("relay", "--drain", "--to", "exec:sh fail.sh?other=reject", status=None)
         self.assertRegex(self.world.lines("list")[0]["fail_reason"], "status 1: 金+!$")
 
-    def test_only_an_overlap_of_nothing_ends_the_overlap_of_an_earlier_rotation(self):
+    def test_a_second_rotation_during_an_overlap_is_refused_unless_its_overlap_is_zero(self):
         first = self.manage("add", "a", "--to", self.receiver.url)["secret"]
         second = self.manage("rotate", "a")["secret"]
 

@@ -54,7 +54,7 @@ class Relays(WriteOnceTest):
     def warnings(self, owner):
         return [line for line in (self.world.folder / owner).read_text().splitlines() if "events twice" in line]
 
-    def test_the_mode_is_set_in_each_way_and_relays_that_share_or_never_meet_are_no_problem(self):
+    def test_write_once_can_be_set_by_flag_file_or_variable_and_compatible_relays_get_no_warning(self):
         (self.world.folder / "a.toml").write_text("[relay]\nwrite-once = true\n")
         relays = {"flag": self.start("flag", "order.* 订单?", "--write-once"),
                   "file": self.start("file", "order.* 订单?", "--config", "a.toml"),
@@ -117,7 +117,7 @@ class Unwritten(WriteOnceTest):
         stats = self.world.stats()
         return stats["by_status"]["pending"], stats.get("unwritten"), stats["backlog"], stats["routes"][0]["backlog"]
 
-    def test_what_a_stopped_relay_has_left_is_no_backlog(self):
+    def test_delivered_events_whose_rows_are_not_yet_updated_do_not_count_as_backlog(self):
         self.assertEqual(self.figures(), (5, None, 5, 5))
         self.assertNotIn("unwritten", self.say("stats"))
         self.record(1, [1, 2])
@@ -135,17 +135,17 @@ class Unwritten(WriteOnceTest):
         self.assertEqual(len(self.say("relay", "--drain", "--to", "stdout:").splitlines()), 1)
         self.assertEqual(self.figures(), (0, None, 0, 0))
 
-    def test_an_old_event_before_the_records_is_still_stuck(self):
+    def test_check_reports_an_old_undelivered_event_before_the_recorded_deliveries(self):
         self.record(2, [2, 3, 4, 5])
         self.world.put([event(6)])
         self.assertIn("WAYBILL CRITICAL - backlog 2,", self.say("check", status=2))
 
-    def test_an_old_event_after_the_records_is_still_stuck(self):
+    def test_check_reports_an_old_undelivered_event_after_the_recorded_deliveries(self):
         self.record(1, [1, 2, 3, 4])
         self.world.put([event(6)])
         self.assertIn("WAYBILL CRITICAL - backlog 2,", self.say("check", status=2))
 
-    def test_show_the_api_and_the_metrics_say_so(self):
+    def test_show_the_api_and_metrics_report_delivered_events_whose_rows_are_not_yet_updated(self):
         self.record(1, [1, 2])
         written, waiting = event(2)["event_no"], event(3)["event_no"]
         self.assertRegex(self.say("show", written), r"\ndelivered at 2020-09-13.*; its row is not written yet")

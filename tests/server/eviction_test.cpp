@@ -25,7 +25,7 @@ class FullServer {
   server::Moment now{};
 };
 
-TEST_CASE_METHOD(FullServer, "the oldest silent connection goes first, once it has had its time") {
+TEST_CASE_METHOD(FullServer, "an overloaded server closes the oldest silent connection first, after a grace period") {
   come(60, Phase::idle);
   come(1, Phase::body);
   now += 20s;
@@ -34,14 +34,16 @@ TEST_CASE_METHOD(FullServer, "the oldest silent connection goes first, once it h
   REQUIRE(goes_after(200ms) == &silent);
 }
 
-TEST_CASE_METHOD(FullServer, "the address with most connections gives way, though another's is older") {
+TEST_CASE_METHOD(FullServer,
+                 "an overloaded server closes a connection of the address that has the most, not the oldest") {
   const Phase phase = GENERATE(Phase::head, Phase::unwanted, Phase::body, Phase::reader, Phase::idle);
   come(5, phase, "device");
   const Slot& first = come(95, phase, "crowd");
   REQUIRE(goes_after(1s) == &first);
 }
 
-TEST_CASE_METHOD(FullServer, "a slow transfer that goes on outlives those that begin with a burst, or trickle") {
+TEST_CASE_METHOD(FullServer,
+                 "an overloaded server closes trickling and stalled transfers before a slow but steady one") {
   const Phase phase = GENERATE(Phase::body, Phase::reader);
   Slot& device = come(1, phase);
   Slot& trickle = come(1, phase);
@@ -57,7 +59,8 @@ TEST_CASE_METHOD(FullServer, "a slow transfer that goes on outlives those that b
   REQUIRE(goes_after(0s) == &burst);
 }
 
-TEST_CASE_METHOD(FullServer, "nobody gives way where the server itself is behind") {
+TEST_CASE_METHOD(FullServer,
+                 "no connection is closed to make room while the server's own handlers are the bottleneck") {
   come(95, Phase::handler);
   come(5, Phase::body);
   REQUIRE(goes_after(1min) == nullptr);

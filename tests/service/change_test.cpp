@@ -64,7 +64,7 @@ TEST_CASE_METHOD(Changing, "an event that can't be retried is refused with the r
   CHECK(retry("dead") == "it changed meanwhile, try again");
 }
 
-TEST_CASE_METHOD(Changing, "a lease from before the clock was set back runs its length before its event is changed") {
+TEST_CASE_METHOD(Changing, "cancel waits out the length of a lease that was taken before the clock was set back") {
   append_numbered({"e1"});
   REQUIRE(plain->claim(claim_request()).events.size() == 1);
   clock->advance(-1h);
@@ -85,7 +85,7 @@ TEST_CASE_METHOD(Changing, "a retry or cancellation for a subscription changes i
   CHECK(status_of("e1") == Status::pending);
 }
 
-TEST_CASE_METHOD(Changing, "a subscription that has gone down since the last count is down at once") {
+TEST_CASE_METHOD(Changing, "a subscription's outage shows at once, without waiting for the next count of the store") {
   subscribe("audit");
   StoreCounts counts = count_store(*plain);
   clock->advance(1s);
@@ -134,7 +134,7 @@ TEST_CASE_METHOD(Changing, "a replay takes the events that are named, or else th
   CHECK(Subscriptions{*plain}.stats().at(0).waiting == 1);
 }
 
-TEST_CASE_METHOD(Changing, "a replay by a filter reads the events no more often than the subscription does alone") {
+TEST_CASE_METHOD(Changing, "a replay by a filter makes no more queries than the subscription's own replay") {
   append_numbered({"a1", "a2"});
   subscribe("audit");
   subscribe("billing");

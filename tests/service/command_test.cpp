@@ -34,7 +34,7 @@ TEST_CASE_METHOD(Commanding, "a command that does not name known destinations is
   CHECK(calls.count("write") == 0);
 }
 
-TEST_CASE_METHOD(Commanding, "a pause holds for the destination that is named, and a second one leaves it as it is") {
+TEST_CASE_METHOD(Commanding, "a pause affects only the named destination, and pausing again changes nothing") {
   const std::string name = GENERATE("order.*", "audit");
   record_routes({"order.*", "*"});
   subscribe("audit");
@@ -88,7 +88,7 @@ TEST_CASE_METHOD(Commanding, "a relay that may no longer read the commands keeps
   CHECK(service.status().routes.at(0).paused);
 }
 
-TEST_CASE_METHOD(Commanding, "a worker whose answer comes late does not lift a pause that another has read since") {
+TEST_CASE_METHOD(Commanding, "a worker with a stale read does not undo a pause that another worker has seen") {
   record_routes({"*"});
   command(Kind::try_now);
   options.workers = 2;

@@ -47,12 +47,12 @@ NewEvent due_at(NewEvent event, Timestamp time) {
 
 }  // namespace
 
-TEST_CASE("a handler's failure leads to its service, whatever the exception says") {
+TEST_CASE("the advice for a failed handler points to the service, whatever the exception's text") {
   CHECK_THAT(std::string{cure_for("the handler failed: connection refused")}, Contains("log of the service"));
   CHECK_THAT(std::string{cure_for("the service has no handler for the type 'PASSWORD'")}, Contains("a handler for"));
 }
 
-TEST_CASE_METHOD(Explaining, "a due event waits for its turn, and one that has arrived has no explanation") {
+TEST_CASE_METHOD(Explaining, "a due event is explained as queued, and a delivered one needs no explanation") {
   append_numbered({"e1"});
   CHECK(kinds("e1") == "queued");
   CHECK(cure_for(reasons("e1").at(0)).empty());
@@ -107,7 +107,8 @@ TEST_CASE_METHOD(Explaining, "a scheduled event blocks its aggregate, but not th
   CHECK(health().problems.at(0).events == 1);
 }
 
-TEST_CASE_METHOD(Explaining, "of a long backlog only the front is looked at, with a bounded number of queries") {
+TEST_CASE_METHOD(Explaining,
+                 "a health check samples only the front of a long backlog, with a bounded number of queries") {
   for (int at = 0; at < 60; ++at) attempt(make_event("dead" + std::to_string(at), std::to_string(at)), Command::reject);
   for (int at = 0; at < 3000; ++at) append(make_event("e" + std::to_string(at), std::to_string(at % 600)));
   const StoreCounts counts = count_store(*store);
@@ -117,7 +118,7 @@ TEST_CASE_METHOD(Explaining, "of a long backlog only the front is looked at, wit
   CHECK(calls.count("query") <= 51);
 }
 
-TEST_CASE_METHOD(Explaining, "a lease is a fault when its holder is silent, lost or has started anew") {
+TEST_CASE_METHOD(Explaining, "a lease is reported as stale when its relay is silent or has restarted") {
   append_numbered({"e1"});
   REQUIRE(plain->claim(claim_request()).events.size() == 1);
   clock->advance(10s);
@@ -133,7 +134,8 @@ TEST_CASE_METHOD(Explaining, "a lease is a fault when its holder is silent, lost
   CHECK(health().problems.at(0).until == kNow + 30s);
 }
 
-TEST_CASE_METHOD(Explaining, "an event names the holder of its partition, which is a fault once that is silent") {
+TEST_CASE_METHOD(Explaining,
+                 "an event's explanation names the relay that holds its partition, and warns if that is silent") {
   PartitionLease lease("g", "a-1", 30s);
   REQUIRE(lease.renew(*plain));
   append_numbered({"e1", "e2"});
@@ -165,7 +167,7 @@ TEST_CASE_METHOD(Explaining, "an event tells of its destination's outage, pause 
   CHECK(cure_for(reasons("e1").at(0)) == "`waybill resume 'order.*'` lets it deliver again");
 }
 
-TEST_CASE_METHOD(Explaining, "an event without a route or a relay says so, as does a fault of the table") {
+TEST_CASE_METHOD(Explaining, "an event's explanation reports a missing route, a missing relay or a faulty table") {
   NewEvent stray = make_event("stray");
   stray.topic = "invoice.paid";
   append(stray);
@@ -196,7 +198,7 @@ TEST_CASE_METHOD(Explaining, "a delivery names the delivery that blocks it, and 
   CHECK(activity.attempts.at(0).event_no == "A1");
 }
 
-TEST_CASE_METHOD(Explaining, "dead means events and deliveries together for a search that says so") {
+TEST_CASE_METHOD(Explaining, "a search for dead events includes dead subscription deliveries on request") {
   subscribe("audit");
   attempt(make_event("both"), Command::reject);
   append_numbered({"e1", "e2"});
@@ -231,7 +233,7 @@ TEST_CASE_METHOD(Explaining, "the backlog has an age although its first event wa
   CHECK(count_unfinished(racing).backlog.oldest == kNow);
 }
 
-TEST_CASE_METHOD(Explaining, "a loss is a problem for a day") {
+TEST_CASE_METHOD(Explaining, "lost events are reported as a problem for one day") {
   plain->set_note("losses", format_time(kNow) + ": events are missing");
   CHECK(health().problems.at(0).detail == "events are missing");
   StoreCounts counts;

@@ -7,7 +7,7 @@
 
 namespace waybill::test {
 
-TEST_CASE("the cause of a failure has a star for what differs from event to event") {
+TEST_CASE("grouping failures by cause masks ids, addresses and dates in their text") {
   const std::pair<const char*, const char*> causes[] = {
       {"HTTP 422: order 4711 is unknown", "HTTP 422: order * is unknown"},
       {"no customer cus_9s6X at 10.0.0.7", "no customer * at *"},
@@ -27,7 +27,7 @@ TEST_CASE("the cause of a failure keeps the words that say why") {
     CHECK(cause_of({.fail_reason = reason}) == reason);
 }
 
-TEST_CASE("a cure fits the error, whatever the receiver has written behind its status") {
+TEST_CASE("the advice for an HTTP error depends on its status, and not on the response's text") {
   const std::pair<const char*, const char*> cures[] = {
       {"Connection refused", "nothing listens there"},
       {"HTTP 429: password refused", "set a rate"},

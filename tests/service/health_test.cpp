@@ -39,7 +39,7 @@ SubscriptionStats waiting_since(const std::string& name, std::optional<Timestamp
 
 }  // namespace
 
-TEST_CASE_METHOD(Checking, "a backlog without a relay is a problem, and an empty store is none") {
+TEST_CASE_METHOD(Checking, "a backlog without a relay is reported as a problem, and an empty store is not") {
   CHECK(problems().empty());
   append_numbered({"e1"});
   CHECK(problems() == Texts{"no relay is seen for the backlog of 1 event"});
@@ -49,7 +49,7 @@ TEST_CASE_METHOD(Checking, "a backlog without a relay is a problem, and an empty
   CHECK(problems() == Texts{"no relay is seen for the backlog of 2 events and 1 delivery"});
 }
 
-TEST_CASE_METHOD(Checking, "a relay that is not listed is seen while it holds a lease") {
+TEST_CASE_METHOD(Checking, "an unregistered relay counts as running while it holds a lease") {
   append_numbered({"e1", "e2"});
   REQUIRE(plain->claim(claim_request(1)).events.size() == 1);
   CHECK(problems().empty());
@@ -57,14 +57,14 @@ TEST_CASE_METHOD(Checking, "a relay that is not listed is seen while it holds a 
   CHECK(problems().size() == 1);
 }
 
-TEST_CASE_METHOD(Checking, "health can be read with counts of a backlog that is gone meanwhile") {
+TEST_CASE_METHOD(Checking, "a health check works when the backlog was delivered after it was counted") {
   append_numbered({"e1"});
   const StoreCounts counts = count_store(*store);
   finish_by_route(*plain);
   CHECK(read_health(*store, counts).relays == 0);
 }
 
-TEST_CASE_METHOD(Checking, "a store whose routes are all served has no problem, which takes no search to know") {
+TEST_CASE_METHOD(Checking, "a health check of a store whose routes all have relays needs no event query") {
   record_routes({"order.*"});
   list_relay("relay-a", "order.*");
   append_numbered({"e1", "e2"});
@@ -98,7 +98,7 @@ TEST_CASE_METHOD(Checking, "a source is a problem when it has lagged for a minut
   CHECK(problems() == Texts{"a relay is gone without signing off: relay-a"});
 }
 
-TEST_CASE_METHOD(Checking, "two relays are a problem only if both may deliver an event") {
+TEST_CASE_METHOD(Checking, "two relays are reported as a conflict only if they could deliver an event twice") {
   list_relay("a", "order.*");
   list_relay("b", "invoice.*");
   CHECK(problems().empty());
@@ -118,7 +118,7 @@ TEST_CASE_METHOD(Checking, "an account that may read only the events is shown no
   CHECK_THROWS_AS(read_losses(*store), StorageError);
 }
 
-TEST_CASE_METHOD(Checking, "notes of another shape tell of no routes and no losses") {
+TEST_CASE_METHOD(Checking, "metadata entries in an unknown format are read as no routes and no losses") {
   CHECK_FALSE(saved_routes(*store).has_value());
   plain->set_note("routes", R"({"version":2})");
   plain->set_note("waybill.source_losses", "[1]");
@@ -126,7 +126,7 @@ TEST_CASE_METHOD(Checking, "notes of another shape tell of no routes and no loss
   CHECK(read_losses(*store).empty());
 }
 
-TEST_CASE_METHOD(Checking, "events in delivery records are no part of the backlog, nor its oldest") {
+TEST_CASE_METHOD(Checking, "events that write-once has delivered but not yet updated do not count as backlog") {
   append_each_minute(3);
   CHECK(count_store(*store).backlog.oldest == kNow);
   record_delivery("e1", 2);
@@ -137,7 +137,7 @@ TEST_CASE_METHOD(Checking, "events in delivery records are no part of the backlo
   CHECK_FALSE(count_store(*store).backlog.oldest.has_value());
 }
 
-TEST_CASE_METHOD(Checking, "delivery records never hide how long an undelivered event has waited") {
+TEST_CASE_METHOD(Checking, "write-once delivery records never hide the age of an undelivered event") {
   append_each_minute(4);
   SECTION("before the records") { record_delivery("e2", 1); }
   SECTION("between them") {
@@ -165,7 +165,8 @@ TEST_CASE("the totals name the subscription that has waited longest, unless an e
   CHECK(totals_of(counts).oldest_of.empty());
 }
 
-TEST_CASE_METHOD(Checking, "an old event leaves a process ready, and its own trouble reaches both answers") {
+TEST_CASE_METHOD(Checking,
+                 "an old event does not make a process unready, but a store error affects readiness and health") {
   const StoreStatus denied{.problem = "the store: denied"};
   CHECK(judge_health(*store, {}).delivery == HealthLevel::ok);
   CHECK(judge_health(*store, {}, denied).delivery == HealthLevel::warning);
@@ -179,7 +180,7 @@ TEST_CASE_METHOD(Checking, "an old event leaves a process ready, and its own tro
   CHECK(judge_health(*store, {}, {}, {.age = {}}).delivery == HealthLevel::ok);
 }
 
-TEST_CASE_METHOD(Checking, "without check=strict, a service's own outage warns only on request") {
+TEST_CASE_METHOD(Checking, "without check=strict, a route that is down causes a warning only on request") {
   const StoreStatus own{.routes = {{.name = "billing", .up = false}}};
   CHECK(judge_health(*store, {}, own).delivery == HealthLevel::ok);
   CHECK(judge_health(*store, {}, own, {.warns_of_own_routes = true}).summary() == "the route billing is down");

@@ -28,7 +28,7 @@ TEST_CASE_METHOD(Sampling, "the history has a route's failures, deliveries and l
   CHECK(sample.latency(99) == 60.0);
 }
 
-TEST_CASE_METHOD(Sampling, "other metrics and those of subscriptions leave the history unwritten") {
+TEST_CASE_METHOD(Sampling, "unrelated metrics and those of subscriptions cause no write to the route history") {
   const Labels subscription{.route = "subscription:audit"};
   sampler.count("events_delivered_total", route, 1);
   sampler.observe("delivery_duration_seconds", route, ages);
@@ -55,7 +55,7 @@ TEST_CASE_METHOD(WatchedStore, "a route's last error outlasts a restart, until t
   CHECK(calls.count("write") == 0);
 }
 
-TEST_CASE("the next try of a route moves on as its breaker does, unless its relay has ended") {
+TEST_CASE("a route's estimated next try follows the circuit breaker, unless its relay has ended") {
   RouteState route{{}, "*=test:", {kNow, kNow + 1s, "refused", kNow}};
   estimate_next_tries(route, kNow + 5s);
   CHECK(route.destination.next_try == kNow + 1s);

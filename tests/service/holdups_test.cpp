@@ -71,7 +71,8 @@ NewEvent mail_event(const std::string& number, const std::string& aggregate = {}
 
 }  // namespace
 
-TEST_CASE_METHOD(HeldUp, "a lease belongs to a relay by its whole name, its worker's or its process's") {
+TEST_CASE_METHOD(HeldUp,
+                 "a lease's owner is matched to a relay by the full name of the relay, its worker or its process") {
   const auto check = [&](const std::string& kind, std::initializer_list<const char*> owners) {
     for (const char* owner : owners) {
       INFO(owner);
@@ -92,7 +93,7 @@ TEST_CASE_METHOD(HeldUp, "a lease belongs to a relay by its whole name, its work
   check("in_progress", {"host:7:a", "host:7:a/1", "host:7:bb", "host:7:bb/1"});
 }
 
-TEST_CASE_METHOD(HeldUp, "a holder seems to be gone after half of its lease, counted from the last extension") {
+TEST_CASE_METHOD(HeldUp, "a lease is reported as stale after half of its length without a heartbeat") {
   lease_to("holder", 100s);
   const auto check_half_at = [&](Duration half, const std::vector<RelayEntry>& relays) {
     INFO(format_duration(half));
@@ -112,7 +113,7 @@ TEST_CASE_METHOD(HeldUp, "a holder seems to be gone after half of its lease, cou
   check_half_at(95s, {leasing("other", "10s")});
 }
 
-TEST_CASE_METHOD(HeldUp, "a holder that is not listed seems to be gone once another relay has started to deliver") {
+TEST_CASE_METHOD(HeldUp, "an unregistered owner's lease is reported as stale once a newer relay has started") {
   lease_to("holder");
   set_time(1s);
   const auto kind_beside = [&](const std::vector<RelayEntry>& relays) {
@@ -127,7 +128,8 @@ TEST_CASE_METHOD(HeldUp, "a holder that is not listed seems to be gone once anot
   CHECK(kind_beside({{.owner = "consumer", .pattern = "", .started = newer.started}}) == "in_progress");
 }
 
-TEST_CASE_METHOD(HeldUp, "a lease that has run out is no problem of the store, and one from the future is explained") {
+TEST_CASE_METHOD(HeldUp,
+                 "an expired lease is not a health problem, and a lease from a clock that was ahead is explained") {
   lease_to("holder");
   const std::string until = format_time(kNow + 30s);
   CHECK(reasons("holder").at(0).detail == "holder is delivering it and holds it until " + until);
@@ -166,7 +168,7 @@ TEST_CASE_METHOD(HeldUp, "a route is served only by a running relay that has its
   CHECK(kinds("m1") == "queued");
 }
 
-TEST_CASE_METHOD(HeldUp, "a relay that is not listed shows by its lease, until that runs out") {
+TEST_CASE_METHOD(HeldUp, "an unregistered relay counts as running until its lease expires") {
   lease_to("holder");
   append_numbered({"e1"});
   set_time(30s - 1us);
@@ -178,7 +180,7 @@ TEST_CASE_METHOD(HeldUp, "a relay that is not listed shows by its lease, until t
   CHECK(kinds("e1") == "no_relay");
 }
 
-TEST_CASE_METHOD(HeldUp, "a relay that is not listed shows for ten seconds by a delivery from the backlog") {
+TEST_CASE_METHOD(HeldUp, "an unregistered relay counts as running for ten seconds after it delivers from the backlog") {
   append_numbered({"old", "done", "next"});
   const std::vector<Event> claimed = plain->claim(claim_request(2)).events;
   succeed(*plain, claimed.at(0));
@@ -201,14 +203,14 @@ TEST_CASE_METHOD(HeldUp, "a relay that is not listed shows for ten seconds by a 
   CHECK(kinds("next") == "no_relay");  // The delivery may have been the listed relay's.
 }
 
-TEST_CASE_METHOD(HeldUp, "a delivery from before an event was written shows no relay for it") {
+TEST_CASE_METHOD(HeldUp, "a delivery from before an event was written does not prove that a relay is running") {
   append_numbered({"done"});
   finish_by_route(*plain);
   append_numbered({"next"});
   CHECK(kinds("next") == "no_relay");
 }
 
-TEST_CASE_METHOD(HeldUp, "a write-once relay that runs is not taken for gone when it lets its partitions lapse") {
+TEST_CASE_METHOD(HeldUp, "a running write-once relay is not reported as gone when it stops renewing its partitions") {
   const bool writes_once = GENERATE(false, true);
   (void)PartitionLease("g", "part-1", 30s).renew(*plain);
   const std::string members = R"(,"partition_group":"g","partition_owner":"part-1")";
@@ -268,7 +270,7 @@ TEST_CASE_METHOD(HeldUp, "an event names the predecessor that is in the way, and
             format_time(kNow + 1h));
 }
 
-TEST_CASE_METHOD(HeldUp, "a count of blocked events says when it is only that of the front of the backlog") {
+TEST_CASE_METHOD(HeldUp, "the count of blocked events says 'at least' when only part of the backlog was sampled") {
   routes[0].ordering = Ordering::aggregate;
   attempt(make_event("head", "A"), Command::reject, "HTTP 422");
   for (int at = 0; at < 999; ++at) append(make_event(std::to_string(at), "A"));
@@ -372,7 +374,8 @@ TEST_CASE_METHOD(HeldUp, "a subscription is held up by a holder that seems to be
   (void)relay->finish();
 }
 
-TEST_CASE_METHOD(HeldUp, "an outage tells since when, why and how many wait, and a pause by hand is none") {
+TEST_CASE_METHOD(HeldUp,
+                 "an outage is reported with its start, cause and backlog, and a manual pause is not an outage") {
   using enum Problem::Kind;
   append_numbered({"e1", "e2"});
   RouteState& route = routes[0];
@@ -413,7 +416,7 @@ TEST_CASE_METHOD(HeldUp, "of the endpoints that are down the oldest is named, an
   CHECK(outage.until == kNow + 2s);
 }
 
-TEST_CASE_METHOD(HeldUp, "a rate is told once the backlog needs more than a second, unless it can't be read") {
+TEST_CASE_METHOD(HeldUp, "a rate limit is given as the reason for a backlog that needs more than a second") {
   routes[0].rate = "2/s";
   append_numbered({"e1", "e2"});
   CHECK(health().waits.empty());

@@ -43,12 +43,13 @@ class Idling : public ServiceFixture {
   PlayedServer server;
 };
 
-TEST_CASE_METHOD(Idling, "the preset production lets a relay on a server slow down to one look a second") {
+TEST_CASE_METHOD(Idling, "the production preset lets an idle relay poll a database server only once a second") {
   set_rules({{"preset", "production"}});
   CHECK(longest_look() == 1s);
 }
 
-TEST_CASE_METHOD(Idling, "a relay keeps its pace without the rule, with one of its own, and where there is no server") {
+TEST_CASE_METHOD(
+    Idling, "an idle relay does not poll more slowly without the rule, with its own interval, or without a server") {
   set_rules({{"preset", "production"}});
   SECTION("no preset") { set_rules({{"preset", ""}}); }
   SECTION("the rule is off") { set_rules({{"idle-poll", "off"}}); }
@@ -60,7 +61,7 @@ TEST_CASE_METHOD(Idling, "a relay keeps its pace without the rule, with one of i
 }
 
 // With so many workers, one that has slowed down claims by itself only after minutes.
-TEST_CASE_METHOD(Idling, "workers that have slowed down follow a resume, and all wake at the store's news") {
+TEST_CASE_METHOD(Idling, "workers that poll slowly still react to a resume and to a new event") {
   set_rules({{"idle-poll", "1s"}});
   options.workers = 64;
   served().routes = {{RoutePattern::parse("bill.*"), "test:"}, {RoutePattern::parse("order.*"), "test:"}};

@@ -49,7 +49,7 @@ TEST_CASE_METHOD(Serving, "a service that could not do its work is refused when 
   CHECK(contains(refusal(), expected));
 }
 
-TEST_CASE_METHOD(Serving, "a service is opened once and runs once") {
+TEST_CASE_METHOD(Serving, "a service can't be opened twice or run twice") {
   RelayService service(options, connectors);
   service.open(RelayService::Until::drained);
   const int connections = calls.count("connect");
@@ -125,7 +125,7 @@ TEST_CASE_METHOD(Serving, "a service with only a source neither counts the backl
   CHECK(calls.count("write routes") == 0);
 }
 
-TEST_CASE_METHOD(Serving, "a write-once drain that has written all its rows promises none to the next relay") {
+TEST_CASE_METHOD(Serving, "a write-once drain that has updated all its rows logs nothing about leftover work") {
   options.write_once = true;
   options.batch = 2;
   append_numbered({"e1", "e2", "e3", "e4", "e5"});
@@ -148,7 +148,7 @@ TEST_CASE_METHOD(Serving, "a run of dead events suggests retry_on=4xx only where
   CHECK(suggestions_for("test:") == 0);
 }
 
-TEST_CASE_METHOD(Serving, "a relay without routes serves subscriptions, unless relays have had routes on the store") {
+TEST_CASE_METHOD(Serving, "a relay without routes serves subscriptions, but is refused if the store has had routes") {
   subscribe("audit");
   serve_subscriptions();
   served().routes.clear();

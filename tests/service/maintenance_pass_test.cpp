@@ -15,7 +15,7 @@ TEST_CASE_METHOD(WatchedStore, "one pass counts all days that have changed, in s
   CHECK(calls.count("rollup") > 1);
 }
 
-TEST_CASE_METHOD(WatchedStore, "a pass with nothing to do keeps the turn of the pass before, and writes nothing") {
+TEST_CASE_METHOD(WatchedStore, "maintenance with nothing to do keeps its lease from the last run, and writes nothing") {
   append_numbered({"e1"});
   BackgroundMaintenance maintenance(
       {{.purge_after = 1h}}, watched, traits, [](LogLevel, std::string_view) {}, true);

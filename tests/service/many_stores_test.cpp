@@ -84,7 +84,8 @@ TEST_CASE_METHOD(TwoStores, "a shared destination that is gone for good ends the
   CHECK(drain().summary.finished == "the pipe is closed");
 }
 
-TEST_CASE_METHOD(TwoStores, "a stop gives back the events that wait for their turn, with all their attempts") {
+TEST_CASE_METHOD(TwoStores,
+                 "a stop releases events that wait for a slot shared between stores, and uses up no attempt") {
   options.lease = kForever;
   SharedLines offers;
   options.debug = [&](std::string_view line) { offers.add(line); };
@@ -158,7 +159,7 @@ TEST_CASE_METHOD(TwoStores, "a drain goes back to a store that had to wait while
   CHECK(service.drain().left == 0U);
 }
 
-TEST_CASE_METHOD(TwoStores, "a clock that is off gets a warning only if its store shares a route") {
+TEST_CASE_METHOD(TwoStores, "a store's clock skew gets a warning only if the store shares a route with another") {
   drain();
   CHECK(log.count("its clock differs") == 2);
   options.stores[1].routes = {{.url = "test:"}};

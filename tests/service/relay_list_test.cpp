@@ -14,7 +14,7 @@ ListedRelay relay_with(const std::string& owner, const std::string& pattern, boo
 
 }  // namespace
 
-TEST_CASE("relays conflict if their patterns overlap and they do not write once in the same way") {
+TEST_CASE("relays with overlapping routes conflict unless their write-once settings are compatible") {
   struct Pair {
     const char* first;
     bool first_writes_once;
@@ -90,7 +90,8 @@ TEST_CASE_METHOD(WatchedStore, "leases are counted by their holders, over severa
   CHECK(calls.count("query") == 2);
 }
 
-TEST_CASE_METHOD(WatchedStore, "a relay on a file is lost when its lock is free, and runs if that can't be told") {
+TEST_CASE_METHOD(WatchedStore,
+                 "a relay on a SQLite file counts as gone when its file lock is free, and else as running") {
   const TempDir folder;
   plain->set_note("relays", R"([{"id":1,"owner":"a"}])");
   traits.file = folder.path() / "missing.db";
@@ -123,7 +124,8 @@ TEST_CASE_METHOD(ServiceFixture, "a relay never conflicts with itself, even if t
   CHECK(log.count(kCureForConflict) == 0);
 }
 
-TEST_CASE_METHOD(ServiceFixture, "a service is listed from its opening, and as write-once only if it delivers so") {
+TEST_CASE_METHOD(ServiceFixture,
+                 "a service is registered when it opens, and as write-once only if it has a write-once route") {
   bool writes_once = false;
   SECTION("by default") {}
   SECTION("with the option") { writes_once = options.write_once = true; }

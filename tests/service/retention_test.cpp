@@ -58,7 +58,7 @@ std::ptrdiff_t count_threads() {
 
 }  // namespace
 
-TEST_CASE_METHOD(Cleaning, "a pass purges in steps, and writes its turn once") {
+TEST_CASE_METHOD(Cleaning, "maintenance purges in several steps, and writes its lease only once") {
   finish_long_ago(100);
   CHECK(pass().purged == 100);
   CHECK(calls.count("purge") > 2);
@@ -66,7 +66,7 @@ TEST_CASE_METHOD(Cleaning, "a pass purges in steps, and writes its turn once") {
   CHECK(calls.count("write") == 1);
 }
 
-TEST_CASE_METHOD(Cleaning, "a pass that has much to purge takes larger steps") {
+TEST_CASE_METHOD(Cleaning, "maintenance takes larger steps when there is much to purge") {
   for (int part = 0; part < 100; ++part) {
     (void)plain->append(make_events("e" + std::to_string(part) + "-", 100));
     finish_by_route(*plain);
@@ -76,7 +76,7 @@ TEST_CASE_METHOD(Cleaning, "a pass that has much to purge takes larger steps") {
   CHECK(calls.count("purge") < 35);
 }
 
-TEST_CASE_METHOD(Cleaning, "a pass with nothing to do writes nothing") {
+TEST_CASE_METHOD(Cleaning, "maintenance with nothing to do writes nothing") {
   care = &sql_care;
   sql_care.due = 0;
   CHECK(pass().errors.empty());
@@ -84,7 +84,7 @@ TEST_CASE_METHOD(Cleaning, "a pass with nothing to do writes nothing") {
   CHECK(calls.count("write") == 0);
 }
 
-TEST_CASE_METHOD(Cleaning, "a pass removes nothing without an age") {
+TEST_CASE_METHOD(Cleaning, "maintenance removes nothing if no retention is set") {
   finish_long_ago(1);
   retention = {};
   const JanitorReport report = pass();
@@ -92,7 +92,7 @@ TEST_CASE_METHOD(Cleaning, "a pass removes nothing without an age") {
   CHECK(calls.count("purge") == 0);
 }
 
-TEST_CASE_METHOD(Cleaning, "a pass that is told to end takes no further step") {
+TEST_CASE_METHOD(Cleaning, "maintenance that is told to stop takes no further step") {
   rest = [](Duration) { return false; };
   SECTION("of a purge") {
     finish_long_ago(100);
@@ -109,7 +109,7 @@ TEST_CASE_METHOD(Cleaning, "a pass that is told to end takes no further step") {
   }
 }
 
-TEST_CASE_METHOD(Cleaning, "a pass leaves the work to a cleaner that has taken the turn meanwhile") {
+TEST_CASE_METHOD(Cleaning, "maintenance backs off if another process has just taken it over") {
   care = &sql_care;
   finish_long_ago(1);
   calls.once(GENERATE("has read upkeep - 1h", "write"), [this] { give_turn_to_another(); });
@@ -117,7 +117,7 @@ TEST_CASE_METHOD(Cleaning, "a pass leaves the work to a cleaner that has taken t
   CHECK(plain->note(kTurn).value().ends_with(" b"));
 }
 
-TEST_CASE_METHOD(Cleaning, "a cleaner whose purge fails leaves the work to another at once") {
+TEST_CASE_METHOD(Cleaning, "another process can take over maintenance at once after a purge has failed") {
   care = &sql_care;
   finish_long_ago(1);
   calls.fail("purge", ErrorCode::denied);
@@ -147,7 +147,7 @@ TEST_CASE_METHOD(Cleaning, "a full disk does not keep a purge from making room, 
   CHECK(pass().purged == 1);
 }
 
-TEST_CASE_METHOD(Cleaning, "a pass that can't learn whose turn it is reports that and does nothing") {
+TEST_CASE_METHOD(Cleaning, "maintenance that can't read who is in charge reports the error and does nothing") {
   finish_long_ago(1);
   calls.fail("read", ErrorCode::unavailable);
   const JanitorReport report = pass();
@@ -155,7 +155,8 @@ TEST_CASE_METHOD(Cleaning, "a pass that can't learn whose turn it is reports tha
   CHECK(report.purged == 0);
 }
 
-TEST_CASE_METHOD(Cleaning, "a pass counts the days once, and reports a failure unless the table keeps no counts") {
+TEST_CASE_METHOD(Cleaning,
+                 "maintenance updates the daily counts once, and reports a failure unless the table has no counts") {
   append_numbered({"e1"});
   CHECK(pass().days == 1);
   CHECK(calls.count("rollup") == 1);
@@ -188,7 +189,7 @@ TEST_CASE_METHOD(Cleaning, "maintenance that is turned off or waits for the end 
   CHECK(count_threads() <= threads);
 }
 
-TEST_CASE_METHOD(Cleaning, "a drain ends with a pass, unless it was stopped") {
+TEST_CASE_METHOD(Cleaning, "a drain ends with a maintenance run, unless it was stopped") {
   finish_long_ago(1);
   const bool is_stopped = GENERATE(false, true);
   BackgroundMaintenance maintenance({retention}, watched, traits, no_log, true);
@@ -197,7 +198,7 @@ TEST_CASE_METHOD(Cleaning, "a drain ends with a pass, unless it was stopped") {
   CHECK(plain->find("e1").has_value() == is_stopped);
 }
 
-TEST_CASE_METHOD(Cleaning, "a cleaner removes nothing that the store's rules would keep") {
+TEST_CASE_METHOD(Cleaning, "maintenance removes nothing that the store's rules would keep") {
   finish_long_ago(1);
   const bool purges = GENERATE(false, true);
   const std::string rule = purges ? "purge-after" : "archive-after";
@@ -210,14 +211,14 @@ TEST_CASE_METHOD(Cleaning, "a cleaner removes nothing that the store's rules wou
   }
 }
 
-TEST_CASE_METHOD(Cleaning, "a cleaner removes nothing sooner than its own age, whatever the rules allow") {
+TEST_CASE_METHOD(Cleaning, "maintenance removes nothing before its own retention is over, even if the rules allow it") {
   finish_long_ago(1);
   const auto by_rules = [](const StoreRules&) { return Retention{1h, 1h}; };
   const JanitorReport report = Janitor(*store, {{.purge_after = 3h}, "a", 10min, by_rules}, rest).pass();
   CHECK(report.purged + report.archived == 0);
 }
 
-TEST_CASE_METHOD(Cleaning, "a rule that changes in the midst of a pass holds for the next step") {
+TEST_CASE_METHOD(Cleaning, "a retention rule that changes during maintenance applies from the next step") {
   const std::string age = GENERATE("never", "3h", "");
   finish_long_ago(100);
   BackgroundMaintenance maintenance({}, watched, traits, no_log, true, change_rules(*plain, {{"purge-after", "1h"}}));
@@ -226,7 +227,7 @@ TEST_CASE_METHOD(Cleaning, "a rule that changes in the midst of a pass holds for
   CHECK(plain->query({}, {}).size() == 100 - 32);
 }
 
-TEST_CASE_METHOD(Cleaning, "each pass goes by the rules of its time, and the process's own age where there is none") {
+TEST_CASE_METHOD(Cleaning, "maintenance uses the current retention rules, or its own setting where there is no rule") {
   finish_long_ago(1);
   const MaintenanceOptions own{.retention = {.purge_after = GENERATE(as<std::optional<Duration>>{}, std::nullopt, 1h)}};
   BackgroundMaintenance maintenance(own, watched, traits, no_log, true, change_rules(*plain, {{"purge-after", "9h"}}));
@@ -238,7 +239,7 @@ TEST_CASE_METHOD(Cleaning, "each pass goes by the rules of its time, and the pro
   CHECK_FALSE(plain->find("e1").has_value());
 }
 
-TEST_CASE_METHOD(Cleaning, "a process's own purge stops when a new rule wants the events archived later") {
+TEST_CASE_METHOD(Cleaning, "a process stops purging by its own setting when a new rule archives the events later") {
   finish_long_ago(1);
   BackgroundMaintenance maintenance({retention}, watched, traits, no_log, true);
   (void)change_rules(*plain, {{"archive-after", "9h"}});
@@ -277,7 +278,7 @@ TEST_CASE_METHOD(Cleaning, "a preset's purge spares a table that turns out to be
   CHECK(janitor.pass().purged == 1);
 }
 
-TEST_CASE_METHOD(Cleaning, "findings about writers are left out for a user without the rights, and for no log") {
+TEST_CASE_METHOD(Cleaning, "warnings about writers are skipped if the user lacks the rights or there is no logger") {
   care = &sql_care;
   CHECK(writer_findings(*store).size() == 1);
   CHECK_NOTHROW(log_writer_findings(*store, {}));

@@ -101,7 +101,7 @@ TEST_CASE_METHOD(Ruled, "a wrong change of rules is refused whole, with its caus
   CHECK_FALSE(plain->note("rules").has_value());
 }
 
-TEST_CASE_METHOD(Ruled, "a stored preset keeps its meaning, and leaves what the user has set") {
+TEST_CASE_METHOD(Ruled, "a stored preset keeps the values that it was stored with, and the user's own rules stay") {
   // As a release with other values and a further rule would have stored it.
   plain->set_note("rules", R"({"preset":{"value":"production"},"purge-after":{"value":"9d","origin":"preset"},)"
                            R"("colour":{"value":"red","origin":"preset"}})");
@@ -117,7 +117,7 @@ TEST_CASE_METHOD(Ruled, "a stored preset keeps its meaning, and leaves what the 
   CHECK(change({{"preset", ""}}).all().size() == 1);
 }
 
-TEST_CASE("a preset has rows written once, except in memory") {
+TEST_CASE("a preset turns write-once on, except for a store in memory") {
   const bool is_in_memory = GENERATE(false, true);
   StoreRules rules;
   rules.change({{"preset", "production"}}, {}, {.is_in_memory = is_in_memory});
@@ -144,7 +144,7 @@ TEST_CASE_METHOD(Ruled, "no preset deletes an undelivered event, or a row of the
   CHECK_FALSE(plain->find("sent").has_value());
 }
 
-TEST_CASE_METHOD(Ruled, "the store's order holds for a service that lacks it, and one that names another is told") {
+TEST_CASE_METHOD(Ruled, "the store's order rule overrides a service's, with a warning if the service names another") {
   const bool names_none = GENERATE(false, true);
   change({{"order", "aggregate"}});
   if (names_none) options.named = {"order"};
@@ -242,7 +242,7 @@ TEST_CASE_METHOD(Ruled, "doctor names a relay that is too old to read the store'
   CHECK(contains(rule_findings(*plain).at(1).detail, "the relay old is of an earlier release"));
 }
 
-TEST_CASE_METHOD(Ruled, "a batch is about a second's work, within the store's range") {
+TEST_CASE_METHOD(Ruled, "the batch size adapts to about a second's work, within the range of the store's rule") {
   change({{"batch", "10..60"}});
   const auto sizes = batches_of_a_drain(310, [](std::size_t batch) { return batch <= 2 ? Duration{1ms} : 2s; });
   REQUIRE(sizes.size() > 8);
@@ -269,7 +269,8 @@ TEST_CASE_METHOD(Ruled, "a preset gives a route to Kafka a second worker, unless
   CHECK(routes.at(1).workers == 1);
 }
 
-TEST_CASE_METHOD(Ruled, "with a preset, a wrong deployment of a week kills no event, and all go soon after its cure") {
+TEST_CASE_METHOD(Ruled,
+                 "with a preset, a week of HTTP 404 makes no event dead, and all are delivered soon afterwards") {
   change({{"preset", GENERATE("production", "device")}});
   for (NewEvent& event : make_events("E", 20)) {
     event.max_retry_count = 2;
@@ -286,7 +287,7 @@ TEST_CASE_METHOD(Ruled, "with a preset, a wrong deployment of a week kills no ev
   CHECK(delivered.count() == 20);
 }
 
-TEST_CASE_METHOD(Ruled, "with a preset, one bad event outlasts a weekend, and then is dead") {
+TEST_CASE_METHOD(Ruled, "with a preset, a single failing event is retried for three days before it is dead") {
   change({{"preset", "production"}});
   append_numbered({"E1"});
   answer = [](const Event&) { return Outcome::retry("HTTP 500"); };
@@ -296,7 +297,7 @@ TEST_CASE_METHOD(Ruled, "with a preset, one bad event outlasts a weekend, and th
   CHECK(is_dead(plain->find("E1").value()));
 }
 
-TEST_CASE_METHOD(Ruled, "an event that waits out a failing destination lets no later one pass") {
+TEST_CASE_METHOD(Ruled, "an event that waits for a failing destination is not overtaken in its aggregate") {
   change({{"order", "aggregate"}, {"dead-head", "skip"}, {"on-failing", "wait"}, {"batch", "3"}});
   append_numbered({"A", "B", "C"});
   NewEvent head = make_event("E1", "7");

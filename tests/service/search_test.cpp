@@ -40,7 +40,7 @@ TEST_CASE_METHOD(Searching, "a search looks into the payloads of the newest 10,0
   CHECK(found({{"in_payload", "babbage"}}).empty());
 }
 
-TEST_CASE_METHOD(Searching, "the words for a delivery's state find events too") {
+TEST_CASE_METHOD(Searching, "a search for events accepts the statuses delivered and retrying") {
   (void)plain->append(make_events("e", 3));
   const std::vector<Event> claimed = plain->claim(claim_request()).events;
   (void)settle(*plain, settlement_of(claimed.at(0), Command::succeed));
@@ -76,7 +76,7 @@ TEST_CASE_METHOD(Searching, "a condition that is wrong is refused, and never fin
   }
 }
 
-TEST_CASE_METHOD(Searching, "the events of no route can be searched only once the routes are known") {
+TEST_CASE_METHOD(Searching, "a search for unroutable events is refused until a relay has recorded its routes") {
   append_numbered({"e1"});
   CHECK(contains(refusal_of([&] { (void)found({{"route", "none"}}); }), "no relay has run on this store"));
   record_routes({"invoice.*"});
@@ -136,7 +136,7 @@ TEST_CASE_METHOD(Searching, "a store without a scan of its own is read in pages 
   CHECK(visited == 2);
 }
 
-TEST_CASE_METHOD(Searching, "the oldest of a backlog need not be its first, and one event needs no search") {
+TEST_CASE_METHOD(Searching, "the backlog's age is that of its oldest event, and needs no query for a single event") {
   append_numbered({"e1"});
   CHECK(aged_backlog(*store).oldest == kNow);
   CHECK(calls.count("query") == 0);
@@ -155,7 +155,7 @@ TEST_CASE("a position is read from what to_string() writes, and from nothing els
   }
 }
 
-TEST_CASE("a replay wants the events of its routes whose topics begin with one of its prefixes") {
+TEST_CASE("a replay includes only events of its routes whose topic starts with one of its prefixes") {
   const NewEvent order = make_event("e1");
   PublishedRequest request;
   CHECK(is_wanted(request, order));

@@ -29,7 +29,8 @@ TEST_CASE_METHOD(ServiceFixture, "a store remembers a source that has read for i
   CHECK(read_sources(*plain).empty());
 }
 
-TEST_CASE_METHOD(ServiceFixture, "a relay on flash records only that a source has stopped, and none is expected") {
+TEST_CASE_METHOD(ServiceFixture,
+                 "to spare flash storage, a relay records a source's state only when the source stops") {
   traits.spares_flash = true;
   served().sources = {idle_source()};
   const auto unread = [&] { return read_sources(*served().store.connect(), std::vector<std::string>{"idle:"}); };
@@ -42,7 +43,7 @@ TEST_CASE_METHOD(ServiceFixture, "a relay on flash records only that a source ha
   CHECK(eventually([&] { return unread().empty(); }));
 }
 
-TEST_CASE_METHOD(WatchedStore, "a source that is expected and was never read is a fault at once") {
+TEST_CASE_METHOD(WatchedStore, "a configured source that was never read is reported as a problem at once") {
   const std::vector<std::string> expected{"in:"};
   const auto problems = [&] { return read_health(*store, count_store(*store), {}, expected).problems; };
   REQUIRE(problems().size() == 1);
@@ -52,7 +53,8 @@ TEST_CASE_METHOD(WatchedStore, "a source that is expected and was never read is 
   CHECK(problems().empty());
 }
 
-TEST_CASE_METHOD(WatchedStore, "of several readers the one that does worst is shown, and a standby is no fault") {
+TEST_CASE_METHOD(WatchedStore,
+                 "a source with several readers shows the worst one's status, and a standby is not a problem") {
   const auto status = [&] { return status_text(read_sources(*store).at(0), kNow); };
   list_relay("a", "*", listed_source(R"("trouble":")" + std::string{kAnotherReader} + "\""));
   CHECK(status() == "standby");

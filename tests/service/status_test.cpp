@@ -8,7 +8,8 @@
 
 namespace waybill::test {
 
-TEST_CASE_METHOD(ServiceFixture, "a relay on flash writes only its routes, and is neither listed nor keeps a history") {
+TEST_CASE_METHOD(ServiceFixture,
+                 "to spare flash storage, a relay records only its routes, and no registration or history") {
   traits.spares_flash = true;
   append_numbered({"e1"});
   RelayService service(options, connectors);
@@ -34,7 +35,7 @@ TEST_CASE_METHOD(ServiceFixture, "a relay whose route takes all events never cou
   CHECK(calls.count("backlog_by_channel") == 0);
 }
 
-TEST_CASE_METHOD(ServiceFixture, "a store that is away delays the end of a relay by one call for its notes") {
+TEST_CASE_METHOD(ServiceFixture, "an unavailable store delays a relay's shutdown by only one failed call") {
   RelayService service(options, connectors);
   service.open(RelayService::Until::drained);
   int failed = 0;
@@ -57,7 +58,7 @@ TEST_CASE_METHOD(ServiceFixture, "a running relay records each new error of a ro
   }
 }
 
-TEST_CASE_METHOD(ServiceFixture, "neither deliveries nor news of a source make a relay record its routes again") {
+TEST_CASE_METHOD(ServiceFixture, "neither deliveries nor a source's status changes make a relay rewrite its routes") {
   std::atomic<int> looks{0};
   served().sources = {idle_source([&] { return SourceStatus{.trouble = "trouble " + std::to_string(++looks)}; })};
   RelayService service(options, connectors);
@@ -74,7 +75,7 @@ TEST_CASE_METHOD(ServiceFixture, "neither deliveries nor news of a source make a
   CHECK(calls.count("read routes") == 3);
 }
 
-TEST_CASE("throttled work runs when it is wanted and has rested, and needs no timer otherwise") {
+TEST_CASE("a throttled task runs only when requested and after its interval, and sets no timer otherwise") {
   int runs = 0;
   const auto run = [&](ThrottledTask& task) { task.run_if_due([&] { ++runs; }); };
   ThrottledTask eager{0s};

@@ -125,7 +125,7 @@ TEST_CASE_METHOD(Succession, "a relay that starts beside a write-once relay repe
   CHECK(log.count("may deliver events twice") == 0);
 }
 
-TEST_CASE_METHOD(Succession, "a write-once relay does not wait for the partitions of a relay that claims") {
+TEST_CASE_METHOD(Succession, "a write-once relay does not wait for the partitions of a normal relay") {
   Hold hold;
   answer = [&](const Event& event) {
     if (event.event_no == "e1") hold.wait();
@@ -144,7 +144,7 @@ TEST_CASE_METHOD(Succession, "a write-once relay does not wait for the partition
   hold.release();
 }
 
-TEST_CASE_METHOD(Succession, "a relay has nothing to wait for or to write beside an idle write-once relay") {
+TEST_CASE_METHOD(Succession, "a normal relay delivers at once while a write-once relay is idle") {
   list_relay("idle", "*", R"(,"write_once":true,"partition_owner":"idle")");
   REQUIRE(listed_relays(*plain).at(0).write_once);
   options.write_once = false;
@@ -153,7 +153,7 @@ TEST_CASE_METHOD(Succession, "a relay has nothing to wait for or to write beside
   CHECK(log.count("write-once relay") == 0);
 }
 
-TEST_CASE_METHOD(Succession, "a bare runner and a write-once relay repeat none of each other's events") {
+TEST_CASE_METHOD(Succession, "a standalone RelayRunner and a write-once relay do not repeat each other's events") {
   const TempDir folder;
   if (GENERATE(false, true)) traits.file = folder.path();
   Hold hold;
@@ -189,7 +189,8 @@ TEST_CASE_METHOD(Succession, "a bare runner and a write-once relay repeat none o
   CHECK(listed_relays(*plain).empty());
 }
 
-TEST_CASE_METHOD(Succession, "a bare runner on a file writes no entry, and a write-once relay still yields to it") {
+TEST_CASE_METHOD(Succession,
+                 "a standalone RelayRunner on a file does not register, yet a write-once relay falls back to claims") {
   const TempDir folder;
   traits.file = folder.path();
   const BareRunner runner(*this, "bare", false);
@@ -211,7 +212,8 @@ TEST_CASE_METHOD(Succession, "a bare runner on a file writes no entry, and a wri
   CHECK(log.count("claims events as usual while a relay that is not listed runs") == 1);
 }
 
-TEST_CASE_METHOD(Succession, "an idle bare runner renews its entry, so that no write-once relay takes it for lost") {
+TEST_CASE_METHOD(Succession,
+                 "an idle standalone RelayRunner renews its registration, so that it is not taken for gone") {
   const BareRunner runner(*this, "bare", false);
   REQUIRE(eventually([&] { return runner.has_begun(); }));
   clock->advance(1h);
@@ -220,7 +222,7 @@ TEST_CASE_METHOD(Succession, "an idle bare runner renews its entry, so that no w
   CHECK(listed_relays(*plain).at(0).running);
 }
 
-TEST_CASE_METHOD(Succession, "a bare runner that may write no notes says so once, and delivers") {
+TEST_CASE_METHOD(Succession, "a standalone RelayRunner that may not write metadata warns once, and delivers") {
   calls.fail("write", ErrorCode::denied);
   const BareRunner runner(*this, "bare", false);
   (void)plain->append(make_events("e", 4));
@@ -239,7 +241,7 @@ class ConnectionWithTraits final : public ForwardingRepository {
   StoreTraits own_;
 };
 
-TEST_CASE_METHOD(Succession, "a relay that spares the disk is seen for as long as it runs, without any delivery") {
+TEST_CASE_METHOD(Succession, "a relay that spares flash storage is shown as running even without any delivery") {
   const TempDir folder;
   traits.file = folder.path();
   traits.spares_flash = true;
@@ -261,7 +263,8 @@ TEST_CASE_METHOD(Succession, "a relay that spares the disk is seen for as long a
   CHECK(status("") == DestinationHealth::Status::no_relay);
 }
 
-TEST_CASE_METHOD(Succession, "a write-once relay claims as usual beside one that is not listed, to spare the disk") {
+TEST_CASE_METHOD(Succession,
+                 "a write-once relay falls back to claims while an unregistered relay runs on the same file") {
   const TempDir folder;
   traits.file = folder.path();
   traits.spares_flash = true;
@@ -277,8 +280,7 @@ TEST_CASE_METHOD(Succession, "a write-once relay claims as usual beside one that
   CHECK(log.count("claims events as usual while a relay that is not listed runs") == 1);
 }
 
-TEST_CASE_METHOD(Succession,
-                 "a write-once relay goes without claims beside relays that take other events or are lost") {
+TEST_CASE_METHOD(Succession, "a write-once relay keeps its mode if the other relays take other events or are gone") {
   list_relay("lost", "*");
   clock->advance(50s);
   served().routes = {{RoutePattern::parse("MQ:*"), "test:"}};
@@ -354,7 +356,7 @@ TEST_CASE_METHOD(ServiceFixture, "with --partitions a relay whose destination is
   CHECK(eventually([&] { return log.count("holds 64 of 64 partitions") == 2; }));
 }
 
-TEST_CASE_METHOD(WatchedStore, "a delivery record whose rows others have finished hides no backlog") {
+TEST_CASE_METHOD(WatchedStore, "a write-once delivery record for rows that others have finished hides no backlog") {
   (void)plain->append(make_events("finished", 2));
   REQUIRE(plain->cancel({}, "by others", 2) == 2);
   (void)plain->append(make_events("waiting", 5));

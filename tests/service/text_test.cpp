@@ -57,7 +57,7 @@ TEST_CASE("an age is written in its two largest units") {
   for (const auto& [age, text] : ages) CHECK(format_age(age) == text);
 }
 
-TEST_CASE("a wrong name is answered with the nearest one, or else with all") {
+TEST_CASE("an unknown name gets the closest known name as a suggestion, or else the list of all") {
   CHECK(name_advice("audi", {"billing", "audit"}) == "did you mean 'audit'?");
   CHECK(name_advice("warehouse", {"billing", "audit"}) == "use one of billing, audit");
   CHECK(name_advice("audit", {}) == "none is known here");

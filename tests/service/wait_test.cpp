@@ -6,7 +6,7 @@
 
 namespace waybill::test {
 
-TEST_CASE("a wait that began in the future keeps its length, and any other keeps its end") {
+TEST_CASE("after the clock is set back, leases and retries keep their length, and schedules keep their time") {
   struct Case {
     const char* name;
     Wait wait;
@@ -30,7 +30,7 @@ TEST_CASE("a wait that began in the future keeps its length, and any other keeps
   }
 }
 
-TEST_CASE("an event that is finished, dead or without a time has no wait to start again") {
+TEST_CASE("a clock change corrects no wait of an event that is finished, dead or due at once") {
   Event event;
   event.publish_status = Status::failed;
   event.update_time = kNow + 1h;
@@ -46,7 +46,7 @@ TEST_CASE("an event that is finished, dead or without a time has no wait to star
   CHECK_FALSE(length_if_ahead(event, kNow).has_value());
 }
 
-TEST_CASE("a time of change is taken for local time only if a zone explains it and no relay holds the event") {
+TEST_CASE("a future update_time is taken for local time only if a zone can explain it and the event is not leased") {
   const auto is_local = [](Status status, Duration ahead) {
     return may_be_local_time({status, kNow + 1min, kNow + ahead, kNow - 2h, true}, kNow);
   };

@@ -24,7 +24,7 @@ class AnyDatabase(Newcomer):
         sql(self.url, f"CREATE TABLE {table} {columns}")
         sql(self.url, f"INSERT INTO {table} {row}")
 
-    def test_an_empty_database_stays_empty_and_gets_waybills_table(self):
+    def test_setup_changes_nothing_in_an_empty_database_and_chooses_waybills_own_table(self):
         answer = self.set_up(self.url)
         self.assertEqual(sql(self.url, self.tables), [])
         self.assertEqual((answer["table"], answer["method"]), ("biz_outbox_event", "poll"))
@@ -36,7 +36,7 @@ class AnyDatabase(Newcomer):
         again = self.set_up(self.url, "stdout:", "--force")
         self.assertEqual(again["findings"]["table"]["detail"], "biz_outbox_event is there")
 
-    def test_the_preset_of_the_url_moves_to_its_key(self):
+    def test_a_preset_in_the_url_is_written_as_a_key_of_the_configuration_file(self):
         answer = self.set_up(self.url + "?preset=Production")
         self.assertEqual((self.settings()["preset"], "preset" in self.settings()["store"]), ("production", False))
         self.assertIn("deleted after 7d", answer["findings"]["retention"]["detail"])
@@ -84,7 +84,7 @@ class AnyDatabase(Newcomer):
         self.assertEqual(self.settings()["table"]["filter"], self.settings("mine.toml")["table"]["filter"])
         self.assertEqual(self.delivered(answer), [PAYLOAD])
 
-    def test_a_broker_gets_a_topic_that_the_table_can_fill(self):
+    def test_setup_picks_a_broker_topic_placeholder_that_the_table_can_fill(self):
         broker = f"rocketmq://127.0.0.1:{self.closed_port()}"
         self.set_up(self.url, broker)
         self.assertEqual(self.settings()["route"][0]["to"], broker + "/{topic}")
@@ -161,7 +161,7 @@ class AnyServer(AnyDatabase):
                     sql(self.url, statement)
                 self.assertIn(f"with the layout {form.product}", self.set_up(self.url)["findings"]["table"]["detail"])
 
-    def test_a_table_that_is_polled_already_stays_so(self):
+    def test_setup_keeps_polling_for_a_table_that_is_already_polled(self):
         self.create("outboxevent", DEBEZIUM, DEBEZIUM_ROW)
         self.waybill("init", "--store", self.url + "?table=debezium")
         answer = self.set_up(self.url)
@@ -174,7 +174,7 @@ class AnyServer(AnyDatabase):
         self.assertIn("REPLICATION", answer["findings"]["method"]["advice"])
         self.assertIn("TRIGGER", answer["findings"]["rights"]["advice"])
 
-    def test_the_grants_that_it_names_are_enough(self):
+    def test_the_grants_that_setup_suggests_are_enough_to_deliver(self):
         self.create("outbox", LOCAL_MESSAGES, LOCAL_ROW)
         url = self.reader("outbox")
         rights = self.set_up(url)["findings"]["rights"]
@@ -219,7 +219,7 @@ class Mariadb(AnyServer):
         self.set_up(f"jdbc:{self.url}?serverTimezone=Europe/Berlin", "stdout:", "--force")
         self.assertTrue(self.settings()["store"].endswith("?time_zone=Europe/Berlin"))
 
-    def test_a_driver_in_another_zone_is_named(self):
+    def test_a_jdbc_time_zone_that_differs_from_the_servers_gets_advice(self):
         findings = self.set_up(f"jdbc:{self.url}?serverTimezone=UTC")["findings"]
         self.assertIn("time_zone=", findings["driver-zone"]["advice"])
         findings = self.set_up(f"jdbc:{self.url}?serverTimezone=GMT%2B8", "stdout:", "--force")["findings"]

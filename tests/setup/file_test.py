@@ -20,7 +20,7 @@ class Files(Newcomer):
         return (self.follow(init, **how).stderr + self.waybill("put", "-c", answer["file"], stdin=EVENT, **how).stderr +
                 self.follow(relay, "--drain", **how).stderr)
 
-    def test_it_writes_one_file_and_prints_the_next_commands(self):
+    def test_setup_writes_one_file_and_prints_the_next_commands(self):
         said = self.waybill(*SETUP).stdout
         self.assertTrue(said.endswith("  waybill init -c waybill.toml\n  waybill relay -c waybill.toml\n"), said)
         self.assertRegex(said, "method +poll the table: ")
@@ -99,7 +99,7 @@ class Files(Newcomer):
         self.assertEqual([(one.path, one.headers["Authorization"]) for one in receiver.requests],
                          [("/?code=1", "Bearer t0ken")])
 
-    def test_a_name_that_looks_like_a_variable_stays_without_secrets_too(self):
+    def test_a_store_name_that_looks_like_a_variable_is_not_expanded(self):
         self.assertNotIn("warning", self.send(self.set_up("sqlite:${HOME}.db")))
         self.assertIn("${HOME}.db", self.files())
 

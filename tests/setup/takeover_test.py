@@ -57,7 +57,7 @@ class Postgres(Shop):
         self.set_up(self.url, "stdout:?format=payload", "--force")
         self.assertEqual(self.settings(), settings)
 
-    def test_the_user_chooses_where_the_server_does_not_tell(self):
+    def test_setup_asks_for_the_slot_and_publication_when_they_are_ambiguous(self):
         slot = self.connect("orders", "one")
         self.assertIn(f"slot={slot}", self.refusal("setup", "--store", self.url, "--to", "stdout:"))
         self.connect("stock", "two")
@@ -98,7 +98,7 @@ class Postgres(Shop):
 class Mariadb(Shop):
     kind = "mariadb"
 
-    def test_the_user_says_that_there_is_a_connector(self):
+    def test_existing_skip_sets_up_the_takeover_from_a_connector(self):
         self.assertIn("existing=skip", self.set_up(self.url)["findings"]["sender"]["detail"])
         self.assert_overlaps(self.set_up(changed(self.url, existing="skip"), "stdout:?format=payload", "--force"))
 
@@ -112,7 +112,7 @@ class Kafka(Shop):
         return ({one["name"]: one for one in json.loads(done.stdout)["findings"]},
                 dict(parse_qsl(urlsplit(self.settings()["route"][0]["to"]).query)))
 
-    def test_the_last_records_show_the_connector_and_its_format(self):
+    def test_setup_detects_a_debezium_connector_and_its_format_from_the_last_records(self):
         script, folder = TOOLS / "broker-server", new_folder(self.stack) / "kafka"
         self.stack.callback(run, script, "kill", folder, status=None)
         kafka = run(script, "start", "kafka", folder).stdout.strip()

@@ -12,7 +12,7 @@ class WrongWords(Newcomer):
         self.waybill("init", *STORE)
         self.waybill("put", *STORE, stdin=EVENT)
 
-    def test_each_is_wrong_usage_and_is_told_the_right_words(self):
+    def test_a_wrong_command_or_flag_is_refused_with_the_right_one(self):
         self.with_event()
         for words, advice in [
             ("ls", "did you mean 'list'?"),
@@ -41,18 +41,18 @@ class WrongWords(Newcomer):
                 self.assertIn(advice, said)
                 self.assertNotIn("hunter2", said)
 
-    def test_version_is_a_word_too(self):
+    def test_version_works_as_a_command_as_well_as_a_flag(self):
         self.assertRegex(self.waybill("version").stdout, r"^waybill \d+\.\d+")
         self.assertEqual(self.waybill("version").stdout, self.waybill("--version").stdout)
 
-    def test_a_file_in_the_folder_is_pointed_to_and_not_read(self):
+    def test_a_configuration_file_in_the_current_folder_is_suggested_but_not_read(self):
         (self.folder / "waybill.toml").write_text('store = "sqlite:a.db"')
         self.assertIn("add -c waybill.toml", self.refusal("init"))
         self.assertEqual(self.files(), ["waybill.toml"])
         self.waybill("init", "-c", "waybill.toml")
         self.assertIn("a.db", self.files())
 
-    def test_a_key_in_the_wrong_section_is_told_its_place(self):
+    def test_a_key_in_the_wrong_section_is_refused_with_the_right_section(self):
         route = '[[route]]\nto = "stdout:"\n'
         for text, advice in [(route + 'order = "aggregate"', "order belongs in [relay]"),
                              (route + 'store = "sqlite:a.db"', "store belongs at the top of the file"),
@@ -64,7 +64,7 @@ class WrongWords(Newcomer):
                 (self.folder / "a.toml").write_text(text)
                 self.assertIn(advice, self.refusal("relay", "-c", "a.toml"))
 
-    def test_an_id_is_told_its_event_and_changes_nothing(self):
+    def test_giving_a_row_id_instead_of_an_event_number_suggests_the_number_and_changes_nothing(self):
         self.with_event()
         for verb in ("show", "cancel"):
             self.assertIn("1 is an id; give that event's number instead: E1", self.refusal(verb, *STORE, "1", status=1))

@@ -58,16 +58,16 @@ class History(unittest.TestCase):
 
 
 class Deliveries(History):
-    def test_a_sound_history_has_no_finding(self):
+    def test_the_audit_finds_nothing_in_a_correct_history(self):
         self.count()
         self.expect()
 
-    def test_an_event_that_one_destination_lacks_is_lost(self):
+    def test_the_audit_reports_an_event_that_one_destination_lacks_as_lost(self):
         del self.ledger.arrivals["E2", "all"]
         self.expect("lost")
         self.assertIn("* reached route", story(self.ledger, audit(self.ledger)[0].number)[-1])
 
-    def test_a_delivery_that_stands_still_has_a_reason(self):
+    def test_the_audit_requires_a_reason_for_a_stalled_delivery(self):
         late = self.write(3, 30)
         for name in ("route", "all"):
             self.arrive("E3", name, 100)
@@ -81,7 +81,7 @@ class Deliveries(History):
         expect_after([(40, ["queued"]), (50, ["blocked"]), (70, ["queued"])])
         expect_after([(40, ["queued"]), (70, ["queued", "partition"])], "explained")
 
-    def test_an_event_in_doubt_or_deleted_need_not_arrive_unless_it_was_put_back(self):
+    def test_an_uncertain_commit_or_a_deleted_row_need_not_arrive_unless_it_was_put_back(self):
         self.write(3, 12, "in doubt")
         event = self.write(4, 13)
         event.deleted = 14
@@ -89,12 +89,12 @@ class Deliveries(History):
         event.put_back = 15
         self.expect("lost")
 
-    def test_where_rows_are_copied_a_deleted_one_has_to_arrive(self):
+    def test_a_deleted_row_must_arrive_if_a_trigger_has_copied_it(self):
         self.ledger.keeps_copies = True
         self.write(3, 12).deleted = 12
         self.expect("lost")
 
-    def test_only_so_many_may_be_missing_as_were_dropped(self):
+    def test_no_more_events_may_be_missing_than_the_store_has_dropped(self):
         self.ledger.may_drop = True
         self.write(3, 12)
         self.count(dropped=1)
@@ -102,7 +102,7 @@ class Deliveries(History):
         del self.ledger.arrivals["E2", "route"]
         self.expect("lost")
 
-    def test_what_was_rolled_back_refused_or_cancelled_must_not_arrive(self):
+    def test_rolled_back_refused_or_cancelled_events_must_not_arrive(self):
         for outcome, cancelled in [("rolled back", []), ("refused", []), ("committed", [None]), ("committed", ["all"])]:
             self.second.outcome, self.second.cancelled = outcome, set(cancelled)
             self.expect("unwanted")
@@ -113,11 +113,11 @@ class Deliveries(History):
         self.ledger.destinations = [Destination("a", "all", "SHIPPED")]
         self.expect("unwanted")
 
-    def test_an_event_that_nobody_wrote_is_found(self):
+    def test_the_audit_reports_an_event_that_nobody_wrote(self):
         self.arrive("E9", "route", 22)
         self.expect("unwanted")
 
-    def test_a_changed_event_is_found(self):
+    def test_the_audit_reports_an_event_that_arrives_changed(self):
         self.ledger.arrivals["E1", "route"][0].intact = False
         self.expect("unwanted")
 
@@ -139,7 +139,7 @@ class Deliveries(History):
             arrive_as(content, **fields)
             self.expect("unwanted")
 
-    def test_order_is_checked_where_it_is_asked_for(self):
+    def test_the_audit_checks_order_only_if_order_is_configured(self):
         self.ledger.arrivals["E1", "all"][0].time = 22
         self.expect("order")
         self.ledger.ordered = False
@@ -153,7 +153,7 @@ class Deliveries(History):
         self.second.committing = 22
         self.expect("early")
 
-    def test_a_pause_holds_back_what_is_written_during_it(self):
+    def test_an_event_written_during_a_pause_must_not_arrive_during_it(self):
         self.ledger.pauses.append(Pause(ALL, 12, 30))
         self.expect()
         self.ledger.pauses.append(Pause(ALL, 10.5, 30))
@@ -171,23 +171,23 @@ class Repetitions(History):
         super().setUp()
         self.arrive("E1", "all", 25)
 
-    def test_a_repetition_needs_a_cause_at_its_time_and_place(self):
+    def test_a_duplicate_is_excused_only_by_a_failure_at_the_same_time_and_destination(self):
         self.ledger.causes += [Cause("earlier", 0, 19), Cause("later", 21, 30), Cause("other", 0, 30, 9, "route")]
         self.expect("repeated")
         self.ledger.causes.append(Cause("kill", 19, 22))
         self.expect()
 
-    def test_a_cause_repeats_an_event_once(self):
+    def test_one_failure_excuses_only_one_duplicate_of_an_event(self):
         self.ledger.causes.append(Cause("kill", 0, 30))
         self.arrive("E1", "all", 26)
         self.expect("repeated")
 
-    def test_a_cause_repeats_no_more_than_was_under_way(self):
+    def test_a_failure_excuses_no_more_duplicates_than_events_were_in_flight(self):
         self.ledger.causes.append(Cause("kill", 0, 30, limit=1))
         self.arrive("E2", "all", 26)
         self.expect("repeated")
 
-    def test_an_older_relay_excuses_only_a_repetition_on_a_write_once_route(self):
+    def test_a_relay_of_an_older_release_excuses_duplicates_only_on_a_write_once_route(self):
         self.ledger.causes = causes_of_mixed_versions({"write-once", "mariadb"})
         self.expect("repeated")
         self.ledger.arrivals["E1", "all"].pop()
@@ -199,7 +199,7 @@ class Repetitions(History):
             self.ledger.causes = causes_of_mixed_versions(case)
             self.expect("lost", "repeated")
 
-    def test_an_unknown_outcome_is_a_cause(self):
+    def test_an_unacknowledged_delivery_excuses_a_duplicate(self):
         self.ledger.arrivals["E1", "all"][0].acknowledged = False
         self.expect()
 
@@ -220,7 +220,7 @@ class Repetitions(History):
         self.arrive("E1", "all", 28)
         self.assertEqual(len(list(none_repeated(self.ledger))), 1)
 
-    def test_a_replay_is_a_cause_and_has_to_arrive(self):
+    def test_a_replayed_event_must_arrive_and_is_not_counted_as_a_duplicate(self):
         self.ledger.replays.append(Replay(ALL, 23, 24, 1, "E1"))
         self.expect()
         self.ledger.replays.append(Replay(ALL, 23, 24, 1, "E2"))
@@ -237,19 +237,19 @@ class Sources(History):
         self.ledger.rows["a"] = ["E1", "another", "E2"]
         self.expect()
 
-    def test_each_is_stored_once_and_in_order_however_often_it_was_offered(self):
+    def test_each_source_message_must_be_stored_once_and_in_order(self):
         self.first.offered_again = 1
         for rows in (["E2", "E1"], ["E1", "E1", "E2"], ["E2"]):
             self.ledger.rows["a"] = rows
             self.expect("source")
 
-    def test_each_has_to_be_acknowledged_unless_it_comes_from_a_log(self):
+    def test_each_source_message_must_be_acknowledged_unless_it_comes_from_a_log(self):
         self.second.committed = math.inf
         self.expect("source")
         self.ledger.has_broker = False
         self.expect()
 
-    def test_only_what_was_purged_and_offered_again_may_be_stored_and_sent_anew(self):
+    def test_a_source_message_may_be_stored_again_only_if_it_was_purged_and_redelivered(self):
         self.ledger.rows["a"] = ["E2", "E1"]
         self.arrive("E1", "route", 25)
         self.count(by_status={"succeeded": 3})
@@ -277,29 +277,29 @@ class Outages(History):
         self.ledger.announcements += [self.paused, self.resumed] * 2
         self.expect()
 
-    def test_the_pause_has_to_begin_hold_and_end(self):
+    def test_the_audit_requires_an_automatic_pause_to_begin_hold_and_end(self):
         for fields in [{"paused_at": None}, {"before_recovery": None}, {"before_recovery": "later"},
                        {"after_recovery": self.outage.paused_at}, {"is_passed_over": True}]:
             with self.subTest(fields):
                 self.ledger.outages = [replace(self.outage, **fields)]
                 self.expect("outage")
 
-    def test_a_pause_must_not_come_before_its_time(self):
+    def test_the_audit_reports_an_automatic_pause_that_comes_too_early(self):
         self.outage.pause_after = 2.5
         self.expect("outage")
 
-    def test_a_change_has_one_number(self):
+    def test_one_pause_must_not_be_announced_under_two_event_numbers(self):
         self.ledger.announcements.append(self.paused | {"id": "another"})
         self.expect("outage")
 
-    def test_an_announcement_has_to_describe_its_outage(self):
+    def test_a_pause_announcement_must_describe_its_outage(self):
         for fields in [{"name": "idle.*"}, {"error": ""}, {"resumed_by": "operator"}, {"more": 1},
                        {"resumed_at": self.paused["data"]["down_since"]}]:
             with self.subTest(fields):
                 self.ledger.announcements = [self.resumed | {"data": self.resumed["data"] | fields}]
                 self.expect("outage")
 
-    def test_announcements_come_once_and_in_order_though_nobody_saw_their_commit(self):
+    def test_pause_announcements_must_arrive_once_and_in_order(self):
         self.first.committed = self.second.committed = math.inf
         self.expect()
         self.ledger.arrivals["E1", "route"][0].time = 22
@@ -309,7 +309,7 @@ class Outages(History):
 
 
 class Views(History):
-    def test_each_figure_counts(self):
+    def test_the_audit_reports_any_wrong_figure_in_the_statistics(self):
         for difference in [{"by_status": {"succeeded": 3}}, {"by_status": {"succeeded": 1, "pending": 1}},
                            {"by_status": {"succeeded": 1, "cancelled": 1}},
                            {"by_status": {"succeeded": 1}, "dropped": 1},
@@ -333,14 +333,14 @@ class Views(History):
         self.ledger.probes.append(Probe("a", 15, 15.1, 1, True))
         self.assertEqual(len(list(check_tells(self.ledger))), 1)
 
-    def test_a_step_back_excuses_check_only_for_what_was_created_before(self):
+    def test_setting_the_clock_back_excuses_check_only_for_events_created_before(self):
         self.ledger.probes.append(Probe("a", 15, 16, 1, True))
         self.ledger.stepped_back = 12
         self.expect()
         self.ledger.stepped_back = 10.5
         self.expect("check")
 
-    def test_steady_growth_is_found_and_a_start_is_not(self):
+    def test_steady_growth_of_a_resource_is_reported_and_growth_at_startup_is_not(self):
         gauges = Gauges()
         for minute in range(40):
             gauges.add({"memory": (20 + minute) * MIB, "threads": min(minute, 9)})

@@ -26,7 +26,7 @@ TEST_CASE("each batch is acknowledged after its commit, and an empty one is not"
   CHECK(source.logged("kept as dead") == 0);
 }
 
-TEST_CASE("a source with a count ends with the batch that reaches it") {
+TEST_CASE("a source with a message count stops after the batch that reaches it") {
   const VirtualTime time;
   ScriptedSource source;
   source.options.count = 3;
@@ -128,7 +128,7 @@ TEST_CASE("the next run goes on at the checkpoint, which is written only when it
 /// Lets the broker be silent for as long as ends a drain.
 void be_silent() { std::this_thread::sleep_for(std::chrono::seconds{1}); }
 
-TEST_CASE("a second of silence ends a drain whose broker is ready, and nothing else") {
+TEST_CASE("a second without messages ends a drain only if the broker is ready") {
   const VirtualTime time;
   ScriptedSource silent;
   ScriptedSource troubled;

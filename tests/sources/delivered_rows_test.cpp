@@ -78,7 +78,7 @@ class FollowedRows {
 
 }  // namespace
 
-TEST_CASE("delete_after: a row is due only when its event is delivered, owed to nobody, and old enough") {
+TEST_CASE("delete_after: a row is deleted only once its event is delivered everywhere and is old enough") {
   const Duration age = std::chrono::seconds{GENERATE(0, 60)};
   for (const Status status : kAllStatuses)
     for (const bool is_owed : {false, true})
@@ -92,7 +92,9 @@ TEST_CASE("delete_after: a row is due only when its event is delivered, owed to 
       }
 }
 
-TEST_CASE_METHOD(FollowedRows, "delete_after: waiting events hold up no other row, and lose theirs when delivered") {
+TEST_CASE_METHOD(
+    FollowedRows,
+    "delete_after: undelivered events block the deletion of no other row, and their rows go after delivery") {
   const bool restarts = GENERATE(false, true);
   std::optional<input::DeliveredRows> rows(std::in_place, *store, "log", Seconds{0});
   NewEvent delayed = make_event("delayed");
@@ -119,7 +121,7 @@ TEST_CASE_METHOD(FollowedRows, "delete_after: waiting events hold up no other ro
   CHECK(asked == 0);
 }
 
-TEST_CASE_METHOD(FollowedRows, "delete_after: a row stays for its age, and is deleted once") {
+TEST_CASE_METHOD(FollowedRows, "delete_after: a row is kept for the configured time, and deleted only once") {
   input::DeliveredRows rows(*store, "log", Seconds{100});
   insert({make_event("first")});
   route();
@@ -132,7 +134,7 @@ TEST_CASE_METHOD(FollowedRows, "delete_after: a row stays for its age, and is de
   CHECK(asked == 2);
 }
 
-TEST_CASE_METHOD(FollowedRows, "delete_after: a row stays in each state of a subscription's delivery but the last") {
+TEST_CASE_METHOD(FollowedRows, "delete_after: a row is kept until every subscription has finished with its event") {
   const bool is_straight = GENERATE(false, true);
   input::DeliveredRows by_store(*store, "log", Seconds{0});
   input::PurgedRows straight(*store, 1000);
@@ -217,7 +219,8 @@ TEST_CASE_METHOD(FollowedRows, "delete_after straight through: only the rows of 
   CHECK(clean(rows) == Numbers{"bad", long_number, "refused", "repeated"});
 }
 
-TEST_CASE_METHOD(FollowedRows, "delete_after straight through: a row that fails is remembered, within a bound") {
+TEST_CASE_METHOD(FollowedRows,
+                 "delete_after straight through: a row whose deletion fails is tried again, with bounded memory") {
   input::PurgedRows rows(*store, 1000);
   failure = GENERATE(ErrorCode::busy, ErrorCode::denied);
   locked = "locked";

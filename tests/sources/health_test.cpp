@@ -86,7 +86,7 @@ class LagTrial {
   HealthClock::time_point opened_, last_batch_, before_look_, after_look_;
 };
 
-TEST_CASE("a source is behind until its batches or its broker's count show that it keeps up") {
+TEST_CASE("a source is reported as lagging until its batches or the broker's count show that it keeps up") {
   const VirtualTime time;
   std::list<LagTrial> trials;
   for (LagCase& one : lag_cases()) trials.emplace_back(std::move(one));
@@ -94,7 +94,7 @@ TEST_CASE("a source is behind until its batches or its broker's count show that 
   for (LagTrial& trial : trials) trial.check();
 }
 
-TEST_CASE("a source is never shown as behind by less than two seconds") {
+TEST_CASE("a source's lag of under two seconds is not reported") {
   const VirtualTime time;
   ScriptedSource source;
   source.open();
@@ -107,7 +107,7 @@ TEST_CASE("a source is never shown as behind by less than two seconds") {
   CHECK(source.status().behind_for >= std::chrono::seconds{2});
 }
 
-TEST_CASE("a source that hangs says what it waits for, and one that has ended neither hangs nor is behind") {
+TEST_CASE("a hanging source reports what it waits for, and a stopped one reports neither a hang nor lag") {
   const VirtualTime time;
   const std::string impatient = "timeout=10ms&connect_timeout=10ms";
   ScriptedSource ended(impatient);

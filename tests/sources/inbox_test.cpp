@@ -40,7 +40,7 @@ TEST_CASE("an inbox tells the events of two senders apart") {
   CHECK(batches == std::vector<Texts>{Texts(2, "E1")});
 }
 
-TEST_CASE("events whose receiver has failed are passed on again") {
+TEST_CASE("an inbox passes an event on again if its handler has failed") {
   const VirtualTime time;
   std::vector<Texts> batches;
   ScriptedSource source;

@@ -8,14 +8,15 @@
 namespace waybill::test {
 namespace {
 
-TEST_CASE_METHOD(ScriptedLog, "a log learns which store it feeds only if that store keeps the position") {
+TEST_CASE_METHOD(ScriptedLog, "a log source records the id of its store only if that store is durable") {
   const bool is_durable = GENERATE(false, true);
   if (is_durable) use_file();
   run();
   CHECK(feed.store == (is_durable ? store_origin(*store) : ""));
 }
 
-TEST_CASE_METHOD(ScriptedLog, "a source stands by for another reader, unless that feeds another store") {
+TEST_CASE_METHOD(ScriptedLog,
+                 "a source becomes a standby for another reader of the log, unless that reader feeds another store") {
   use_file();
   start();
   LogFeed rival{.reader = "rival", .store = "elsewhere"};
@@ -40,7 +41,8 @@ TEST_CASE_METHOD(ScriptedLog, "a source tells a login that is refused from a ser
   CHECK(source->status().is_denied == (code == ErrorCode::denied));
 }
 
-TEST_CASE_METHOD(ScriptedLog, "a server that gets no commits is a source's trouble, and only a warning for a drain") {
+TEST_CASE_METHOD(ScriptedLog,
+                 "following the log of a server that takes no commits is an error, but only a warning for a drain") {
   context.drain = GENERATE(false, true);
   server_trouble = "the server is a replica";
   start(2s);
@@ -65,7 +67,7 @@ TEST_CASE_METHOD(ScriptedLog, "a source that is up to date keeps its connection,
   }
 }
 
-TEST_CASE_METHOD(ScriptedLog, "a source that ends tells the log how far its store has delivered") {
+TEST_CASE_METHOD(ScriptedLog, "a stopping source confirms to the log how far its store has delivered") {
   use_file();
   commit("E1");
   start(2s);
@@ -74,7 +76,8 @@ TEST_CASE_METHOD(ScriptedLog, "a source that ends tells the log how far its stor
   CHECK(known_as_delivered == 1);
 }
 
-TEST_CASE_METHOD(ScriptedLog, "a source that waits long for its durable store leaves the log to other relays") {
+TEST_CASE_METHOD(ScriptedLog,
+                 "a source that is blocked by its store for long disconnects, so other relays can read the log") {
   use_file();
   commit("E1");
   before["append"] = [] { throw StorageError(ErrorCode::busy, "the store is locked"); };
@@ -103,12 +106,13 @@ TEST_CASE_METHOD(ScriptedLog, "a source whose store is locked while it connects 
   CHECK(calls["connect"] == 1);
 }
 
-TEST_CASE_METHOD(ScriptedLog, "seeking needs a place in the log") {
+TEST_CASE_METHOD(ScriptedLog, "seeking without a position is refused") {
   CHECK_THROWS_AS(seek_log(*change_log, context, ""), ConfigError);
   CHECK(calls["connect"] == 0);
 }
 
-TEST_CASE_METHOD(ScriptedLog, "a delayed event follows its row, and stays as it is where the table can't tell") {
+TEST_CASE_METHOD(ScriptedLog,
+                 "a scheduled event is moved or cancelled with its row, and kept if the row's state is unknown") {
   use_file();
   for (const char* number : {"cancelled", "unknown", "moved", "unchanged"}) commit_delayed(number, 1h);
   const Timestamp due = store->now() + 1h;
@@ -122,7 +126,8 @@ TEST_CASE_METHOD(ScriptedLog, "a delayed event follows its row, and stays as it 
   CHECK(store->find("unknown").value().next_retry_time == states["unchanged"].due);
 }
 
-TEST_CASE_METHOD(ScriptedLog, "the table is asked about delayed rows a few times a second, and only while some wait") {
+TEST_CASE_METHOD(ScriptedLog,
+                 "the rows of scheduled events are checked a few times a second, and only while there are any") {
   use_file();
   commit_delayed("E1", 1h);
   start(10s);
@@ -135,7 +140,7 @@ TEST_CASE_METHOD(ScriptedLog, "the table is asked about delayed rows a few times
   CHECK(calls["look_up"] == 0);
 }
 
-TEST_CASE_METHOD(ScriptedLog, "a store notes once that it has delayed events, and only if it has") {
+TEST_CASE_METHOD(ScriptedLog, "a log source records once that it has scheduled events, and only if it has some") {
   use_file();
   const std::string noting = "set_note " + notes::named(notes::kSourcePlace, log_delays_name(kName));
   commit("E1");
@@ -148,13 +153,13 @@ TEST_CASE_METHOD(ScriptedLog, "a store notes once that it has delayed events, an
   CHECK(calls[noting] == 1);
 }
 
-TEST_CASE_METHOD(ScriptedLog, "a source that has had no delayed event reads no events to hold them back") {
+TEST_CASE_METHOD(ScriptedLog, "a log source that never had a scheduled event queries no events when it opens") {
   use_file();
   open();
   CHECK(calls["query"] == 0);
 }
 
-TEST_CASE_METHOD(ScriptedLog, "a delayed event waits while its row can't be looked at, which takes few searches") {
+TEST_CASE_METHOD(ScriptedLog, "a scheduled event waits, with few queries, while its row can't be checked") {
   use_file();
   commit_delayed("E1", 20s);
   start();

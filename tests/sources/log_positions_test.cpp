@@ -45,7 +45,7 @@ struct BatchModel {
   }
 };
 
-TEST_CASE("by a durable store, the saved position follows the stored events soon, and never passes them") {
+TEST_CASE("with a durable store, the saved log position follows the stored events and never passes them") {
   check_property("as the model", [] {
     input::DurablePositions positions;
     BatchModel model{positions};
@@ -56,7 +56,7 @@ TEST_CASE("by a durable store, the saved position follows the stored events soon
   });
 }
 
-TEST_CASE("straight through, the saved position never passes an undelivered event or a row that awaits deletion") {
+TEST_CASE("with a memory store, the saved log position never passes an undelivered event or undeleted row") {
   check_property("as the model", [] {
     const bool deletes_rows = *rc::gen::arbitrary<bool>();
     input::StraightPositions positions(deletes_rows);
@@ -76,7 +76,7 @@ TEST_CASE("straight through, the saved position never passes an undelivered even
   });
 }
 
-TEST_CASE("a position is saved once a second after rows, and every ten seconds without") {
+TEST_CASE("a log position is saved once a second while rows arrive, and every ten seconds otherwise") {
   const bool has_rows = GENERATE(false, true);
   input::DurablePositions positions;
   int saves = 0;
@@ -90,7 +90,7 @@ TEST_CASE("a position is saved once a second after rows, and every ten seconds w
   CHECK(saves == (has_rows ? 60 : 6));
 }
 
-TEST_CASE("a reader that connects again goes on from the store's note only if another has changed it") {
+TEST_CASE("a reconnecting reader resumes from the stored position only if another reader has changed it") {
   input::DurablePositions positions;
   positions.note_was_written("1");
   positions.note_returned("2", 1, false);

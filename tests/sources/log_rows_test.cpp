@@ -44,7 +44,8 @@ class ScriptedRows : public ScriptedLog {
   Numbers passed;
 };
 
-TEST_CASE_METHOD(ScriptedRows, "a row that gave no event is dead in its aggregate, or in its own if it names none") {
+TEST_CASE_METHOD(ScriptedRows,
+                 "an unreadable log row is stored as a dead event in its aggregate, or in its own if it has none") {
   commit("broken", "4711").flaw = "a column is missing";
   commit("nameless").event.aggregate_id.clear();
   commit("E1");
@@ -84,7 +85,8 @@ TEST_CASE_METHOD(ScriptedRows, "a large row that can't be dead as its own event 
   CHECK(source->status().dead == 1);
 }
 
-TEST_CASE_METHOD(ScriptedLog, "straight through, a row that is too large is counted and stays in the log") {
+TEST_CASE_METHOD(ScriptedLog,
+                 "with a memory store, an oversized row is counted as dead and the log position does not pass it") {
   commit("large").event.event_payload = '"' + std::string(store->store_traits().limits.max_payload_bytes, 'x') + '"';
   run();
   CHECK(source->status().dead == 1);
@@ -99,7 +101,7 @@ TEST_CASE_METHOD(ScriptedRows, "reading rows again leaves the events alone that 
   CHECK(result.read + result.still_dead == 0);
 }
 
-TEST_CASE_METHOD(ScriptedRows, "a delayed row that was gone when it was read is stored as cancelled") {
+TEST_CASE_METHOD(ScriptedRows, "a scheduled row that was deleted before it was read is stored as cancelled") {
   commit("gone").flaw = LogRow::kGone;
   commit("E1");
   SECTION("in a store") {
@@ -119,7 +121,7 @@ TEST_CASE_METHOD(ScriptedRows, "a delayed row that was gone when it was read is 
   }
 }
 
-TEST_CASE_METHOD(ScriptedRows, "rows with one key are different events, unless one row is read twice") {
+TEST_CASE_METHOD(ScriptedRows, "log rows with the same key are separate events, unless the same row is read twice") {
   commit_keyed("7", "orders.1");
   Numbers expected{"7", "7~"};
   SECTION("another table") { commit_keyed("7", "refunds.1"); }
@@ -145,7 +147,7 @@ TEST_CASE_METHOD(ScriptedRows, "rows with one key are different events, unless o
   CHECK(stored(Status::failed).empty());
 }
 
-TEST_CASE_METHOD(ScriptedRows, "a row's suffix is the same after its table was filled anew") {
+TEST_CASE_METHOD(ScriptedRows, "a log row keeps its event number's suffix after its table is rebuilt") {
   commit_keyed("7", "orders.1");
   commit_keyed("7", "refunds.1");
   run();
@@ -154,7 +156,8 @@ TEST_CASE_METHOD(ScriptedRows, "a row's suffix is the same after its table was f
   CHECK(pending_keys() == Numbers{"7", "7~"});
 }
 
-TEST_CASE_METHOD(ScriptedRows, "a row that was stored before tables were told apart is recognized by its content") {
+TEST_CASE_METHOD(ScriptedRows,
+                 "a log row that was stored without its table's name is recognized as a duplicate by its content") {
   commit_keyed("7", "");
   run();
   commit_keyed("7", "orders.1");
@@ -162,7 +165,7 @@ TEST_CASE_METHOD(ScriptedRows, "a row that was stored before tables were told ap
   CHECK(pending() == Numbers{"7"});
 }
 
-TEST_CASE_METHOD(ScriptedRows, "a row with a number of its own gets no suffix, also among rows that have only keys") {
+TEST_CASE_METHOD(ScriptedRows, "a log row with its own event number never gets a suffix") {
   commit_keyed("7", "orders.1");
   commit_keyed("E1", "", "1");
   commit_keyed("E1", "", "2");
@@ -190,7 +193,7 @@ TEST_CASE_METHOD(ScriptedRows, "a dead row that is read again is recognized by i
   if (home == "orders.1") CHECK_FALSE(store->find("7").value().event_headers);
 }
 
-TEST_CASE_METHOD(ScriptedRows, "a row whose number another process takes at the last moment gets a suffix") {
+TEST_CASE_METHOD(ScriptedRows, "a log row gets a suffix if another process takes its event number at the same moment") {
   commit_keyed("7", "orders.1");
   before["append"] = [this] {
     before.clear();
@@ -200,7 +203,7 @@ TEST_CASE_METHOD(ScriptedRows, "a row whose number another process takes at the 
   CHECK(pending_keys() == Numbers{"7", "7~"});
 }
 
-TEST_CASE_METHOD(ScriptedRows, "a batch of rows with keys takes one append, and no search for each row") {
+TEST_CASE_METHOD(ScriptedRows, "a batch of log rows takes one append, and no lookup for each row") {
   for (int round = 0; round < 2; ++round) {
     for (int key = 0; key < 50; ++key) commit_keyed(std::to_string(key), "orders.1");
     calls.clear();

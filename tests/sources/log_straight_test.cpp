@@ -18,7 +18,7 @@ class ScriptedBacklog : public ScriptedLog {
   }
 };
 
-TEST_CASE_METHOD(ScriptedLog, "straight through, the position stays before a row that gave no event") {
+TEST_CASE_METHOD(ScriptedLog, "with a memory store, the log position does not pass an unreadable row") {
   commit("before");
   start();
   deliver();
@@ -35,7 +35,7 @@ TEST_CASE_METHOD(ScriptedLog, "straight through, the position stays before a row
   CHECK(confirmed == 1);
 }
 
-TEST_CASE_METHOD(ScriptedLog, "a reader that is cut off from its log may deliver for three more seconds at most") {
+TEST_CASE_METHOD(ScriptedLog, "a reader that loses its connection to the log stops delivering within three seconds") {
   commit("E1");
   start(5s);
   CHECK(source->allows_delivery());
@@ -73,7 +73,7 @@ TEST_CASE_METHOD(ScriptedLog, "a relay delivers nothing after its lease on the l
   aside([&] { relay.reset(); });
 }
 
-TEST_CASE_METHOD(ScriptedLog, "only a lasting run straight through makes deliveries wait for its reader") {
+TEST_CASE_METHOD(ScriptedLog, "deliveries wait for the log reader only in a long-running relay with a memory store") {
   bool waits = false;
   SECTION("straight through") { waits = true; }
   SECTION("by a durable store") { use_file(); }
@@ -106,7 +106,8 @@ TEST_CASE_METHOD(ScriptedLog, "a standby waits for the lease of the reader befor
   CHECK(pending() == Numbers{"E1"});
 }
 
-TEST_CASE_METHOD(ScriptedLog, "a row that is stored while another relay takes over holds no later position") {
+TEST_CASE_METHOD(ScriptedLog,
+                 "an unreadable row that is stored during a takeover does not block the log position later") {
   commit("E1");
   commit("broken").flaw = "a column is missing";
   before["append"] = [] { throw StorageError(ErrorCode::busy, "the store is locked"); };
@@ -126,7 +127,7 @@ TEST_CASE_METHOD(ScriptedLog, "a row that is stored while another relay takes ov
   CHECK(trouble().empty());
 }
 
-TEST_CASE_METHOD(ScriptedLog, "a reader that waits for its store keeps its lease, and says once that it can't") {
+TEST_CASE_METHOD(ScriptedLog, "a reader that is blocked by its store keeps its lease, and logs a failed renewal once") {
   commit("E1");
   before["append"] = [] { throw StorageError(ErrorCode::busy, "the store is locked"); };
   start(30s);
@@ -145,7 +146,7 @@ TEST_CASE_METHOD(ScriptedBacklog, "a backlog is read without pauses, and its lea
   CHECK(calls["renew"] >= 9);
 }
 
-TEST_CASE_METHOD(ScriptedBacklog, "a full buffer reads no further, and is named when nothing leaves it") {
+TEST_CASE_METHOD(ScriptedBacklog, "a full buffer stops reading the log, and is reported if no event leaves it") {
   start(5s);
   const Numbers held = pending();
   CHECK(held.size() == 4);
@@ -161,7 +162,7 @@ TEST_CASE_METHOD(ScriptedBacklog, "a full buffer reads no further, and is named 
   CHECK(confirmed == 4);
 }
 
-TEST_CASE_METHOD(ScriptedBacklog, "an event that waits holds the position, but not the events behind it") {
+TEST_CASE_METHOD(ScriptedBacklog, "a scheduled event blocks the log position, but not the delivery of later events") {
   rows[0].event.next_retry_time = store->now() + 1h;
   start();
   for (int round = 0; round < 20; ++round) {
@@ -176,7 +177,8 @@ TEST_CASE_METHOD(ScriptedBacklog, "an event that waits holds the position, but n
   CHECK(trouble().starts_with("event E1 has waited for over a minute"));
 }
 
-TEST_CASE_METHOD(ScriptedLog, "a dead event that holds the position is named at once, but fails no drain") {
+TEST_CASE_METHOD(ScriptedLog,
+                 "a dead event that blocks the log position is reported at once, but does not fail a drain") {
   context.drain = GENERATE(false, true);
   settings.in_flight = 1;
   for (const char* number : {"E1", "E2", "E3"}) commit(number);
@@ -187,14 +189,15 @@ TEST_CASE_METHOD(ScriptedLog, "a dead event that holds the position is named at 
   CHECK(confirmed == 0);
 }
 
-TEST_CASE_METHOD(ScriptedLog, "a dead event that is not from the log is no trouble of the source") {
+TEST_CASE_METHOD(ScriptedLog,
+                 "a dead event that did not come from the log is not reported as a problem of the source") {
   (void)store->append(make_events("own", 1));
   deliver(Command::reject);
   start(3s);
   CHECK(trouble().empty());
 }
 
-TEST_CASE_METHOD(ScriptedLog, "a source has no trouble once the event that it has named is gone") {
+TEST_CASE_METHOD(ScriptedLog, "a source's warning about a stuck event is cleared once that event is delivered") {
   commit("E1");
   start(70s);
   REQUIRE_FALSE(trouble().empty());
@@ -205,7 +208,7 @@ TEST_CASE_METHOD(ScriptedLog, "a source has no trouble once the event that it ha
   CHECK(logged("E1") == 1);
 }
 
-TEST_CASE_METHOD(ScriptedLog, "straight through, a row that gave no event holds back its own aggregate alone") {
+TEST_CASE_METHOD(ScriptedLog, "with a memory store, an unreadable log row blocks only its own aggregate") {
   commit("broken", "4711").flaw = "a column is missing";
   commit("nameless").event.aggregate_id.clear();
   Numbers held;
@@ -218,7 +221,7 @@ TEST_CASE_METHOD(ScriptedLog, "straight through, a row that gave no event holds 
   CHECK(source->status().dead == 2);
 }
 
-TEST_CASE_METHOD(ScriptedLog, "delete_after straight through: a row that can't be found again is not deleted") {
+TEST_CASE_METHOD(ScriptedLog, "delete_after straight through: a row without a key is not deleted") {
   settings.delete_after = 0s;
   commit("keyless");
   commit("E1").reference = "scripted:log due E1";
@@ -229,7 +232,7 @@ TEST_CASE_METHOD(ScriptedLog, "delete_after straight through: a row that can't b
   CHECK(confirmed == 2);
 }
 
-TEST_CASE_METHOD(ScriptedLog, "delete_after straight through: an idle source reads its store no more than without") {
+TEST_CASE_METHOD(ScriptedLog, "delete_after straight through: an idle source makes no extra queries to its store") {
   const auto idle_queries = [this] {
     start(1500ms);
     calls.clear();

@@ -142,7 +142,7 @@ class WithFullBuffer {
 }  // namespace
 
 TEST_CASE_METHOD(WithFullBuffer,
-                 "a reader that was replaced drops its events, and later goes on where the other ended") {
+                 "a log reader that was replaced drops its buffered events, and later resumes where the other ended") {
   RelayService relay = new_relay();
   relay.start();
   REQUIRE(eventually([&] { return held() > 20; }));
@@ -155,7 +155,8 @@ TEST_CASE_METHOD(WithFullBuffer,
   expect_the_rest_from(10);
 }
 
-TEST_CASE_METHOD(WithFullBuffer, "events that a reload leaves in memory do not follow those of another relay") {
+TEST_CASE_METHOD(WithFullBuffer,
+                 "events left in memory by a reload are not sent again after another relay has delivered them") {
   {
     RelayService relay = new_relay();
     relay.start();
@@ -183,7 +184,7 @@ TEST_CASE_METHOD(WithFullBuffer, "a log that can't be reached holds back its own
   expect_the_rest_from(0);
 }
 
-TEST_CASE("the position behind a backlog is saved at once, so that relays which die young still get on") {
+TEST_CASE("the log position is saved as soon as a backlog is delivered, so short-lived relays make progress") {
   const VirtualTime time;
   const auto log = std::make_shared<ListLog>();
   for (int count = 0; count < 60; ++count) log->add("1");
@@ -201,7 +202,7 @@ TEST_CASE("the position behind a backlog is saved at once, so that relays which 
   CHECK(reads_before_save <= 1);
 }
 
-TEST_CASE("a source drops only its own events, also those that a subscription is owed") {
+TEST_CASE("a log source discards only its own buffered events, even if a subscription still needs them") {
   const std::unique_ptr<IEventRepository> store = init_store("memory:").connect();
   REQUIRE(Subscriptions(*store).add({.name = "one", .to = "stdout:"}));
   input::BufferedEvents buffered(*store, "log");
@@ -219,7 +220,7 @@ TEST_CASE("a source drops only its own events, also those that a subscription is
   CHECK(store->find("other").value_or(Event{}).id == stored[1].id);
 }
 
-TEST_CASE_METHOD(WithFullBuffer, "a row that gave no event blocks nothing once another relay has passed it") {
+TEST_CASE_METHOD(WithFullBuffer, "an unreadable log row blocks nothing once another relay has passed it") {
   log->rows.front().fields.emplace_back(LogRow::kFlaw, "a column is missing");
   takes = true;
   RelayService relay = new_relay();
@@ -232,7 +233,7 @@ TEST_CASE_METHOD(WithFullBuffer, "a row that gave no event blocks nothing once a
   expect_the_rest_from(1);
 }
 
-TEST_CASE("the wrapper of an unreadable message goes only to a subscription that names its type") {
+TEST_CASE("a waybill.unreadable event goes only to a subscription that names that type exactly") {
   NewEvent wrapper = numbered_event("unreadable");
   wrapper.event_type = "waybill.unreadable";
   CHECK_FALSE(SubscriptionFilter{}.wants(wrapper));
@@ -294,7 +295,7 @@ TEST_CASE("a drain delivers a log that is larger than its buffer, and leaves not
   CHECK(store.connect()->query({}, {}).empty());
 }
 
-TEST_CASE("a store behind a decorator keeps its events, whether or not it says that it lasts") {
+TEST_CASE("a durable store behind a decorator keeps its delivered events, even if it hides that it is durable") {
   const VirtualTime time;
   struct Silent final : ForwardingRepository {
     using ForwardingRepository::ForwardingRepository;
@@ -314,7 +315,7 @@ TEST_CASE("a store behind a decorator keeps its events, whether or not it says t
   CHECK(plain.connect()->query({}, {}).size() == 60);
 }
 
-TEST_CASE("a text that is too long for its column is delivered whole, and no header poses as one") {
+TEST_CASE("a value that is too long for its column is delivered whole, and a header can't fake such a value") {
   const VirtualTime time;
   const auto log = std::make_shared<ListLog>();
   const std::string whole(200, 'k');

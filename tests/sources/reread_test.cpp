@@ -52,7 +52,7 @@ TEST_CASE("a dead message is kept readable where it fits, and gives the same eve
   CHECK(source.status().repeated == 1);
 }
 
-TEST_CASE("a store whose payloads are too small for any part still notes the message") {
+TEST_CASE("an unreadable message is recorded as dead even if max_payload is too small for any part of it") {
   const VirtualTime time;
   ScriptedSource source("", "max_payload=100");
   source.take({message_with("plain text")});
@@ -62,7 +62,7 @@ TEST_CASE("a store whose payloads are too small for any part still notes the mes
   CHECK(source.logged("stays dead: it is not kept whole") == 1);
 }
 
-TEST_CASE("a message that is not kept whole gives no event") {
+TEST_CASE("a dead message that was stored incompletely stays dead when it is reread") {
   const VirtualTime time;
   const std::string text = R"(,"text_base64":")" + base64_encode(R"({"bytes":2,"body":"on"})") + "\"}";
   ScriptedSource source("accept=any");
@@ -93,7 +93,7 @@ TEST_CASE("the dead messages of another source are left alone") {
   CHECK(source.dead().size() == 1);
 }
 
-TEST_CASE("only the messages that give events are cancelled, and ten of the others are named") {
+TEST_CASE("a reread cancels only the dead messages that now give events, and logs ten of the others") {
   const VirtualTime time;
   ScriptedSource source;
   Messages messages(105, message_with("plain text"));
@@ -128,7 +128,7 @@ TEST_CASE("reading again waits for a lock") {
   CHECK(source.dead().empty());
 }
 
-TEST_CASE("reading again ends early and leaves the message dead") {
+TEST_CASE("a reread that is stopped or loses its store leaves the message dead") {
   const VirtualTime time;
   ScriptedSource source;
   keep_and_mend(source);

@@ -154,7 +154,7 @@ TEST_CASE("an unreadable message is not acknowledged while the store has no room
   CHECK(source.broker.calls == Texts{"ack first 2"});
 }
 
-TEST_CASE("the next run asks for room for the event that found none, until it is stored") {
+TEST_CASE("after a full store, the next run reserves room for the event that did not fit until it is stored") {
   const VirtualTime time;
   ScriptedSource source;
   source.context.drain = true;
@@ -168,7 +168,7 @@ TEST_CASE("the next run asks for room for the event that found none, until it is
   CHECK(source.watch.room_asked_for.back() == 0);
 }
 
-TEST_CASE("the next run asks for no special room after an error that was not one event's size") {
+TEST_CASE("the next run reserves no extra room after an error that was not caused by an event's size") {
   const VirtualTime time;
   ScriptedSource source;
   source.context.drain = true;
@@ -181,7 +181,7 @@ TEST_CASE("the next run asks for no special room after an error that was not one
   CHECK(source.watch.room_asked_for.back() == 0);
 }
 
-TEST_CASE("the broker learns how much room the store has, also while nothing comes") {
+TEST_CASE("a source tells its consumer how much room the store has, also while no message arrives") {
   const VirtualTime time;
   ScriptedSource source("", "max_events=3");
   std::vector<std::size_t> rooms;
@@ -205,7 +205,7 @@ TEST_CASE("a full store is named as the cause only when the broker holds message
   CHECK(source.status().trouble.ends_with("messages wait"));
 }
 
-TEST_CASE("an account that may not use the notes consumes all the same, with one warning") {
+TEST_CASE("a source whose account may not use the metadata table still consumes, with one warning") {
   const VirtualTime time;
   ScriptedSource source;
   source.fail("note", ErrorCode::denied, SIZE_MAX);
@@ -214,14 +214,14 @@ TEST_CASE("an account that may not use the notes consumes all the same, with one
   CHECK(source.logged("the source's place and losses are not recorded: note has failed") == 1);
 }
 
-TEST_CASE("notes that are damaged end the source") {
+TEST_CASE("a corrupt metadata table stops the source with an error") {
   const VirtualTime time;
   ScriptedSource source;
   source.fail("note", ErrorCode::corrupt);
   CHECK(source.run_to_error() == ErrorCode::corrupt);
 }
 
-TEST_CASE("what a service wraps around the store sees the appends, and none for a batch without events") {
+TEST_CASE("a store decorator sees a source's appends, and no append for a batch without events") {
   const VirtualTime time;
   class Counting final : public ForwardingRepository {
    public:

@@ -66,7 +66,7 @@ class Store(unittest.TestCase):
 
 
 class OnEachDatabase(RefusedRows):
-    def test_a_sound_store_is_quiet_and_a_dry_run_makes_nothing(self):
+    def test_a_healthy_store_gets_no_warning_and_a_dry_run_of_init_creates_nothing(self):
         before = self.everything()
         self.assertIn("would create table biz_outbox_event\n", self.waybill("init", "--dry-run").stdout)
         self.assertEqual(self.everything(), before)
@@ -75,7 +75,7 @@ class OnEachDatabase(RefusedRows):
         self.assertEqual(self.mend(), "")
         self.assertIn("WAYBILL OK", self.waybill("check").stdout)
 
-    def test_a_dry_run_for_a_table_of_the_users_changes_nothing_either(self):
+    def test_a_dry_run_of_init_for_an_existing_table_changes_nothing(self):
         self.sql("CREATE TABLE outboxevent (id VARCHAR(36) PRIMARY KEY, aggregatetype VARCHAR(255), "
                  "aggregateid VARCHAR(255), type VARCHAR(255), payload TEXT)")
         self.table = "?table=debezium"
@@ -86,7 +86,7 @@ class OnEachDatabase(RefusedRows):
         self.waybill("init")
         self.assertNotIn("table", self.waybill("init", "--dry-run").stdout)
 
-    def test_rows_without_a_status_are_told_of_everywhere_and_init_brings_them_back(self):
+    def test_rows_with_a_null_status_are_reported_and_init_makes_them_pending(self):
         self.waybill("init")
         self.alter_as_an_orm(OUTBOX)
         self.put("own")
@@ -105,7 +105,7 @@ class OnEachDatabase(RefusedRows):
         self.archive()
         self.assertEqual(self.sql(f"SELECT topic FROM {ARCHIVE} WHERE event_no = 'plain'"), [("t" * 200,)])
 
-    def test_the_job_queue_is_mended_too(self):
+    def test_init_also_repairs_a_job_queue_that_an_orm_has_altered(self):
         self.waybill("init")
         self.alter_as_an_orm(JOBS)
         self.insert("J1", JOBS)
@@ -162,7 +162,7 @@ class OnEachDatabase(RefusedRows):
         self.alter_as_an_orm(JOBS)
         self.assertIn("biz_message_event was altered", self.waybill("check", status=2).stdout)
 
-    def test_the_archive_keeps_each_row_whose_id_or_number_it_has_already(self):
+    def test_the_archive_keeps_rows_whose_id_or_event_number_it_already_has(self):
         self.waybill("init")
         for table, status in ((OUTBOX, "publish_status"), (JOBS, "event_status")):
             self.table = "" if table == OUTBOX else "?table=" + JOBS
@@ -174,7 +174,7 @@ class OnEachDatabase(RefusedRows):
             self.assertEqual(self.sql(f"SELECT event_no, remark FROM {table}_archive ORDER BY remark"),
                              [("A", "2 1"), ("B", "2 2"), ("C", "4 1"), ("B#2", "4 2"), ("A#3", "4 3"), ("D", "4 4")])
 
-    def test_ids_that_begin_again_are_raised_above_the_archive(self):
+    def test_init_raises_the_next_id_above_the_archive_after_a_truncate(self):
         self.waybill("init")
         self.insert("old", id=70, publish_status=2)
         self.archive()
@@ -184,7 +184,7 @@ class OnEachDatabase(RefusedRows):
         self.put("new")
         self.assertEqual(self.sql(f"SELECT id FROM {OUTBOX}"), [(71,)])
 
-    def test_an_id_bound_as_a_float_is_told_of_but_not_a_version(self):
+    def test_an_aggregate_id_bound_as_a_float_gets_a_warning_but_a_version_number_does_not(self):
         self.waybill("init")
         for version in ("2.0", "2.1", "3.0"):
             self.insert(version, aggregate_type="RELEASE", aggregate_id=version)
@@ -192,7 +192,7 @@ class OnEachDatabase(RefusedRows):
         self.insert("placed", aggregate_id="17.0")
         self.assertRegex(self.findings()["aggregate-ids"], "ORDER 17.0 .*better-sqlite3")
 
-    def test_own_ids_against_the_order_of_writing_are_told_of(self):
+    def test_explicit_ids_that_contradict_the_order_of_writing_get_a_warning(self):
         self.waybill("init")
         self.insert("first", id=9 << 50, create_time=self.time(0.1), publish_status=2)
         self.insert("backdated", create_time=self.time(0.05), publish_status=2)
@@ -294,7 +294,7 @@ class OnSqlite(Store, OnEachDatabase):
         self.assertEqual(list(self.findings()), ["columns"])
         self.mend()
 
-    def test_the_inbox_of_a_release_gets_a_default_time(self):
+    def test_init_adds_a_default_time_to_the_inbox_of_an_earlier_release(self):
         self.waybill("init")
         self.sql("DROP TABLE biz_event_inbox")
         self.connection.executescript((Path(__file__).parents[2] / "sql/sqlite/schema/0003_inbox.sql").read_text())
@@ -363,7 +363,7 @@ class OnServer(Store):
         self.assertRegex(table, r"`max_retry_count` bigint.* DEFAULT '?9")
         self.assertEqual(self.findings(), {})
 
-    def test_without_a_server_the_printed_statements_serve_both_kinds_or_the_one_that_is_named(self):
+    def test_print_sql_without_a_server_fits_both_mysql_and_mariadb_or_the_named_dialect(self):
         asked = self.waybill("init", "--print-sql").stdout
         self.url = f"mysql://nobody@localhost/shop?socket={self.enterContext(tempfile.TemporaryDirectory())}/none"
         both = self.waybill("init", "--print-sql")
@@ -424,7 +424,7 @@ class OnPostgres(Store, OnEachDatabase):
                  "ALTER create_time TYPE timestamp(3), ALTER event_payload TYPE varchar(255), "
                  f"ALTER remark TYPE varchar(255){more}")
 
-    def test_types_that_keep_the_value_are_read(self):
+    def test_columns_changed_to_compatible_types_are_still_delivered(self):
         number = "0f8fad5b-d9cb-469f-a165-70867728950e"
         self.waybill("init")
         self.sql(f"ALTER TABLE {OUTBOX} ALTER event_payload TYPE jsonb, ALTER event_headers TYPE text")
@@ -442,7 +442,7 @@ class OnPostgres(Store, OnEachDatabase):
         self.archive()
         self.assertEqual(self.sql(f"SELECT event_no, aggregate_id FROM {ARCHIVE}"), [(number, "-10000200.0030")])
 
-    def test_a_type_that_is_not_read_stops_a_relay_and_no_event(self):
+    def test_an_unsupported_column_type_stops_the_relay_and_changes_no_event(self):
         self.waybill("init")
         self.insert("E1")
         self.sql(f"ALTER TABLE {OUTBOX} ALTER event_headers TYPE text[] USING '{{a}}'")
@@ -460,7 +460,7 @@ class OnPostgres(Store, OnEachDatabase):
         self.assertEqual(self.deliver(), ["J1", "J2", "J3"])
         self.assertEqual(self.sql(f"SELECT event_status FROM {JOBS} ORDER BY id"), [(2,), (3,), (2,)])
 
-    def test_a_lost_column_and_identity_come_back(self):
+    def test_init_restores_a_dropped_column_and_identity(self):
         self.waybill("init")
         self.insert("E1", id=70)
         self.sql(f"ALTER TABLE {OUTBOX} ALTER id DROP IDENTITY, DROP trace_id")

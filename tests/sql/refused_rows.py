@@ -30,7 +30,7 @@ class RefusedRows:
         return [number for (number,) in
                 self.sql(f"SELECT event_no FROM biz_outbox_event WHERE publish_status = {status} ORDER BY id")]
 
-    def test_rows_that_refuse_a_claim_hold_up_only_their_aggregates(self):
+    def test_rows_whose_update_is_refused_block_only_their_own_aggregates(self):
         for end in self.each_refusal("NEW.event_no IN ('E3', 'E8')"):
             relay = self.waybill("relay", "--drain", "--to", "stdout:", "--order", "aggregate")
             self.assertEqual([json.loads(line)["id"] for line in relay.stdout.splitlines()],

@@ -46,7 +46,7 @@ class Ci(unittest.TestCase):
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         return [call.strip() for call in re.findall("^called: (.*)", done.stdout, re.MULTILINE)]
 
-    def test_any_three_changes_in_a_row_run_everything(self):
+    def test_any_three_consecutive_changes_run_all_ci_groups(self):
         chance = random.Random(1)
         everything = set(self.calls("--all"))
         runs = []
@@ -72,7 +72,7 @@ class Ci(unittest.TestCase):
             labels = {one["name"]: one["value"] for one in test["properties"]}.get("LABELS", [])
             self.assertEqual(sum(map(subjects.count, labels)), 1, f"{test['name']}, with the labels {labels}")
 
-    def test_the_listed_groups_one_by_one_are_all(self):
+    def test_running_each_listed_group_equals_running_all(self):
         groups = self.call(".ci/run", "--list").stdout.split()
         self.assertEqual([call for group in groups for call in self.calls(group)], self.calls("--all"))
 
@@ -81,7 +81,7 @@ class Ci(unittest.TestCase):
         self.assertEqual((done.returncode, done.stdout), (2, ""))
         self.assertIn("no group 'asna'", done.stderr)
 
-    def test_a_failure_stops_nothing_and_is_told_last(self):
+    def test_a_failing_stage_does_not_stop_the_run_and_is_reported_last(self):
         done = self.call(".ci/run", "lint", "quick", FAILING="tools/lint ")
         self.assertEqual(done.returncode, 1)
         self.assertRegex(done.stdout, r"(?s)called: tools/test.*\nthe cause\n.ci/run: FAILED [^\n]*tools/lint\n$")

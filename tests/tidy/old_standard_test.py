@@ -28,13 +28,13 @@ class OldStandard(unittest.TestCase):
             self.assertEqual(len(errors), 1, result.stderr[:2000])
             self.assertIn("Waybill needs C++20: compile with -std=c++20", errors[0])
 
-    def test_every_header_reaches_the_check(self) -> None:
+    def test_every_public_header_reports_a_too_old_cpp_standard(self) -> None:
         """The preprocessor is enough for that, and much quicker than the compiler."""
         self.assertGreater(len(HEADERS), 50)
         for header in HEADERS:
             self.check(header, COMPILER, "-std=c++17", "-E")
 
-    def test_the_compiler_says_nothing_else(self) -> None:
+    def test_a_too_old_cpp_standard_gives_only_that_one_compiler_error(self) -> None:
         for compiler in {COMPILER, shutil.which("clang++-14") or COMPILER}:
             for standard in ("-std=c++11", "-std=gnu++17"):
                 for header in ("waybill/backends/testing.hpp", "waybill/transports/handler_relay.hpp"):

@@ -19,7 +19,7 @@ def run(script, **environment):
 
 
 class Verdict(unittest.TestCase):
-    def test_a_failure_counts(self):
+    def test_a_failing_test_fails_the_run(self):
         self.assertNotEqual(run("false").returncode, 0)
 
     def test_the_output_of_a_failed_test_comes_after_that_of_ctest(self):
@@ -39,7 +39,7 @@ class Verdict(unittest.TestCase):
 
 
 class Reports(unittest.TestCase):
-    def test_a_report_that_no_test_reads_fails_the_run(self):
+    def test_a_sanitizer_report_fails_the_run_even_if_its_test_passes(self):
         faults = {"address": "heap-buffer-overflow", "undefined": "signed integer overflow", "thread": "data race"}
         for sanitizer in sys.argv[2].split(","):
             done = run(f"'{sys.argv[1]}' {sanitizer} 2>/dev/null; true")

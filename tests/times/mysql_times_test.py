@@ -76,7 +76,7 @@ class Cases:
         days = self.sql(f"SELECT CONCAT(stat_date), event_count FROM {counts} WHERE stat_date < '2026-04-01'")
         self.assertEqual(days, [("2026-02-28", 1), ("2026-03-01", 1)])
 
-    def test_now_is_right_in_the_zone_given(self):
+    def test_rows_written_with_now_are_read_correctly_in_the_configured_time_zone(self):
         for zone in ("Asia/Shanghai", "America/New_York"):
             self.assertIn(f"to {zone}", self.ok("init", "--dry-run", query=f"time_zone={zone}"))
             self.init(f"time_zone={zone}")
@@ -89,7 +89,7 @@ class Cases:
                 if table not in ("waybill_note", "waybill_schema"):
                     self.sql(f"DELETE FROM {table}")
 
-    def test_a_relay_turns_the_option_on(self):
+    def test_a_relay_with_the_time_zone_option_switches_the_store_to_that_zone(self):
         self.init()
         self.write_in("+08:00")
         self.subscribe()
@@ -136,7 +136,7 @@ class Cases:
         self.ok("purge", "--older-than", "0s")
         self.ok("rollup")
 
-    def test_an_offset_is_recognised(self):
+    def test_a_writers_utc_offset_is_detected_and_suggested_as_time_zone(self):
         self.init()
         offsets = {"+08:00": 8, "+05:30": 5.5, "+05:45": 5.75}
         for table, (offset, hours) in zip(itertools.cycle(TABLES), offsets.items()):
@@ -164,7 +164,7 @@ class Cases:
         self.assertIn("time_zone=-03:30", self.told())
         self.assertAlmostEqual(self.age(), 400, delta=120)
 
-    def test_a_sound_store_is_quiet(self):
+    def test_a_store_with_correct_times_gets_no_time_zone_warning(self):
         self.init()
         self.insert("reminder", next_retry_time="UTC_TIMESTAMP() + INTERVAL 9 HOUR")
         for hours in (5, 2, 1):
@@ -175,7 +175,7 @@ class Cases:
         self.deliver()
         self.assertEqual(self.told(), "")
 
-    def test_a_running_relay_tells_and_follows(self):
+    def test_a_running_relay_warns_about_local_times_and_follows_a_new_time_zone(self):
         self.init()
         self.put("first")
         self.start_relay()
@@ -195,7 +195,7 @@ class Cases:
         self.adopt(lines)
         self.init()
 
-    def test_an_adopted_table_in_a_named_zone(self):
+    def test_an_existing_table_is_read_and_written_in_a_named_time_zone(self):
         self.create_jobs("DATETIME", "DATETIME(6)", "DATETIME")
         if self.server_offset > 0:
             self.sql("INSERT INTO jobs (made) VALUES (UTC_TIMESTAMP())")
@@ -215,7 +215,7 @@ class Cases:
             self.assertEqual(read[f"jobs:{key}"], datetime.fromisoformat(due).replace(tzinfo=zone, fold=1).timestamp())
         self.assertEqual(self.sql("SELECT value FROM waybill_note WHERE name = 'time zone'"), [])
 
-    def test_numbers_since_1970_are_times(self):
+    def test_unix_timestamps_of_any_unit_are_read_as_times(self):
         self.create_jobs("BIGINT", "BIGINT UNSIGNED", "BIGINT")
         now = int(time.time())
         for scale in (1, 10**3, 10**6, 10**9):

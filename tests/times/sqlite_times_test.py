@@ -66,7 +66,7 @@ class OwnTables(InFile):
             self.insert(f"due {unit}", table, next_retry_time=(now - 1) * scale, create_time=now * scale)
             self.insert(f"plain {unit}", table, **made)
 
-    def test_each_unit_is_read(self):
+    def test_unix_timestamps_in_each_unit_are_read_correctly(self):
         for table in ("biz_outbox_event", "biz_message_event"):
             query = f"table={table}"
             self.write_in_all_units(table)
@@ -76,14 +76,14 @@ class OwnTables(InFile):
             days = self.sql(f"SELECT stat_date FROM {'biz_event_stat' if 'outbox' in table else 'biz_message_stat'}")
             self.assertGreater(min(days), ("2020",))
 
-    def test_each_unit_waits(self):
+    def test_a_due_time_in_each_unix_unit_is_waited_for(self):
         for table in ("biz_outbox_event", "biz_message_event"):
             self.write_in_all_units(table)
             delivered = self.deliver(f"table={table}")
             self.assertEqual(set(delivered), {f"{kind} {unit}" for kind in ("due", "plain") for unit in UNITS})
             self.assert_now(delivered)
 
-    def test_a_running_relay_meets_another_unit(self):
+    def test_a_running_relay_handles_due_times_in_another_unit(self):
         self.put("first")
         self.start_relay()
         self.wait_for_log("first")
@@ -92,7 +92,7 @@ class OwnTables(InFile):
         self.wait_for_log("soon")
         self.assertNotIn("later", self.log.read_text())
 
-    def test_a_subscription_gets_each_once_and_in_time(self):
+    def test_a_subscription_gets_events_with_times_in_each_unit_once_and_when_due(self):
         self.subscribe()
         self.write_in_all_units("biz_outbox_event")
         expected = [f"{kind} {unit}" for kind in ("due", "plain") for unit in UNITS]
@@ -100,7 +100,7 @@ class OwnTables(InFile):
         self.assertCountEqual(self.deliver(), expected)
         self.assertCountEqual(self.serve_subscription(), expected)
 
-    def test_times_of_an_unset_clock_stay(self):
+    def test_times_written_by_an_unset_clock_are_not_rescaled_to_another_unit(self):
         soon = int(time.time()) + 1800  # As microseconds it is half an hour after the boot.
         self.insert("scheduled", create_time=5_000_000, update_time=5_000_000, next_retry_time=soon)
         self.insert("older", create_time=1_500_000_000, update_time=1_500_000_000, next_retry_time=soon * 1000)
@@ -110,7 +110,7 @@ class OwnTables(InFile):
         self.assertEqual(set(delivered), {"scheduled", "older", "retried", "released"})
         self.assertEqual((delivered["scheduled"], delivered["older"]), (5, 1500))
 
-    def test_a_backlog_from_the_future_has_an_age(self):
+    def test_a_backlog_created_before_the_clock_was_set_back_still_has_an_age(self):
         self.insert("before the step", create_time=int((time.time() + HOUR - 600) * 1e6))
         self.assertAlmostEqual(self.age(), 600, delta=120)
         self.assertIn("set back", self.told())
@@ -126,7 +126,7 @@ class AdoptedTables(InFile):
         self.adopt(lines)
         self.ok("init")
 
-    def test_each_form_is_read_and_written(self):
+    def test_each_time_format_is_read_and_left_unchanged(self):
         self.create()
         now = datetime.now(UTC).replace(microsecond=120000)
         forms = FORMS | ONLY_READ
@@ -139,7 +139,7 @@ class AdoptedTables(InFile):
         self.assert_now(delivered)
         self.assertEqual(self.sql("SELECT made, due FROM jobs"), before)
 
-    def test_a_column_is_written_like_its_neighbours(self):
+    def test_the_sent_time_is_written_in_the_format_of_the_tables_other_times(self):
         self.create()
         now = datetime.now(UTC).replace(microsecond=120000)
         for name, form in FORMS.items():
@@ -151,7 +151,7 @@ class AdoptedTables(InFile):
             self.assert_now({name: datetime.fromisoformat(json.loads(
                 self.ok("list", "--json"))["published_time"]).timestamp()})
 
-    def test_numbers_in_a_column_for_texts(self):
+    def test_unix_timestamps_in_a_text_column_are_read_as_times(self):
         self.create("TEXT")
         self.sql("INSERT INTO jobs (due) VALUES (?), (?)", int(time.time() * 1000) + 1_800_000, time.time() + 1800)
         self.assert_now(self.due_times(), 1800)
@@ -165,7 +165,7 @@ class AdoptedTables(InFile):
         self.assertEqual(self.call("relay", "--to", "stdout:", "--drain").stdout.count("\n"), 2)
         self.assertEqual(self.sql("SELECT due FROM jobs WHERE done = 0"), [(value,) for value in values[:3]])
 
-    def test_texts_without_a_zone_are_in_the_one_given(self):
+    def test_times_without_a_zone_are_read_in_the_configured_time_zone(self):
         self.create()
         local = datetime.now(SHANGHAI).replace(tzinfo=None, microsecond=0)
         for due in (local, local + timedelta(minutes=30)):
@@ -180,7 +180,7 @@ class AdoptedTables(InFile):
         (sent,), = self.sql("SELECT sent FROM jobs WHERE done")
         self.assert_now({"sent": datetime.fromisoformat(sent).replace(tzinfo=SHANGHAI).timestamp()})
 
-    def test_names_mean_what_they_mean_to_python(self):
+    def test_named_time_zones_agree_with_pythons_zoneinfo(self):
         self.create()
         times = [datetime(year, 1, 1, 12) + timedelta(day) for year in (1999, 2027, 2061) for day in range(0, 365, 3)]
         self.database.executemany("INSERT INTO jobs (due) VALUES (?)", [(str(one),) for one in times])
@@ -190,7 +190,7 @@ class AdoptedTables(InFile):
             expected = {f"jobs:{n + 1}": one.replace(tzinfo=ZoneInfo(name)).timestamp() for n, one in enumerate(times)}
             self.assertEqual(self.due_times(f"time_zone={name}"), expected, name)
 
-    def test_a_zone_that_is_none_is_refused(self):
+    def test_an_invalid_time_zone_is_refused(self):
         self.create()
         for wrong in ("Asia/Shangai", "+15:00", "+08:0", "../../../etc/passwd", "Asia", "tzdata.zi"):
             self.assertIn("is neither an offset like +08:00", self.call("stats", query=f"time_zone={wrong}").stderr)

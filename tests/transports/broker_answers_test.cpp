@@ -88,7 +88,8 @@ class AnsweringBroker {
   static inline AnsweringBroker* current{nullptr};  ///< A broker connects through a plain function.
 };
 
-TEST_CASE_METHOD(AnsweringBroker, "an aggregate's next event waits for the receipt if it has another topic or key") {
+TEST_CASE_METHOD(AnsweringBroker,
+                 "an aggregate's next event waits for the broker's confirmation if it has another topic or key") {
   keeps_order = true;
   open(GENERATE("{event_type}", "orders?key={event_type}"));
   add("a.1", "PAID");
@@ -104,7 +105,7 @@ TEST_CASE_METHOD(AnsweringBroker, "an aggregate's next event waits for the recei
   CHECK(sent == Numbers{"a.1", "a.2", "a.3"});
 }
 
-TEST_CASE_METHOD(AnsweringBroker, "a message that the broker may have refused is sent again with nothing beside it") {
+TEST_CASE_METHOD(AnsweringBroker, "a message that the broker may have refused is sent again on its own") {
   keeps_order = true;
   open("orders");
   add("a.1");
@@ -121,7 +122,7 @@ TEST_CASE_METHOD(AnsweringBroker, "a message that the broker may have refused is
   CHECK(outcome_of("a.1").kind == Outcome::Kind::rejected);
 }
 
-TEST_CASE_METHOD(AnsweringBroker, "a second receipt for a message says nothing of another one") {
+TEST_CASE_METHOD(AnsweringBroker, "a duplicate confirmation for one message does not affect another message") {
   open("orders");
   add("a");
   add("b");
@@ -133,7 +134,8 @@ TEST_CASE_METHOD(AnsweringBroker, "a second receipt for a message says nothing o
   CHECK(sent == Numbers{"a", "b"});
 }
 
-TEST_CASE_METHOD(AnsweringBroker, "a refused topic leaves its event in doubt only if it is made from the aggregate") {
+TEST_CASE_METHOD(AnsweringBroker,
+                 "a refused topic is blamed on the event only if the topic is built from its aggregate id") {
   const bool is_of_aggregate = GENERATE(false, true);
   open(is_of_aggregate ? "{aggregate_id}" : "orders");
   on_send = [this](const std::string& number) { answer(number, Receipt::Kind::no_topic); };
@@ -143,7 +145,8 @@ TEST_CASE_METHOD(AnsweringBroker, "a refused topic leaves its event in doubt onl
   CHECK(outcome.in_doubt == is_of_aggregate);
 }
 
-TEST_CASE_METHOD(AnsweringBroker, "an event whose topic is refused ends in its time, however many wait behind it") {
+TEST_CASE_METHOD(AnsweringBroker,
+                 "an event whose topic is refused fails within its timeout, however many events wait behind it") {
   open("{aggregate_id}?in_flight=1&timeout=1s");
   on_send = [this](const std::string& number) {
     std::this_thread::sleep_for(400ms);
@@ -192,7 +195,8 @@ TEST_CASE_METHOD(AnsweringBroker, "a slow name server fails the first try in tim
   CHECK(connections == 1);
 }
 
-TEST_CASE_METHOD(AnsweringBroker, "a partition that takes nothing sets its events aside, and the others go on") {
+TEST_CASE_METHOD(AnsweringBroker,
+                 "events for an unavailable broker partition are postponed, and other events are delivered") {
   open("{event_type}?in_flight=1");
   on_send = [this](const std::string& number) {
     answer(number, number == "good" ? Receipt::Kind::confirmed : Receipt::Kind::no_partition);
@@ -209,7 +213,8 @@ TEST_CASE_METHOD(AnsweringBroker, "a partition that takes nothing sets its event
   }
 }
 
-TEST_CASE_METHOD(AnsweringBroker, "the pause of a quota is no silence, and nothing is added during it") {
+TEST_CASE_METHOD(AnsweringBroker,
+                 "throttling by a broker's quota causes no timeout, and nothing more is sent during it") {
   open("orders?timeout=1s");
   add("a");
   work();
@@ -243,7 +248,7 @@ TEST_CASE_METHOD(AnsweringBroker, "a message that a live broker holds back is se
   CHECK(connections == 1);
 }
 
-TEST_CASE_METHOD(AnsweringBroker, "a message that was held back is sent again unless a receipt soon confirms it") {
+TEST_CASE_METHOD(AnsweringBroker, "a message that the broker held back is sent again unless it is confirmed soon") {
   open("orders?timeout=1s");
   hold = brokers::Hold::stall;
   add("a");
@@ -296,7 +301,7 @@ TEST_CASE_METHOD(AnsweringBroker, "at the deadline of a stop, a relay waits no l
   CHECK(store.connect()->find("e1").value().publish_status == Status::pending);
 }
 
-TEST_CASE("a consumer that has no connection has nothing to acknowledge or keep alive") {
+TEST_CASE("acknowledge and keep_alive do nothing on a consumer that is not connected") {
   const auto connect = [](const brokers::Settings&) -> std::unique_ptr<brokers::IConsumer> {
     throw TransportError("it must not connect");
   };

@@ -144,7 +144,7 @@ TEST_CASE("each mode gives a message of its own form") {
   }
 }
 
-TEST_CASE("as Debezium, a column's plain text loses its quotes, and any other payload stays as it is") {
+TEST_CASE("in Debezium mode, a plain text payload is sent without quotes, and any other payload unchanged") {
   const auto body_for = [](const std::string& payload) {
     Event event = paid();
     event.event_payload = payload;
@@ -155,7 +155,7 @@ TEST_CASE("as Debezium, a column's plain text loses its quotes, and any other pa
     CHECK(body_for(payload) == payload);
 }
 
-TEST_CASE("as Debezium's JSON, a key is a number only if its table says so and it is one") {
+TEST_CASE("in Debezium JSON mode, a key is sent as a number only if its column and its value are numeric") {
   Event event = paid();
   event.event_headers = R"({"waybill:keytype":"number"})";
   CHECK(message_of(event, "orders?mode=debezium-json").key == "7");
@@ -172,7 +172,7 @@ TEST_CASE("an event's own headers go along, unless a broker or a consumer would 
   CHECK(message_of(event, "orders?mode=debezium").headers == std::vector<Pair>{{"id", "E1"}, {"tenant", "eu"}});
 }
 
-TEST_CASE("a message is a CloudEvent in binary mode only by its headers, and unless its body says that it is one") {
+TEST_CASE("a message is read as a binary-mode CloudEvent only if it has the headers and is not structured") {
   Message message = message_of(paid(), "orders");
   CHECK(content_difference(paid(), brokers::binary_event(kWithTopics.binding, message).value()).empty());
   message.content_type = "application/cloudevents+json";
@@ -190,13 +190,13 @@ TEST_CASE("a minimal message's id stays whole unless it has both a number and an
   for (const char* id : {"T1", "~site"}) CHECK(read_as("accept=minimal", {.headers = {{"id", id}}}).event_no == id);
 }
 
-TEST_CASE("a message's event has no topic or routing key that the message lacks") {
+TEST_CASE("a message without a topic or routing key gives an event without them") {
   const NewEvent event = read_as("accept=any", {});
   CHECK_FALSE(event.topic);
   CHECK_FALSE(event.routing_key);
 }
 
-TEST_CASE("an event that Waybill has sent without a topic does not get its message's") {
+TEST_CASE("an event that Waybill sent without a topic does not get the broker's topic when consumed") {
   NewEvent event = make_event("E1");
   event.topic.reset();
   event.remark = "received";

@@ -5,7 +5,7 @@
 
 namespace waybill::test {
 
-TEST_CASE("a consumer's place is read as it was written, and no other text passes for one") {
+TEST_CASE("a consumer's saved position survives a round trip, and malformed ones are refused") {
   for (const char* text : {"waybill -1", "waybill 7", "waybill 7 6 0-6 at noon"})
     CHECK(brokers::LogPlace::parse(text).value().text() == text);
   for (const char* text : {"", "other 7", "waybill", "waybill seven", "waybill -2", "waybill 7 six 0-6",
@@ -15,7 +15,7 @@ TEST_CASE("a consumer's place is read as it was written, and no other text passe
   }
 }
 
-TEST_CASE("a consumer that joins another group does not go on at the places of the old one") {
+TEST_CASE("a consumer that joins another group does not reuse the old group's offsets") {
   const std::string checkpoint = brokers::checkpoint_of({{"orders", {{0, {.next = 7}}}}}, "billing");
   CHECK(brokers::places_of(checkpoint, "billing").at("orders").at(0).next == 7);
   CHECK(brokers::places_of(checkpoint, "shipping").empty());

@@ -67,7 +67,7 @@ std::string send_all(ITransport& transport, const std::vector<std::string>& numb
 
 }  // namespace
 
-TEST_CASE("a message that a broker fails once is repeated, ahead of its followers") {
+TEST_CASE("a message that a broker fails once is sent again before its aggregate's later events") {
   const VirtualTime time;
   const Fault fault = GENERATE(Fault::refusal, Fault::no_broker, Fault::hang_up);
   CHECK(send_all(*faltering({fault, {{"a1", 1}, {"a3", 1}}}), {"a1", "a2", "b", "a3", "a4"}) == "+++++");
@@ -75,7 +75,7 @@ TEST_CASE("a message that a broker fails once is repeated, ahead of its follower
   CHECK(script().taken == std::vector<std::string>{"a1", "a2", "a3", "a4"});
 }
 
-TEST_CASE("a broker's lasting error is an outage, whose probes are not repeated") {
+TEST_CASE("a persistent broker error is treated as an outage, and its probes are sent only once") {
   const VirtualTime time;
   const auto transport =
       faltering({GENERATE(Fault::refusal, Fault::no_broker, Fault::hang_up), {{"a1", 3}, {"a2", 1}}});

@@ -148,7 +148,7 @@ void check_fates(std::span<const Event> events, std::span<const Outcome> outcome
   REQUIRE(confirmed == scene().taken);
 }
 
-TEST_CASE("whatever a broker answers, aggregates keep their order and only the guilty pay") {
+TEST_CASE("whatever a broker answers, aggregates stay in order and only the refused events fail") {
   const VirtualTime time;
   const bool keeps_order = GENERATE(false, true);
   bool two_of_an_aggregate = false;
@@ -174,7 +174,7 @@ TEST_CASE("whatever a broker answers, aggregates keep their order and only the g
   CHECK(two_of_an_aggregate == keeps_order);
 }
 
-TEST_CASE("a silent broker costs no attempt, and its connection is not used again") {
+TEST_CASE("a broker that stops answering uses up no attempt, and its connection is not used again") {
   const VirtualTime time;
   const auto transport = whimsical("orders?timeout=10ms");
   scene().silent = true;
@@ -187,7 +187,7 @@ TEST_CASE("a silent broker costs no attempt, and its connection is not used agai
   }
 }
 
-TEST_CASE("the silence of one topic pauses that endpoint alone") {
+TEST_CASE("a timeout on one topic pauses only that topic's endpoint") {
   const VirtualTime time;
   const std::vector events{destined(0, 0, "mute"), destined(1, 1, "fine"), destined(2, 0, "fine")};
   const auto outcomes = whimsical("{event_type}?timeout=10ms")->deliver(events, kAmple);
@@ -207,7 +207,7 @@ TEST_CASE("events that waited behind a silent topic go through a new connection"
   CHECK(scene().connections == 2);
 }
 
-TEST_CASE("the silence of a partition, or of an aggregate's own topic, costs no attempt and pauses nothing") {
+TEST_CASE("a timeout on one partition, or on an aggregate's own topic, uses no attempt and pauses nothing") {
   const VirtualTime time;
   const std::string topic = GENERATE("orders", "{aggregate_id}");
   const std::vector events{destined(0, 0, "mute"), destined(1, 2, "fine")};
@@ -247,7 +247,7 @@ TEST_CASE("a message whose time is up ends alone, and those that have time left 
   CHECK(scene().connections == 2);
 }
 
-TEST_CASE("a link on which receipts keep coming is not silent, however long a message waits") {
+TEST_CASE("a slow connection does not time out while confirmations keep arriving") {
   const VirtualTime time;
   const auto transport = whimsical("orders?timeout=3s");
   scene().each = std::chrono::milliseconds{30};
@@ -314,7 +314,7 @@ TEST_CASE("a consumer that hangs while it closes hides no error, and is replaced
   short_rest();  // The threads that were left behind end now.
 }
 
-TEST_CASE("each broker's binding gives back the event that went in") {
+TEST_CASE("an event survives conversion to each broker's message format and back") {
   Event sent = destined(0, 0, "100% \"paid\" 订单");
   sent.topic = "orders";
   sent.event_headers =

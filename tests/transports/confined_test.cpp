@@ -62,7 +62,7 @@ class ScopedVariable {
   std::optional<std::string> before_;
 };
 
-TEST_CASE("a program's own transport under a broker's scheme is not held to that broker's URLs") {
+TEST_CASE("a custom transport that replaces a broker's scheme is not bound by that broker's URL rules") {
   TransportRegistry registry = builtin_registry();
   const std::string same_usage = registry.knows("sqs") ? registry.entries().at("sqs").usage : "";
   CHECK_THROWS_AS(check_confined(registry, "sqs://orders", nullptr), ConfigError);
@@ -80,7 +80,7 @@ TEST_CASE("a program's own transport can refuse the URL of a subscription") {
   CHECK_THROWS_WITH(check_confined(registry, "print:", nullptr), "name a printer");
 }
 
-TEST_CASE("confined: without a glob nothing is allowed, and the refusal names one that would do") {
+TEST_CASE("confined: an empty allow list allows nothing, and the error suggests a pattern") {
   const auto [url, glob] = GENERATE(table<std::string, std::string>({
       {"https://Hooks.Example.com/a/b", "https://hooks.example.com"},
       {"http://u:sesame@127.0.0.1:8080/x?timeout=1s", "http://127.0.0.1:8080"},
@@ -93,7 +93,7 @@ TEST_CASE("confined: without a glob nothing is allowed, and the refusal names on
   CHECK_NOTHROW(check_confined(builtin_registry(), url, nullptr));
 }
 
-TEST_CASE("confined: a star stays within its part of the URL") {
+TEST_CASE("confined: a wildcard in the host does not match other parts of the URL") {
   const Globs globs{"https://*.example.com"};
   for (const char* url :
        {"https://a.example.com", "https://A.B.Example.COM.:443/x/y?query=a", "https://u:p@a.example.com/"})
@@ -106,7 +106,7 @@ TEST_CASE("confined: a star stays within its part of the URL") {
   CHECK(refusal_by({"https://*.example.com:*"}, "https://a.example.com:8443").empty());
 }
 
-TEST_CASE("confined: no URL is allowed for what stands beside its host") {
+TEST_CASE("confined: a URL is allowed by its real host and port, not by its user, path or query") {
   const AllowedDestinations allowed({"https://*.example.com"});
   check_property("allowed exactly if the host and the port fit", [&] {
     const auto piece = rc::gen::element<std::string>("a", ".example.com", "evil.test", "@", "/", ":", "443",
@@ -123,7 +123,7 @@ TEST_CASE("confined: no URL is allowed for what stands beside its host") {
   });
 }
 
-TEST_CASE("confined: a path can't leave what the glob allows") {
+TEST_CASE("confined: a path can't escape the allowed pattern with dot segments or placeholders") {
   const Globs globs{"https://h.test/hooks/*", "https://h.test/one", "https://h.test/a*p*"};
   for (const char* path : {"/hooks/a/b", "/hooks/{topic}", "/one", "/hooks/a..b"})
     CHECK(refusal_by(globs, std::string{"https://h.test"} + path).empty());
@@ -133,7 +133,7 @@ TEST_CASE("confined: a path can't leave what the glob allows") {
     CHECK_THAT(refusal_by(globs, std::string{"https://h.test"} + path), Contains("not an allowed destination"));
 }
 
-TEST_CASE("confined: an escaped delimiter is not the delimiter that a glob names") {
+TEST_CASE("confined: a percent-encoded slash does not match a slash in the allowed pattern") {
   const Globs globs{"https://h.test/hooks/*", "https://h.test/p/a%2Fb/*", "https://h.test/x*2F"};
   for (const char* path : {"/hooks/a%2Fb", "/%68ooks/a", "/p/a%2fb/c", "/hooks/%FF"})
     CHECK(refusal_by(globs, std::string{"https://h.test"} + path).empty());
@@ -141,14 +141,14 @@ TEST_CASE("confined: an escaped delimiter is not the delimiter that a glob names
     CHECK_THAT(refusal_by(globs, std::string{"https://h.test"} + path), Contains("not an allowed destination"));
 }
 
-TEST_CASE("confined: no header may name another place than the allowed one") {
+TEST_CASE("confined: headers that could redirect a request, such as Host, are refused") {
   CHECK(refusal_by({"https://h.test"}, "https://h.test/?header=X-Key:1&bearer_token=t").empty());
   for (const std::string name : {"Host", "X-Original-URL", "x_forwarded_host", "X-HTTP-Method-Override"})
     CHECK_THAT(refusal_by({"https://h.test"}, "https://h.test/?header=" + name + ":sesame"),
                Contains(name) && !Contains("sesame"));
 }
 
-TEST_CASE("confined: what a glob's host reaches depends on the kind of address") {
+TEST_CASE("confined: a wildcard host reaches only public addresses, and private ones must be named") {
   struct Row {
     Globs addresses;
     bool by_star, by_name, by_localhost;
@@ -185,7 +185,7 @@ TEST_CASE("confined: what a glob's host reaches depends on the kind of address")
     }
 }
 
-TEST_CASE("confined: a glob lends its address to no other port, path or name") {
+TEST_CASE("confined: allowing a private address does not allow it for other ports, paths or host names") {
   const Globs globs{"*", "http://10.0.0.5:81/in/*", "http://billing.test"};
   CHECK(may_connect(globs, "http://h.test:81/in/a", "10.0.0.5"));
   CHECK_FALSE(may_connect(globs, "http://h.test:82/in/a", "10.0.0.5"));
@@ -199,7 +199,7 @@ TEST_CASE("confined: a glob lends its address to no other port, path or name") {
   CHECK_THAT(refusal_by(globs, "http://LocalHost.:81"), Contains("public addresses only"));
 }
 
-TEST_CASE("confined: a senseless glob is refused") {
+TEST_CASE("confined: a malformed or too broad allow pattern is refused") {
   for (const char* glob : {"",
                            "**",
                            "example.com",
@@ -251,7 +251,7 @@ TEST_CASE("confined: no option of any scheme names a file, a proxy, a socket or 
   CHECK(refused >= 17);
 }
 
-TEST_CASE("confined: what opening would refuse is refused by the check") {
+TEST_CASE("confined: the check refuses a URL that could not be opened") {
   const auto [url, cause] = GENERATE(table<std::string, std::string>({
       {"htp://h.test", "unknown transport"},
       {"https://h.test?timeuot=1s", "did you mean"},
@@ -314,7 +314,7 @@ TEST_CASE("confined: a program does not inherit the relay's variables") {
   CHECK_THAT(deliver_one(*confined_to({url}, url)).reason, Contains("status 1"));
 }
 
-TEST_CASE("the secrets of the context sign beside those of the file") {
+TEST_CASE("a webhook is signed with the secrets from the program as well as those from the file") {
   HttpServer server(take_it);
   const TempDir dir;
   const std::string secret = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";

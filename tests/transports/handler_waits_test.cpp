@@ -53,7 +53,7 @@ TEST_CASE("RetryLater in a batch costs no attempt, and holds back only its aggre
   CHECK(relay.destination().delivered() == Numbers{"b", "a1", "a2"});
 }
 
-TEST_CASE("RetryLater in a window costs no attempt, and its followers wait only under order") {
+TEST_CASE("RetryLater uses up no attempt with concurrent handlers, and blocks its aggregate only if ordered") {
   const InVirtualTime time;
   const bool is_ordered = GENERATE(false, true);
   const auto clock = std::make_shared<ManualClock>();

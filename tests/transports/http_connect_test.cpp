@@ -6,7 +6,7 @@
 namespace waybill::test {
 namespace {
 
-TEST_CASE("http: a time-out is the receiver's only once there is a connection") {
+TEST_CASE("http: a timeout while connecting is reported differently from a timeout of the answer") {
   const int listening = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
   sockaddr_in place{};
   place.sin_family = AF_INET;

@@ -43,7 +43,7 @@ std::string copies(std::size_t count, const std::string& text) {
   return all;
 }
 
-TEST_CASE("http: an answer is kept in its own language, whatever its character set") {
+TEST_CASE("http: a response is converted to UTF-8 from any character set for the fail reason") {
   using namespace std::string_literals;
   AnswerBed bed;
   const std::vector<std::array<std::string, 3>> cases{
@@ -171,7 +171,7 @@ TEST_CASE("http: a header that can't be sent is refused with the cause, and with
     CHECK_THROWS_WITH(open_http("http://127.0.0.1/?" + options), Contains(cause) && !Contains("hush"));
 }
 
-TEST_CASE("http: a header file may still set what the transport does, with a warning") {
+TEST_CASE("http: a header file may override the transport's own headers, with a warning") {
   const TempDir dir;
   write_file(dir.path() / "headers", "Host: shop.test\nIdempotency-Key: hush\nX-Type: {event_type}");
   HttpServer server([](const HttpRequest&) { return http_reply(204); });

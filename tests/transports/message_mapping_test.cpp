@@ -19,7 +19,7 @@ std::string names_of(const NewEvent& event) {
   return event.event_no + " " + event.event_type + " " + event.aggregate_type + "/" + event.aggregate_id;
 }
 
-TEST_CASE("a message's position, topic and key name its event") {
+TEST_CASE("a message's offset, topic and key give its event's number, type and aggregate") {
   CHECK(names_of(mapped("accept=any", {.topic = "orders", .key = "7", .position = "0-5"})) ==
         "orders:0-5 orders orders/7");
   CHECK(names_of(mapped("accept=any", {.topic = "shop", .routing_key = "paid"})) == "spare paid shop/paid");
@@ -56,7 +56,7 @@ TEST_CASE("a body is JSON where it can be, and bytes otherwise") {
   CHECK(payload("application/json", "{") == binary_payload("application/json", "{"));
 }
 
-TEST_CASE("what the columns can't hold of a message is among the headers") {
+TEST_CASE("parts of a message that do not fit the event's columns are kept in its headers") {
   const std::string key(70, 'k');
   const NewEvent event =
       mapped("accept=any", {.key = key, .headers = {{"a", "1"}, {"b", "\xFF"}, {"a", "2"}, {"Content-Type", "avro"}}});

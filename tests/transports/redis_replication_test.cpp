@@ -74,7 +74,7 @@ TEST_CASE("a silent Redis replica is waited for once, and not again when Redis d
   CHECK_FALSE(host.trusts(with_a_silent_one(primary_with(left)), seconds{140}));
 }
 
-TEST_CASE("an old doubt about a Redis primary does not excuse a new failover") {
+TEST_CASE("time spent waiting out one Redis failover does not count towards the next") {
   Watched host;
   Observation seen = primary_with(0);
   CHECK_FALSE(host.trusts(seen, seconds{0}));
@@ -82,7 +82,7 @@ TEST_CASE("an old doubt about a Redis primary does not excuse a new failover") {
   CHECK_FALSE(host.trusts(seen, seconds{100}));
 }
 
-TEST_CASE("a lone Redis is trusted at once, unless Sentinel may have promoted its replica") {
+TEST_CASE("a Redis without replicas is trusted at once, unless Sentinel may have promoted its replica") {
   const auto trusts = [](std::optional<bool> had_replicas, std::optional<bool> has_sentinel) {
     return Watched{}.trusts({{0, had_replicas}, Rival::none, has_sentinel}, seconds{0});
   };

@@ -231,7 +231,7 @@ TEST_CASE("a service may ask to wait or say that its dependency is down, with an
   CHECK(sign_of(outcome_of(R"("of a later release")")) == '-');
 }
 
-TEST_CASE("the first success after a silence is a witness for the service, and later ones for their type") {
+TEST_CASE("the first success after a timeout shows the whole service as up, and later ones only their type") {
   PlayedService service(1, std::chrono::milliseconds{20});
   CHECK(service.deliver({"A1"}).get() == "!");
   const EndpointFields of_silence = service.outcomes.at(0).endpoint;
@@ -304,7 +304,7 @@ TEST_CASE("a service that stands still is down, costs no attempt and blocks no w
   CHECK(signs.get() == "+");
 }
 
-TEST_CASE("a few events go to all free handlers, also after quick ones") {
+TEST_CASE("a few events are spread over all free handlers, even after quick calls") {
   PlayedService service{3};
   SteppedWindow window{service};
   window.lengthen_calls();
@@ -316,7 +316,7 @@ TEST_CASE("a few events go to all free handlers, also after quick ones") {
   }
 }
 
-TEST_CASE("a long job gives up the events behind it in its call, and those before it are delivered") {
+TEST_CASE("a slow handler hands back the later events of its call, and the earlier ones are delivered") {
   PlayedService service{1};
   SteppedWindow window{service};
   window.lengthen_calls();
@@ -355,7 +355,7 @@ TEST_CASE("a handler that ends after its time limit, but within the budget, deci
   CHECK(window.reason == (succeeds ? "" : "the handler took longer than 50ms"));
 }
 
-TEST_CASE("a handler that outlasts the budget keeps its place, and its event is not run beside it") {
+TEST_CASE("a handler that overruns its time keeps its slot, and its event is not run twice at once") {
   PlayedService service{2, std::chrono::milliseconds{50}};
   SteppedWindow window{service, std::chrono::milliseconds{100}};
   const nlohmann::json first = window.hang("A1");
@@ -373,7 +373,7 @@ TEST_CASE("a handler that outlasts the budget keeps its place, and its event is 
   CHECK(window.outcomes(1) == "A1+");
 }
 
-TEST_CASE("the success of an abandoned handler stands for the next attempt, but for no run that was asked for") {
+TEST_CASE("a timed-out handler's late success counts for the next attempt, but not for a manual resend") {
   PlayedService service{2, std::chrono::milliseconds{50}};
   SteppedWindow window{service, std::chrono::milliseconds{100}};
   service.answer("done", window.hang("A1"), 1);

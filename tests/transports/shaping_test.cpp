@@ -89,7 +89,7 @@ TEST_CASE("shaping: a value is text within quotes and JSON outside of them") {
   CHECK(bed.server.requests().back().headers["content-type"] == "application/json");
 }
 
-TEST_CASE("shaping: sections repeat, choose and see the values around them") {
+TEST_CASE("shaping: template sections loop, act as conditions and see the enclosing values") {
   ShapeBed bed;
   const std::string lists = R"([{{#payload.l}}["{{id}},]",{{#m}}"{{id}}{{.}}{{event_no}}",{{/m}}],{{/payload.l}}])";
   CHECK(bed.rendered(lists, R"({"l":[ {"id":"a","m":[1, 2]}, {"id":"b","m":[]}, {"id":"c","m":[3]} ]})") ==
@@ -167,7 +167,7 @@ TEST_CASE("shaping: a bad template is refused with its place") {
   CHECK_THAT(shaping_fault(template_option(text)), Contains("template: ") && Contains(fault));
 }
 
-TEST_CASE("shaping: any text is a template or a fault with a place") {
+TEST_CASE("shaping: any text either parses as a template or gives an error with a line number") {
   check_property("nothing else is thrown", [] {
     const auto piece = rc::gen::element<std::string>("{{", "}}", "{", "}", "#", "/", "^", "=", " ", "\n", "\"", "\\",
                                                      "topic", "{{#topic}}", "{{/topic}}", "{{=", "=}}", " at ", "é");
@@ -188,7 +188,7 @@ TEST_CASE("shaping: the work and the output of a template are bounded") {
   CHECK_THAT(bed.rendered('"' + times(5, "{{payload}}") + '"', large), Contains("rejected") && Contains("4 MiB"));
 }
 
-TEST_CASE("shaping: a batch that grows too much leaves its end for the next") {
+TEST_CASE("shaping: a batch that renders too large leaves its last events for the next batch") {
   ShapeBed bed;
   const auto outcomes = bed.deliver(template_option('"' + times(40, "{{payload}}") + '"'),
                                     sample_events(7, '"' + std::string(100'000, 'x') + '"'));
@@ -210,7 +210,7 @@ TEST_CASE("shaping: an event that can't be rendered holds back its own aggregate
   CHECK(server.requests().size() == 3);
 }
 
-TEST_CASE("shaping: a window's events begin only while those under way have not grown too much") {
+TEST_CASE("shaping: no further event is started while the rendered bodies in flight are too large") {
   ShapeBed bed;
   bed.server.hold(true);
   PlayedWindow window;
@@ -226,7 +226,7 @@ TEST_CASE("shaping: a window's events begin only while those under way have not 
 }
 
 #ifdef WAYBILL_WITH_ZMQ
-TEST_CASE("shaping: a follower that can't be rendered is rejected in its turn") {
+TEST_CASE("shaping: an event that can't be rendered is rejected only after its aggregate's earlier events") {
   const TempDir dir;
   const std::string url = "zmq+ack+ipc://" + (dir.path() / "ack").string();
   const auto transport = open_http(url + "?required=a&" + template_option("{{#payload}}{{.}}{{/payload}}"));

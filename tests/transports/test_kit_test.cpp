@@ -166,7 +166,7 @@ TEST_CASE("the test kit throws instead of running for ever") {
   CHECK(relay.run_for(1min) == 1);
 }
 
-TEST_CASE("the test kit refuses what makes no sense") {
+TEST_CASE("the test kit refuses invalid options, times and events") {
   CHECK_THROWS_AS(TestRelay({.batch = 0}), ConfigError);
   TestRelay relay;
   CHECK_THROWS_AS(relay.run_for(-1s), ConfigError);

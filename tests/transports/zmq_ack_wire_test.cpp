@@ -139,7 +139,7 @@ TEST_CASE("an acknowledgement counts only with its epoch, from a known subscribe
   CHECK(a.welcomes == 1);
 }
 
-TEST_CASE("an acknowledgement counts only for its sequences of the batch that is under way") {
+TEST_CASE("an acknowledgement counts only for sequence numbers of the batch in flight") {
   AckBed bed({}, 1, never_resent());
   BareMember a(bed, "a");
   auto batch = offer_batch(bed, 4);
@@ -181,7 +181,7 @@ TEST_CASE("one subscriber's acknowledgements do not stand for another's") {
   CHECK(batch.get() == "-+-");
 }
 
-TEST_CASE("a new connection gets what is open, and the one before it may still acknowledge") {
+TEST_CASE("a reconnecting subscriber gets the unacknowledged events, and its old connection may still ack") {
   AckBed bed({"a"}, 0, never_resent());
   BareMember first(bed, "a");
   auto batch = offer_batch(bed, 4);
@@ -217,7 +217,7 @@ TEST_CASE("only what is not acknowledged is sent again on the same connection") 
   CHECK(batch.get() == "++");
 }
 
-TEST_CASE("an event ends when it is acknowledged, and new ones are sent while others are open") {
+TEST_CASE("an event is delivered when it is acknowledged, and new ones are sent while others are pending") {
   AckBed bed({"a"}, 0, never_resent());
   BareMember a(bed, "a");
   ISender& sender = *bed.transport->window_sender();
@@ -353,7 +353,8 @@ TEST_CASE_METHOD(BareRelay, "a subscriber neither takes nor acknowledges what is
   CHECK(subscriber->stats().malformed == 8);
 }
 
-TEST_CASE_METHOD(BareRelay, "an event that was not taken holds back those behind it, not those before") {
+TEST_CASE_METHOD(BareRelay,
+                 "a subscriber whose handler throws acknowledges the earlier events, but not the later ones") {
   unwanted = "x4";
   for (int sequence = 1; sequence <= 5; ++sequence) send_event("x", sequence);
   run_until([&] { return identities.size() == 2 && acknowledged.contains("x3"); });

@@ -284,7 +284,7 @@ TEST_CASE("a client that floods a socket, and comes back when it is cut off, tak
   }
 }
 
-TEST_CASE("neither heartbeats nor whole messages add up to a message that is too long") {
+TEST_CASE("many heartbeats and small messages do not trigger the limit on a message's size") {
   const FloodedRelay relay;
   const WirePeer peer(relay.path("replay"), "DEALER");
   const std::string credit = wire_frame(R"({"type":"credit","request":"r","credit":1})" + std::string(60'000, ' '));

@@ -7,7 +7,7 @@
 namespace waybill::test {
 namespace {
 
-TEST_CASE("a publisher wants a new claim for an event that was overtaken, whose position would lie behind") {
+TEST_CASE("a publisher has an overtaken event claimed again, so that its replay position is not in the past") {
   PublisherBed bed;
   for (const bool overtaken : {false, true}) {
     std::vector events{sample_event("bad", "A", "{"), sample_event("held", "A")};

@@ -20,7 +20,7 @@ int loop_until(Subscriber& subscriber, const std::function<bool()>& is_done) {
   return calls;
 }
 
-TEST_CASE("an event loop gets a replay and the live events through one descriptor, which then rests") {
+TEST_CASE("an event loop gets replayed and live events through one descriptor, which is quiet afterwards") {
   PublisherBed bed;
   bed.publish("old", 1, 3000);
   Reader reader(bed.url(), from_start());

@@ -62,7 +62,7 @@ class Backlog(unittest.TestCase):
             last[event["subject"]] = int(event["id"][1:])
         return cost
 
-    def test_mixed_delays_cost_the_same_at_any_length(self):
+    def test_reads_per_event_do_not_grow_with_a_backlog_of_mixed_due_times(self):
         due = seconds_ago("n * n % 7919")
         costs = []
         for count in 600, 6000:
@@ -82,7 +82,7 @@ class Backlog(unittest.TestCase):
             print(f"{name}, {count} events: {costs[-1]:.1f} {self.database.unit} read for each")
         self.assertLess(costs[1], 1.5 * costs[0])
 
-    def test_one_aggregate_that_was_blocked_costs_the_same_at_any_length(self):
+    def test_reads_per_event_do_not_grow_with_the_backlog_of_one_aggregate_that_was_blocked(self):
         def read_for(count):
             self.insert(1, "'BIG'", status=3)
             self.insert(count, "'BIG'")
@@ -92,14 +92,14 @@ class Backlog(unittest.TestCase):
 
         self.assert_same_cost_at_any_length("blocked", read_for)
 
-    def test_one_aggregate_that_is_due_from_its_end_costs_the_same_at_any_length(self):
+    def test_reads_per_event_do_not_grow_when_one_aggregate_becomes_due_in_reverse_order(self):
         def read_for(count):
             self.insert(count, "CASE WHEN n % 100 = 0 THEN n ELSE 0 END", seconds_ago("n"))
             return self.drain(count, "--batch 100")[0]
 
         self.assert_same_cost_at_any_length("reversed", read_for)
 
-    def test_a_backlog_is_written_once_beside_thousands_of_waiting_events(self):
+    def test_write_once_keeps_working_next_to_thousands_of_waiting_events(self):
         self.create("waiting")
         self.insert(1500, due=self.database.tomorrow)
         self.insert(1500, due=self.database.tomorrow, status=3)
@@ -117,7 +117,7 @@ class Backlog(unittest.TestCase):
         self.assertLess(self.database.run("SELECT COUNT(*) FROM claims")[0][0], 2000)
 
     if KIND == "sqlite":
-        def test_many_aggregates_write_no_more_than_one(self):
+        def test_events_of_many_aggregates_cause_about_as_many_disk_writes_as_those_of_one(self):
             written = []
             for aggregates in 1, 10_000:
                 self.create(f"aggregates{aggregates}")

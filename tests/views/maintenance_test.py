@@ -134,7 +134,7 @@ class Maintenance(unittest.TestCase):
         print(self.id(), *costs, self.database.unit, flush=True)
         self.assertLess(costs[1], 1.3 * costs[0] + self.database.slack)
 
-    def test_a_pass_reads_what_is_new_or_due_and_not_the_history(self):
+    def test_maintenance_reads_only_new_or_due_rows_and_not_the_whole_history(self):
         costs = []
         for size in SIZES:
             self.create()
@@ -149,7 +149,7 @@ class Maintenance(unittest.TestCase):
             self.assert_counted()
         self.assert_flat(costs)
 
-    def test_a_purge_does_not_read_the_events_that_wait_in_front(self):
+    def test_a_purge_does_not_reread_unfinished_events_at_the_front_of_the_table(self):
         costs = []
         for size in SIZES:
             self.create()
@@ -164,7 +164,7 @@ class Maintenance(unittest.TestCase):
         # The purge takes ten steps or more. Meanwhile the relay may count its backlog again.
         self.assertLess(costs[1] - costs[0], 3 * self.database.size(size))
 
-    def test_an_existing_table_is_read_where_rows_are_due(self):
+    def test_a_purge_of_an_existing_table_reads_only_the_ranges_with_due_rows(self):
         costs = []
         for size in SIZES:
             self.create("BIGINT")
@@ -177,7 +177,7 @@ class Maintenance(unittest.TestCase):
         self.assertGreater(first - idle, self.database.size(size) / 3)
         self.assert_flat(costs)
 
-    def test_due_rows_are_found_all_over_a_table_with_other_keys(self):
+    def test_a_purge_finds_due_rows_all_over_a_table_with_text_or_binary_keys(self):
         keys = {"VARCHAR(20)": self.database.number} | {
             "sqlite": {"BLOB": "randomblob(16)"}, "postgres": {"uuid": "md5(n::text)::uuid", "bytea": "int4send(n)"},
         }.get(KIND, {"BINARY(16)": "RANDOM_BYTES(16)"})
@@ -188,7 +188,7 @@ class Maintenance(unittest.TestCase):
             self.make_pass()
             self.assertEqual(self.count("outbox"), 5880, column)
 
-    def test_a_key_of_several_columns_is_read_where_rows_are_due(self):
+    def test_a_purge_with_a_composite_key_reads_only_the_ranges_with_due_rows(self):
         costs = []
         for size in SIZES:
             self.create("BIGINT, tenant VARCHAR(8)", "tenant, id")
@@ -201,7 +201,7 @@ class Maintenance(unittest.TestCase):
             self.assertEqual(self.count("outbox"), size)
         self.assert_flat(costs)
 
-    def test_due_rows_are_found_all_over_a_table_with_a_key_of_several_columns(self):
+    def test_a_purge_finds_due_rows_all_over_a_table_with_a_composite_key(self):
         parts = {"INT": "n % 3 - 1", "VARCHAR(8)": "CASE n % 3 WHEN 0 THEN 'z' WHEN 1 THEN 'a' ELSE 'A' END"}
         if KIND in ("mariadb", "mysql9"):
             parts["ENUM('z', 'a')"] = "1 + n % 2"
@@ -226,7 +226,7 @@ class Maintenance(unittest.TestCase):
         self.assertEqual(self.sql("SELECT event_count, purged_count FROM biz_message_stat ORDER BY stat_date"),
                          [(300, 300), (6000, 0)])
 
-    def test_owed_events_that_were_put_off_go_when_they_are_free(self):
+    def test_events_kept_for_a_subscription_are_purged_once_it_is_removed(self):
         self.create()
         self.waybill("subscriptions add billing --to stdout:")
         self.waybill("subscriptions pause billing")
@@ -238,7 +238,7 @@ class Maintenance(unittest.TestCase):
         self.make_pass(flags)
         self.assertEqual(self.count(), 0)
 
-    def test_times_that_are_set_back_by_hand_are_noticed_at_the_front(self):
+    def test_a_purge_notices_rows_whose_times_were_set_back_by_hand(self):
         self.create()
         self.add(8000, age=1)
         self.make_pass()
@@ -247,7 +247,7 @@ class Maintenance(unittest.TestCase):
         self.assertEqual(self.count(), 8000 - 160)
         self.assert_counted()
 
-    def test_the_counts_follow_what_others_do_to_old_rows(self):
+    def test_the_daily_counts_follow_changes_that_others_make_to_old_rows(self):
         self.create()
         self.add(1500, age=5)
         self.add(50, age=3, status=0)
@@ -276,7 +276,7 @@ class Maintenance(unittest.TestCase):
                 self.make_pass()
                 self.assert_counted()
 
-    def test_a_running_relay_does_not_search_random_keys_in_each_pass(self):
+    def test_a_running_relay_does_not_rescan_the_table_in_each_maintenance_run(self):
         self.create("BIGINT")
         self.add_existing(SIZES[1], days_ago(1, True))
         due = (NOW - datetime.now(timezone.utc)) / timedelta(days=1) + 7
@@ -287,7 +287,7 @@ class Maintenance(unittest.TestCase):
             eventually(lambda: not self.sql("SELECT id FROM outbox WHERE id = 1"), "the first purge")
             self.assert_calms_down(relay, rows=8000, pages=150)
 
-    def test_a_running_relay_does_not_list_a_large_backlog_in_each_pass(self):
+    def test_a_running_relay_does_not_list_a_large_backlog_in_each_maintenance_run(self):
         self.create_paused()
         self.add(SIZES[1], status=0)
         with self.running("--upkeep-every 200ms") as relay:
@@ -314,7 +314,7 @@ class Maintenance(unittest.TestCase):
             self.sql(f"UPDATE {EVENTS} SET event_no = 'takes a used id' WHERE id = 9000")
             eventually(lambda: self.count("waybill_subscription_queue") == 3, "the late events")
 
-    def test_a_first_subscription_costs_the_same_for_each_waiting_event(self):
+    def test_the_cost_of_adding_a_first_subscription_is_linear_in_the_backlog(self):
         costs = []
         for size in 2000, 10_000:
             self.create()

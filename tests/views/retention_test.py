@@ -84,7 +84,7 @@ class Retention(unittest.TestCase):
         self.maintain()
         self.assertEqual(self.verdict()[0], 0)
 
-    def test_an_age_that_only_a_flag_gives_is_judged_too(self):
+    def test_a_failing_purge_is_reported_even_if_only_a_flag_sets_the_retention(self):
         self.do("rules", "purge-after=")
         self.finish_long_ago(3)
         self.assertEqual(self.verdict()[0], 0)
@@ -102,7 +102,7 @@ class Retention(unittest.TestCase):
         self.maintain()
         self.assertEqual((self.count_rows("biz_outbox_event_archive"), self.verdict()[0]), (3, 0))
 
-    def test_old_events_in_the_archive_count_too(self):
+    def test_overdue_events_in_the_archive_also_cause_a_warning(self):
         self.finish_long_ago(3)
         self.do("archive", "--older-than", "1d")
         self.assert_warns("at least 3 events")

@@ -32,7 +32,7 @@ def drivers():
 
 
 class EveryDriver(unittest.TestCase):
-    def test_results_and_transactions(self):
+    def test_every_driver_reports_duplicates_and_conflicts_and_needs_a_transaction(self):
         # aiomysql turns the note of INSERT IGNORE into a warning.
         warnings.filterwarnings("ignore", "Duplicate entry")
         for kind, driver in drivers():
@@ -51,7 +51,7 @@ class EveryDriver(unittest.TestCase):
                 self.assertEqual([(one.data, one.not_before) for one in client.stored(new)],
                                  [(new.data, new.not_before)])
 
-    def test_lists_with_ids(self):
+    def test_append_all_uses_the_given_and_the_generated_ids(self):
         for kind in servers():
             url, ids = self.enterContext(stores.empty_database(servers()[kind])), itertools.count(2**62)
             stores.waybill("init", url)
@@ -67,7 +67,7 @@ class EveryDriver(unittest.TestCase):
                                      [(new.id, new.data, 2)])
                     self.assertIsNone(old.id)
 
-    def test_missing_tables(self):
+    def test_missing_tables_raise_no_tables_error(self):
         urls = {kind: self.enterContext(stores.empty_database(server)) for kind, server in servers().items()}
         for kind, driver in drivers():
             with self.subTest(kind=kind, driver=driver), Blocking(driver, urls[kind]) as client:
@@ -80,13 +80,13 @@ class Settings(unittest.TestCase):
     def sqlite(self):
         return self.enterContext(closing(sqlite3.connect(database("sqlite").removeprefix("sqlite:"))))
 
-    def test_configure_sqlite(self):
+    def test_configure_sqlite_sets_wal_mode_and_the_other_pragmas(self):
         db = self.sqlite()
         waybill.configure_sqlite(db)
         names = ("busy_timeout", "journal_mode", "synchronous", "wal_autocheckpoint")
         self.assertEqual([db.execute(f"PRAGMA {name}").fetchone()[0] for name in names], [5000, "wal", 2, 0])
 
-    def test_a_transaction_that_the_driver_begins_by_itself_counts(self):
+    def test_append_works_in_a_transaction_that_the_driver_begins_implicitly(self):
         connections = (self.sqlite(), pymysql.connect(**mysql_options(database("mariadb"))),
                        psycopg.connect(database("postgres")))
         for connection in connections:
@@ -96,7 +96,7 @@ class Settings(unittest.TestCase):
                     self.assertEqual(outbox.append(connection, new).status, "inserted")
                     connection.rollback()
 
-    def test_the_factories_of_sqlite3_do_not_matter(self):
+    def test_append_ignores_the_row_and_text_factories_of_sqlite3(self):
         db, new = self.sqlite(), event()
         db.row_factory, db.text_factory = lambda cursor, row: object(), bytes
         self.assertEqual([outbox.append(db, new).status for _ in range(2)], ["inserted", "duplicate"])
@@ -113,7 +113,7 @@ class Settings(unittest.TestCase):
 
         self.assertEqual(asyncio.run(stored()).data, {"a": 1})
 
-    def test_a_pipeline_is_refused_instead_of_guessing_the_result(self):
+    def test_a_connection_in_psycopg_pipeline_mode_is_refused(self):
         with closing(psycopg.connect(database("postgres"))) as connection, connection.pipeline():
             self.assertRaisesRegex(waybill.WaybillError, "pipeline", waybill.consume_once, connection, "billing", "E")
 
@@ -142,7 +142,7 @@ class Tables(unittest.TestCase):
         client.begin()
         return client
 
-    def test_a_list_answers_as_single_appends_where_numbers_ignore_case(self):
+    def test_append_all_reports_conflicts_when_the_collation_ignores_case(self):
         client = self.client("mariadb", "ALTER TABLE biz_outbox_event MODIFY event_no VARCHAR(64) NOT NULL "
                                         "COLLATE utf8mb4_general_ci")
         for numbers, fields in (("aAb", [None, "event_no", None]), ("cB", [None, "event_no"])):
@@ -150,7 +150,7 @@ class Tables(unittest.TestCase):
             self.assertEqual([one.field for one in results], fields)
         self.assertEqual([one.no for one in client.events()], ["a", "b", "c"])
 
-    def test_a_sequence_behind_the_ids_never_reorders_a_list(self):
+    def test_append_all_fails_rather_than_reorder_events_when_the_id_sequence_is_behind(self):
         client = self.client("postgres")
         client.append_all([event(id=1), event(id=3)])
         self.assertEqual(client.append(event()).status, "inserted")
@@ -221,7 +221,7 @@ class Races(unittest.TestCase):
                     self.assertEqual(self.race(kind, isolation, "COMMIT"), "duplicate")
                     self.assertEqual(self.race(kind, isolation, "COMMIT", data=1), "conflict")
 
-    def test_a_list_meets_numbers_from_before_and_after_its_snapshot(self):
+    def test_append_all_detects_duplicates_committed_before_and_after_its_snapshot(self):
         for kind in ("mariadb", "mysql9"):
             url, (early, late, new) = database(kind), (event() for _ in range(3))
             with self.subTest(kind), Blocking("pymysql", url) as writer, Blocking("pymysql", url) as other:

@@ -44,7 +44,7 @@ async def async_generator(event: object) -> AsyncIterator[None]:
 
 
 class Registration(unittest.TestCase):
-    def test_a_function_that_could_not_run_is_refused(self) -> None:
+    def test_registering_a_handler_of_the_wrong_kind_or_signature_is_refused(self) -> None:
         threads, tasks = waybill.Handlers("a.db"), waybill.asyncio.Handlers(alchemy_engine("sqlite:a.db"))
         for register, function, message in (
             (threads.on("T"), coroutine, "needs waybill.asyncio"), (tasks.on("T"), plain, "would block"),
@@ -55,7 +55,7 @@ class Registration(unittest.TestCase):
             self.assertRaisesRegex(TypeError, message, register, function)
         self.assertRaisesRegex(WaybillError, "no handler", threads.start)
 
-    def test_an_inbox_name_hides_no_event_from_another_handler(self) -> None:
+    def test_sharing_an_inbox_name_is_refused_where_it_would_hide_events_from_a_handler(self) -> None:
         url, table = new_store(self), {"table": "biz_message_event"}
         engine = alchemy_engine(url)
         outbox = waybill.Handlers(engine, **settings())
@@ -97,14 +97,14 @@ class WithStore(unittest.TestCase):
 
 
 class Threads(WithStore):
-    def test_work_that_nobody_ran_and_any_exception_are_failures(self) -> None:
+    def test_a_handler_fails_if_it_raises_or_returns_an_unrun_coroutine_or_generator(self) -> None:
         acts = [coroutine, generator, async_generator, lambda _: sys.exit("\ud800"), lambda _: next(iter(())), repr]
         add(self.url, *"012345")
         with self.assertLogs("waybill") as log, self.handlers(lambda event: acts[int(event.no)](event)):
             self.assertEqual(outcomes(self.url), [DEAD] * 5 + [SUCCEEDED])
         self.assertEqual(sum("Traceback" in line for line in log.output), 5)
 
-    def test_handlers_run_in_order_and_the_event_is_a_frozen_value(self) -> None:
+    def test_handlers_run_in_registration_order_and_get_an_immutable_event(self) -> None:
         seen: list[Any] = []
         handlers = self.handlers(seen.append)
         handlers.on("*")(lambda _: seen.append("other"))
@@ -189,7 +189,7 @@ class Tasks(WithStore, unittest.IsolatedAsyncioTestCase):
             self.assertEqual(await asyncio.to_thread(outcomes, self.url), [DEAD, DEAD, SUCCEEDED])
         self.assertEqual(loops, {asyncio.get_running_loop()})
 
-    async def test_a_handler_may_stop(self) -> None:
+    async def test_an_async_handler_may_call_stop(self) -> None:
         async def handle(_: HandlerEvent) -> None:
             await handlers.stop()
 
@@ -265,7 +265,7 @@ class Processes(WithStore):
         """)
         self.assertEqual(column(self.url, "publish_status"), [SUCCEEDED])
 
-    def test_a_closed_loop_costs_no_attempt(self) -> None:
+    def test_a_closed_event_loop_uses_up_no_attempt(self) -> None:
         self.run_service("""
             handlers = waybill.asyncio.Handlers(url, program=program)
             @handlers.on("T")

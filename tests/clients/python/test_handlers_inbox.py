@@ -109,7 +109,7 @@ class Inbox(unittest.TestCase):
                     async with handlers:
                         await asyncio.to_thread(outcomes, url)
 
-    def test_only_committed_work_is_a_success(self) -> None:
+    def test_an_event_succeeds_only_if_the_handlers_transaction_commits(self) -> None:
         # aiomysql turns the note of INSERT IGNORE into a warning.
         warnings.filterwarnings("ignore", "Duplicate entry")
         for kind in servers():

@@ -21,13 +21,13 @@ def receive(headers=HEADERS, body=BODY, secrets=SECRET):
 
 
 class Requests(unittest.TestCase):
-    def test_the_headers_of_asgi_and_django(self):
+    def test_headers_are_accepted_as_asgi_pairs_and_as_django_headers(self):
         pairs = [(name.lower().encode(), value.encode()) for name, value in HEADERS.items()]
         environ = {"HTTP_" + name.upper().replace("-", "_"): value for name, value in HEADERS.items()}
         for headers in (pairs, HttpHeaders(environ)):
             self.assertEqual([(one.no, one.data) for one in receive(headers)], [("E1", {"cents": 5990})])
 
-    def test_a_body_that_was_decoded_or_parsed_is_no_refusal(self):
+    def test_a_body_that_is_not_bytes_raises_type_error(self):
         for body in (BODY.decode(), {"cents": 5990}):
             self.assertRaisesRegex(TypeError, "bytes", receive, body=body)
 

@@ -70,7 +70,7 @@ class Alchemy(unittest.TestCase):
         self.engine("sqlite")
         self.assertEqual(asyncio.run(append()), (["orders", "biz_outbox_event"], 1))
 
-    def test_the_generator_is_asked_after_the_flush(self):
+    def test_the_id_generator_is_called_after_the_session_is_flushed(self):
         engine = self.engine("sqlite")
         tables = inserted_tables(engine)
         with orm.Session(engine) as session:
@@ -78,26 +78,26 @@ class Alchemy(unittest.TestCase):
             waybill.Outbox(id_generator=lambda: tables.append("an id") or 10**9).append(session, event())
         self.assertEqual(tables, ["orders", "an id", "biz_outbox_event"])
 
-    def test_a_session_whose_work_is_on_another_bind_is_refused(self):
+    def test_append_is_refused_when_the_sessions_work_is_on_another_bind(self):
         with orm.Session(self.engine("sqlite"), binds={Order: self.engine("postgres")}) as session:
             session.add(Order())
             self.assertRaises(waybill.NoTransactionError, outbox.append, session, event())
             self.assertEqual(outbox.append(session.connection({"mapper": Order}), event()).status, "inserted")
 
-    def test_a_session_that_has_used_no_bind_or_its_default_one_is_taken(self):
+    def test_append_accepts_a_session_that_has_used_no_bind_or_only_its_default_one(self):
         with orm.Session(self.engine("sqlite"), binds={Order: self.engine("postgres")}) as session:
             session.begin()
             outbox.append(session, event())
             session.add(Order())
             outbox.append(session, event())
 
-    def test_an_append_after_the_commit_is_loud(self):
+    def test_an_append_in_an_after_commit_hook_raises_an_error(self):
         with orm.Session(self.engine("sqlite")) as session:
             sqlalchemy.event.listen(session, "after_commit", lambda _: outbox.append(session, event()))
             session.add(Order())
             self.assertRaises(sqlalchemy.exc.InvalidRequestError, session.commit)
 
-    def test_a_savepoint_takes_its_event_back(self):
+    def test_rolling_back_a_savepoint_removes_its_event(self):
         for kind in servers():
             with self.subTest(kind), self.engine(kind).connect() as connection:
                 new = event()
@@ -117,14 +117,14 @@ class Alchemy(unittest.TestCase):
         with engine.begin(), closing(sqlite3.connect(engine.url.database, timeout=0)) as other:
             self.assertRaisesRegex(sqlite3.OperationalError, "locked", other.execute, "BEGIN IMMEDIATE")
 
-    def test_an_engine_without_the_settings_rolls_back_too(self):
+    def test_a_rollback_removes_the_event_even_on_an_unconfigured_sqlite_engine(self):
         engine, new = sqlalchemy.create_engine(self.engine("sqlite").url), event()
         self.addCleanup(engine.dispose)
         for _ in range(2):
             with engine.connect() as connection:
                 self.assertEqual(outbox.append(connection, new).status, "inserted")
 
-    def test_the_schema_in_a_transaction(self):
+    def test_create_schema_works_inside_a_transaction(self):
         for kind in ("sqlite", "postgres"):
             with self.subTest(kind), stores.empty_database(servers()[kind]) as url:
                 engine = alchemy_engine(url)

@@ -25,7 +25,7 @@ class StoreUrls(unittest.TestCase):
         shutil.copy(self.original, file)
         self.assertEqual([event.no for event in deliver(store, **settings())], ["E1"], store)
 
-    def test_a_text_a_url_and_an_engine_name_the_same_file(self) -> None:
+    def test_a_url_string_a_url_object_and_an_engine_name_the_same_sqlite_file(self) -> None:
         for text, file in {"sqlite:///a.db": "a.db", "sqlite:///./b.db?check_same_thread=false&timeout=9": "b.db",
                            "sqlite+pysqlite:///tmp/c.db": "tmp/c.db", f"sqlite:///{self.folder}/d.db": "d.db",
                            "sqlite:///file:e.db?mode=rwc&uri=true": "e.db", "sqlite:///f%3F #.db": "f? #.db"}.items():
@@ -34,7 +34,7 @@ class StoreUrls(unittest.TestCase):
                 self.assert_reads(store, file)
             self.assertTrue(sqlalchemy.inspect(engine).has_table("biz_outbox_event"), text)
 
-    def test_a_text_still_names_an_absolute_path_that_exists(self) -> None:
+    def test_a_url_string_with_three_slashes_names_an_absolute_path_if_that_file_exists(self) -> None:
         absolute = f"{self.folder}/a.db"
         Path(absolute).touch()
         self.assert_reads(sqlalchemy.make_url(f"sqlite://{absolute}"), absolute[1:])

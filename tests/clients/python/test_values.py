@@ -60,7 +60,7 @@ class Values(InMemory):
             "2030-01-31T09:00:00Z", "2029-12-31T16:00:00.000005Z", "2030-01-31", "1000",
             "00000000-0000-0000-0000-000000000001", {"a": [1]}, {"price": "59.90", "size": 2}])
 
-    def test_a_str_is_a_value_and_raw_json_is_not(self):
+    def test_a_str_payload_is_stored_as_a_json_string_and_raw_json_unchanged(self):
         self.assertEqual(self.stored(event('{"a":1}')).data, '{"a":1}')
         self.assertEqual(self.stored(event(RawJSON('{ "é": 1.0 }'.encode()))).raw_data, '{ "é": 1.0 }')
         self.assertEqual(self.stored(event(RawJSON("9" * 5000))).raw_data, "9" * 5000)
@@ -91,7 +91,7 @@ class Values(InMemory):
         stored = self.stored(waybill.Event("E1", ("ORDER", UUID(int=1)), Kind.PAID, None))
         self.assertEqual((stored.type, stored.aggregate_id), ("ORDER_PAID", str(UUID(int=1))))
 
-    def test_the_options_of_the_outbox(self):
+    def test_the_outbox_applies_its_payload_limit_and_its_default_source_and_channel(self):
         error = self.refused(event("éé"), "event_payload", "is 6 bytes long, the limit is 5", max_payload=5)
         copy = pickle.loads(pickle.dumps(error))
         self.assertEqual((copy.field, str(copy)), (error.field, str(error)))
@@ -158,7 +158,7 @@ class Tracing(InMemory):
         with self.span("1" * 32):
             self.assertEqual(waybill.Outbox().append(self.db, new).status, "duplicate")
 
-    def test_full_headers_stay_as_they_are(self):
+    def test_no_trace_context_is_added_to_headers_that_are_at_the_size_limit(self):
         headers = {"a": "x" * (65536 - 8)}
         with self.span():
             self.assertEqual(self.stored(event(headers=headers)).headers, headers)

@@ -28,7 +28,8 @@ struct BinlogCase {
 
 }  // namespace
 
-TEST_CASE_METHOD(BinlogCase, "binlog: a position holds in the file that it was read from, also on another host") {
+TEST_CASE_METHOD(BinlogCase,
+                 "binlog: a position is valid in the file that it was read from, even under another host name") {
   place.has_gtids = GENERATE(false, true);
   CHECK(verdict() == FileFit::fits);
   node = "1 other:3306";
@@ -36,7 +37,8 @@ TEST_CASE_METHOD(BinlogCase, "binlog: a position holds in the file that it was r
   CHECK(verdict() == FileFit::fits);
 }
 
-TEST_CASE_METHOD(BinlogCase, "binlog: a file's name alone does not prove the history that was read") {
+TEST_CASE_METHOD(BinlogCase,
+                 "binlog: a file with the same name but another size, start time or GTIDs is detected as diverged") {
   place.has_gtids = GENERATE(false, true);
   SECTION("it is shorter") { files.back().size = 499; }
   SECTION("it was begun at another time") { begun = GENERATE(999U, 1001U); }
@@ -45,14 +47,14 @@ TEST_CASE_METHOD(BinlogCase, "binlog: a file's name alone does not prove the his
   CHECK(verdict() == FileFit::diverged);
 }
 
-TEST_CASE_METHOD(BinlogCase, "binlog: the files of another server say nothing of a position") {
+TEST_CASE_METHOD(BinlogCase, "binlog: a position from another server's files has to be found by GTIDs") {
   SECTION("its UUID differs") { uuid = "other"; }
   SECTION("its id differs") { node = "2 db:3306"; }
   SECTION("the position was found by GTIDs") { place.offset = 0; }
   CHECK(verdict() == FileFit::needs_gtids);
 }
 
-TEST_CASE_METHOD(BinlogCase, "binlog: a file that is purged is no other history, and GTIDs tell what is missing") {
+TEST_CASE_METHOD(BinlogCase, "binlog: a purged file is not taken for divergence, and GTIDs show what is missing") {
   files = {{GENERATE("log.1000000", "new.000001"), 900}};
   CHECK(verdict() == FileFit::fits);
   place.has_gtids = true;

@@ -38,7 +38,8 @@ std::string zstd_frame(std::string_view plain) {
 
 }  // namespace
 
-TEST_CASE_METHOD(ScriptedBinlog, "binlog: rows come at their commit, with its name and time, and the place follows") {
+TEST_CASE_METHOD(ScriptedBinlog,
+                 "binlog: rows are emitted at their commit with its GTID and time, and the position advances") {
   describe_format(GENERATE(false, true));
   begin(0x100000007);
   ++seconds;
@@ -58,7 +59,7 @@ TEST_CASE_METHOD(ScriptedBinlog, "binlog: rows come at their commit, with its na
   CHECK(gtids() == "0-5-4294967303");
 }
 
-TEST_CASE_METHOD(ScriptedBinlog, "binlog: the place passes a transaction only when all its rows are handed over") {
+TEST_CASE_METHOD(ScriptedBinlog, "binlog: the position passes a transaction only after all its rows are emitted") {
   commit_row(1, "a");
   while (transaction.empty()) REQUIRE(parser->advance({}));
   CHECK(parser->place().offset == 4);
@@ -180,7 +181,8 @@ TEST_CASE_METHOD(ScriptedBinlog, "binlog: ROLLBACK TO takes back the rows since 
   CHECK(read() == kept + " x y z");
 }
 
-TEST_CASE_METHOD(ScriptedBinlog, "binlog: a large plain transaction is passed on as it comes, but the place waits") {
+TEST_CASE_METHOD(ScriptedBinlog,
+                 "binlog: rows of a large transaction are emitted early, but the position waits for the commit") {
   begin(1);
   insert(large_row("a"));
   CHECK(read().empty());
@@ -194,7 +196,7 @@ TEST_CASE_METHOD(ScriptedBinlog, "binlog: a large plain transaction is passed on
   CHECK(parser->place().offset == offset);
 }
 
-TEST_CASE_METHOD(XaBinlog, "binlog: the place stays before the oldest prepared transaction that is not decided") {
+TEST_CASE_METHOD(XaBinlog, "binlog: the position stays before the oldest undecided XA transaction") {
   commit_row(1, "plain");
   const std::uint32_t before_first = offset;
   prepare(2, "X'01'", {"first"});
@@ -221,7 +223,8 @@ TEST_CASE_METHOD(XaBinlog, "binlog: the place stays before the oldest prepared t
   CHECK(gtids() == "0-5-9");
 }
 
-TEST_CASE_METHOD(XaBinlog, "binlog: a prepared transaction of any size waits, and one of other tables holds nothing") {
+TEST_CASE_METHOD(XaBinlog,
+                 "binlog: an XA transaction of any size waits for its commit, and one on other tables blocks nothing") {
   prepare(1, "X'01'", {});
   CHECK(read().empty());
   CHECK(parser->place().offset == offset);
@@ -265,7 +268,7 @@ TEST_CASE_METHOD(ScriptedBinlog, "binlog: statements on the table are reported, 
   CHECK(parser->is_in_transaction());
 }
 
-TEST_CASE_METHOD(ScriptedBinlog, "binlog: an incident is reported as missing rows, and the place passes it") {
+TEST_CASE_METHOD(ScriptedBinlog, "binlog: an incident event is reported as missing rows, and the position passes it") {
   if (GENERATE(false, true)) begin(1);
   write(26, hex("0100"));
   CHECK(read() == "(inserts)");
@@ -285,7 +288,7 @@ TEST_CASE_METHOD(ScriptedBinlog, "binlog: each file says anew whether events hav
   }
 }
 
-TEST_CASE_METHOD(ScriptedBinlog, "binlog: a place that was asked for by GTIDs has no offset until a transaction ends") {
+TEST_CASE_METHOD(ScriptedBinlog, "binlog: a position given by GTIDs has no file offset until a transaction ends") {
   follow({.has_gtids = true, .gtids = mysql::GtidSet::parse("0-5-1")}, {"log.000009", 4});
   rotate("log.000002");
   CHECK(read().empty());
@@ -295,7 +298,7 @@ TEST_CASE_METHOD(ScriptedBinlog, "binlog: a place that was asked for by GTIDs ha
   CHECK(parser->place().offset == offset);
 }
 
-TEST_CASE_METHOD(ScriptedBinlog, "binlog: the place has the time at which its file was begun") {
+TEST_CASE_METHOD(ScriptedBinlog, "binlog: the position includes the creation time of its file") {
   describe_format(false);
   (void)read();
   CHECK(parser->place().file_begun == seconds++);
@@ -307,7 +310,8 @@ TEST_CASE_METHOD(ScriptedBinlog, "binlog: the place has the time at which its fi
   CHECK(parser->place().file_begun == seconds);
 }
 
-TEST_CASE_METHOD(ScriptedBinlog, "binlog: a reader has caught up at the end that the log had, between transactions") {
+TEST_CASE_METHOD(ScriptedBinlog,
+                 "binlog: a reader has caught up when it reaches the log's earlier end outside a transaction") {
   const auto is_at_end = [&](const std::string& file, std::uint32_t at) {
     follow({}, {"log.999999", 500});
     rotate(file, at);
@@ -333,7 +337,7 @@ TEST_CASE_METHOD(ScriptedBinlog, "binlog: a reader has caught up at the end that
   CHECK_FALSE(parser->has_caught_up());
 }
 
-TEST_CASE_METHOD(ScriptedBinlog, "binlog: an offset past 4 GiB is not taken for a place") {
+TEST_CASE_METHOD(ScriptedBinlog, "binlog: the position does not advance to an offset past 4 GiB") {
   rotate("log.000001", UINT32_MAX - 50);
   commit_row(1, "a");
   commit_row(2, "b");
@@ -383,7 +387,8 @@ TEST_CASE_METHOD(ScriptedBinlog, "binlog: a cut event, and rows outside of a tra
   CHECK_THAT(refusal([&] { (void)read(); }), Contains("is cut"));
 }
 
-TEST_CASE_METHOD(ScriptedBinlog, "binlog: rows that can't be placed are refused, and the place stays before them") {
+TEST_CASE_METHOD(ScriptedBinlog,
+                 "binlog: rows without a table map, a known type or a commit are an error, and the position stays") {
   commit_row(1, "a");
   REQUIRE(read() == "a");
   begin(2);
@@ -412,7 +417,7 @@ TEST_CASE_METHOD(ScriptedBinlog, "binlog: an unknown event that the server marks
   CHECK(read() == "a");
 }
 
-TEST_CASE("binlog: a statement alters, empties or fills the table only if it names that table so") {
+TEST_CASE("binlog: a logged statement affects the outbox only if it alters, truncates or inserts into that table") {
   using enum mysql::StatementEffect;
   const auto check = [](mysql::StatementEffect effect, std::initializer_list<const char*> statements) {
     for (const char* sql : statements) {

@@ -64,14 +64,14 @@ TEST_CASE("log: a position that an earlier run has stored is read, and written t
   CHECK(logs::LogPosition::parse("column a\tb\tc\n").shapes.at("").columns.at(0).type == "c");
 }
 
-TEST_CASE("log: no other text is taken for a position, so that its file is not replaced") {
+TEST_CASE("log: an unrelated file is not mistaken for a position file") {
   CHECK(logs::LogPosition::is_position(logs::LogPosition{}.text()));
   CHECK(logs::LogPosition::is_position("server 77 timeline 1\nat 0/16B3748\ntransaction \nrows 0\ngeneration \n"));
   for (const char* text : {"secret\n", "server db.example\nport 5432\n", "servers\nat\ntransaction\n"})
     CHECK_FALSE(logs::LogPosition::is_position(text));
 }
 
-TEST_CASE("log: a position keeps all its facts, and tables that are alike share their lines") {
+TEST_CASE("log: a position survives serialisation, and tables with equal columns are stored once") {
   logs::LogPosition position{.reader = "a b", .turn = 2, .store = "s", .written = Timestamp{Duration{3}}};
   position.has_outlasted = position.is_complete = position.fills_gap = true;
   position.seen.add({7, UINT64_MAX});
@@ -87,7 +87,7 @@ TEST_CASE("log: a position keeps all its facts, and tables that are alike share 
     CHECK(logs::value_of_word(logs::word_of(value)) == value);
 }
 
-TEST_CASE("log: after a gap each row that was not read is found, with few of those that were") {
+TEST_CASE("log: after a gap in the log, all missed rows are found in the table with few repeats") {
   const std::uint64_t first_cancelled = GENERATE(std::uint64_t{0}, UINT64_MAX);
   std::mt19937_64 chance(test_seed());
   std::vector<logs::RowMark> rows;
@@ -117,7 +117,7 @@ TEST_CASE("log: after a gap each row that was not read is found, with few of tho
   CHECK(std::none_of(rows.begin(), rows.end(), [&](logs::RowMark row) { return next.may_be_missed(row); }));
 }
 
-TEST_CASE("log: a time is a count whose magnitude tells its unit, a day, or a time with or without a zone") {
+TEST_CASE("log: times are parsed from Unix counts of any unit, dates, and times with or without a zone") {
   const auto check = [](const char* given, const std::string& expected) {
     INFO(given);
     const std::optional<logs::WrittenTime> read = logs::read_written_time(given);

@@ -33,20 +33,21 @@ struct WalCase {
 
 }  // namespace
 
-TEST_CASE_METHOD(WalCase, "wal: a server that has run ever since has the history that was read") {
+TEST_CASE_METHOD(WalCase, "wal: a position is valid on a server that has not restarted since") {
   server.end = GENERATE(0x300U, 0x900U);
   if (GENERATE(false, true)) position.node.clear();  // Version 0.2 did not record it.
   CHECK(verdict() == "3 3");
 }
 
-TEST_CASE_METHOD(WalCase, "wal: a log that ends before the last transaction that was read is another history") {
+TEST_CASE_METHOD(WalCase, "wal: a log that ends before the last transaction read is detected as diverged") {
   server.started = GENERATE("monday", "tuesday");
   server.end = GENERATE(0x100U, 0x200U);
   slot.has_slot = false;
   CHECK(verdict() == "0 0 diverged");
 }
 
-TEST_CASE_METHOD(WalCase, "wal: after a restart, only the same commit at the same time proves the same history") {
+TEST_CASE_METHOD(WalCase,
+                 "wal: after a server restart, a position is valid only if its commit is found with the same time") {
   server.started = "tuesday";
   slot.confirmed = GENERATE(0x100U, 0x200U);
   CHECK(verdict() == "0 0 diverged");
@@ -58,7 +59,8 @@ TEST_CASE_METHOD(WalCase, "wal: after a restart, only the same commit at the sam
   CHECK(verdict() == "3 2");
 }
 
-TEST_CASE_METHOD(WalCase, "wal: where the slot can't show the last transaction, nothing behind the slot is skipped") {
+TEST_CASE_METHOD(WalCase,
+                 "wal: if the slot can't confirm the last transaction, nothing after the slot's position is skipped") {
   server.started = "tuesday";
   SECTION("it is gone") { slot.has_slot = false; }
   SECTION("it is invalid") { slot.is_invalidated = true; }
@@ -67,7 +69,7 @@ TEST_CASE_METHOD(WalCase, "wal: where the slot can't show the last transaction, 
   CHECK(verdict() == "3 0");
 }
 
-TEST_CASE_METHOD(WalCase, "wal: a later timeline shares the history up to where it has branched off") {
+TEST_CASE_METHOD(WalCase, "wal: a position is valid on a later timeline up to the point where that branched off") {
   server.timeline = 4;
   const auto branched_at = [&](const std::string& place) {
     history = "1\t0/80\tno recovery target\n\n2\t" + place + "\tno recovery target\n\n3\t0/800\tpromoted\n";
@@ -84,7 +86,8 @@ TEST_CASE_METHOD(WalCase, "wal: a later timeline shares the history up to where 
   CHECK(verdict() == "0 0 diverged");
 }
 
-TEST_CASE_METHOD(WalCase, "wal: a slot moves only to a position of this run, and not while the table is being read") {
+TEST_CASE_METHOD(WalCase,
+                 "wal: a slot is not advanced to a position from before a restart, or during the initial table read") {
   logs::LogPosition other = position;
   CHECK(postgres::may_release(position, other, 0x300));
   CHECK_FALSE(postgres::may_release(position, other, 0x301));

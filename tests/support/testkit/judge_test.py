@@ -34,39 +34,39 @@ def audit_of(*deliveries, expiries=None):
 
 
 class Deliveries(unittest.TestCase):
-    def test_a_lost_unknown_or_changed_event(self):
+    def test_the_verdict_names_lost_invented_and_changed_events(self):
         self.assertEqual(judge_of(0, 1).verdict(range(2)), [])
         self.assertEqual(judge_of(0, 2).verdict(range(2)), ["1 lost, such as 1", "1 invented, such as 2"])
         self.assertEqual(judge_of(0, b"{}").verdict(range(1)), ["1 changed, such as b'{}'"])
 
-    def test_a_lost_or_changed_event(self):
+    def test_lost_and_changed_events_are_reported_as_faults(self):
         self.assertEqual(Judge([event(0)]).faults(range(2)), {"lost": [1]})
         self.assertEqual(Judge([event(0, event_payload={"n": 1})]).faults(range(1)), {"changed": [0]})
         self.assertEqual(Judge([event(0, aggregate_id="1")]).faults(range(1)), {"changed": [0]})
 
-    def test_a_repetition_must_be_unchanged_too(self):
+    def test_a_repeated_event_with_another_payload_is_reported_as_changed(self):
         self.assertEqual(Judge([event(0), event(0, event_payload={})]).faults(range(1)), {"changed": [0]})
 
-    def test_order_counts_within_an_aggregate(self):
+    def test_order_is_checked_only_within_an_aggregate(self):
         self.assertEqual(Judge(map(event, [1, 0, 3, 2])).faults(range(4)), {})
         self.assertEqual(Judge(map(event, [4, 1, 0, 2, 3])).faults(range(5)), {"out of order": [0, 2]})
 
-    def test_order_counts_within_an_aggregate_and_for_first_arrivals(self):
+    def test_order_is_checked_within_an_aggregate_and_only_for_first_arrivals(self):
         self.assertEqual(judge_of(2, 1, 0).verdict(range(3)), ["1 out of order, such as 0"])
         judge = judge_of(1, 0, 2, 0)
         self.assertEqual((judge.verdict(range(3)), judge.repeated), ([], 1))
 
-    def test_order_counts_only_where_it_is_asked_for(self):
+    def test_order_is_not_checked_for_an_unordered_run(self):
         self.assertEqual(judge_of(2, 1, 0).verdict(range(3), ordered=False), [])
 
-    def test_more_repetitions_than_are_allowed(self):
+    def test_more_duplicates_than_allowed_are_reported(self):
         self.assertEqual(judge_of(0, 0, 0).verdict(range(1), most_repeated=2), [])
         self.assertEqual(judge_of(0, 0, 0).verdict(range(1), most_repeated=1), ["2 repeated where 1 may be, such as 0"])
 
-    def test_half_a_line_is_no_delivery_and_hides_none(self):
+    def test_a_truncated_line_is_not_a_delivery_and_does_not_hide_the_next_one(self):
         self.assertEqual(judge_of(payload(0)[:30] + payload(1)).verdict(range(2)), ["1 lost, such as 0"])
 
-    def test_anything_else_around_a_payload_is_a_change(self):
+    def test_extra_bytes_around_a_payload_count_as_a_change(self):
         for line in (b"?" + payload(0), payload(0) + b"?"):
             self.assertEqual(judge_of(line).faults(range(1)), {"lost": [0], "changed": [line]})
 
@@ -76,14 +76,14 @@ class Leases(unittest.TestCase):
         audit = audit_of(event(0), event(0, 109, 2, "node2"), expiries={0: [108]})
         self.assertEqual((audit.faults, audit.explained), ({}, {(KILL, "node1"): 1}))
 
-    def test_nothing_else_does(self):
+    def test_a_duplicate_without_a_lease_lost_in_a_failure_is_reported(self):
         unexplained = {"repeated without a reason": [0]}
         self.assertEqual(audit_of(event(0), event(0, 109, 2)).faults, unexplained)
         self.assertEqual(audit_of(event(0), event(0, 109, 2), expiries={0: [103]}).faults, unexplained)
         self.assertEqual(audit_of(event(0, 121), event(0, 131, 2), expiries={0: [130]}).faults, unexplained)
         self.assertEqual(audit_of(event(0), event(0, relay="node2")).faults, {"delivered twice under one claim": [0]})
 
-    def test_an_attempt_in_peace(self):
+    def test_an_attempt_counted_outside_any_failure_is_reported(self):
         self.assertEqual(audit_of(event(0), expiries={0: [50]}).faults, {"charged an attempt while all was well": [0]})
 
     def test_a_lease_that_outlived_a_failure_may_be_taken_back_late_but_only_once(self):
