@@ -1,5 +1,6 @@
 #pragma once
-// Shared code reaches the stores only through this, so that a program links no store that it has not named.
+// The hook through which each store registers its URL schemes. Shared code reaches the stores only through it, so that
+// a program links only the stores that it has named.
 
 #include "waybill/backends/builtin.hpp"
 

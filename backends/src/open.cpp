@@ -1,3 +1,5 @@
+// Implements init_store() and open_store(), which turn a URL into a Store.
+
 #include "waybill/backends/open.hpp"
 
 #include <list>
@@ -13,22 +15,24 @@
 namespace waybill {
 namespace {
 
-/// Implements Store::listen(). Of several listeners, the first one hears a line. Thread-safe.
+/// Implements Store::listen(). It passes the store's warnings and errors to the first listener, and keeps a few of them
+/// while there is none. Thread-safe.
 class StoreLog : public std::enable_shared_from_this<StoreLog> {
  public:
   void write(LogLevel level, std::string_view line) {
-    constexpr std::size_t kMostUnheard = 20;
+    constexpr std::size_t kMaxBufferedWarnings = 20;
     const std::lock_guard lock(mutex_);
     if (level == LogLevel::info) return;
     if (!listeners_.empty()) return listeners_.front()(level, line);
-    // Warnings of a full buffer must not crowd out a loss.
-    if (unheard_.size() < (level == LogLevel::error ? 2 : 1) * kMostUnheard) unheard_.emplace_back(level, line);
+    // Errors get more room, so that warnings about a full buffer can't displace the report of a data loss.
+    if (buffered_.size() < (level == LogLevel::error ? 2 : 1) * kMaxBufferedWarnings)
+      buffered_.emplace_back(level, line);
   }
 
   std::shared_ptr<void> listen(LogSink log) {
     if (!log) return nullptr;
     const std::lock_guard lock(mutex_);
-    for (const auto& [level, line] : std::exchange(unheard_, {})) log(level, line);
+    for (const auto& [level, line] : std::exchange(buffered_, {})) log(level, line);
     const auto own = listeners_.insert(listeners_.end(), std::move(log));
     return {this, [self = shared_from_this(), own](void*) {
               const std::lock_guard leaving(self->mutex_);
@@ -39,10 +43,11 @@ class StoreLog : public std::enable_shared_from_this<StoreLog> {
  private:
   std::recursive_mutex mutex_;  ///< A program's log may use the store.
   std::list<LogSink> listeners_;
-  std::vector<std::pair<LogLevel, std::string>> unheard_;
+  std::vector<std::pair<LogLevel, std::string>> buffered_;
 };
 
-/// A program that calls init_store() for a store again has met damage, and must get the search for it.
+/// Returns true the first time that this process initialises the store. A program that calls init_store() again may
+/// have met damage, so the file must then be checked even if it was closed cleanly.
 bool is_first_init(const Url& url) {
   static std::mutex mutex;
   static auto& paths = *new std::set<std::string>;  // A thread may come here while the process exits.

@@ -1,5 +1,5 @@
 #pragma once
-// Reads event summaries (the type Glance) for a search through many events. A summary has the labels that a search
+// Reads event summaries (EventSummary) for a search through many events. A summary has the labels that a search
 // looks at, and no payload or headers.
 
 #include <string>
@@ -20,7 +20,7 @@ namespace waybill::backends {
 }
 
 /// Returns what glance_at(read_event(row)) would, without copying. The result is valid until the next row.
-[[nodiscard]] inline Glance read_glance(const Statement& row) {
+[[nodiscard]] inline EventSummary read_glance(const Statement& row) {
   DeliveryState state;
   state.publish_status = static_cast<Status>(row.integer(12));
   if (state.publish_status == Status::failed) {

@@ -7,7 +7,7 @@
 namespace waybill::backends {
 
 /// Maintenance runs in the foreground while a user waits for it, and in the background after
-/// IStoreCare::work_in_background().
+/// IStoreMaintenance::work_in_background().
 enum class Priority { foreground, background };
 
 /// Increments `depth` for its lifetime, so that a store can tell nested work from outermost work. Only outermost work

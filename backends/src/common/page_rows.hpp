@@ -25,7 +25,7 @@ inline constexpr FilterIndex kTopicIndex{"idx_topic_create_time", &EventFilter::
 inline constexpr FilterIndex kTimeIndex{"idx_create_time", nullptr};
 inline constexpr FilterIndex kAggregateIndex{"idx_aggregate", &EventFilter::aggregate_type};
 inline constexpr std::int64_t kFewEvents = 10'000;  ///< This many events can be read and sorted quickly.
-inline constexpr std::int64_t kIdWindow = 20'000;  ///< A range of this many ids can be scanned quickly.
+inline constexpr std::int64_t kIdWindow = 20'000;   ///< A range of this many ids can be scanned quickly.
 
 /// Truncates `events`, which are in the page's order, to the page's limits of events and bytes.
 inline void cut_page(std::vector<Event>& events, const Page& page) {

@@ -52,7 +52,7 @@ class SqlRepository final : public IEventRepository,
                             public IConsumingStore,
                             public detail::IServerConnection,
                             public detail::IOverdueRows,
-                            public IStoreCare {
+                            public IStoreMaintenance {
   static constexpr bool kIsOnServer = requires(Store & store) { store.has_news(); };
 
  public:
@@ -244,7 +244,7 @@ class SqlRepository final : public IEventRepository,
     return result;
   }
 
-  IStoreCare* care() override { return this; }
+  IStoreMaintenance* care() override { return this; }
 #ifndef WAYBILL_WITHOUT_SUBSCRIPTIONS
   ISubscriptionTables* subscription_tables() override { return &subscription_tables_; }
 #endif
@@ -364,7 +364,8 @@ class SqlRepository final : public IEventRepository,
   /// Supplies the parts of the subscription tables that depend on the database.
   class StoreSubscriptionTables final : public SqlSubscriptionTables {
    public:
-    StoreSubscriptionTables(Store& store, StoreTimes& times) : SqlSubscriptionTables(store), store_(store), times_(times) {}
+    StoreSubscriptionTables(Store& store, StoreTimes& times)
+        : SqlSubscriptionTables(store), store_(store), times_(times) {}
     void create() override { create_subscription_tables(store_); }
     std::optional<Timestamp> now() override { return store_.now_in_transaction(); }
     std::optional<std::int64_t> commits() override { return store_.commits(); }

@@ -117,7 +117,7 @@ std::vector<std::int64_t> still_unowed(Table& table, std::vector<std::int64_t> i
   in_parts(ids, [&](std::span<const std::int64_t> part) {
     const std::string places = list_of(std::vector<std::string>(part.size(), "?"));
     const auto query = table.upkeep().prepare(table.upkeep().text("still_unowed"),
-                                             {{"list", places}, {"unowed", " AND " + condition}});
+                                              {{"list", places}, {"unowed", " AND " + condition}});
     for (const std::int64_t id : part) table.add_key(*query, id);
     for (const std::int64_t id : integers(*query)) free.push_back(id);
   });
@@ -356,7 +356,9 @@ auto SqlSubscriptionTables::fronts(const BySubscription<std::size_t>& limits) ->
   std::vector<Front> found(limits.size());
   query_each(
       statements, "queue_front", limits.size(),
-      [&](Statement& query, std::size_t at, bool is_padding) { query.add(limits[at].first, is_padding ? 0 : limits[at].second); },
+      [&](Statement& query, std::size_t at, bool is_padding) {
+        query.add(limits[at].first, is_padding ? 0 : limits[at].second);
+      },
       [&](const Statement& row, std::size_t at) {
         found[at].queued.push_back({row.integer(1), time_in(row, 2)});
       });

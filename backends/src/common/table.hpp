@@ -74,7 +74,7 @@ class Table {
   /// Returns the findings for `doctor` that are specific to this kind of table.
   [[nodiscard]] virtual std::vector<Finding> findings() = 0;
 
-  /// Returns the table's part of IStoreCare::writer_findings().
+  /// Returns the table's part of IStoreMaintenance::writer_findings().
   [[nodiscard]] virtual std::vector<Finding> writer_findings() { return {}; }
   /// Sets the figures that only this kind of store keeps.
   virtual void add_own_counters(Stats& /*stats*/) {}

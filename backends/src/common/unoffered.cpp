@@ -34,7 +34,7 @@ std::vector<PendingRow> pending_from(Table& table, const ISubscriptionTables::Pe
   const std::size_t form = (later ? 2U : 0U) + (place.due ? 1U : 0U);
   Statements& statements = table.rows();
   Statement& query = statements.get(statements.text("pending_marks"), nullptr,
-                                   {{"due", kDue.at(form)}, {"order", later ? "next_retry_time, id" : "id"}}, form);
+                                    {{"due", kDue.at(form)}, {"order", later ? "next_retry_time, id" : "id"}}, form);
   query.add(table.traits().name);
   if (place.due) query.add(*place.due);
   Event event;
@@ -127,7 +127,8 @@ SqlSubscriptionTables::Ids SqlSubscriptionTables::unoffered_before(std::span<con
   for (auto& [aggregate, walk] : by_aggregate) walks.push_back(&walk);
   Ids found;
   // All walks take each step together, so that many aggregates share a round trip.
-  for (Event scratch; !walks.empty(); std::erase_if(walks, [](const PredecessorScan* walk) { return walk->is_over(); })) {
+  for (Event scratch; !walks.empty();
+       std::erase_if(walks, [](const PredecessorScan* walk) { return walk->is_over(); })) {
     query_each(
         table.rows(), "pending_marks_before", walks.size(),
         [&](Statement& query, std::size_t at, bool is_padding) { walks[at]->bind(table, query, is_padding); },

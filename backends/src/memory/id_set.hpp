@@ -23,7 +23,7 @@ inline constexpr std::int64_t kLastPlace = 63;
 [[nodiscard]] inline std::int64_t& id_in(std::int64_t& key) { return key; }
 [[nodiscard]] inline std::int64_t& id_in(TimedId& key) { return key.second; }
 
-/// Returns the first key of the block in which `key` lies, and its place there.
+/// Returns the first key of the block of 64 that contains `key`, and the index of `key` within that block.
 template <class Key>
 [[nodiscard]] std::pair<Key, int> locate(Key key) {
   const auto place = static_cast<int>(id_in(key) & kLastPlace);
@@ -49,7 +49,7 @@ class Set {
     // NOLINTEND(readability-identifier-naming)
 
     Iterator() = default;
-    /// Stands at the first key from that place on.
+    /// Points to the first key at or after the index `place` in `block`.
     Iterator(const Blocks& blocks, typename Blocks::const_iterator block, int place) : blocks_(&blocks), block_(block) {
       go_on_from(place);
     }

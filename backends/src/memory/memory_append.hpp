@@ -19,7 +19,8 @@ using Rows = std::vector<std::unique_ptr<MemoryTable::Row>>;
       new MemoryTable::Row{{from, state, id, false, false, from.create_time.value_or(now), now}});
 }
 
-/// Moves all into the table, or throws `full` and moves none.
+/// Moves all rows into the table, and drops old events if the buffer allows that. Otherwise throws `full` and moves
+/// none.
 inline void insert_rows(MemoryDatabase& db, Rows& rows, Timestamp now, bool may_drop) {
   if (rows.empty()) return;
   MemoryTable& table = db.table;

@@ -1,5 +1,6 @@
 #pragma once
-// Finds the event that a full store in memory drops next.
+// Finds the event that a full in-memory store drops next. The option `drop_order` divides events into classes, and the
+// oldest waiting event of the lowest class goes first.
 
 #include "common/rules/drop_classes.hpp"
 #include "memory/id_set.hpp"
@@ -29,7 +30,8 @@ class MemoryDropOrder {
         return is_unfinished ? void(ids_[rank].insert(event.id)) : ids_[rank].erase(event.id);
   }
 
-  /// `waiting` has the unfinished events that are not in progress, and at least one.
+  /// Returns the next event to drop. `waiting` has the unfinished events that are not in progress, and must not be
+  /// empty.
   [[nodiscard]] Victim first_of(const IdSet& waiting) const {
     for (std::size_t rank = 0; rank < ids_.size(); ++rank)
       for (const std::int64_t id : ids_[rank])

@@ -9,6 +9,8 @@
 
 namespace waybill {
 
+/// The in-memory counterpart of an SQL store's subscription tables. ISubscriptionTables describes their content: a mark
+/// is an event's fan-out record, and each subscription has a queue and a set of held (deferred) deliveries.
 struct MemorySubscriptionRows {
   using Id = ISubscriptionTables::Id;
   struct Deliveries {

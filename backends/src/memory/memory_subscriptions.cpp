@@ -1,3 +1,6 @@
+// Implements ISubscriptionTables, which documents the methods, on the maps of MemorySubscriptionRows. A transaction
+// simply holds the database's mutex.
+
 #include "memory_subscriptions.hpp"
 
 #include <limits>
@@ -45,7 +48,7 @@ class MemorySubscriptionTables final : public ISubscriptionTables {
     return in_memory::page_of(db_.table, filter, page, db_.options.clock->now());
   }
   Ids event_ids(const Walk& walk) override {
-    return along<Id>(db_.table.ids(), walk, [](Id id) { return id; });
+    return walk_map<Id>(db_.table.ids(), walk, [](Id id) { return id; });
   }
   Ids unmarked(Id first, Id last, std::size_t limit) override {
     Ids ids;
@@ -56,7 +59,7 @@ class MemorySubscriptionTables final : public ISubscriptionTables {
   }
 
   std::vector<Row> rows() override {
-    return along<Row>(rows_.listed, {kAll}, [](const auto& one) { return one.second.row; });
+    return walk_map<Row>(rows_.listed, {kAll}, [](const auto& one) { return one.second.row; });
   }
   Id insert(const Row& row) override {
     const Id id = ++rows_.last_id;
@@ -101,8 +104,8 @@ class MemorySubscriptionTables final : public ISubscriptionTables {
       ++count;
       counts.oldest = std::min(since, counts.oldest.value_or(since));
     };
-    for (const auto& [event, since] : of(subscription).queued) add(counts.waiting, since);
-    for (const auto& [event, row] : of(subscription).held)
+    for (const auto& [event, since] : deliveries_of(subscription).queued) add(counts.waiting, since);
+    for (const auto& [event, row] : deliveries_of(subscription).held)
       if (row.dead)
         ++counts.dead;
       else
@@ -111,10 +114,10 @@ class MemorySubscriptionTables final : public ISubscriptionTables {
   }
 
   std::vector<Mark> marks(IdList events) override {
-    return among<Mark>(rows_.marks, events, [](const auto& one) { return Mark{one.first, one.second}; });
+    return find_keys<Mark>(rows_.marks, events, [](const auto& one) { return Mark{one.first, one.second}; });
   }
   Ids marked(const Walk& walk) override {
-    return along<Id>(rows_.marks, walk, [](const auto& one) { return one.first; });
+    return walk_map<Id>(rows_.marks, walk, [](const auto& one) { return one.first; });
   }
   void put_marks(std::span<const Mark> marks) override {
     for (const Mark& mark : marks) rows_.marks[mark.event] = mark.takers;
@@ -127,7 +130,7 @@ class MemorySubscriptionTables final : public ISubscriptionTables {
   std::vector<HistoryPage> history_pages(Id subscription, IdList numbers) override {
     const auto pages = rows_.history.find(subscription);
     if (pages == rows_.history.end()) return {};
-    return among<HistoryPage>(pages->second, numbers, [](const auto& one) {
+    return find_keys<HistoryPage>(pages->second, numbers, [](const auto& one) {
       return HistoryPage{one.first, one.second};
     });
   }
@@ -141,46 +144,48 @@ class MemorySubscriptionTables final : public ISubscriptionTables {
   }
 
   std::vector<Queued> queued(Id subscription, const Walk& walk) override {
-    return along<Queued>(of(subscription).queued, walk, [](const auto& one) { return Queued{one.first, one.second}; });
+    return walk_map<Queued>(deliveries_of(subscription).queued, walk, [](const auto& one) {
+      return Queued{one.first, one.second};
+    });
   }
   Ids queued_among(Id subscription, IdList events) override {
-    return among<Id>(of(subscription).queued, events, [](const auto& one) { return one.first; });
+    return find_keys<Id>(deliveries_of(subscription).queued, events, [](const auto& one) { return one.first; });
   }
   Ids queued_before(Id subscription, Timestamp time, std::size_t limit) override {
     Ids ids;
-    for (const auto& [event, since] : of(subscription).queued)
+    for (const auto& [event, since] : deliveries_of(subscription).queued)
       if (since < time && ids.size() < limit) ids.push_back(event);
     return ids;
   }
   void enqueue(Id subscription, IdList events, Timestamp now) override {
-    for (const Id event : events) of(subscription).queued.emplace(event, now);
+    for (const Id event : events) deliveries_of(subscription).queued.emplace(event, now);
   }
   void dequeue(Id subscription, IdList events) override {
-    for (const Id event : events) of(subscription).queued.erase(event);
+    for (const Id event : events) deliveries_of(subscription).queued.erase(event);
   }
 
   std::vector<Held> held(Id subscription, const Walk& walk) override {
-    return along<Held>(of(subscription).held, walk, [](const auto& one) { return one.second; });
+    return walk_map<Held>(deliveries_of(subscription).held, walk, [](const auto& one) { return one.second; });
   }
   std::vector<Held> held_among(Id subscription, IdList events) override {
-    return among<Held>(of(subscription).held, events, [](const auto& one) { return one.second; });
+    return find_keys<Held>(deliveries_of(subscription).held, events, [](const auto& one) { return one.second; });
   }
   std::vector<Held> held_before(Id subscription, Timestamp time, std::size_t limit) override {
     std::vector<Held> found;
-    for (const auto& [event, row] : of(subscription).held)
+    for (const auto& [event, row] : deliveries_of(subscription).held)
       if (row.queued < time && found.size() < limit) found.push_back(row);
     return found;
   }
   std::vector<Held> held_by_time(Id subscription, Timestamp until, std::size_t limit) override {
     std::vector<Held> found;
-    const auto& own = of(subscription);
+    const auto& own = deliveries_of(subscription);
     for (auto one = own.by_time.begin(); one != own.by_time.end() && one->first <= until && found.size() < limit; ++one)
       found.push_back(own.held.at(one->second));
     return found;
   }
   std::vector<Held> held_of(Id subscription, Id aggregate, DeadHead dead, std::size_t limit) override {
     std::vector<Held> found;
-    const auto& own = of(subscription);
+    const auto& own = deliveries_of(subscription);
     for (auto one = own.by_aggregate.lower_bound({aggregate, std::numeric_limits<Id>::min()});
          one != own.by_aggregate.end() && one->first == aggregate && found.size() < limit; ++one)
       if (const Held& row = own.held.at(one->second); !row.dead || dead == DeadHead::block) found.push_back(row);
@@ -193,7 +198,7 @@ class MemorySubscriptionTables final : public ISubscriptionTables {
     return found;
   }
   void put_held(Id subscription, std::span<const Held> rows) override {
-    auto& own = of(subscription);
+    auto& own = deliveries_of(subscription);
     for (const Held& row : rows) {
       erase_held(subscription, std::span(&row.event, 1));
       own.held.emplace(row.event, row);
@@ -202,7 +207,7 @@ class MemorySubscriptionTables final : public ISubscriptionTables {
     }
   }
   void erase_held(Id subscription, IdList events) override {
-    auto& own = of(subscription);
+    auto& own = deliveries_of(subscription);
     for (const Id event : events) {
       const auto found = own.held.find(event);
       if (found == own.held.end()) continue;
@@ -228,10 +233,13 @@ class MemorySubscriptionTables final : public ISubscriptionTables {
  private:
   static constexpr std::size_t kAll = std::numeric_limits<std::size_t>::max();
 
-  [[nodiscard]] MemorySubscriptionRows::Deliveries& of(Id subscription) { return rows_.deliveries[subscription]; }
+  [[nodiscard]] MemorySubscriptionRows::Deliveries& deliveries_of(Id subscription) {
+    return rows_.deliveries[subscription];
+  }
 
+  /// Returns `get` of the entries that `walk` selects: up to its limit, after its key, in its direction.
   template <class Value, class Map, class Get>
-  static std::vector<Value> along(const Map& map, const Walk& walk, Get get) {
+  static std::vector<Value> walk_map(const Map& map, const Walk& walk, Get get) {
     std::vector<Value> found;
     const auto collect = [&](auto one, auto end) {
       for (; one != end && found.size() < walk.limit; ++one) found.push_back(get(*one));
@@ -244,7 +252,7 @@ class MemorySubscriptionTables final : public ISubscriptionTables {
   }
 
   template <class Value, class Map, class Get>
-  static std::vector<Value> among(const Map& map, IdList keys, Get get) {
+  static std::vector<Value> find_keys(const Map& map, IdList keys, Get get) {
     std::vector<Value> found;
     for (const Id key : keys)
       if (const auto one = map.find(key); one != map.end()) found.push_back(get(*one));

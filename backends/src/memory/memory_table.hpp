@@ -1,5 +1,5 @@
 #pragma once
-// The events of an in-memory database, and the orders they are walked in.
+// The event table of the in-memory store, with the indexes in which claims find their events.
 
 #include <algorithm>
 #include <optional>
@@ -13,8 +13,8 @@
 
 namespace waybill {
 
-/// The main table with its indexes. Rows change through its methods only, so the indexes always fit.
-/// Nothing marks a row deleted here: no command of the port does.
+/// Holds the events, and indexes them by state, due time and aggregate. Rows change only through its methods, which
+/// keep the indexes up to date. Unlike in an SQL table, no row is ever marked as deleted.
 class MemoryTable {
   using Aggregates = std::unordered_map<std::string, IdSet>;
 
@@ -58,7 +58,7 @@ class MemoryTable {
     index(row);
   }
 
-  /// A new end for the lease, if the token still holds it.
+  /// Extends the lease, and returns false if the token no longer holds it.
   [[nodiscard]] bool extend(const Token& token, Timestamp now, Duration lease) {
     Row* row = rows_.find(token.id);
     if (row == nullptr || row->event.publish_status != Status::in_progress || token_of(row->event) != token)
@@ -92,7 +92,7 @@ class MemoryTable {
   }
 
   [[nodiscard]] const IdSet& fresh() const { return fresh_; }
-  /// Of those, the ones that are first of their aggregate; and the ones right behind a dead event.
+  /// Return the new events that are first in their aggregate, and those that directly follow a dead event.
   [[nodiscard]] const IdSet& fresh_heads() const { return fresh_heads_; }
   [[nodiscard]] const IdSet& fresh_behind_dead() const { return fresh_behind_dead_; }
   [[nodiscard]] const IdsByTime& scheduled() const { return scheduled_; }
@@ -173,13 +173,13 @@ class MemoryTable {
     drop_order_.note(event, is_unsettled);
     auto& [key, ids] = *row.aggregate;
     put(ids, event.id, is_unsettled);
-    note_place(ids, event.id);
-    if (const auto next = ids.upper_bound(event.id); next != ids.end()) note_place(ids, *next);
+    update_head_indexes(ids, event.id);
+    if (const auto next = ids.upper_bound(event.id); next != ids.end()) update_head_indexes(ids, *next);
     if (!is_unsettled) row.aggregate = nullptr;
     if (ids.empty()) unsettled_.erase(unsettled_.find(key));
   }
 
-  void note_place(const IdSet& aggregate, std::int64_t id) {
+  void update_head_indexes(const IdSet& aggregate, std::int64_t id) {
     const bool is_fresh = aggregate.contains(id) && fresh_.contains(id);
     const bool is_head = is_fresh && *aggregate.begin() == id;
     put(fresh_heads_, id, is_head);
@@ -188,16 +188,16 @@ class MemoryTable {
 
   IdMap<Row> rows_;
   MemoryDropOrder drop_order_;
-  IdSet fresh_;  ///< pending, no time set
+  IdSet fresh_;  ///< Pending events without a due time.
   IdSet dead_;
   IdSet fresh_heads_;
   IdSet fresh_behind_dead_;
-  IdsByTime scheduled_;   ///< pending, by the time set
-  IdsByTime retries_;     ///< failed and not dead, by next retry time
-  IdsByTime leases_;      ///< in progress, by the lease's end
-  IdSet waiting_;         ///< pending and failed
-  Aggregates unsettled_;  ///< pending, in progress and failed; no empty sets
-  std::string key_;       ///< Room for a key of unsettled_.
+  IdsByTime scheduled_;   ///< Pending events with a due time, by that time.
+  IdsByTime retries_;     ///< Failed events that are not dead, by their next retry time.
+  IdsByTime leases_;      ///< Events in progress, by the end of their lease.
+  IdSet waiting_;         ///< Pending and failed events.
+  Aggregates unsettled_;  ///< The unfinished events of each aggregate. No set is empty.
+  std::string key_;       ///< Scratch space for a key of unsettled_.
 };
 
 }  // namespace waybill

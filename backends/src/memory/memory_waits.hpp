@@ -1,5 +1,6 @@
 #pragma once
-// Implements WaitRows (clock_watch.hpp) for an in-memory database.
+// Gives ClockWatch (common/times/clock_watch.hpp) access to the leases and retry times of an in-memory database, so
+// that it can restart them when the clock is set.
 
 #include "common/times/clock_watch.hpp"
 #include "memory_database.hpp"

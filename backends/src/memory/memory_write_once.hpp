@@ -1,5 +1,6 @@
 #pragma once
-// Implements IWriteOnceTable for an in-memory database.
+// Implements IWriteOnceTable for an in-memory database. In write-once mode a relay reads new events without claiming
+// them, and updates each one only after its delivery.
 
 #include <memory>
 

@@ -9,15 +9,15 @@ namespace {
 
 using backends::ColumnShape;
 using backends::TableShape;
-using Rewordings = std::vector<std::pair<std::string, std::string>>;
+using SqlRewrites = std::vector<std::pair<std::string, std::string>>;
 
-Rewordings rewordings_for(const TableShape& table) {
-  Rewordings all;
+SqlRewrites rewrites_for(const TableShape& table) {
+  SqlRewrites all;
   for (const std::string index :
        {"idx_status_retry_time", "idx_aggregate", "idx_create_time", "idx_deleted_create_time"})
     if (table.key(index) == nullptr) all.emplace_back(" FORCE INDEX (" + index + ")", "");
   if (table.name != backends::kOutboxName) return all;
-  // The application's queries know an event that was given up by its count alone.
+  // The application's own queries recognise a dead event by its retry_count alone, so a rejection raises that.
   all.emplace_back("next_retry_time = NULL, fail_reason = ?, retry_count = retry_count + 1",
                    "next_retry_time = NULL, fail_reason = ?, retry_count = GREATEST(retry_count + 1, max_retry_count)");
   // The session cuts fractions off, as NOW() does. Leases and retry delays must not become shorter by that.
@@ -65,16 +65,16 @@ void require_usable(const TableShape& outbox) {
 }
 
 backends::Driver fitted_to(const TableShape& table, backends::Driver driver) {
-  const auto reworded = [name = table.name, all = rewordings_for(table)](std::string sql) {
+  const auto rewritten = [name = table.name, all = rewrites_for(table)](std::string sql) {
     if (sql.find(name) == std::string::npos) return sql;
     for (const auto& [phrase, replacement] : all)
       sql = backends::replaced_everywhere(std::move(sql), phrase, replacement);
     return sql;
   };
-  driver.prepare = [reworded, prepare = driver.prepare](const std::string& sql) { return prepare(reworded(sql)); };
+  driver.prepare = [rewritten, prepare = driver.prepare](const std::string& sql) { return prepare(rewritten(sql)); };
   if (driver.prepare_in_zone)
-    driver.prepare_in_zone = [reworded, prepare = driver.prepare_in_zone](std::string sql) {
-      return prepare(reworded(std::move(sql)));
+    driver.prepare_in_zone = [rewritten, prepare = driver.prepare_in_zone](std::string sql) {
+      return prepare(rewritten(std::move(sql)));
     };
   return driver;
 }

@@ -1,6 +1,7 @@
 #pragma once
-// A biz_outbox_event or biz_message_event that the application made. Waybill's statements fit themselves to it, since
-// it is never altered: it may lack their indexes, and its times may have whole seconds.
+// Supports a biz_outbox_event or biz_message_event that the application created itself. Waybill does not alter such a
+// table, which may lack Waybill's indexes and may store times in whole seconds. Instead, the SQL is rewritten to suit
+// it when a statement is prepared.
 
 #include "common/schema/table_shape.hpp"
 #include "mysql/mysql_statement.hpp"

@@ -137,7 +137,8 @@ BackupFacts restore(const MysqlOptions& store, const BackupFile& file) {
   bool has_forgotten_ids = false;
   for (const std::string& line : alters)
     has_forgotten_ids = mysql::raise_next_id(connection, line) || has_forgotten_ids;
-  // A row may have come meanwhile. At this level the second look locks the empty tables, so that no other can.
+  // A row may have been inserted since the first check. At REPEATABLE READ, the second check locks the empty tables
+  // against further inserts.
   if (!file.replace) connection.execute("SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ");
   mysql::Transaction transaction(connection);
   require_replaceable(" FOR UPDATE");

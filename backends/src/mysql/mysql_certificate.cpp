@@ -60,7 +60,7 @@ const char* certificate_fault(void* ssl, const char* host) {
 
 /// The library calls this after the handshake, before it sends the user's name. Zero accepts the server.
 template <bool ForHost>
-int judge_certificate(TlsChannel* channel, unsigned /*checks*/) {
+int verify_certificate(TlsChannel* channel, unsigned /*checks*/) {
   auto* mysql = static_cast<MYSQL*>(connectors_openssl().extra_data(channel->ssl, 0));
   const char* host = mysql->host != nullptr ? mysql->host : "localhost";
   const char* fault = certificate_fault(channel->ssl, ForHost ? host : nullptr);
@@ -79,8 +79,8 @@ void demand_trusted_certificate(MYSQL* mysql, bool for_host) {
   mysql_options(mysql, MYSQL_OPT_SSL_VERIFY_SERVER_CERT, &verify);
   // With another library for TLS, or before 3.4.2, the checks of Connector/C are all there is.
   if (mysql_get_client_version() < kFirstLenientConnector || !connectors_openssl().is_complete) return;
-  const auto judge = for_host ? &judge_certificate<true> : &judge_certificate<false>;
-  (void)mysql_optionsv(mysql, static_cast<mysql_option>(kVerificationCallback), judge);
+  const auto callback = for_host ? &verify_certificate<true> : &verify_certificate<false>;
+  (void)mysql_optionsv(mysql, static_cast<mysql_option>(kVerificationCallback), callback);
 }
 
 }  // namespace waybill::mysql

@@ -1,5 +1,6 @@
 #pragma once
-// MySQL's forms of the SQL that is built at run time.
+// The implementation of backends::Dialect for MySQL and MariaDB, which generates the SQL fragments that differ between
+// databases.
 
 #include "common/dialect.hpp"
 #include "common/times/time_zone.hpp"

@@ -1,5 +1,6 @@
 #pragma once
-// MySQL's JSON type keeps a number as a 64-bit integer or a double, and gives no warning when it drops digits.
+// Warns when a payload will lose precision in MySQL. Its JSON type keeps a number as a 64-bit integer or a double, and
+// silently drops any further digits.
 
 #include <optional>
 #include <span>
@@ -17,10 +18,10 @@ namespace waybill::mysql {
 class DigitWatch {
  public:
   explicit DigitWatch(LogSink log) : log_(std::move(log)) {}
-  void look(Statements& statements, std::span<const NewEvent> events);
+  void check(Statements& statements, std::span<const NewEvent> events);
 
  private:
-  LogSink log_;  ///< The log is cleared after the first such event.
+  LogSink log_;  ///< It is reset after the first such event, so that the warning comes once.
 };
 
 }  // namespace waybill::mysql

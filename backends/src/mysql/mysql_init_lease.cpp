@@ -7,12 +7,12 @@
 namespace waybill::mysql {
 namespace {
 
-/// The note has a random number while an `init` is at work, and is empty otherwise.
+/// The metadata entry holds a random number while an `init` runs, and is empty otherwise.
 constexpr Duration kRenewInitLeaseEvery = std::chrono::seconds{1};
-// Looks are counted, not seconds, because DDL stops the whole cluster, and the holder's renewals with it.
-constexpr Duration kBetweenLooks = std::chrono::milliseconds{100};
-constexpr int kLooksUntilAbandoned = 150;
-constexpr int kMostLooks = 600;
+// Waiting counts polls and not seconds, because DDL stalls the whole cluster, including the holder's renewals.
+constexpr Duration kInitLeasePollInterval = std::chrono::milliseconds{100};
+constexpr int kPollsUntilAbandoned = 150;
+constexpr int kMaxInitLeasePolls = 600;
 
 std::string new_lease_value() { return std::to_string(std::random_device{}()); }
 
@@ -45,11 +45,11 @@ InitLease::~InitLease() {
 }
 
 void InitLease::acquire() {
-  for (int looks = 0, unchanged = 0; looks < kMostLooks; ++looks) {
+  for (int polls = 0, unchanged = 0; polls < kMaxInitLeasePolls; ++polls) {
     const std::string before = std::exchange(seen_, read());
     unchanged = seen_ == before ? unchanged + 1 : 0;
-    if ((seen_.empty() || unchanged >= kLooksUntilAbandoned) && replace_by(new_lease_value())) return;
-    std::this_thread::sleep_for(kBetweenLooks);
+    if ((seen_.empty() || unchanged >= kPollsUntilAbandoned) && replace_by(new_lease_value())) return;
+    std::this_thread::sleep_for(kInitLeasePollInterval);
   }
   refuse_second_init();
 }

@@ -1,15 +1,16 @@
 #pragma once
+// A lock for `waybill init` that holds across all nodes of a Galera cluster.
 
 #include "mysql/mysql_connection.hpp"
 #include "waybill/detail/periodic_task.hpp"
 
 namespace waybill::mysql {
 
-/// Lets one `init` at a time work on a Galera cluster, where GET_LOCK() holds within a node only. Two runs at once
-/// would undo each other's DDL, and both copy the rows of a table without a status. Thread-confined.
+/// Lets one `init` at a time work on a Galera cluster, where GET_LOCK() holds only within one node. Two concurrent runs
+/// would undo each other's DDL, and would both copy the rows of a table without a status column. Thread-confined.
 ///
-/// The lease is a note, of whose writers the cluster lets one commit. Its holder keeps changing it, so the others can
-/// tell without a common clock when the holder has died.
+/// The lease is a metadata entry. Of several transactions that write it at once, the cluster lets only one commit. The
+/// holder keeps changing its value, so the others can tell without a common clock when the holder has died.
 class InitLease {
  public:
   /// Waits for the lease, or throws StorageError `busy`. The table waybill_note must exist.
@@ -24,7 +25,7 @@ class InitLease {
   bool replace_by(const std::string& value);
   [[nodiscard]] std::string read();
 
-  Connection connection_;  ///< It is the lease's own, since a statement of `init` may take hours.
+  Connection connection_;  ///< The lease has its own connection, since a statement of `init` may take hours.
   std::string seen_;
   PeriodicTask renewal_;
 };

@@ -1,3 +1,5 @@
+// Opens a connection to MySQL or MariaDB and logs in, with either client library: MariaDB's Connector/C or Oracle's.
+
 #include "waybill/backends/detail/mysql_login.hpp"
 
 #include <fcntl.h>
@@ -15,7 +17,8 @@ namespace {
 
 const char* or_null(const std::string& text) { return text.empty() ? nullptr : text.c_str(); }
 
-/// Connector/C hands the password itself to any server that asks, and Oracle's library to none.
+/// Applies the option `cleartext`, which says whether the password itself may be sent to the server. By default,
+/// Connector/C sends it to any server that asks, and Oracle's library to none.
 void set_cleartext(MYSQL* mysql, const MysqlOptions& options) {
   const bool knows_server = options.tls == MysqlTls::verify || !options.socket.empty();
   const bool is_allowed =

@@ -1,5 +1,6 @@
 #pragma once
-// The findings about a server that need none of Waybill's tables.
+// The checks of a MySQL or MariaDB server that work before Waybill's tables exist: its version, whether it takes
+// writes, and the account's privileges. Each returns a Finding for `waybill doctor` or for a survey of the database.
 
 #include "mysql/mysql_connection.hpp"
 

@@ -28,11 +28,11 @@ constexpr Collation kUsual{"utf8mb4_0900_ai_ci", "utf8mb4_uca1400_ai_ci"};
 constexpr std::string_view kExactName = "exact";
 constexpr std::string_view kFullCharset = "utf8mb4";
 
-std::uint64_t figure_behind(std::string_view text, std::string_view mark) {
-  std::uint64_t figure = 0;
+std::uint64_t number_after(std::string_view text, std::string_view mark) {
+  std::uint64_t number = 0;
   if (const std::size_t at = text.find(mark); at != std::string_view::npos)
-    (void)std::from_chars(text.data() + at + mark.size(), text.data() + text.size(), figure);
-  return figure;
+    (void)std::from_chars(text.data() + at + mark.size(), text.data() + text.size(), number);
+  return number;
 }
 
 std::string_view base_of(std::string_view type) { return type.substr(0, type.find_first_of("( ")); }
@@ -53,7 +53,7 @@ TypeMeasure measure_of(std::string_view type) {
   const std::string_view base = base_of(type);
   for (const auto& [name, measure] : kFixed)
     if (name == base) return measure;
-  const std::uint64_t length = figure_behind(type, "(");
+  const std::uint64_t length = number_after(type, "(");
   if (base == "varchar") return {text, length};
   return {base == "datetime" ? time : other, length};
 }
@@ -86,7 +86,7 @@ backends::TableShape read_server_table(Statements& statements, const std::string
   const Query row(*show);
   backends::TableShape shape = backends::shape_in(row->next() ? row->text(1) : "", table, true);
   const std::string& options = shape.options;
-  shape.last_id = static_cast<std::int64_t>(std::max<std::uint64_t>(figure_behind(options, "auto_increment="), 1) - 1);
+  shape.last_id = static_cast<std::int64_t>(std::max<std::uint64_t>(number_after(options, "auto_increment="), 1) - 1);
   std::string of_table;
   for (const std::string_view mark : {"charset=", "collate="})
     if (const std::size_t at = options.find(mark); at != std::string::npos)

@@ -1,3 +1,5 @@
+// Opens a MySQL or MariaDB store. The other methods of mysql::Store are in the files for their subjects.
+
 #include "mysql/mysql_store.hpp"
 
 #include "common/rules/option_rules.hpp"

@@ -1,5 +1,5 @@
 #pragma once
-// An open MySQL or MariaDB database, and the operations that remote/remote_operations.hpp leaves to it.
+// The store for MySQL and MariaDB. Most of it is shared with PostgreSQL, in remote/. This file declares the rest.
 
 #include "common/times/store_times.hpp"
 #include "mysql/mysql_connection.hpp"
@@ -17,7 +17,7 @@ class Store final : public remote::Store {
   [[nodiscard]] const MysqlOptions& options() const noexcept { return options_; }
   [[nodiscard]] Connection& connection() { return static_cast<Connection&>(remote::Store::connection()); }
 
-  void before_append(std::span<const NewEvent> events) override { digits_.look(table().upkeep(), events); }
+  void before_append(std::span<const NewEvent> events) override { digits_.check(table().upkeep(), events); }
   std::vector<Event> read_indexed(Statements& view, const EventFilter& filter, const Page& page,
                                   std::string_view columns) override;
   bool has_indexed_backlog(Statements& view) override;

@@ -1,12 +1,13 @@
 #pragma once
-// The steps that give a store a time zone.
+// Changes the time zone of Waybill's tables in MySQL (see mysql_zone.hpp): converts the stored times, and sets the
+// columns' defaults to match.
 
 #include "mysql/mysql_connection.hpp"
 #include "mysql/mysql_zone.hpp"
 
 namespace waybill::mysql {
 
-/// Returns the zone in which NOW() is by default: by its name if the server has one, or else its present offset.
+/// Returns the zone of NOW() in a default session: by name if the server has one, or else as its current offset.
 [[nodiscard]] Zone zone_of_server(Statements& statements);
 /// Converts the times in waybill's tables from the `noted` zone, and records the new one. Returns false if another
 /// program was first.

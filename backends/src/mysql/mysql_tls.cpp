@@ -31,7 +31,7 @@ namespace {
 // run between the server's greeting and the first answer. This one decides on TLS and sends no credentials, so the
 // server then asks for the account's own plugin.
 template <MysqlTls Mode>
-int settle_tls(MYSQL_PLUGIN_VIO* channel, MYSQL* mysql) {
+int negotiate_tls(MYSQL_PLUGIN_VIO* channel, MYSQL* mysql) {
   if ((mysql->server_capabilities & CLIENT_SSL) == 0) {
     if (Mode == MysqlTls::required) return CR_ERROR;
     const Flag no = 0;
@@ -68,8 +68,8 @@ void set_tls(MYSQL* mysql, const MysqlOptions& options) {
   if (options.tls == MysqlTls::verify || !options.tls_ca.empty())
     demand_trusted_certificate(mysql, options.tls == MysqlTls::verify);
   if (options.tls == MysqlTls::verify) return;
-  static AuthenticationPlugin preferred("waybill_tls_preferred", settle_tls<MysqlTls::preferred>);
-  static AuthenticationPlugin required("waybill_tls_required", settle_tls<MysqlTls::required>);
+  static AuthenticationPlugin preferred("waybill_tls_preferred", negotiate_tls<MysqlTls::preferred>);
+  static AuthenticationPlugin required("waybill_tls_required", negotiate_tls<MysqlTls::required>);
   st_mysql_client_plugin& plugin = (options.tls == MysqlTls::required ? required : preferred).head;
   // It is registered each time, since mysql_library_end() forgets it. Older versions report a repeat as an error.
   (void)mysql_client_register_plugin(mysql, &plugin);

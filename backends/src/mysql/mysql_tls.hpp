@@ -1,5 +1,5 @@
 #pragma once
-// Applies the option `tls=` in either client library.
+// Applies the URL option `tls=` to a connection, in MariaDB's Connector/C as well as in Oracle's client library.
 
 #include "mysql/mysql_api.hpp"
 #include "waybill/backends/mysql.hpp"

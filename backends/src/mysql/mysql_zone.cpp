@@ -10,7 +10,7 @@ namespace waybill::mysql {
 namespace {
 
 using backends::TimeZone;
-using Phrases = std::vector<std::pair<std::string_view, std::string>>;
+using ZoneRewrites = std::vector<std::pair<std::string_view, std::string>>;
 
 std::string datetime_literal(Timestamp time) {
   std::string text = format_time(time);
@@ -43,7 +43,7 @@ std::string steady_sql(const TimeZone& zone, const std::string& time, Timestamp 
 
 /// The queries are written for UTC. This returns replacements for the phrases that read the server's clock or compute
 /// with a time; all other times pass through Statement. Of phrases that begin alike, the longer comes first.
-Phrases phrases_in(const TimeZone& zone, Timestamp now) {
+ZoneRewrites rewrites_for_zone(const TimeZone& zone, Timestamp now) {
   return {{"UTC_TIMESTAMP(6) + INTERVAL ? MICROSECOND",
            "(SELECT " + steady_sql(zone, "ahead", now) +
                " FROM (SELECT utc_timestamp(6) + INTERVAL ? MICROSECOND AS ahead) AS bound)"},
@@ -52,7 +52,7 @@ Phrases phrases_in(const TimeZone& zone, Timestamp now) {
           {"'1970-01-01', last_publish_time", "'1970-01-01', " + to_utc_sql(zone, "last_publish_time")}};
 }
 
-std::string with_phrases(std::string sql, const Phrases& phrases) {
+std::string with_rewrites(std::string sql, const ZoneRewrites& phrases) {
   for (const auto& [phrase, replacement] : phrases)
     sql = backends::replaced_everywhere(std::move(sql), phrase, replacement);
   return sql;
@@ -88,9 +88,9 @@ backends::Driver driver_in_zone(MYSQL* mysql, const std::string& asked, Timestam
   if (!noted && asked.empty()) require_utc_defaults(in_utc);
   driver.own_zone = noted.value_or("").empty() ? driver.writers_zone : TimeZone::named(*noted);
   if (!driver.own_zone || driver.own_zone->is_utc()) return driver;
-  const auto phrases = std::make_shared<const Phrases>(phrases_in(*driver.own_zone, now));
+  const auto phrases = std::make_shared<const ZoneRewrites>(rewrites_for_zone(*driver.own_zone, now));
   driver.prepare_in_zone = [mysql, witness, phrases, zone = driver.own_zone](std::string sql) {
-    return prepare_in(mysql, with_phrases(std::move(sql), *phrases), zone, witness);
+    return prepare_in(mysql, with_rewrites(std::move(sql), *phrases), zone, witness);
   };
   return driver;
 }

@@ -1,6 +1,9 @@
 #pragma once
-// The time zone of waybill's tables of events. They hold one zone's times in all columns, whoever writes them, so that
-// other programs can write NOW() and compare with it. Waybill converts in one place, where a statement is prepared.
+// Lets Waybill's event tables in MySQL keep their times in a zone other than UTC.
+//
+// A DATETIME has no zone. All time columns hold times of one zone, whoever writes them, so that other programs can
+// write NOW() and compare with it. Waybill's queries are written for UTC, and are converted in one place: where a
+// statement is prepared.
 
 #include <string>
 #include <vector>

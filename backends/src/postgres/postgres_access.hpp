@@ -1,5 +1,8 @@
 #pragma once
-// Which tables a role's names lead to, and whether it sees all of their rows.
+// Makes sure that a PostgreSQL role reaches the right tables and sees all of their rows.
+//
+// Neither failure is an error in PostgreSQL. A wrong search_path finds another store's tables, and row-level security
+// hides rows silently, so that events would stay undelivered.
 
 #include "common/table.hpp"
 #include "postgres/postgres_statement.hpp"

@@ -1,5 +1,8 @@
-// Settles and claims in one round trip. That serves the usual case: all deliveries have succeeded, and the first new
-// events may be taken as they stand. The statement `claim_new` takes nothing otherwise, and remote/ does the claim.
+// A fast path for PostgreSQL, which settles one batch and claims the next in a single round trip (a "direct" claim).
+//
+// It serves the usual case, in which all deliveries have succeeded and the first new events can be taken as they are.
+// In any other case the statement `claim_new` takes nothing, and the general code in remote/ does the claim. After such
+// a miss the fast path is skipped for a growing number of claims.
 
 #include <algorithm>
 #include <unordered_set>
@@ -15,7 +18,7 @@ namespace {
 constexpr int kPlainColumn = 27;  // The column of `claim_new` that says whether it could do the claim.
 constexpr unsigned kLongestPause = 64;
 
-struct Direct {
+struct DirectResult {
   std::vector<SettleStatus> settled;
   std::optional<ClaimResult> claimed;  ///< The result is empty if the claim is still to be done.
 };
@@ -53,7 +56,7 @@ std::optional<ClaimResult> read_claimed(Statement& claim, const ClaimRequest& re
   return result;
 }
 
-Direct run_direct(Store& store, std::span<const Settlement> settlements, const ClaimRequest& request) {
+DirectResult run_direct(Store& store, std::span<const Settlement> settlements, const ClaimRequest& request) {
   auto& settle = static_cast<Prepared&>(store.rows().get(sql::postgres::settle_successes));
   auto& claim = static_cast<Prepared&>(store.rows().get(sql::postgres::claim_new));
   std::vector<Request*> requests;
@@ -77,7 +80,7 @@ Direct run_direct(Store& store, std::span<const Settlement> settlements, const C
     if (error.traits().breaks_connection) throw;
     return {};
   }
-  Direct done{{}, read_claimed(claim.fetched(), request)};
+  DirectResult done{{}, read_claimed(claim.fetched(), request)};
   if (settlements.empty()) return done;
   const std::vector<std::int64_t> ids = integers(settle.fetched());
   std::unordered_set<std::int64_t> applied(ids.begin(), ids.end());
@@ -86,11 +89,11 @@ Direct run_direct(Store& store, std::span<const Settlement> settlements, const C
   return done;
 }
 
-// The claimed ids were in the lost answer. No other connection claims under this owner's name, so its newest leases are
-// those.
-Direct after_lost_answer(Store& store, std::span<const Settlement> settlements, const std::string& owner,
-                         Timestamp since) {
-  Direct done{remote::settle_apart(store, settlements), ClaimResult{}};
+// Recovers from a round trip whose answer, with the claimed ids, was lost. No other connection claims under this
+// owner's name, so its newest leases are those events.
+DirectResult after_lost_answer(Store& store, std::span<const Settlement> settlements, const std::string& owner,
+                               Timestamp since) {
+  DirectResult done{remote::settle_apart(store, settlements), ClaimResult{}};
   done.claimed->more = true;
   done.claimed->events = store.read("claim", [&] {
     return rows_of(store.rows().get(sql::postgres::claimed_since).add(owner, since), backends::read_event);
@@ -98,7 +101,8 @@ Direct after_lost_answer(Store& store, std::span<const Settlement> settlements, 
   return done;
 }
 
-/// Keeps what the usual way would have: whose turn it is, what counts as news for a wait, and the server's time.
+/// Updates the state that a claim by the general code would have: the turn count, the change tokens and the server's
+/// time.
 void note_direct(Store& store, const ClaimRequest& request, const ClaimResult& result) {
   store.scanner().count_turn();
   remote::Store::Memory& memory = store.memory();
@@ -108,7 +112,7 @@ void note_direct(Store& store, const ClaimRequest& request, const ClaimResult& r
   remote::follow_server_time(store, result);
 }
 
-Direct try_direct(Store& store, std::span<const Settlement> settlements, const ClaimRequest& request) {
+DirectResult try_direct(Store& store, std::span<const Settlement> settlements, const ClaimRequest& request) {
   const char* doing = settlements.empty() ? "claim" : "exchange";
   Store::DirectClaims& state = store.direct_claims();
   Timestamp since{};
@@ -116,9 +120,9 @@ Direct try_direct(Store& store, std::span<const Settlement> settlements, const C
     if (std::exchange(state.full_scan, request.full_scan) != request.full_scan)
       store.connection().floors().sweep_soon();
     refresh_floors(store);
-    if (!may_go_direct(store, settlements, request)) return Direct{};
+    if (!may_go_direct(store, settlements, request)) return DirectResult{};
     since = std::max(state.last_claim, store.connection().now() - kClockTolerance);
-    Direct done = run_direct(store, settlements, request);
+    DirectResult done = run_direct(store, settlements, request);
     state.skipped = state.pause = done.claimed ? 0 : std::min(2 * state.pause + 1, kLongestPause);
     if (done.claimed) note_direct(store, request, *done.claimed);
     return done;
@@ -133,7 +137,7 @@ Direct try_direct(Store& store, std::span<const Settlement> settlements, const C
 }  // namespace
 
 ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlements, const ClaimRequest& request) {
-  Direct done = try_direct(store, settlements, request);
+  DirectResult done = try_direct(store, settlements, request);
   ExchangeResult result;
   if (done.settled.size() != settlements.size())
     result = remote::exchange_events(store, settlements, request);
@@ -153,7 +157,7 @@ NewEvents list_new_events(Store& store, const NewEventsRequest& request) {
   store.guarded("claim", [&] {
     store.connection().stop_listening();
     refresh_floors(store);
-    // With order, the list is also the check: an event that it lacks would be overtaken.
+    // With ordering, the list must be complete, because an event that it lacks would be overtaken.
     if (request.most_blockers != 0) store.connection().floors().suspend();
   });
   NewEvents found = remote::list_new_events(store, request);

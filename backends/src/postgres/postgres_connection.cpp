@@ -20,7 +20,7 @@ namespace {
 
 using std::chrono::milliseconds;
 
-/// Waiting longer for a lock is answered by trying again.
+/// A statement that waits longer for a lock fails, and is retried.
 constexpr milliseconds kLongestLockWait{5000};
 constexpr std::size_t kStatementBytes = 16U << 20U;
 
@@ -42,8 +42,8 @@ class Writer final : public remote::BatchWriter {
 
 }  // namespace
 
-// What the connection text says wins over the keys before it, and those give way to libpq's variables.
-// The keys after it win over the text, unless their values are empty.
+// In libpq's list of keys, the connection string (`dbname`) overrides the keys before it, which are also left out where
+// libpq's environment variables are set. The keys after it override the string, unless their values are empty.
 PGconn* connect_to(const PostgresOptions& options) {
   const auto unless_set = [](const char* variable, const char* value) {
     return std::getenv(variable) == nullptr ? value : nullptr;

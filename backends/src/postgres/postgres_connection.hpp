@@ -1,5 +1,6 @@
 #pragma once
-// One connection of ours: how it is opened, what its session is set to, and how it hears of commits.
+// One of Waybill's own connections to PostgreSQL: how it is opened, how its session is set up, and how it is notified
+// of commits.
 
 #include "postgres/postgres_floors.hpp"
 #include "waybill/backends/detail/postgres_login.hpp"
@@ -10,6 +11,10 @@ namespace waybill::postgres {
 /// Appends one batch within a transaction, as remote::BatchWriter describes.
 [[nodiscard]] std::vector<AppendResult> insert_batch(Statements& statements, backends::Batch& batch);
 
+/// Implements remote::Connection with libpq.
+///
+/// To be woken by commits, an idle relay runs LISTEN and takes an advisory lock, the "wake lock". A trigger on the
+/// table sends NOTIFY only while that lock is held, so writers do not pay for notifications while the relays are busy.
 class Connection final : public remote::Connection {
  public:
   /// Throws StorageError.
@@ -52,7 +57,7 @@ class Connection final : public remote::Connection {
   /// The table's OID is 0 if writers do not notify, and empty until that is known.
   std::optional<std::int64_t> watched_oid_;
   bool has_wake_lock_{false};
-  /// The pause is set while an open writer keeps this connection from getting the lock.
+  /// The pause before the next try for the wake lock. It is set while an open writer prevents getting the lock.
   std::optional<Duration> next_try_;
 };
 

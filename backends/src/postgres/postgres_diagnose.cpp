@@ -13,7 +13,7 @@
 namespace waybill::postgres {
 namespace {
 
-// No warning, so that `doctor` ends on a store of an earlier release as it did before.
+// An outdated function is not reported as a warning, so that `doctor` still succeeds on a store of an earlier release.
 Finding function_finding(Statements& statements) {
   Finding finding = checked_by_server(statements, "function");
   if (finding.level != Finding::Level::warning) return finding;

@@ -1,5 +1,6 @@
 #pragma once
-// The checks that the server makes by itself.
+// Runs those checks of `waybill doctor` that are written entirely in SQL, so that the server returns the finding's
+// text.
 
 #include "common/statements.hpp"
 #include "waybill/finding.hpp"

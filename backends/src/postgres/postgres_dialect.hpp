@@ -1,5 +1,5 @@
 #pragma once
-// PostgreSQL's forms of the SQL that is built at run time.
+// PostgreSQL's implementation of backends::Dialect, which generates the SQL fragments that differ between databases.
 
 #include "common/dialect.hpp"
 

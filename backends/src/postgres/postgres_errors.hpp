@@ -1,5 +1,5 @@
 #pragma once
-// What an error of PostgreSQL or of libpq means to a caller.
+// Translates errors of PostgreSQL and libpq into ServerError, whose code tells the caller what to do next.
 
 #include <libpq-fe.h>
 
@@ -9,11 +9,12 @@ namespace waybill::postgres {
 
 using remote::ServerError;
 
-/// The text has the server's message, but not its detail, which may quote a payload.
+/// Returns the error of a failed statement. Its text has the server's message, but not the detail, which may quote a
+/// payload.
 [[nodiscard]] ServerError error_of(const PGresult* result);
-/// For a connection that broke or fell silent.
+/// Returns the error for a connection that broke or stopped answering.
 [[nodiscard]] ServerError lost_connection(std::string_view message);
-/// For a connection that could not be made.
+/// Returns the error for a connection that could not be opened.
 [[nodiscard]] ServerError failed_connection(PGconn* connection);
 
 }  // namespace waybill::postgres

@@ -1,6 +1,9 @@
 #pragma once
-// Keeps the scans of a claim short. Each settled event leaves dead entries at the front of the indexes. They stay
-// until a vacuum, and while an old snapshot is open, each costs every scan a visit to the table.
+// Keeps the index scans of a claim short on PostgreSQL.
+//
+// Each settled event leaves dead entries at the start of the indexes. They stay until a vacuum, and while an old
+// snapshot is open, each costs every scan a visit to the table. So the scans start at a "floor": an id below which no
+// event is waiting. There is one floor for new events, and one for all unsettled ones.
 
 #include <set>
 
@@ -9,12 +12,13 @@
 
 namespace waybill::postgres {
 
-/// Raises the lower bounds of one connection's scans of biz_outbox_event. It is thread-confined.
+/// Maintains the floors of one connection's scans of biz_outbox_event. Thread-confined.
 ///
-/// A floor passes an id only when the sequence can't bring it any more: its row is settled, or every transaction has
-/// ended that was writing to the table when a higher id was visible. A paced sweep from the front finds rows that got
-/// there otherwise: by an id of the writer's own, or by a status that was set by hand. So a floor is only a hint, and
-/// no check of order may use it.
+/// Starting after the last claimed id would be wrong, because a transaction with a lower id may commit later. So a
+/// floor passes an id only when its row is settled, or when every transaction has ended that was writing to the table
+/// when a higher id was visible. Rows can still appear below the floor, if a writer supplies its own id or a status is
+/// set by hand. A paced sweep from the start finds those. So a floor is only a hint, and no check of ordering may use
+/// it.
 class Floors {
  public:
   explicit Floors(SessionValues& values);

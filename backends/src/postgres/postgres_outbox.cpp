@@ -1,4 +1,5 @@
-// Appending, and remembering what was consumed, within the caller's transaction.
+// Implements PostgresOutbox and PostgresInbox, which append events and record consumed ones on the application's own
+// connection, within its transaction.
 
 #include "waybill/backends/postgres_outbox.hpp"
 
@@ -11,10 +12,10 @@
 namespace waybill {
 namespace postgres {
 
-/// A connection of the caller's.
-class Borrowed {
+/// Runs Waybill's statements on a connection that the application owns.
+class BorrowedConnection {
  public:
-  Borrowed(PGconn* connection, const std::string& schema)
+  BorrowedConnection(PGconn* connection, const std::string& schema)
       : connection_(connection),
         pipeline_(connection),
         values_{.schema = schema_prefix(schema)},
@@ -69,8 +70,8 @@ class Borrowed {
 
 }  // namespace postgres
 
-struct PostgresOutbox::Impl : postgres::Borrowed {
-  using Borrowed::Borrowed;
+struct PostgresOutbox::Impl : postgres::BorrowedConnection {
+  using BorrowedConnection::BorrowedConnection;
   Options options{};
 };
 
@@ -91,8 +92,8 @@ std::vector<AppendResult> PostgresOutbox::append(std::span<const NewEvent> event
   return impl_->in_transaction("append", [&] { return postgres::insert_batch(impl_->statements(), batch); });
 }
 
-struct PostgresInbox::Impl : postgres::Borrowed {
-  using Borrowed::Borrowed;
+struct PostgresInbox::Impl : postgres::BorrowedConnection {
+  using BorrowedConnection::BorrowedConnection;
 };
 
 PostgresInbox::PostgresInbox(pg_conn* connection, const std::string& schema)

@@ -18,7 +18,7 @@ constexpr milliseconds kLongestPoll = std::chrono::hours{1};
 
 }  // namespace
 
-void Pipeline::lose(const std::string& why) {
+void Pipeline::throw_lost_connection(const std::string& why) {
   // The server may have said why before it hung up.
   lost_ = lost_connection(error_ ? std::string_view(error_->what()) : why);
   if (error_ && error_->traits().leaves_outcome_open) lost_ = error_;
@@ -28,9 +28,9 @@ void Pipeline::lose(const std::string& why) {
 
 void Pipeline::require_alive() {
   if (lost_) throw ServerError(*lost_);
-  // The first read may get only the server's last words.
+  // The first read may get only the server's final message, and the second the end of the connection.
   for (int reads = 0; reads < 2; ++reads)
-    if (PQconsumeInput(connection_) == 0) lose(PQerrorMessage(connection_));
+    if (PQconsumeInput(connection_) == 0) throw_lost_connection(PQerrorMessage(connection_));
 }
 
 // libpq may read only half of a decrypted record of 16 KiB. The socket does not tell of the rest, and neither does
@@ -40,7 +40,7 @@ void Pipeline::wait() {
   using std::chrono::steady_clock;
   const int unsent = PQflush(connection_);
   pollfd file{PQsocket(connection_), static_cast<short>(unsent == 1 ? POLLIN | POLLOUT : POLLIN), 0};
-  if (unsent < 0 || file.fd < 0) lose(PQerrorMessage(connection_));
+  if (unsent < 0 || file.fd < 0) throw_lost_connection(PQerrorMessage(connection_));
   // The server's own statement_timeout comes first, and tells more.
   const steady_clock::time_point limit =
       session_ ? steady_clock::now() + session_->timeout + session_->timeout / 10 : steady_clock::time_point::max();
@@ -49,16 +49,16 @@ void Pipeline::wait() {
     const milliseconds longest = !is_encrypted ? kLongestPoll : is_first ? milliseconds{0} : kLongestEncryptedPoll;
     const milliseconds left = std::chrono::ceil<milliseconds>(limit - steady_clock::now());
     const int ready = ::poll(&file, 1, static_cast<int>(std::clamp(left, milliseconds{0}, longest).count()));
-    if (PQconsumeInput(connection_) == 0) lose(PQerrorMessage(connection_));
+    if (PQconsumeInput(connection_) == 0) throw_lost_connection(PQerrorMessage(connection_));
     if (ready > 0 || PQisBusy(connection_) == 0) return;
-    if (steady_clock::now() >= limit) lose("the server has not answered within the store's timeout");
+    if (steady_clock::now() >= limit) throw_lost_connection("the server has not answered within the store's timeout");
   }
 }
 
 Result Pipeline::receive() {
   while (PQisBusy(connection_) != 0) wait();
   Result result(PQgetResult(connection_), PQclear);
-  if (PQstatus(connection_) != CONNECTION_OK) lose(PQerrorMessage(connection_));
+  if (PQstatus(connection_) != CONNECTION_OK) throw_lost_connection(PQerrorMessage(connection_));
   return result;
 }
 
@@ -97,14 +97,14 @@ void Pipeline::send_request(Request& request) {
   if (std::exchange(request.was_sent, true) && name.empty() && session_ && !session_->is_pooled) {
     name = "waybill_" + std::to_string(++names_);
     if (PQsendPrepare(connection_, name.c_str(), request.sql.c_str(), count, request.types.data()) == 0)
-      lose(PQerrorMessage(connection_));
+      throw_lost_connection(PQerrorMessage(connection_));
     expected_.push_back({&request, name});
   }
   const int sent = name.empty() ? PQsendQueryParams(connection_, request.sql.c_str(), count, request.types.data(),
                                                     values.data(), nullptr, nullptr, kBinaryResults)
                                 : PQsendQueryPrepared(connection_, name.c_str(), count, values.data(), nullptr, nullptr,
                                                       kBinaryResults);
-  if (sent == 0) lose(PQerrorMessage(connection_));
+  if (sent == 0) throw_lost_connection(PQerrorMessage(connection_));
   expected_.push_back({&request});
 }
 
@@ -115,7 +115,7 @@ void Pipeline::send(std::span<Request* const> requests, const std::string& first
   const auto send_all = [&](const std::vector<std::string>& statements) {
     for (const std::string& sql : statements) {
       if (PQsendQueryParams(connection_, sql.c_str(), 0, nullptr, nullptr, nullptr, nullptr, 0) == 0)
-        lose(PQerrorMessage(connection_));
+        throw_lost_connection(PQerrorMessage(connection_));
       expected_.push_back({nullptr});
     }
   };
@@ -124,10 +124,10 @@ void Pipeline::send(std::span<Request* const> requests, const std::string& first
   send_all(around.before);
   for (Request* request : requests) send_request(*request);
   send_all(around.after);
-  if (PQpipelineSync(connection_) == 0) lose(PQerrorMessage(connection_));
+  if (PQpipelineSync(connection_) == 0) throw_lost_connection(PQerrorMessage(connection_));
 }
 
-void Pipeline::note(Result result, const Expected& expected) {
+void Pipeline::store_result(Result result, const Expected& expected) {
   const ExecStatusType status = PQresultStatus(result.get());
   if (status == PGRES_FATAL_ERROR && !error_) error_ = error_of(result.get());
   if (expected.request == nullptr) return;
@@ -140,7 +140,7 @@ void Pipeline::note(Result result, const Expected& expected) {
 void Pipeline::read_until(const Request* streamed) {
   for (; !expected_.empty(); expected_.pop_front()) {
     if (streamed != nullptr && expected_.front().request == streamed && expected_.front().name.empty()) return;
-    while (Result result = receive()) note(std::move(result), expected_.front());
+    while (Result result = receive()) store_result(std::move(result), expected_.front());
   }
 }
 
@@ -148,12 +148,12 @@ void Pipeline::read_until(const Request* streamed) {
 void Pipeline::finish() {
   read_until(nullptr);
   for (Result result = receive(); PQresultStatus(result.get()) != PGRES_PIPELINE_SYNC; result = receive())
-    if (result) note(std::move(result), {nullptr});
-  if (PQexitPipelineMode(connection_) == 0) lose(PQerrorMessage(connection_));
+    if (result) store_result(std::move(result), {nullptr});
+  if (PQexitPipelineMode(connection_) == 0) throw_lost_connection(PQerrorMessage(connection_));
   throw_if_failed();
 }
 
-// Those on a connection of the caller's are the caller's.
+// Notifications on an application's connection belong to the application, and are left alone.
 void Pipeline::take_notifications() noexcept {
   while (PGnotify* notification = session_ ? PQnotifies(connection_) : nullptr) {
     PQfreemem(notification);
@@ -186,7 +186,7 @@ void Pipeline::stream(Request& request) {
 
 bool Pipeline::next_row(Request& request) {
   if (expected_.empty()) return false;
-  note(receive(), {&request});
+  store_result(receive(), {&request});
   if (PQresultStatus(request.result.get()) == PGRES_SINGLE_TUPLE) return true;
   finish();
   return false;
@@ -202,8 +202,8 @@ void Pipeline::drain() noexcept {
 
 void Pipeline::run_simple(const std::string& sql) {
   if (lost_) throw ServerError(*lost_);
-  if (PQsendQuery(connection_, sql.c_str()) == 0) lose(PQerrorMessage(connection_));
-  while (Result result = receive()) note(std::move(result), {nullptr});
+  if (PQsendQuery(connection_, sql.c_str()) == 0) throw_lost_connection(PQerrorMessage(connection_));
+  while (Result result = receive()) store_result(std::move(result), {nullptr});
   throw_if_failed();
 }
 

@@ -24,16 +24,21 @@ struct Request {
   Result result{nullptr, PQclear};
 };
 
-/// Thread-confined. It does not own the connection. Throws ServerError, and within a transaction RepeatTransaction.
+/// Runs statements in libpq's pipeline mode, so that BEGIN, settings and savepoints travel with the statement that
+/// needs them and cost no round trip of their own. Thread-confined. It does not own the connection, and throws
+/// ServerError.
 ///
-/// BEGIN, settings and savepoints travel with the statement that needs them, and cost no round trip.
+/// In PostgreSQL a failed statement aborts the whole transaction, but the shared code expects to go on after some
+/// errors, as it can on MySQL. To avoid a savepoint for every statement, a transaction first runs without any. If work
+/// goes on after an error, RepeatTransaction is thrown, and the repeated transaction uses savepoints.
 class Pipeline {
  public:
-  /// A connection of the caller's has none of these, and is left as it is between calls.
+  /// The settings of a connection that Waybill owns. An application's connection has none, and is left as it is between
+  /// calls.
   struct Session {
     Duration timeout;
     bool is_pooled;                     ///< Each transaction may get another server session.
-    std::vector<std::string> settings;  ///< If so, these begin each one.
+    std::vector<std::string> settings;  ///< Behind a pooler, these statements begin each transaction.
     std::string report_planner;
     std::string usual_planner;
   };
@@ -84,27 +89,27 @@ class Pipeline {
   void send_request(Request& request);
   void read_until(const Request* streamed);
   void finish();
-  void note(Result result, const Expected& expected);
+  void store_result(Result result, const Expected& expected);
   void take_notifications() noexcept;
   void throw_if_failed();
   void run_simple(const std::string& sql);
   [[nodiscard]] Result receive();
   void wait();
-  [[noreturn]] void lose(const std::string& why);
+  [[noreturn]] void throw_lost_connection(const std::string& why);
 
   PGconn* connection_;
   std::optional<Session> session_;
   std::vector<std::string> deferred_;
   std::deque<Expected> expected_;
   std::string after_error_;
-  std::optional<ServerError> error_;  ///< The first of this round trip.
+  std::optional<ServerError> error_;  ///< The first error of this round trip.
   std::optional<ServerError> lost_;
   std::string last_failure_;
   const char* isolation_{"READ COMMITTED"};
   std::uint64_t names_{0};
   bool wants_transaction_{false};
   bool uses_savepoints_{false};  ///< The use of savepoints lasts until a transaction has no failed statement.
-  bool has_failed_{false};       ///< A statement of this transaction has.
+  bool has_failed_{false};       ///< A statement of this transaction has failed.
   bool was_notified_{false};
 };
 

@@ -1,5 +1,5 @@
 #pragma once
-// How sessions take turns at creating things in a database.
+// Serializes schema changes among the sessions of one PostgreSQL database.
 
 #include <functional>
 

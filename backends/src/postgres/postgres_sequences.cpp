@@ -1,4 +1,6 @@
-// Logical replication, COPY and a restore of the rows alone bring ids, but leave their sequence behind.
+// A check of `waybill doctor`: finds sequences that lag behind their tables, and so would assign ids that are taken.
+// That happens after logical replication, a COPY, or a restore of the rows alone, which all bring ids without advancing
+// the sequence.
 
 #include "common/sql_template.hpp"
 #include "postgres/postgres_store.hpp"
@@ -25,11 +27,11 @@ Sequence read_sequence(const backends::Statement& row) {
 }
 
 void check(backends::Statements& statements, const Sequence& sequence, std::vector<Finding>& findings) {
-  const auto look = statements.prepare(sql::postgres::sequence_behind, {{"counter", sequence.name},
-                                                                        {"counted", sequence.column},
-                                                                        {"live", sequence.table},
-                                                                        {"archived", sequence.archive}});
-  const backends::Query row(*look);
+  const auto select = statements.prepare(sql::postgres::sequence_behind, {{"counter", sequence.name},
+                                                                          {"counted", sequence.column},
+                                                                          {"live", sequence.table},
+                                                                          {"archived", sequence.archive}});
+  const backends::Query row(*select);
   if (!row->next()) return;
   const std::string highest = std::to_string(row->integer(1));
   findings.push_back({Finding::Level::warning, kName,

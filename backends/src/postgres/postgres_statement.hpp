@@ -1,5 +1,5 @@
 #pragma once
-// Statements and their rows, on a connection that is ours or the caller's.
+// Implements backends::Statement for PostgreSQL, on a connection of Waybill's or of the application's.
 
 #include <limits>
 
@@ -14,7 +14,8 @@ using backends::Statements;
 
 inline constexpr std::int64_t kLowestId = std::numeric_limits<std::int64_t>::min();
 
-/// The values that a text names with `$`, and that its callers do not bind.
+/// The values of the named parameters in Waybill's SQL, such as `$now`. A statement binds them itself, so that its
+/// callers need not. For the two floors, see postgres_floors.hpp.
 struct SessionValues {
   const IClock* clock{nullptr};  ///< `$now`. If it is nullptr, that is the server's time.
   std::int64_t new_floor{kLowestId};
@@ -23,8 +24,8 @@ struct SessionValues {
   std::string schema{};
 };
 
-/// Its parameters are `?` or `$1`, `$2` and so on. Values beyond the last of them are ignored. Preparing it sends
-/// nothing, so a missing table shows when it runs.
+/// One SQL statement and its current rows. Its parameters are `?` or `$1`, `$2` and so on, and values beyond the last
+/// of them are ignored. Preparing it sends nothing to the server, so a missing table is noticed only when it runs.
 class Prepared final : public Statement {
  public:
   Prepared(Pipeline& pipeline, const SessionValues& session, std::string_view sql);

@@ -17,7 +17,8 @@ namespace waybill::postgres {
 namespace {
 
 constexpr std::chrono::seconds kCheckRowsEvery{5};
-/// A producer may be kept from others' rows, and `doctor` has a finding for hidden ones.
+/// Work that skips the check for row-level security. A producer need not see others' rows, and `doctor` has its own
+/// finding.
 constexpr std::array<std::string_view, 5> kNeedsNoRows{"append", "inbox", "now", "note", "doctor"};
 
 /// Returns the name for messages, which must not show the rest of the connection text.

@@ -1,5 +1,6 @@
 #pragma once
-// An open PostgreSQL database, and the operations that it does otherwise than remote/remote_operations.hpp.
+// The store for PostgreSQL. Most of it is shared with MySQL, in remote/. This file declares the rest, including the
+// operations that replace those of remote/remote_operations.hpp.
 
 #include "common/times/store_times.hpp"
 #include "postgres/postgres_connection.hpp"
@@ -11,10 +12,10 @@ class Store final : public remote::Store {
  public:
   using Options = PostgresOptions;
 
-  /// What the claims in one round trip keep between calls.
+  /// The state of the fast path that claims in one round trip (postgres_claim.cpp).
   struct DirectClaims {
-    unsigned skipped{0};  ///< So many claims take the usual way before the next try.
-    unsigned pause{0};    ///< That number after the last try in vain.
+    unsigned skipped{0};  ///< How many more claims skip the fast path.
+    unsigned pause{0};    ///< The value that `skipped` got after the last try.
     Timestamp last_claim{};
     std::uint64_t full_scan{0};
   };

@@ -1,5 +1,6 @@
 #pragma once
-// The settings of security that libpq would pass over in silence. Each is honoured or refused.
+// Enforces the TLS and authentication settings that libpq would silently ignore, such as a missing certificate file or
+// a variable that an older libpq does not know. Each such setting is either honoured, or the connection is refused.
 
 #include <map>
 #include <string>

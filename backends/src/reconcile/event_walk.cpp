@@ -56,7 +56,7 @@ class TableWalk {
     } while (slice.after);
   }
 
-  /// Is for a table whose rows have no ids of their own.
+  /// Reads all rows with one statement, for a table whose rows have no ids of their own.
   void in_one_statement(const detail::IEventWalk::Visitor& visit) {
     bool has_visited = false;
     store_.read("reconcile", [&] {

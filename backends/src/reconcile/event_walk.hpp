@@ -1,5 +1,6 @@
 #pragma once
-// Implements detail::IEventWalk for all SQL stores.
+// Reads all events of an SQL store that match a filter, including the archived ones, so that `waybill reconcile` can
+// compare them with what a receiver has. It implements detail::IEventWalk.
 
 #include "common/open_store.hpp"
 #include "waybill/detail/event_walk.hpp"
@@ -7,6 +8,7 @@
 namespace waybill::backends {
 
 void walk_events(OpenStore& store, const EventFilter& filter, const detail::IEventWalk::Visitor& visit);
+/// Returns the earliest update_time in the archive, or nullopt if the archive is empty or the table has none.
 [[nodiscard]] std::optional<Timestamp> oldest_in_archive(OpenStore& store);
 
 }  // namespace waybill::backends

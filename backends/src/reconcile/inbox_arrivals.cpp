@@ -1,3 +1,6 @@
+// Tells `waybill reconcile` which events have arrived at a receiver, by looking their numbers up in the receiver's
+// inbox table, biz_event_inbox.
+
 #include "waybill/backends/inbox_arrivals.hpp"
 
 #include "common/text_lists.hpp"
@@ -56,7 +59,7 @@ class InboxArrivals final : public IArrivals {
     return found;
   }
 
-  // Users delete old rows with SQL of their own, so nothing records a purge. It has not come past the oldest row.
+  // Users delete old rows with their own SQL, so nothing records a purge. But no purge has gone beyond the oldest row.
   Coverage coverage() override {
     const std::optional<Timestamp> oldest =
         asking_inbox([&] { return first_time(database_->statements().get(kInboxOldest).add(consumer_)); });

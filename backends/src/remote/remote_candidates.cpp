@@ -12,7 +12,7 @@ constexpr std::string_view kId = "id";
 constexpr std::string_view kIdAndAggregate = "id, aggregate_id";
 constexpr std::string_view kExactTries = "= ?";
 constexpr std::string_view kAtLeastTries = ">= ?";
-constexpr std::size_t kMostRuns = 32;  ///< The last run covers all higher counts, so it has to be sorted.
+constexpr std::size_t kMostRuns = 32;   ///< The last run covers all higher counts, so it has to be sorted.
 constexpr std::size_t kSpareRows = 25;  ///< Partitions are not filled evenly.
 
 }  // namespace
@@ -29,16 +29,17 @@ Candidates CandidateReader::timed(IndexFront::Kind kind, Timestamp time, std::in
   const std::string_view order = in_order ? "next_retry_time, id" : "next_retry_time";
   const bool midway = in_order && time > kFirstTime;
   const std::string_view since = midway ? "next_retry_time >= ? AND " : "";
-  Statement& query =
-      statements_.get(statements_.text(kind == IndexFront::Kind::retry ? "look_retries" : "look_scheduled"),
-                      midway ? since.data() : order.data(), {{"lean", kCandidateColumns}, {"order", order}, {"since", since}});
+  Statement& query = statements_.get(
+      statements_.text(kind == IndexFront::Kind::retry ? "look_retries" : "look_scheduled"),
+      midway ? since.data() : order.data(), {{"lean", kCandidateColumns}, {"order", order}, {"since", since}});
   if (midway) query.add(time);
   return read(query.add(std::max(time, kFirstTime)).add_id(id).add(most));
 }
 
 Candidates CandidateReader::fresh(std::int64_t after, std::int64_t until, std::size_t most) {
   if (front_.lacks(IndexFront::Kind::fresh)) return {};
-  return with_released(read(add_range(new_events_query(kCandidateColumns, "AND deleted = 0"), after, until).add(most)), after, until, most);
+  return with_released(read(add_range(new_events_query(kCandidateColumns, "AND deleted = 0"), after, until).add(most)),
+                       after, until, most);
 }
 
 Candidates CandidateReader::fresh_ids(std::int64_t after, std::size_t most) {
@@ -59,7 +60,8 @@ Candidates CandidateReader::fresh_ids(std::int64_t after, std::size_t most) {
 }
 
 Candidates CandidateReader::run_of(const Candidate::AggregateKey& aggregate, std::int64_t until, std::size_t most) {
-  Statement& query = statements_.get(statements_.text("aggregate_run"), kCandidateColumns.data(), {{"lean", kCandidateColumns}});
+  Statement& query =
+      statements_.get(statements_.text("aggregate_run"), kCandidateColumns.data(), {{"lean", kCandidateColumns}});
   return read(query.add(aggregate.first, aggregate.second).add_id(until).add(most));
 }
 
@@ -81,8 +83,8 @@ Candidates CandidateReader::with_released(Candidates fresh, std::int64_t after, 
   if (released_.empty()) return fresh;
   for (std::size_t run = 0; run < released_.size(); ++run) {
     const std::string_view tries = run + 1 == kMostRuns ? kAtLeastTries : kExactTries;
-    Statement& query =
-        statements_.get(statements_.text("look_released"), tries.data(), {{"lean", kCandidateColumns}, {"tries", tries}});
+    Statement& query = statements_.get(statements_.text("look_released"), tries.data(),
+                                       {{"lean", kCandidateColumns}, {"tries", tries}});
     for (Candidate& one : read(add_range(query.add(released_[run]), after, until).add(most)))
       fresh.push_back(std::move(one));
   }

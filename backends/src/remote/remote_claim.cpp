@@ -47,7 +47,8 @@ ClaimResult ClaimScanner::claim(const ClaimRequest& request, IndexFront front) {
 
 bool ClaimScanner::begin_passes() {
   full_scan_pacer_.begin();
-  scans_from_start_ = request_->limit < kLargeClaim || full_scan_pacer_.is_due() || reader_.front().has_all(Kind::fresh);
+  scans_from_start_ =
+      request_->limit < kLargeClaim || full_scan_pacer_.is_due() || reader_.front().has_all(Kind::fresh);
   if (!takes_new_) constrained_ = scans_from_start_ = true;
   new_candidates_ = constrained_ ? Candidates{} : read_new_candidates();
   if (!request_->partitions.all() && new_candidates_.size() < request_->limit) constrained_ = true;
@@ -227,7 +228,8 @@ const std::optional<Candidate::AggregateKey>& ClaimScanner::aggregate_of_last(st
   return hinted_.at(hints.back());
 }
 
-ClaimScanner::CandidateCounts ClaimScanner::take_candidates(const Candidates& candidates, std::size_t most, std::size_t passed) {
+ClaimScanner::CandidateCounts ClaimScanner::take_candidates(const Candidates& candidates, std::size_t most,
+                                                            std::size_t passed) {
   most = fitting(most);
   if (request_->ordering == Ordering::aggregate) order_.read_prefixes(candidates);
   std::vector<const Candidate*> chosen;

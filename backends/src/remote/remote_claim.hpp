@@ -74,14 +74,14 @@ class ClaimScanner final : public backends::ClaimPasses {
   OrderCheck order_{statements_};
   bool (*id_before_)(std::int64_t, std::int64_t){statements_.driver().id_before};
   // These describe the running claim.
-  Candidates new_candidates_;  ///< The new events to take, if none has to be skipped.
+  Candidates new_candidates_;                   ///< The new events to take, if none has to be skipped.
   std::set<Candidate::AggregateKey> followed_;  ///< Aggregates in which a hint can find nothing more.
-  bool scans_from_start_{true};  ///< The claim scans from the start of the index.
+  bool scans_from_start_{true};                 ///< The claim scans from the start of the index.
   std::unordered_map<std::int64_t, std::optional<Candidate::AggregateKey>> hinted_;  ///< The aggregates of hints.
   // These are kept between claims.
   std::int64_t newest_taken_{0};
   std::size_t extra_candidates_{0};  ///< How many new events others had locked last time. That many more are read.
-  Pacer full_scan_pacer_;  ///< Says when the next scan from the start of the index is due.
+  Pacer full_scan_pacer_;            ///< Says when the next scan from the start of the index is due.
   bool timed_empty_{false};
 };
 

@@ -78,8 +78,9 @@ class Waits final : public backends::StoredWaits {
     // Outside of a transaction the locks that this takes end with their statement.
     const std::set<std::int64_t> locked = store_.guarded("expired", [&] { return store_.table().try_lock_rows(ids); });
     const Timestamp time = store_.now();
-    std::erase_if(leases,
-                  [&](const ExpiredLease& one) { return is_in_grace_period(one.token.id, locked.contains(one.token.id), time); });
+    std::erase_if(leases, [&](const ExpiredLease& one) {
+      return is_in_grace_period(one.token.id, locked.contains(one.token.id), time);
+    });
     return leases;
   }
 

@@ -24,7 +24,7 @@ inline constexpr Timestamp kFirstTime = std::chrono::sys_days{std::chrono::year{
 class ServerError : public StorageError {
  public:
   struct Traits {
-    bool breaks_connection{false};  ///< The connection is unusable, and must be replaced.
+    bool breaks_connection{false};    ///< The connection is unusable, and must be replaced.
     bool leaves_outcome_open{false};  ///< A COMMIT that fails with this error may have taken effect.
     bool lock_timeout{false};
     bool duplicate{false};    ///< A unique key has refused a row.

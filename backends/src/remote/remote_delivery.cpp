@@ -68,7 +68,8 @@ ClaimResult claim_and_save_tokens(Store& store, const ClaimRequest& request) {
     memory.change_tokens->table = table_token;
     return store.scanner().claim(request, std::move(front));
   });
-  if (memory.change_tokens && !result.events.empty()) memory.change_tokens->due = 0;  // A released event must end the wait.
+  if (memory.change_tokens && !result.events.empty())
+    memory.change_tokens->due = 0;  // A released event must end the wait.
   if (!result.events.empty()) memory.late_change_token = 0;
   memory.short_claim = result.events.size() < request.limit && !result.more;
   return result;

@@ -13,7 +13,7 @@ namespace {
 
 constexpr std::string_view kCursor = "rollup_cursor";
 constexpr Day kLastDay{std::chrono::year{9999} / 12 / 31};  ///< The last day that can be stored.
-constexpr std::int64_t kRowsPerDayScan = 100000;  ///< The rows of one statement, which take some 100 ms.
+constexpr std::int64_t kRowsPerDayScan = 100000;            ///< The rows of one statement, which take some 100 ms.
 
 /// Ranges end at a day's last microsecond, because the start of the next day may be a time that no server can store.
 Timestamp last_moment_of(Day day) { return day + std::chrono::days{1} - Duration{1}; }

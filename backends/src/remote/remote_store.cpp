@@ -141,7 +141,7 @@ void Store::run_guarded(const char* doing, const Task& task) {
       // A task that is already running must keep its connection.
       if (depth_ == 1)
         follow_primary(std::string_view{doing} == kIdleWait && !shared_->is_read_only ? kAskRoleWhileIdle
-                                                                                    : kAskRoleEvery);
+                                                                                      : kAskRoleEvery);
       if (depth_ == 1) check_access(doing);
       connection().follow_clock();
       return task();
@@ -281,7 +281,9 @@ bool Store::has_news() {
   return read(kIdleWait, [&] {
     // No token changes when a due event stops waiting for a lock, or for an event that another relay delivers. So any
     // due event counts as a change.
-    const auto check = [&] { return refresh_change_tokens() || memory_.change_tokens->due != 0 || watch().has_other_changes(); };
+    const auto check = [&] {
+      return refresh_change_tokens() || memory_.change_tokens->due != 0 || watch().has_other_changes();
+    };
     if (!deep_check_pacer_.is_due()) return check();
     deep_check_pacer_.begin();
     scan_from_front(true);

@@ -59,11 +59,13 @@ class Store : public backends::OpenStore {
     /// Events whose settlement lost its COMMIT or timed out on a lock, and is not known to be recorded yet.
     std::set<std::int64_t> settled_apart{};
     std::int64_t newest_attempt{0};
-    std::int64_t trimmed_at{0};        ///< The value of newest_attempt at the last trim.
-    bool short_claim{false};           ///< The last claim saw everything and got fewer events than its limit.
-    std::optional<ChangeTokens> change_tokens{};  ///< From the last claim or wait. If empty, the next wait ends at once.
+    std::int64_t trimmed_at{0};  ///< The value of newest_attempt at the last trim.
+    bool short_claim{false};     ///< The last claim saw everything and got fewer events than its limit.
+    std::optional<ChangeTokens>
+        change_tokens{};  ///< From the last claim or wait. If empty, the next wait ends at once.
     bool slow_replay_logged{false};
-    std::int64_t late_change_token{0};  ///< Table::late_change_token() at the last has_news(); 0 after a claim that brought events.
+    std::int64_t late_change_token{
+        0};  ///< Table::late_change_token() at the last has_news(); 0 after a claim that brought events.
   };
 
   [[nodiscard]] const Settings& settings() const noexcept { return settings_; }
@@ -87,8 +89,8 @@ class Store : public backends::OpenStore {
   bool wait_for_work(Duration timeout);
   /// Implements ISubscriptionTables::wait() by sleeping, unless the server announces a commit.
   void wait_for_commit(Duration timeout);
-  /// These two implement the methods of IStoreCare with the same names. doze() sleeps until the server announces a
-  /// commit or the timeout ends, and has_news() returns whether anything has changed that calls for a claim.
+  /// These two implement the methods of IStoreMaintenance with the same names. doze() sleeps until the server announces
+  /// a commit or the timeout ends, and has_news() returns whether anything has changed that calls for a claim.
   void doze(Duration timeout);
   [[nodiscard]] bool has_news();
   /// Like now(), but it never reopens the connection.
@@ -116,11 +118,11 @@ class Store : public backends::OpenStore {
   auto transact(const char* doing, Work work) {
     return result_of(work, [&](const Task& task) { run_transaction(doing, task); });
   }
-  /// Calls `look` to find out what became of a lost COMMIT. If that fails, the outcome is reported as unknown.
-  template <class Look>
-  auto look_up(const char* doing, const LostCommit& lost, Look look) -> decltype(look()) {
+  /// Calls `check` to find out what became of a lost COMMIT. If that fails, the outcome is reported as unknown.
+  template <class Check>
+  auto look_up(const char* doing, const LostCommit& lost, Check check) -> decltype(check()) {
     try {
-      return look();
+      return check();
     } catch (const LostCommit&) {
       rethrow_with(doing, lost.error);
     } catch (const StorageError& error) {
@@ -157,7 +159,7 @@ class Store : public backends::OpenStore {
   struct Shared {
     std::recursive_mutex turn;
     std::unique_ptr<Session> session;
-    std::uint64_t sessions{0};  ///< How many sessions have been opened so far.
+    std::uint64_t sessions{0};                  ///< How many sessions have been opened so far.
     std::optional<std::chrono::seconds> limit;  ///< See Connection::limit_transactions().
     bool is_read_only{false};                   ///< The server was read-only when it was last asked.
     std::chrono::steady_clock::time_point role_asked_at{std::chrono::steady_clock::now()};

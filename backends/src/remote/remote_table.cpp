@@ -55,7 +55,9 @@ class ServerAdoptedTable final : public backends::AdoptedStore {
     return table().key_is_id() ? newest_key() : rows().integer(text("adopted_pending_sign"));
   }
   // A row may be committed after one with a higher key, or be set back to pending.
-  std::int64_t late_change_token() override { return table().key_is_id() ? rows().integer(text("adopted_pending_sign")) : 0; }
+  std::int64_t late_change_token() override {
+    return table().key_is_id() ? rows().integer(text("adopted_pending_sign")) : 0;
+  }
 
   // The rows are counted without a lock first, so that the locking search stops at the last of them.
   std::size_t remove_finished(const backends::KeyBounds& range, Timestamp before, std::size_t limit) override {

@@ -31,7 +31,7 @@ void copy_to_archive(Statements& statements, std::span<const std::int64_t> ids) 
 
 /// Purges from a table that has an archive, beginning with the archive, and records the events in the daily counts.
 std::size_t purge_with_daily_counts(backends::Table& events, const backends::RemovalScope& scope, Timestamp before,
-                         std::size_t limit) {
+                                    std::size_t limit) {
   Statements& statements = events.upkeep();
   const std::int64_t cursor = lock_rollup_cursor(statements);
   std::vector<std::int64_t> archived;

@@ -106,7 +106,8 @@ ChangeTokens WorkWatch::tokens_for_full_front() {
   backends::Statement& query =
       statements_.get(statements_.text("last_due"), nullptr, {{"by_tries", seed_index_ ? "retry_count DESC," : ""}});
   ChangeTokens change_tokens{.due = counts_};
-  for (const std::int64_t id : integers(query.add(kFrontEntries))) change_tokens.due = hashed_with(change_tokens.due, id);
+  for (const std::int64_t id : integers(query.add(kFrontEntries)))
+    change_tokens.due = hashed_with(change_tokens.due, id);
   return change_tokens;
 }
 

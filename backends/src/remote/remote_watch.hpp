@@ -33,7 +33,7 @@ struct IndexFront {
 
 /// Hashes that change when there may be something to claim.
 struct ChangeTokens {
-  std::uint64_t due{0};  ///< 0 if no event is due. Set it to 0 to make any due event count as a change.
+  std::uint64_t due{0};   ///< 0 if no event is due. Set it to 0 to make any due event count as a change.
   std::uint64_t dead{0};  ///< When a dead event goes, its aggregate may move on.
   std::int64_t table{0};  ///< See Table::change_token().
 

@@ -55,7 +55,8 @@ std::vector<AppendResult> BatchWriter::run(Statements& statements) {
     // An archive or a purge may remove the colliding row between the INSERT and the look-up, but not many times in a
     // row.
     rounds_without_progress = missing.size() < before ? 0 : rounds_without_progress + 1;
-    if (rounds_without_progress > kMostRounds && events_[missing.front()].id) backends::refuse_taken_id(events_[missing.front()]);
+    if (rounds_without_progress > kMostRounds && events_[missing.front()].id)
+      backends::refuse_taken_id(events_[missing.front()]);
     if (rounds_without_progress > kMostRounds)
       throw StorageError(ErrorCode::schema,
                          events_[missing.front()].event_no +

@@ -38,7 +38,7 @@ class BatchWriter {
   [[nodiscard]] std::vector<AppendResult> run(Statements& statements);
 
  protected:
-  using Rows = std::vector<std::size_t>;  ///< Indexes into the batch.
+  using Rows = std::vector<std::size_t>;                  ///< Indexes into the batch.
   using Stored = std::unordered_map<std::string, Event>;  ///< Stored events by their event numbers.
   /// Reads the stored events that have the numbers of these rows. `find` is the name of the query to use.
   [[nodiscard]] Stored look_up(Statements& statements, const Rows& rows, std::string_view find) const;
@@ -61,8 +61,8 @@ class BatchWriter {
   void delete_archived_duplicates(Statements& statements, const std::vector<std::int64_t>& earlier_ids);
 
   std::size_t statement_bytes_;
-  Rows firsts_;  ///< For each event number, the first event of the batch that has it.
-  Rows repeated_;  ///< The events whose number occurs earlier in the batch.
+  Rows firsts_;               ///< For each event number, the first event of the batch that has it.
+  Rows repeated_;             ///< The events whose number occurs earlier in the batch.
   Rows written_;              ///< The rows that this run has inserted.
   std::size_t most_rows_{0};  ///< The size of one INSERT.
   std::vector<AppendResult> results_;

@@ -143,7 +143,7 @@ struct alignas(8) BatchedIo::File : sqlite3_file {
     methods.xSync = &flush_and_forward<&M::xSync>;
     methods.xFileSize = &flush_and_forward<&M::xFileSize>;
     self.forward_all<&M::xLock, &M::xUnlock, &M::xCheckReservedLock, &M::xFileControl, &M::xSectorSize,
-                  &M::xDeviceCharacteristics>();
+                     &M::xDeviceCharacteristics>();
     if (methods.iVersion == 2) self.forward_all<&M::xShmMap, &M::xShmBarrier, &M::xShmUnmap>();
     if (methods.xShmMap != nullptr) methods.xShmLock = &lock;
     self.pMethods = &methods;
@@ -169,7 +169,7 @@ std::unique_ptr<SQLite::Database> BatchedIo::open(const std::string& path, int f
   vfs_.pAppData = this;
   vfs_.xOpen = &File::open;
   File::forward_all_of<&V::xDelete, &V::xAccess, &V::xFullPathname, &V::xDlOpen, &V::xDlError, &V::xDlSym, &V::xDlClose,
-                    &V::xRandomness, &V::xSleep, &V::xCurrentTime, &V::xGetLastError>(*this);
+                       &V::xRandomness, &V::xSleep, &V::xCurrentTime, &V::xGetLastError>(*this);
   if (vfs_.iVersion == 2) File::forward_all_of<&V::xCurrentTimeInt64>(*this);
   // If it stayed in SQLite's list, it could become the application's default when that removes a VFS of its own.
   const auto unlist = [this](V* vfs) {

@@ -122,7 +122,7 @@ Sync sync_for(Store& store, std::span<const Settlement> settlements) {
   if (settlements.empty()) return Sync::later;
   const Settlement& lone = settlements.front();
   const bool may_defer_sync = lone.command == Command::succeed && is_written_directly(store) &&
-                     lone.token.id > store.session().deferred.unsynced_behind;
+                              lone.token.id > store.session().deferred.unsynced_behind;
   return may_defer_sync ? Sync::later : Sync::now;
 }
 
@@ -230,7 +230,8 @@ ClaimResult claim_within(Store& store, const ClaimRequest& request) {
   ClaimResult result = store.table().claim(request, [&] {
     // The changes are counted only here, to include the rows that an adopted table has just registered.
     const int changes = sqlite3_total_changes(store.connection().handle());
-    if (std::exchange(store.session().seen_changes, changes) != changes || has_foreign_commit) store.scanner().note_change();
+    if (std::exchange(store.session().seen_changes, changes) != changes || has_foreign_commit)
+      store.scanner().note_change();
     return store.scanner().claim(request, store.now(), writes);
   });
   if (!writes && !result.events.empty()) {

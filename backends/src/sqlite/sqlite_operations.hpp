@@ -54,7 +54,7 @@ RollupResult roll_up(Store& store, std::size_t limit, backends::Priority priorit
 std::size_t shrink_file(Store& store, std::int64_t pages = INT64_MAX);
 /// Frees disk space as the last resort of Store::fitting(). Returns false if no finished event is left to remove.
 bool purge_for_room(Store& store);
-/// These two implement IStoreCare::tend_file() and watch_file().
+/// These two implement IStoreMaintenance::tend_file() and watch_file().
 void tend_shared_file(Store& store) noexcept;
 [[nodiscard]] std::shared_ptr<void> watch_shared_file(Store& store);
 

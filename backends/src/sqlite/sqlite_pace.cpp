@@ -10,7 +10,7 @@ namespace {
 
 using Millis = std::chrono::milliseconds;
 
-constexpr int kPausePerWork = 2;       // Others need over a third of the time, as they sleep through a pause's start.
+constexpr int kPausePerWork = 2;      // Others need over a third of the time, as they sleep through a pause's start.
 constexpr Millis kSharedStretch{25};  // The work between pauses while another program commits.
 constexpr Millis kQuietStretch{100};  // The same if it only has the file open.
 constexpr Millis kSharingLasts{300};
@@ -36,11 +36,13 @@ Pace::Time Pace::take(Time now, std::uint32_t commits, const std::function<bool(
     return since_ - now;
   }
   const bool sharing = since_ < sharing_until_;
-  const bool due = sharing ? uncompensated_ >= kSharedStretch : uncompensated_ >= kQuietStretch / 2 && now - since_ >= kQuietStretch;
+  const bool due =
+      sharing ? uncompensated_ >= kSharedStretch : uncompensated_ >= kQuietStretch / 2 && now - since_ >= kQuietStretch;
   if (!due) return Time{0};
   Time pause{0};
   if (sharing || is_shared())
-    pause = std::clamp(sharing ? uncompensated_ * kPausePerWork : Time{0}, busy_handler_sleep_after(now - since_) + kTimeToWake, kLongestPause);
+    pause = std::clamp(sharing ? uncompensated_ * kPausePerWork : Time{0},
+                       busy_handler_sleep_after(now - since_) + kTimeToWake, kLongestPause);
   uncompensated_ = Time{0};
   since_ = now + pause;
   return pause;

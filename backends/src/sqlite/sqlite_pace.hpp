@@ -36,7 +36,7 @@ class Pace {
   Time since_{0};  ///< The start of the current stretch of work, or during a pause of the next one.
   Time taken_{0};
   Time released_{0};
-  Time uncompensated_{0};  ///< The time holding the lock that no pause has made up for yet.
+  Time uncompensated_{0};     ///< The time holding the lock that no pause has made up for yet.
   Time sharing_until_{0};     ///< Until then, another program counts as an active writer.
   std::uint64_t commits_{0};  ///< The file's commit count once the last holder is done.
 };

@@ -185,8 +185,8 @@ bool Store::open_once(bool damage_seen) {
   Recovery recovery;
   if (recovers()) {
     const Suspicion suspicion = damage_seen || is_damage_suspected(path) ? Suspicion::damage
-                        : cut_off                                ? Suspicion::left_open
-                                                                 : Suspicion::none;
+                                : cut_off                                ? Suspicion::left_open
+                                                                         : Suspicion::none;
     recovery = recover_if_damaged(options_, suspicion, [&] { create_tables(options_); });
     if (suspicion == Suspicion::damage) clear_suspected_damage(path);
   }

@@ -58,7 +58,7 @@ class Store final : public backends::OpenStore {
     bool changed{true};                       ///< This connection has changed something since its last claim.
     bool cut_off{false};                      ///< The file had a WAL when it was opened, so it had not been closed.
     std::int64_t id_at_last_part{INT64_MAX};  ///< The newest id when maintenance last removed events.
-    std::size_t removals_owed{0};  ///< How many more to remove to stay ahead of the writers.
+    std::size_t removals_owed{0};             ///< How many more to remove to stay ahead of the writers.
     DeferredWrites deferred{};
     DropRisk drop_risk{};
   };
@@ -122,7 +122,7 @@ class Store final : public backends::OpenStore {
   void transact_once(Purpose purpose, bool draw, const Task& work);
 
   SqliteOptions asked_;
-  RuleValues values_;  ///< The option values after the rules were applied.
+  RuleValues values_;                      ///< The option values after the rules were applied.
   std::optional<std::string> rules_note_;  ///< The rules' metadata entry as follow_rules() last read it.
   SqliteOptions options_;
   bool is_trusted_{false};  ///< See SqliteOptions::trusts_clean_stop.

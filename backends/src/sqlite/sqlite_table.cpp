@@ -115,7 +115,8 @@ class SqliteOwnTable final : public backends::OwnTable {
   Connection& connection_;
   const SqliteOptions& options_;
   std::unique_ptr<const DropOrder> drop_order_;
-  std::optional<std::uint64_t> unfinished_count_;  ///< With max_events, the number of unfinished events after the last append.
+  std::optional<std::uint64_t>
+      unfinished_count_;  ///< With max_events, the number of unfinished events after the last append.
   Changes counted_at_{};
 };
 

@@ -32,7 +32,7 @@ struct WalIndex {
   std::uint32_t commits{0};  ///< Counts the commits of all connections, and wraps around.
   std::uint32_t frames{0};   ///< The frames up to the last commit.
   std::uint32_t pages{0};    ///< The size of the database after that commit.
-  std::uint32_t moved{0};  ///< How many frames a checkpoint has copied to the database file.
+  std::uint32_t moved{0};    ///< How many frames a checkpoint has copied to the database file.
   bool operator==(const WalIndex&) const = default;
 };
 /// Call it on a database in WAL mode. Without the write lock, its figures may be of different moments.

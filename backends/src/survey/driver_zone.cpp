@@ -1,3 +1,6 @@
+// Chooses the time zone for a new MySQL store from the zone option in a driver's URL, such as JDBC's `serverTimezone`.
+// The zone is adopted only if the driver and the server agree on it, and the store has never been used.
+
 #include "waybill/backends/detail/driver_zone.hpp"
 
 #include <algorithm>

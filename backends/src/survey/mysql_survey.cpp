@@ -1,4 +1,4 @@
-// What a survey asks of MySQL and MariaDB.
+// Implements ISurveyed (surveyed.hpp) for MySQL and MariaDB.
 
 #include "common/times/column_times.hpp"
 #include "mysql/mysql_setup.hpp"

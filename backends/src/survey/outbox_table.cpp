@@ -62,8 +62,8 @@ std::optional<FoundOutbox> if_fitting(Statements& statements, const std::string&
   return std::nullopt;  // No model can have this table's name.
 }
 
-/// These tables lie beside an outbox, and are none.
-bool is_beside_outbox(const std::string& name) {
+/// Returns whether the table has "outbox" in its name but needs no search for a layout, such as an archive.
+bool is_auxiliary_table(const std::string& name) {
   const std::string folded = detail::folded(name);
   return folded.ends_with(kOwnOutbox) || folded.ends_with("_archive") || folded.ends_with("outboxstate");
 }
@@ -123,12 +123,12 @@ FoundOutbox search_outbox(ISurveyed& database) {
     if (auto found = if_fitting(statements, layout, {})) tables.push_back(*std::move(found));
   std::vector<std::string> unknown;
   for (const std::string& name : database.outbox_names()) {
-    if (is_beside_outbox(name)) continue;
+    if (is_auxiliary_table(name)) continue;
     for (auto layout = layouts.begin(); layout != layouts.end() && !is_found(name); ++layout)
       if (auto found = if_fitting(statements, *layout, name)) tables.push_back(*std::move(found));
     if (!is_found(name)) unknown.push_back(name);
   }
-  // `init` also creates Waybill's own table where it adopts another, so beside an adopted one that says nothing.
+  // `init` also creates Waybill's own table when it adopts another, so its existence then says nothing.
   const FoundOutbox own = named_outbox(statements, kOwnOutbox, std::nullopt);
   const bool has_adopted = sees_table(statements, TableModel{}.delivery_table);
   if (own.is_there && !has_adopted) tables.push_back(own);

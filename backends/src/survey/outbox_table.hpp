@@ -1,5 +1,6 @@
 #pragma once
-// Finds the outbox table of a database, and its layout.
+// Finds the outbox table in an application's database, and its layout: the known design that its columns follow, such
+// as Debezium's.
 
 #include "survey/surveyed.hpp"
 
@@ -11,7 +12,7 @@ struct FoundOutbox {
   std::string name{kOwnOutbox};
   bool is_there{false};
   std::string layout{};                   ///< It is empty for Waybill's own table, and for one that was only described.
-  std::optional<TableModel> described{};  ///< It is set unless `table=LAYOUT` says all.
+  std::optional<TableModel> described{};  ///< The mapping, unless `table=LAYOUT` in the URL is enough.
   bool is_users{false};                   ///< It is not biz_outbox_event.
   bool is_served{false};                  ///< It is the user's, and `init` has made a delivery table for it.
   std::string status{"publish_status"};   ///< The column that says whether a row is sent, or empty if it has none.

@@ -1,4 +1,4 @@
-// What a survey asks of PostgreSQL.
+// Implements ISurveyed (surveyed.hpp) for PostgreSQL, including the search for another program's replication slots.
 
 #include "common/dialect.hpp"
 #include "postgres/postgres_connection.hpp"
@@ -61,7 +61,7 @@ class SurveyedPostgres final : public ISurveyed {
 
   std::vector<std::string> outbox_names() override {
     std::vector<std::string> names = texts_of(statements().get(kPostgresOutboxes));
-    // Who names a schema does not mean the tables of the others.
+    // A URL that names a schema excludes the tables of other schemas.
     std::erase_if(names,
                   [&](const std::string& name) { return !schema_.empty() && name.find('.') != std::string::npos; });
     return names;

@@ -1,4 +1,4 @@
-// What a survey asks of an SQLite file.
+// Implements ISurveyed (surveyed.hpp) for a SQLite file, which need not exist yet.
 
 #include "sqlite/sqlite_connection.hpp"
 #include "survey/surveyed.hpp"

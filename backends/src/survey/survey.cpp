@@ -1,4 +1,6 @@
-// Decides how to deliver from a database.
+// Implements survey_database(). A survey inspects an application's database without changing it, and decides how to
+// deliver from it: which table is the outbox, whether to poll it or to follow the log, and in which zone its times are.
+// The result is a URL for the store or the log, and findings that explain the decision.
 
 #include "waybill/backends/survey.hpp"
 
@@ -72,9 +74,9 @@ class Survey {
       : url_(Url::parse(url)), driver_zone_(zone_of_driver(url)) {
     register_builtin_backends(stores_);
     const auto is_of_log = [](const auto& option) { return option.first == "slot" || option.first == "publication"; };
-    std::ranges::copy_if(url_.query, std::back_inserter(of_log_.query), is_of_log);
+    std::ranges::copy_if(url_.query, std::back_inserter(log_options_.query), is_of_log);
     std::erase_if(url_.query, is_of_log);
-    stores_.check(of_log_.query.empty() ? std::string{url} : url_.to_string());
+    stores_.check(log_options_.query.empty() ? std::string{url} : url_.to_string());
     context_.mode = OpenMode::read_only;
     context_.table = described;
     database_ = connect_for_survey(url_, context_);
@@ -87,10 +89,10 @@ class Survey {
     add_sender();
     // The log of a table that is yet to be created has nothing to show.
     Url of_source = url_;
-    of_source.query.insert(of_source.query.end(), of_log_.query.begin(), of_log_.query.end());
+    of_source.query.insert(of_source.query.end(), log_options_.query.begin(), log_options_.query.end());
     const LogSurvey log = outbox_.is_there ? survey_log(of_source, outbox_) : LogSurvey{};
     // Polling would leave behind what only a slot has, so what keeps that from being read is an error.
-    const bool needs_log = !of_log_.query.empty();
+    const bool needs_log = !log_options_.query.empty();
     if (needs_log && log.findings.empty())
       throw ConfigError("slot= and publication= need an outbox table that is there, and a log that can be followed");
     result_.follows_log = needs_log || (!has_status() && !outbox_.is_served && log.obstacle.level == Level::ok);
@@ -152,7 +154,7 @@ class Survey {
   // A connector writes no status, so a table that has one is not a connector's unless the user says so.
   void find_connector() {
     if (!outbox_.is_there || url_.scheme == "sqlite") return;
-    const std::string* wanted = of_log_.option("slot");
+    const std::string* wanted = log_options_.option("slot");
     if (wanted == nullptr && (has_status() || outbox_.is_served)) return;
     if (const std::optional<OtherReaders> others = database_->other_readers(outbox_.name)) {
       if (const std::optional<OthersSlot> slot = connector_slot(*others, wanted)) take_over(*slot, *others);
@@ -165,18 +167,18 @@ class Survey {
 
   void take_over(const OthersSlot& slot, const OtherReaders& others) {
     if (existing().empty()) url_.query.emplace_back("existing", "skip");
-    std::erase(of_log_.query, std::pair<std::string, std::string>{"slot", slot.name});
-    const std::string obstacle = of_log_.option("slot") != nullptr ? "the URL names another" : slot.obstacle;
+    std::erase(log_options_.query, std::pair<std::string, std::string>{"slot", slot.name});
+    const std::string obstacle = log_options_.option("slot") != nullptr ? "the URL names another" : slot.obstacle;
     result_.takeover = obstacle.empty() ? Takeover::slot : Takeover::overlap;
     if (!obstacle.empty())
       return add({Level::warning, "connector", "slot " + slot.name + " is not taken over, since " + obstacle,
                   "after the switch, see 'Slots that are left over' in docs/recipes/replace-debezium.md"});
-    of_log_.query.emplace(of_log_.query.begin(), "slot", slot.name);
-    if (of_log_.option("publication") == nullptr)
-      of_log_.query.emplace_back("publication", connector_publication(others));
+    log_options_.query.emplace(log_options_.query.begin(), "slot", slot.name);
+    if (log_options_.option("publication") == nullptr)
+      log_options_.query.emplace_back("publication", connector_publication(others));
     add({Level::ok,
          "connector",
-         "the relay takes over slot=" + slot.name + " and publication=" + *of_log_.option("publication") +
+         "the relay takes over slot=" + slot.name + " and publication=" + *log_options_.option("publication") +
              "; if the connector must go on for other tables, add slot=waybill_outbox to the URL instead",
          {}});
   }
@@ -256,8 +258,8 @@ class Survey {
     Finding finding{Level::ok, "method", {}, {}};
     if (result_.takeover == Takeover::slot) {
       result_.reason = "the connector's slot holds the events that it has not sent";
-    } else if (!of_log_.query.empty()) {
-      result_.reason = "the URL names a " + of_log_.query.front().first;
+    } else if (!log_options_.query.empty()) {
+      result_.reason = "the URL names a " + log_options_.query.front().first;
     } else if (result_.follows_log) {
       result_.reason = "the table has no status, so polling would need a trigger on it";
     } else if (has_status()) {
@@ -281,7 +283,7 @@ class Survey {
   }
 
   Url url_;
-  Url of_log_;  ///< Its query has the options that only a log takes.
+  Url log_options_;  ///< Its query has the options that only a log takes.
   std::shared_ptr<const backends::TimeZone> driver_zone_;
   OpenContext context_;
   BackendRegistry stores_{"store"};

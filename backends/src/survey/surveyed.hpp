@@ -1,5 +1,5 @@
 #pragma once
-// What a survey asks of each kind of database.
+// The interface through which a survey (survey.cpp) inspects a database before Waybill is set up on it.
 
 #include <memory>
 #include <string>

@@ -38,8 +38,8 @@ void RowCopies::create(bool is_first, const LogSink& log) {
     for (std::string& name : widen_columns(log)) changed.push_back(std::move(name));
     if (model_.skip_existing && !is_first && first_integer(*statements_.prepare(render("copy_any_pending"))))
       log_if_set(log, LogLevel::warning,
-           "existing=skip holds only at the first `init`, so the pending events of table '" + original_.name +
-               "' will be delivered; if they were sent already, `waybill cancel --status pending` gives them up");
+                 "existing=skip holds only at the first `init`, so the pending events of table '" + original_.name +
+                     "' will be delivered; if they were sent already, `waybill cancel --status pending` gives them up");
   }
   const std::string doing = "copy the rows of '" + original_.name + "'";
   execute(copy_all(is_first && model_.skip_existing), doing);
@@ -81,7 +81,7 @@ std::vector<std::string> RowCopies::lacking_columns() const {
 
 bool RowCopies::has_unfinished_values(const std::string& column) {
   const std::string select = "SELECT 1 FROM " + table_ + " WHERE waybill_status IN (0, 3) AND " +
-                           dialect_.quoted(column) + " IS NOT NULL LIMIT 1";
+                             dialect_.quoted(column) + " IS NOT NULL LIMIT 1";
   return first_integer(*statements_.driver().prepare(select)).has_value();
 }
 
@@ -216,21 +216,22 @@ bool RowCopies::renew_trigger(bool columns_changed, const LogSink& log) {
       execute(render("create_copy_trigger", explained.empty() ? Names{} : Names{{"copying", explained}}),
               "create a trigger");
       log_if_set(log, LogLevel::info,
-           "table '" + original_.name + "' has no status, so the new trigger " + name +
-               " copies each row that is inserted to " + table_);
+                 "table '" + original_.name + "' has no status, so the new trigger " + name +
+                     " copies each row that is inserted to " + table_);
     }
   } catch (const StorageError& error) {
     if (!dialect_.traits().triggers_need_privilege || error.code() != ErrorCode::denied) throw;
     const Finding missing = missing_trigger();
     log_if_set(log, LogLevel::warning,
-         is_missing ? missing.detail + "; " + error.what() + "; " + missing.advice
-                    : std::string(error.what()) + "; run `waybill init` as the owner of the function " + name);
+               is_missing ? missing.detail + "; " + error.what() + "; " + missing.advice
+                          : std::string(error.what()) + "; run `waybill init` as the owner of the function " + name);
   }
   for (const Trigger& other : old) {
     if (other.name == name) continue;
     execute(dialect_.drop_trigger(other.name), "drop a trigger");
-    log_if_set(log, LogLevel::info,
-         "dropped the trigger " + other.name + " of table '" + original_.name + "', which was for another mapping");
+    log_if_set(
+        log, LogLevel::info,
+        "dropped the trigger " + other.name + " of table '" + original_.name + "', which was for another mapping");
   }
   return is_missing;
 }

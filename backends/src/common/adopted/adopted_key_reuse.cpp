@@ -51,7 +51,7 @@ void KeyReuse::after_restore(Statements& statements, Timestamp now) {
     if (!note || read_facts(statements, note->table).column(note->key) == nullptr) continue;
     const Dialect& dialect = *statements.driver().dialect;
     const auto query = statements.driver().prepare("SELECT MAX(" + dialect.quoted(note->key) + ") FROM " +
-                                                  dialect.quoted_table(note->table));
+                                                   dialect.quoted_table(note->table));
     const std::int64_t highest = first_integer(*query).value_or(0);
     note->used = kHighestKey;
     if (highest < kHighestKey) add_range(statements, *note, highest + 1, now);

@@ -21,7 +21,8 @@ void ClaimPasses::reset_cursors_if_changed(const ClaimRequest& request) {
     return a.pattern == b.pattern && a.take == b.take && !a.endpoints == !b.endpoints;
   };
   const bool scans_all = std::exchange(last_request_.full_scan, request.full_scan) != request.full_scan;
-  if (!std::equal(last_request_.routes.begin(), last_request_.routes.end(), request.routes.begin(), request.routes.end(), alike) ||
+  if (!std::equal(last_request_.routes.begin(), last_request_.routes.end(), request.routes.begin(),
+                  request.routes.end(), alike) ||
       request.ordering != last_request_.ordering || request.dead_head != last_request_.dead_head ||
       request.partitions != last_request_.partitions) {
     last_request_ = request;
@@ -98,8 +99,7 @@ std::size_t ClaimPasses::follow_leaders(std::size_t most) {
 }
 
 void ClaimPasses::remember_leaders(std::size_t first) {
-  constexpr std::size_t kMostLeaders =
-      10'000;  // Bounds the sets, since other connections settle some leaders.
+  constexpr std::size_t kMostLeaders = 10'000;  // Bounds the sets, since other connections settle some leaders.
   if (leaders_.size() > kMostLeaders) leaders_.clear();
   if (settled_leaders_.size() > kMostLeaders) settled_leaders_.clear();
   for (const Event& event : std::span(result_.events).subspan(first)) leaders_.insert(event.id);

@@ -53,7 +53,7 @@ class ClaimPasses : protected NewEventCursor::Rows {
     std::int64_t id{0};
   };
   struct TimedWalk {
-    Place last;  ///< The last row that was read. It matters only if kQuantum rows were skipped.
+    Place last;             ///< The last row that was read. It matters only if kQuantum rows were skipped.
     std::size_t passed{0};  ///< How many blocked rows were skipped.
     bool at_end{false};
   };

@@ -52,7 +52,7 @@ std::optional<std::string> RefusedRows::refusal_of(const std::function<void()>& 
 
 template <class Item, class Refused>
 std::vector<SettleStatus> RefusedRows::write_bisecting(std::span<const Item> items, const Write<Item>& write,
-                                                 Refused refused) {
+                                                       Refused refused) {
   std::vector<SettleStatus> statuses;
   for (std::size_t most = items.size(); statuses.size() < items.size();) {
     const auto part = items.subspan(statuses.size(), std::min(most, items.size() - statuses.size()));
@@ -151,8 +151,9 @@ ExchangeResult RefusedRows::exchange(std::span<const Settlement> settlements, co
 }
 
 std::vector<SettleStatus> RefusedRows::settle(std::span<const Settlement> settlements) {
-  return write_bisecting(settlements, writes_.settle,
-                   [&](const Settlement& one, const std::string& why) { return handle_refused_settlement(one, why); });
+  return write_bisecting(settlements, writes_.settle, [&](const Settlement& one, const std::string& why) {
+    return handle_refused_settlement(one, why);
+  });
 }
 
 SettleStatus RefusedRows::handle_refused_settlement(const Settlement& settlement, const std::string& why) {
@@ -195,10 +196,11 @@ std::vector<SettleStatus> RefusedRows::complete(std::span<const Completion> even
   return statuses;
 }
 
-std::vector<ExpiredLease> RefusedRows::expired(std::size_t limit,
-                                               const std::function<std::vector<ExpiredLease>(std::size_t)>& find_expired) {
+std::vector<ExpiredLease> RefusedRows::expired(
+    std::size_t limit, const std::function<std::vector<ExpiredLease>(std::size_t)>& find_expired) {
   release_for_retry();
-  std::vector<ExpiredLease> leases = find_expired(std::max(limit, limit + retry_queue_.size()));  // The sum may overflow.
+  std::vector<ExpiredLease> leases =
+      find_expired(std::max(limit, limit + retry_queue_.size()));  // The sum may overflow.
   std::erase_if(leases, [&](const ExpiredLease& one) { return store_.passed_rows().ids.contains(one.token.id); });
   if (leases.size() > limit) leases.resize(limit);
   return leases;

@@ -44,8 +44,8 @@ class RefusedRows {
   [[nodiscard]] std::vector<SettleStatus> extend(std::span<const Token> tokens, const Write<Token>& write);
   [[nodiscard]] std::vector<SettleStatus> complete(std::span<const Completion> events, const Write<Completion>& write);
   /// Returns up to `limit` of the expired leases that `find_expired` returns, leaving out those of skipped rows.
-  [[nodiscard]] std::vector<ExpiredLease> expired(std::size_t limit,
-                                                  const std::function<std::vector<ExpiredLease>(std::size_t)>& find_expired);
+  [[nodiscard]] std::vector<ExpiredLease> expired(
+      std::size_t limit, const std::function<std::vector<ExpiredLease>(std::size_t)>& find_expired);
   /// Reports a row that was refused to any relay, as long as its status and version stay the same.
   [[nodiscard]] std::vector<Finding> findings();
 
@@ -70,10 +70,10 @@ class RefusedRows {
   bool is_adopted_;
   LogSink log_;
   Writes writes_;
-  std::size_t claim_limit_{SIZE_MAX};       ///< The size of a claim, which is halved while the row to blame is unknown.
+  std::size_t claim_limit_{SIZE_MAX};     ///< The size of a claim, which is halved while the row to blame is unknown.
   std::deque<std::int64_t> retry_queue_;  ///< The skipped rows, in the order in which they will be tried again.
-  std::set<std::int64_t> released_;  ///< The rows that are being tried again.
-  std::size_t next_release_{1};      ///< How many rows are tried next: twice as many while none is refused.
+  std::set<std::int64_t> released_;       ///< The rows that are being tried again.
+  std::size_t next_release_{1};           ///< How many rows are tried next: twice as many while none is refused.
   Moment release_at_{};
   std::optional<std::int64_t> recorded_id_;  ///< The row that is recorded in the metadata entry for findings().
   std::set<std::int64_t> logged_;

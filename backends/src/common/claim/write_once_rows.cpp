@@ -25,8 +25,8 @@ std::size_t run_length(std::span<const std::int64_t> ids) {
 
 /// Calls `run` with the query `text` bound to ascending `ids`, part by part. `add_first` binds what comes before them.
 template <class AddFirst, class Run>
-void for_each_id_batch(Statements& statements, std::string_view text, std::span<const std::int64_t> ids, AddFirst add_first,
-             Run run) {
+void for_each_id_batch(Statements& statements, std::string_view text, std::span<const std::int64_t> ids,
+                       AddFirst add_first, Run run) {
   while (!ids.empty()) {
     std::size_t count = run_length(ids);
     const bool is_range = count >= kShortestRange;

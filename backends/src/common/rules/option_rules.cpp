@@ -92,7 +92,8 @@ RuleValues OptionRules::resolve(const StoreRules& rules, const LogSink& log) con
   RuleValues requested = requested_under(rules);
   RuleValues values = own_;
   for (auto& [name, value] : values)
-    if (std::string resolved = rules.resolve(name, requested[name], log); !resolved.empty()) value = std::move(resolved);
+    if (std::string resolved = rules.resolve(name, requested[name], log); !resolved.empty())
+      value = std::move(resolved);
   return values;
 }
 

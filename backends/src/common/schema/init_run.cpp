@@ -121,17 +121,18 @@ void InitRun::mend(TableDrift drift, const Steps& steps) {
   for (const ColumnDrift& column : drift.columns) {
     const std::string name = column.mended.name + " of " + table;
     if (column.nulls.count != 0)
-      report("change", name + " from NULL to its default in " + counted(column.nulls.count, "row") + ", such as event " +
-                        column.nulls.example);
+      report("change", name + " from NULL to its default in " + counted(column.nulls.count, "row") +
+                           ", such as event " + column.nulls.example);
     if (column.real)
       report("change",
-          "column " + name + " to " + definition_text(column.mended) + " (it had: " + problems_of(column) + ")");
+             "column " + name + " to " + definition_text(column.mended) + " (it had: " + problems_of(column) + ")");
     else
       report("create", "column " + name);
   }
   for (const KeyDrift& key : drift.keys) report("replace", "index " + key.wanted.name + " of " + table);
   if (drift.archived_id != 0)
-    report("raise", "the next id of " + table + " above " + std::to_string(drift.archived_id) + ", its archive's highest");
+    report("raise",
+           "the next id of " + table + " above " + std::to_string(drift.archived_id) + ", its archive's highest");
 }
 
 // Repairs an existing table first, as the migrations need its columns. An unrelated table is left alone.

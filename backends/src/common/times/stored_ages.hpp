@@ -17,7 +17,8 @@ namespace waybill::backends {
 /// into error messages.
 class StoredAges {
  public:
-  StoredAges(OpenStore& store, IEventRepository& repository) : store_(store), repository_(repository), log_(repository) {}
+  StoredAges(OpenStore& store, IEventRepository& repository)
+      : store_(store), repository_(repository), log_(repository) {}
 
   /// Learns the latest time in the store, before a claim overwrites it.
   void before_claim(const char* doing);

@@ -18,8 +18,8 @@ using Minutes = std::chrono::minutes;
 
 constexpr std::size_t kNewestLookedAt = 32;
 constexpr std::chrono::seconds kPatrolEvery{3};
-constexpr Duration kWritersSkew = Minutes{1};   ///< A writer's clock may be ahead by so much.
-constexpr Duration kPromptly = Minutes{2};      ///< A prompt relay sees or claims an event within this time.
+constexpr Duration kWritersSkew = Minutes{1};       ///< A writer's clock may be ahead by so much.
+constexpr Duration kPromptly = Minutes{2};          ///< A prompt relay sees or claims an event within this time.
 constexpr Duration kReportedAgeError = Minutes{5};  ///< A larger error in the ages is reported.
 constexpr Duration kLeastZoneShift = Minutes{15};
 constexpr Duration kSameStatement = std::chrono::seconds{2};
@@ -110,7 +110,8 @@ std::string in_hours_and_minutes(Duration duration) {
 
 }  // namespace
 
-ZoneWatch::ZoneWatch(OpenStore& store, IEventRepository& repository, StoreTimes& times, const IClock* clock, LogSink log)
+ZoneWatch::ZoneWatch(OpenStore& store, IEventRepository& repository, StoreTimes& times, const IClock* clock,
+                     LogSink log)
     : store_(store),
       repository_(repository),
       times_(times),
@@ -119,7 +120,8 @@ ZoneWatch::ZoneWatch(OpenStore& store, IEventRepository& repository, StoreTimes&
 
 ZoneWatch::Sample ZoneWatch::take_sample() {
   Sample sample;
-  sample.newest = repository_.query({}, {.limit = kNewestLookedAt, .newest_first = true, .after_id = {}, .payloads = false});
+  sample.newest =
+      repository_.query({}, {.limit = kNewestLookedAt, .newest_first = true, .after_id = {}, .payloads = false});
   sample.offsets = store_.guarded("time zone", [&] { return times_.offsets(); });
   sample.counts_only = times_.counts_only();
   sample.now = repository_.now();

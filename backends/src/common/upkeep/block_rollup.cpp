@@ -170,7 +170,8 @@ class BlockRollup {
     const std::size_t end = state_.blocks.size() - 1;
     const std::int64_t added = read_block(end);
     std::int64_t behind = 0;
-    for (std::size_t at = end; at-- > 0 && behind < std::max(added, kMinRowsForMetadata); behind += state_.blocks[at].rows)
+    for (std::size_t at = end; at-- > 0 && behind < std::max(added, kMinRowsForMetadata);
+         behind += state_.blocks[at].rows)
       recent_ = state_.blocks[at].last;
     std::int64_t unchanged = 0;
     for (std::size_t at = end; at-- > 0 && unchanged < std::max(added / 4, kUpkeepPage);) {
@@ -246,8 +247,8 @@ class BlockRollup {
   Statements& statements_;
   const std::int64_t now_;
   const std::int64_t rank_mask_;  ///< An exclusive or with it turns an id into its rank, and back.
-  KeyCounts stored_;  ///< The stored daily counts. compare_days() applies the plan's changes to them.
-  KeyCounts found_;  ///< The counts of purged events, to which compare_days() adds those of the blocks.
+  KeyCounts stored_;              ///< The stored daily counts. compare_days() applies the plan's changes to them.
+  KeyCounts found_;               ///< The counts of purged events, to which compare_days() adds those of the blocks.
   CountsByDay purged_;
   CountBlocks state_;
   IdRank recent_{kFirstRank};  ///< A new row in a block that ends before this rank is too far back to be a late commit.

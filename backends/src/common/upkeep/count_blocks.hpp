@@ -40,10 +40,10 @@ struct CountBlock {
 /// The whole metadata entry. Its blocks are in the order of their ids, and together cover every possible id.
 struct CountBlocks {
   std::uint64_t written_hash{0};    ///< A hash of the daily counts as the last rollup by blocks left them.
-  std::int64_t audit_begun{0};  ///< When the last daily audit began. All times here are in microseconds.
-  IdRank audited{kLastRank};  ///< The audit has recounted the blocks up to this rank.
+  std::int64_t audit_begun{0};      ///< When the last daily audit began. All times here are in microseconds.
+  IdRank audited{kLastRank};        ///< The audit has recounted the blocks up to this rank.
   std::int64_t scattered_until{0};  ///< Until then, new events are expected to have any id.
-  CountsByDay purged{};  ///< For each day, how many events were purged and so are in no block.
+  CountsByDay purged{};             ///< For each day, how many events were purged and so are in no block.
   std::vector<CountBlock> blocks{1};
 
   /// Returns one empty block for a note that is empty or malformed.

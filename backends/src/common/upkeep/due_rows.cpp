@@ -155,7 +155,8 @@ void DueRows::save() {
     put_number(text, range.oldest.time_since_epoch().count());
   }
   if (rows < kMinRowsForMetadata) text.clear();
-  if (text != saved_text_) tolerating({ErrorCode::full, ErrorCode::denied}, [&] { repository_.set_note(note(), text); });
+  if (text != saved_text_)
+    tolerating({ErrorCode::full, ErrorCode::denied}, [&] { repository_.set_note(note(), text); });
   saved_text_ = std::move(text);
 }
 

@@ -86,8 +86,8 @@ class DueRows {
   std::vector<Range> ranges_{};
   std::size_t next_{0};  ///< The ranges before this one have been passed.
 
-  // The window is the run of pages that was read last, from ranges_[window_begin_] to ranges_[next_ - 1]. Its due rows are
-  // removed in batches.
+  // The window is the run of pages that was read last, from ranges_[window_begin_] to ranges_[next_ - 1]. Its due rows
+  // are removed in batches.
   std::size_t window_begin_{0};
   Timestamp oldest_due_{};
   std::vector<KeyBound> due_{};  ///< The due keys of the window that are not in a batch yet.

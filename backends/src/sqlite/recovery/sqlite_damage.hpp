@@ -19,7 +19,7 @@ enum class Check {
 
 struct Damage {
   std::string words;         ///< The first damage that was found.
-  TableNames broken{};  ///< The tables that are known to be damaged.
+  TableNames broken{};       ///< The tables that are known to be damaged.
   bool can_be_mended{true};  ///< A salvage would repair at least some of the damage.
   TableNames left_broken{};  ///< A salvage would not mend these.
 };

@@ -58,7 +58,9 @@ Verdict check_for_damage(const SqliteOptions& options, Suspicion suspicion) {
   return {std::move(damage), false, own_or_standard_tables(db)};
 }
 
-std::string corrupt_file_name(const std::string& path, int number) { return path + ".corrupt-" + std::to_string(number); }
+std::string corrupt_file_name(const std::string& path, int number) {
+  return path + ".corrupt-" + std::to_string(number);
+}
 
 /// Returns the highest N among the files `PATH.corrupt-N`, where earlier ones may have been deleted. A draft counts
 /// too, since an interrupted salvage may not have made its copy yet.
@@ -127,7 +129,8 @@ bool salvage_if_damaged(const SqliteOptions& options, const std::string& path, i
 
 }  // namespace
 
-Recovery recover_if_damaged(const SqliteOptions& options, Suspicion suspicion, const std::function<void()>& start_fresh) {
+Recovery recover_if_damaged(const SqliteOptions& options, Suspicion suspicion,
+                            const std::function<void()>& start_fresh) {
   const std::string path = real_path_of(options.path);
   const fs::path folder = fs::absolute(path).parent_path();
   if (!fs::is_directory(folder)) return {};

@@ -12,8 +12,8 @@ namespace waybill::sqlite {
 
 /// What recover_if_damaged() has done.
 struct Recovery {
-  bool fresh{false};  ///< A fresh store was started.
-  std::string set_aside;  ///< The damaged file's new name, or empty if nothing was worth keeping.
+  bool fresh{false};        ///< A fresh store was started.
+  std::string set_aside;    ///< The damaged file's new name, or empty if nothing was worth keeping.
   std::int64_t last_id{0};  ///< The highest event id of the old file, according to its high-water mark.
   std::string wal_loss;     ///< What damage to the WAL has cost, in words.
 };
@@ -22,7 +22,7 @@ struct Recovery {
 enum class Suspicion {
   none,
   left_open,  ///< A WAL exists. Waybill's tables are checked, unless the file is still open elsewhere.
-  damage,  ///< Damage was seen or reported. The whole file is checked.
+  damage,     ///< Damage was seen or reported. The whole file is checked.
 };
 
 /// Checks the file, and recovers if it is damaged.

@@ -49,8 +49,8 @@ std::string file_definition(const ColumnShape& column) {
 }
 
 /// Rebuilds a table, as SQLite can't alter a column. Views, triggers and foreign keys then refer to the new one.
-void rebuild_table(Statements& statements, const std::string& table, const std::string& create, const std::string& columns,
-               const std::string& values) {
+void rebuild_table(Statements& statements, const std::string& table, const std::string& create,
+                   const std::string& columns, const std::string& values) {
   std::string script = "PRAGMA legacy_alter_table = ON; ALTER TABLE " + table + " RENAME TO waybill_former; " +
                        "PRAGMA legacy_alter_table = OFF; " + create + "; INSERT INTO " + table + " (" + columns +
                        ") SELECT " + values + " FROM waybill_former; DROP TABLE waybill_former";
@@ -91,7 +91,8 @@ void mend_columns(Statements& statements, const backends::TableDrift& drift) {
   for (const backends::ColumnDrift& column : drift.columns)
     if (!column.real) add(definitions, file_definition(column.mended));
   for (const std::string& constraint : table.constraints) add(definitions, constraint);
-  rebuild_table(statements, table.name, "CREATE TABLE " + table.name + " (\n    " + definitions + "\n)", columns, values);
+  rebuild_table(statements, table.name, "CREATE TABLE " + table.name + " (\n    " + definitions + "\n)", columns,
+                values);
 }
 
 }  // namespace

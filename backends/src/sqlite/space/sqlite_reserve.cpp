@@ -144,7 +144,8 @@ Reserve::Sizes Reserve::measure() {
   if (options_.max_bytes != 0 || (options_.max_events != 0 && !options_.table)) return sizes;
   const std::int64_t rows = std::min(outbox_.integer(sql::sqlite::room_to_deliver), 3 * sizes.file);
   const std::int64_t unused = outbox_.integer("PRAGMA freelist_count") * sizes.page;
-  sizes.to_deliver += std::clamp<std::int64_t>(rows + sizes.file / 8 - unused, 0, max_reserve_);  // 1/8 is for page splits.
+  sizes.to_deliver +=
+      std::clamp<std::int64_t>(rows + sizes.file / 8 - unused, 0, max_reserve_);  // 1/8 is for page splits.
   return sizes;
 }
 
@@ -225,8 +226,8 @@ void Reserve::refill() {
   Sizes sizes = measure();
   if (::geteuid() == 0) sizes.usable += disk_of(path_).for_root;  // The other writers may be root as well.
   const std::int64_t share = low_ ? sizes.room() / 2 + kSmallWal : kSmallestReserve + sizes.file / 2 + 2 * sizes.wal;
-  const std::int64_t wanted =
-      (low_ && sizes.wal_fits() ? sizes.growth : 0) + std::min(max_reserve_ - max_reserve_ / 32, std::max(share, sizes.to_deliver));
+  const std::int64_t wanted = (low_ && sizes.wal_fits() ? sizes.growth : 0) +
+                              std::min(max_reserve_ - max_reserve_ / 32, std::max(share, sizes.to_deliver));
   const std::int64_t now = held();
   const std::int64_t ample = wanted + wanted / 32;  // The margin saves a resize in each transaction.
   if (now < wanted) grow_reserve(path_, std::min(ample, sizes.usable));

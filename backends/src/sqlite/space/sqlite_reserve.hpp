@@ -75,7 +75,9 @@ class Reserve {
   /// Truncates a reason to the space there was at begin(). In its row, the reason takes the place of `owner`.
   [[nodiscard]] std::string reason_to_keep(std::string_view reason, std::string_view owner = {}) const;
   /// Announces that the transaction will lengthen so many rows, each of which may split its page.
-  void expect_rows(std::size_t rows) noexcept { at_begin_.to_deliver += static_cast<std::int64_t>(rows) * at_begin_.page; }
+  void expect_rows(std::size_t rows) noexcept {
+    at_begin_.to_deliver += static_cast<std::int64_t>(rows) * at_begin_.page;
+  }
   /// Returns how many pages the transaction may spend on work that can wait.
   [[nodiscard]] std::int64_t spare_pages() const noexcept {
     return low_ ? at_begin_.room() / at_begin_.page / 8 : std::numeric_limits<std::int64_t>::max();
@@ -98,8 +100,8 @@ class Reserve {
   void require_room(Purpose purpose);
   bool try_empty_wal(Duration wait_for_lock);
   void refill();
-  /// release_space() shrinks the reserve to `except` bytes. reclaim_space() grows it again, and leaves `except` bytes free.
-  /// Call both under the write lock, or another writer could use up the space in between.
+  /// release_space() shrinks the reserve to `except` bytes. reclaim_space() grows it again, and leaves `except` bytes
+  /// free. Call both under the write lock, or another writer could use up the space in between.
   void release_space(std::int64_t except);
   void reclaim_space(std::int64_t except = 0);
 
@@ -109,9 +111,9 @@ class Reserve {
   std::string path_;
   std::int64_t max_reserve_;  ///< The limit beyond what the checkpoint needs, or 0 if there is no reserve.
   bool low_{false};
-  bool drawn_{false};          ///< The running transaction uses the reserve.
+  bool drawn_{false};                    ///< The running transaction uses the reserve.
   std::int64_t size_before_release_{0};  ///< The reserve's size before release_space().
-  Sizes at_begin_;  ///< The sizes at begin(). They are measured only on a disk that is low.
+  Sizes at_begin_;                       ///< The sizes at begin(). They are measured only on a disk that is low.
   std::uint64_t tended_{0};
   int covered_wal_pages_{128};  ///< A longer WAL needs a larger reserve.
 };
