@@ -108,7 +108,8 @@ TEST_CASE_METHOD(MigrationsOnServers,
   CHECK(delivered() == Rows{"a 1 {}", "longer than nine Ada {}"});
 }
 
-TEST_CASE_METHOD(MigrationsOnServers, "init makes the copy of a text binary when its original has become so",
+TEST_CASE_METHOD(MigrationsOnServers,
+                 "init converts the copy table's text column to binary when the original column became binary",
                  "[postgres]") {
   adopt();
   write_and_delete("a", "1", "[\"\u00e9\"]");

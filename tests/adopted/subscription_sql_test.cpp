@@ -108,7 +108,8 @@ TEST_CASE_METHOD(PlainWriter, "a subscription gets a row that another program ha
   CHECK(arrivals() == Numbers{"finished"});
 }
 
-TEST_CASE_METHOD(PlainWriter, "a late commit keeps its place in its aggregate, however many events are pending") {
+TEST_CASE_METHOD(PlainWriter,
+                 "events that commit late still reach a subscription in order, however many events are pending") {
   subscribe("one");
   write_many(kSnowflake, 2500);
   REQUIRE(arrivals().size() == 2500);

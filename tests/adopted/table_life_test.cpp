@@ -56,7 +56,8 @@ TEST_CASE_METHOD(Parcels, "a row that another sender left in progress blocks its
   CHECK(deliver_all(*store, request) == Numbers{"parcel:1", "parcel:2"});
 }
 
-TEST_CASE_METHOD(Parcels, "a row whose success a unique key refuses is dead with that reason, and holds up no other") {
+TEST_CASE_METHOD(Parcels,
+                 "a row that a unique key keeps from being marked as sent becomes dead, and blocks no other row") {
   adopt("INTEGER", ", UNIQUE (who, state)");
   write("1", "Ada", "SENT");
   write("2", "Ada");
@@ -124,7 +125,7 @@ TEST_CASE_METHOD(Parcels,
   CHECK(store->stats({}).dead == 0);
 }
 
-TEST_CASE_METHOD(Parcels, "a store goes on when the index that it used is replaced") {
+TEST_CASE_METHOD(Parcels, "delivery continues when the table's status index is replaced") {
   adopt();
   write("1", "Ada");
   REQUIRE(deliver_all(*store).size() == 1);

@@ -224,7 +224,7 @@ TEST_CASE("Waybill writes no status that violates a CHECK constraint of the appl
   CHECK(file.is_sound_for_application());
 }
 
-TEST_CASE("init drops no trigger of the application's that is named like its own") {
+TEST_CASE("init does not drop an application's trigger whose name resembles Waybill's") {
   ApplicationFile file("CREATE TABLE outboxevent (id TEXT PRIMARY KEY, aggregatetype, aggregateid, type, payload)");
   file.options.table = sqlite_options(Url::parse(file.url("layout=debezium")), {}).table;
   (void)file.create();

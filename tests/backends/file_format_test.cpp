@@ -162,7 +162,7 @@ TEST_CASE("salvage: the settings in the header are kept") {
   CHECK(file.number("PRAGMA application_id") == 305419896);
 }
 
-TEST_CASE("salvage: without the header, the pages tell their size and whether there is auto-vacuum") {
+TEST_CASE("salvage: page size and auto-vacuum are inferred from the pages when the header is lost") {
   const auto [page_size, auto_vacuum] = GENERATE(std::pair{512, 0}, std::pair{8192, 2}, std::pair{65536, 0});
   FormatFile file(page_size, auto_vacuum);
   file.add_items(200);
@@ -242,7 +242,7 @@ TEST_CASE("salvage: a page that points to itself is read once, and its last chil
   file.check_kept(before);
 }
 
-TEST_CASE("salvage: of the WAL the last commit of each page counts, also behind the file's end, and no open one") {
+TEST_CASE("salvage: committed WAL frames are applied, even past the file's end, and uncommitted ones are not") {
   FormatFile file(1024);
   file.make_store();
   const std::int64_t spoiled = file.page_where("name = 'spoiled'");

@@ -43,7 +43,7 @@ TEST_CASE("without shared memory: a store in a rollback journal stays in it") {
   CHECK((read_file(file.path()) == before));
 }
 
-TEST_CASE("without shared memory: the error on a file in WAL mode tells the way back") {
+TEST_CASE("without shared memory: the error for a file in WAL mode suggests journal_mode=DELETE") {
   const StoreFile file;
   (void)file.create();
   CHECK_THAT(without_shared_memory("open", file), Contains("no shared mmap") && Contains("journal_mode=DELETE"));

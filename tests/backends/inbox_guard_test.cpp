@@ -26,7 +26,7 @@ TEST_CASE_METHOD(OpenInbox, "inbox: each call needs a transaction, not only the 
   CHECK(code_of([&] { (void)inbox.consume_once("stock", "E1"); }) == ErrorCode::invalid);
 }
 
-TEST_CASE_METHOD(OpenInbox, "inbox: names count whole, byte by byte") {
+TEST_CASE_METHOD(OpenInbox, "inbox: consumer names and event numbers are compared in full, byte by byte") {
   const Numbers names{"a", "A", "a ", "1", "01", std::string(63, 'x') + "1", std::string(63, 'x') + "2"};
   for (const bool first : {true, false})
     for (const std::string& consumer : names)

@@ -164,7 +164,7 @@ TEST_CASE_METHOD(LargeTable, "a purge finds events whose times were set back by 
   CHECK(purge() == 2);
 }
 
-TEST_CASE_METHOD(LargeTable, "a purge that meets a passing error ends, and does not read the whole table instead") {
+TEST_CASE_METHOD(LargeTable, "a purge that hits a transient error stops, and does not fall back to a full scan") {
   add_rows();
   CHECK(purge() == 0);
   const ErrorCode code = GENERATE(ErrorCode::busy, ErrorCode::unavailable);
@@ -239,7 +239,7 @@ TEST_CASE("maintenance purges an existing table, also one whose keys can't be di
   CHECK(store->purge(limit, 10) == 0);
 }
 
-TEST_CASE_METHOD(LargeTable, "the daily counts read a table once, and later only its ends") {
+TEST_CASE_METHOD(LargeTable, "the daily counts scan a table once, and afterwards only a small part of it") {
   add_rows();
   CHECK(rows_of_count() == kRows);
   CHECK(rows_of_count() <= 2000);
@@ -256,7 +256,7 @@ TEST_CASE_METHOD(LargeTable, "the daily counts leave out rows that are marked as
   CHECK(number_of(sql, "SELECT count(*) FROM biz_event_stat") == 1);
 }
 
-TEST_CASE_METHOD(LargeTable, "a step of the daily counts in the background takes no more days than it may") {
+TEST_CASE_METHOD(LargeTable, "one step of the daily counts handles no more days than its limit") {
   for (int day = 0; day < 3; ++day, file.clock->advance(24h)) add_rows(1);
   CHECK(store->rollup(2) == RollupResult{2, true});
   CHECK(store->rollup(2) == RollupResult{1, false});

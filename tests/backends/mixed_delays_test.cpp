@@ -9,7 +9,7 @@
 namespace waybill::test {
 namespace {
 
-TEST_CASE("mixed delays: claims are full and in order, and stop at an event that they may not take") {
+TEST_CASE("mixed delays: claims keep each aggregate in order, and stop at an event that is not due") {
   StoreFile file;
   const auto store = GENERATE(false, true) ? file.create() : make_memory_repository();
   std::vector<NewEvent> events;

@@ -318,7 +318,7 @@ TEST_CASE("room: on a full disk, delivered events go first, and then the oldest 
   CHECK(device.add(way, 5, 8000));
 }
 
-TEST_CASE("room: another file that takes all free space costs no more events than are appended") {
+TEST_CASE("room: when another file fills the disk, only as many events are dropped as are appended") {
   const auto disk = SmallDisk::make(kDiskSize);
   if (disk == nullptr) return skip("mounting is not allowed here");
   BoundedDevice device("max_bytes=64MiB&on_full=drop_oldest", disk->path());

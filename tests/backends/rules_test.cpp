@@ -51,7 +51,7 @@ TEST_CASE_METHOD(RuledFile, "a URL with max_events but no drop_order uses the st
   CHECK(open_with("")->find("E1").has_value());
 }
 
-TEST_CASE_METHOD(RuledFile, "with a preset another limit is overruled, and the process is told once") {
+TEST_CASE_METHOD(RuledFile, "with a preset, the store's max_events overrides the URL's, with one warning") {
   const std::string own = GENERATE("50", "0");
   init_with("preset=device&max_events=5");
   (void)open_with("max_events=" + own, OpenMode::create);

@@ -86,7 +86,7 @@ TEST_CASE("salvage: each damaged file is kept, and the losses add up") {
   }
 }
 
-TEST_CASE("salvage: a definition that is not UTF-8 is no damage") {
+TEST_CASE("salvage: a table definition that is not UTF-8 is preserved") {
   const SharedFile file(Layout::standard, kAppended);
   file.other_program().exec(
       "CREATE TABLE place (name TEXT DEFAULT 'K\xf6ln'); INSERT INTO place DEFAULT VALUES;"
@@ -108,7 +108,7 @@ TEST_CASE("salvage: a replay says that events may be missing") {
   CHECK_FALSE(file.open()->published(request).complete);
 }
 
-TEST_CASE("salvage: a sound file is left alone, and an append does not read all of it") {
+TEST_CASE("salvage: a healthy file is left alone, and an append does not check the whole file") {
   const SharedFile file(Layout::device, kAppended);
   SECTION("sound") {
     (void)file.create();
@@ -342,7 +342,7 @@ TEST_CASE("salvage: a wholly unreadable file is replaced only if it is known to 
   CHECK((read_file(file.options.path + (was_store ? ".corrupt-1" : "")) == text));
 }
 
-TEST_CASE("salvage: a job queue goes on, and its lost rows count as events") {
+TEST_CASE("salvage: a job queue keeps working, and its lost rows are counted as lost events") {
   StoreFile file;
   file.options.table = *known_table("biz_message_event");
   std::vector<NewEvent> jobs = make_events("J", kAppended);

@@ -88,7 +88,7 @@ class Redis(Answers):
         self.confirms(scripted.Redis())
         self.waits("NOPERM", scripted.Redis(forbidden=("XADD",)))
 
-    def test_one_error_is_no_outage(self) -> None:
+    def test_a_single_redis_error_is_retried_and_is_not_an_outage(self) -> None:
         self.confirms(scripted.Redis().at_first(entry="-BUSY Redis is busy running a script"))
 
     def test_replicas_2_is_not_satisfied_by_one_confirming_replica(self) -> None:
@@ -143,7 +143,7 @@ class Redis(Answers):
         self.waits("only 1 of 2", scripted.Redis(forbidden=("INFO",), replicas=2, confirming=1), timeout="2s")
         self.waits("without WAIT", scripted.Redis(forbidden=least), scripted.Redis(role="replica"))
 
-    def test_a_word_before_the_host_is_a_password_or_a_user_without_one(self) -> None:
+    def test_a_lone_word_before_the_host_is_tried_as_a_password_and_then_as_a_user(self) -> None:
         self.confirms(scripted.Redis(login=["word"]), login="word@")
         self.confirms(scripted.Redis(login=["word", ""]), login="word@")
         self.waits("WRONGPASS", scripted.Redis(login=["other"]), login="word@")
@@ -164,7 +164,7 @@ class Redis(Answers):
 class Nats(Answers):
     pattern = "nats://{}/orders.{{topic}}?"
 
-    def test_one_error_is_no_outage(self) -> None:
+    def test_a_single_nats_error_is_retried_and_is_not_an_outage(self) -> None:
         self.confirms(scripted.Nats('{"stream":"S", "seq":1}').at_first(answer='{"error":{"code":503}}'))
 
     def test_only_an_acknowledgement_from_a_jetstream_stream_counts_as_delivered(self) -> None:
@@ -190,7 +190,7 @@ class Nats(Answers):
 class Mqtt(Answers):
     pattern = "mqtt://{}/orders?"
 
-    def test_one_error_is_no_outage(self) -> None:
+    def test_a_single_mqtt_error_is_retried_and_is_not_an_outage(self) -> None:
         for code in (0x80, 0x97, None):
             self.confirms(scripted.Mqtt(0).at_first(code=code))
 
@@ -210,7 +210,7 @@ class Mqtt(Answers):
 class Amqp(Answers):
     pattern = "amqp://{}/?"
 
-    def test_one_error_is_no_outage(self) -> None:
+    def test_a_single_amqp_nack_is_retried_and_is_not_an_outage(self) -> None:
         self.confirms(scripted.Amqp("ack").at_first(outcome="nack"))
 
     def test_an_alarm_is_waited_out_on_one_connection(self) -> None:
@@ -232,7 +232,7 @@ class Amqp(Answers):
 class Rocketmq(Answers):
     pattern = "rocketmq://{}/orders?"
 
-    def test_one_error_is_no_outage(self) -> None:
+    def test_a_single_rocketmq_error_is_retried_and_is_not_an_outage(self) -> None:
         for code in (1, 2, 10, 12):
             self.confirms(scripted.Rocketmq().at_first(code=code))
 
@@ -249,7 +249,7 @@ class Rocketmq(Answers):
 
 
 class Aws(Answers):
-    def test_one_error_is_no_outage(self) -> None:
+    def test_a_single_aws_error_is_retried_and_is_not_an_outage(self) -> None:
         for scheme, taken in [("sqs", '{"Successful":[{"Id":"@"}]}'),
                               ("sns", "<Successful><member><Id>@</Id></member></Successful>")]:
             self.pattern = scheme + "://{}/123456789012/orders.fifo?tls=no&region=us-east-1&"
@@ -275,12 +275,12 @@ class Aws(Answers):
 class Kafka(Answers):
     pattern = "kafka://{}/orders?"
 
-    def test_one_error_is_no_outage(self) -> None:
+    def test_a_single_kafka_error_is_retried_and_is_not_an_outage(self) -> None:
         for code in (-1, 6, 7, 19):
             with self.subTest(code):
                 self.confirms(scripted.Kafka(code, times=1), preset=False)
 
-    def test_only_a_report_without_an_error_confirms(self) -> None:
+    def test_only_a_delivery_report_without_an_error_counts_as_delivered(self) -> None:
         self.confirms(scripted.Kafka(0), preset=False)
         self.waits("authorization", scripted.Kafka(29), preset=False)
 

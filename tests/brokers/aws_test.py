@@ -159,14 +159,14 @@ class Sending:
         self.assertEqual(message.native["MessageGroupId"], "ORDER/7")
         self.assertRegex(message.native["MessageDeduplicationId"], "^E7~")
 
-    def test_an_event_that_is_sent_again_is_no_duplicate(self):
+    def test_an_event_that_is_sent_again_on_request_is_not_deduplicated(self):
         self.put([7])
         for _ in range(2):
             self.stage.waybill("relay", "--drain", "--to", self.url())
             self.stage.waybill("send", "--again", "E7")
         self.assertEqual(len(self.read()), 2)
 
-    def test_a_missing_name_holds_up_no_other(self):
+    def test_a_missing_queue_or_topic_does_not_block_other_events(self):
         late = "late-" + self.name
         self.put(range(2), topic=late)
         self.put(range(2, 5), topic=self.name)
@@ -307,7 +307,7 @@ class Logins(AwsCase):
         self.assertNotIn("hunter2", self.stage.log())
         self.audit()
 
-    def test_a_metadata_address_is_asked_only_if_the_url_says_so(self):
+    def test_a_cloud_metadata_service_is_asked_for_credentials_only_if_the_url_says_so(self):
         server = self.enterContext(HTTPServer(("127.0.0.1", 0), Metadata))
         server.asked, address = [], f"http://127.0.0.1:{server.server_port}/"
         threading.Thread(target=server.serve_forever, args=(0.05,)).start()

@@ -225,7 +225,7 @@ class Contract:
         unheard.bind(("127.0.0.1", 0))
         return f"127.0.0.1:{unheard.getsockname()[1]}"
 
-    def test_a_closed_port_gives_a_connection_error_that_names_the_host(self):
+    def test_a_closed_port_is_reported_with_its_host(self):
         host = self.closed_port()
         self.is_refused(f"{host}: .*[cC]onnect", host=host, connect_timeout="1s")
 

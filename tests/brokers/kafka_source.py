@@ -39,7 +39,7 @@ class KafkaSource:
         self.assertNotIn("lost", self.drain(topics, **latest))
         self.assertEqual(sorted(self.numbers()), [0, 1, 3, 4])
 
-    def test_what_retention_removed_is_counted_once(self):
+    def test_records_removed_by_retention_are_counted_once(self):
         from kafka import TopicPartition
         self.write_to(0, [0])
         self.write_to(2, [1])

@@ -100,7 +100,7 @@ class Kafka(Contract, Partitioned, SourceContract, KafkaSource, KafkaLogin, Kafk
         self.assertEqual([(each.native["key"], each.headers, each.body) for each in self.peer.read(self.topic)],
                          [(b'"1"', {"id": "E1", "tenant": "eu"}, rb'"[\"x\"]"')])
 
-    def test_a_batch_beyond_the_limit_of_its_topic_kills_no_event(self):
+    def test_a_batch_above_the_topics_size_limit_makes_no_event_dead(self):
         self.topic = "narrow"
         self.peer.create(self.topic, {"max.message.bytes": "2000"})
         self.put(range(40), aggregates=20)

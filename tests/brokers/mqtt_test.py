@@ -98,7 +98,7 @@ class Mqtt(Contract, SourceContract, unittest.TestCase):
         self.take(5, **options)
         self.assertEqual(self.numbers(), list(range(9)))
 
-    def test_version_3_works_for_publishing_and_consuming(self):
+    def test_version_3_can_publish_and_read_back(self):
         copy, old = self.new_stage(), {"version": "3.1.1"}
         self.peer.write(self.topic, [Message({}, b"0")], retain=True)
         self.take(1, copy, **old)

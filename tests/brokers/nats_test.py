@@ -52,7 +52,7 @@ class Nats(Contract, Bounded, SourceContract, ConsumeContract, ServiceContract, 
         ids = [message.headers["Nats-Msg-Id"] for message in self.peer.read("shop.>")]
         self.assertEqual((len(ids), ids.count("E1")), (3, 1))
 
-    def test_another_subscription_and_a_replay_are_no_duplicates(self):
+    def test_another_subscription_and_a_replay_are_not_deduplicated(self):
         url = self.peer.url(self.topic)
         for name in "ab":
             self.stage.waybill("subscriptions", "add", name, "--to", url)
@@ -78,7 +78,7 @@ class Nats(Contract, Bounded, SourceContract, ConsumeContract, ServiceContract, 
         self.deliver_to_subscriptions()
         self.assertEqual(len(self.peer.read(self.topic)), 1)
 
-    def test_an_event_that_is_set_back_to_pending_is_no_duplicate(self):
+    def test_an_event_that_is_reset_to_pending_is_not_deduplicated(self):
         self.put([1])
         for _ in range(2):
             self.stage.waybill("relay", "--drain", "--to", self.peer.url("{topic}"))
@@ -86,7 +86,7 @@ class Nats(Contract, Bounded, SourceContract, ConsumeContract, ServiceContract, 
                 store.execute("UPDATE biz_outbox_event SET publish_status = 0")
         self.assertEqual(len(self.peer.read(self.topic)), 2)
 
-    def test_an_event_that_is_sent_again_is_no_duplicate(self):
+    def test_an_event_resent_on_request_is_not_deduplicated(self):
         self.put([1])
         for _ in range(3):
             self.stage.waybill("relay", "--drain", "--to", self.peer.url("{topic}"))
@@ -127,7 +127,7 @@ class Nats(Contract, Bounded, SourceContract, ConsumeContract, ServiceContract, 
         self.write_numbers([6])
         self.assertNotIn("lost", self.take(1))
 
-    def test_other_subjects_are_no_loss_until_limits_remove_some(self):
+    def test_gaps_caused_by_other_subjects_are_not_reported_until_limits_remove_messages(self):
         other = "other-" + self.topic
         self.remake(capacity=4, discard="old", subjects=[self.topic, other])
         for number, others, said in (0, 2, False), (1, 2, False), (2, 5, True):

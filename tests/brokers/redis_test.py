@@ -73,7 +73,7 @@ class Redis(Contract, unittest.TestCase):
         self.configure("client-query-buffer-limit", "1mb")
         super().test_an_oversized_event_dies_alone()
 
-    def test_an_event_beyond_the_limit_for_strings_dies_alone(self) -> None:
+    def test_only_the_event_above_the_string_size_limit_becomes_dead(self) -> None:
         self.configure("proto-max-bulk-len", "1mb")
         self.put_with_a_huge_one()
         self.only_the_huge_one_dies(self.relay(), "proto-max-bulk-len")

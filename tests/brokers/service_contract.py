@@ -53,7 +53,7 @@ class ServiceContract:
         return [one for relay in json.loads(self.stage.waybill("who", "--json").stdout)["relays"]
                 for one in relay["sources"]]
 
-    def test_a_source_that_is_down_holds_up_no_other(self):
+    def test_a_source_that_is_down_does_not_block_other_sources(self):
         down = self.closed_address()
         self.configure(STORE + source(self.source_url(host=down)) + source(self.source_url()))
         self.write_numbers(range(3))

@@ -83,7 +83,7 @@ class SourceContract:
         self.wait_for_numbers(range(3))
         self.assertEqual(stop(consumer), 0)
 
-    def test_source_that_is_made_anew_is_read_from_its_start(self):
+    def test_source_that_is_recreated_is_read_from_its_start(self):
         """The new one is longer than the old one, so an old position is valid in it. Once unseen, once between runs."""
         consumer = self.start_consumer()
         self.wait_for_log("consuming")

@@ -36,7 +36,7 @@ class ByteBounds : public Contract {
   }
 };
 
-TEST_CASE_METHOD(ByteBounds, "a claim ends with the event that reaches its bytes, and order holds", "[bytes]") {
+TEST_CASE_METHOD(ByteBounds, "a claim stops at the event that reaches its byte limit, and keeps the order", "[bytes]") {
   const ClaimRequest request = within(5000, GENERATE(false, true));
   std::mt19937 random(40);
   std::vector<std::size_t> sizes(60);

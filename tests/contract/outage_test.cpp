@@ -181,7 +181,8 @@ TEST_CASE_METHOD(WithOutage,
   CHECK(told() == Numbers{"paused", "resumed"});
 }
 
-TEST_CASE_METHOD(WithOutage, "a relay that dies before or after the append leaves one event") {
+TEST_CASE_METHOD(WithOutage,
+                 "a pause is announced exactly once, even if the relay dies just before or after announcing it") {
   begin();
   RefusingStore& dying = relay_on_refusing_store();
   const bool dies_after = GENERATE(false, true);

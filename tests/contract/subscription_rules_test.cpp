@@ -173,7 +173,7 @@ TEST_CASE_METHOD(Subscribed, "a clock that is set forward does not make a waitin
   CHECK(stats_of("one").oldest == begun);
 }
 
-TEST_CASE_METHOD(Subscribed, "max_age of a delayed event's delivery counts from its time") {
+TEST_CASE_METHOD(Subscribed, "max_age of a scheduled event's delivery counts from its due time") {
   subscribe(with_max_age(2h));
   pause("one", GENERATE(false, true));
   const Duration delay = GENERATE(1h, 720h);

@@ -87,7 +87,7 @@ TEST_CASE_METHOD(Subscribed, "a subscription begins now, at a time, or with the 
   CHECK(subscribers["oldest"].offered == expected);
 }
 
-TEST_CASE_METHOD(Subscribed, "a failed delivery holds up its aggregate in its subscription, and nothing else") {
+TEST_CASE_METHOD(Subscribed, "a failed delivery blocks only its own aggregate in its own subscription") {
   subscribe(subscription_named("sick"));
   subscribe(subscription_named("well"));
   refuse("sick", "a1", Outcome::retry("HTTP 500"));

@@ -34,7 +34,7 @@ TEST_CASE("a truncated percent escape or UTF-8 character is refused without read
   CHECK_FALSE(utf8_length(std::string_view("é").substr(0, 1)));
 }
 
-TEST_CASE("a fault in JSON is named with its place") {
+TEST_CASE("a JSON syntax error is reported with its byte offset") {
   for (const auto& [text, fault] : {std::pair{"{1}", "byte 2: a key in double quotes"},
                                     {"[1,]", "byte 4: a comma stands before the closing bracket"},
                                     {"-true", "byte 2: a digit is expected"},
@@ -106,7 +106,7 @@ TEST_CASE("each setting of a delivery policy reads as it was set, and refuses a 
   }
 }
 
-TEST_CASE("only an answer that begins with HTTP has a status") {
+TEST_CASE("an attempt has an HTTP status only if its answer begins with HTTP") {
   CHECK(DeliveryAttempt{.answer = "HTTP 503: later"}.http_status() == 503);
   CHECK_FALSE(DeliveryAttempt{.answer = "exit 127"}.http_status());
 }

@@ -101,7 +101,7 @@ class PausedTopic {
   EndpointBreakers breakers;
 };
 
-TEST_CASE_METHOD(PausedTopic, "a destination counts as down by its endpoints only while none of them works") {
+TEST_CASE_METHOD(PausedTopic, "a destination counts as down through its endpoints only while no endpoint works") {
   REQUIRE(described().down_since == kNow);
   SECTION("another endpoint delivers") { report("b", Outcome::delivered()); }
   SECTION("the paused one is forgotten") { (void)breakers.limits(10, kNow + 1h); }

@@ -32,7 +32,9 @@ TEST_CASE("CloudEvent attributes that map to an event's columns are not also sto
   CHECK(parsed_with(R"("aggregatetype":"ORDER","aggregateid":"7")").event_headers == std::nullopt);
 }
 
-TEST_CASE("empty base64 data is no data") { CHECK(parsed_with(R"("data_base64":"")").event_payload == "null"); }
+TEST_CASE("a CloudEvent with empty data_base64 gets a null payload") {
+  CHECK(parsed_with(R"("data_base64":"")").event_payload == "null");
+}
 
 TEST_CASE("an attribute without a name, and more attributes than any event holds, are refused") {
   CHECK_THROWS_AS(parsed_with(R"("":1)"), InvalidEvent);

@@ -4,7 +4,7 @@
 
 namespace waybill::test {
 
-TEST_CASE("work counts as costly only when it was slow three times in a row") {
+TEST_CASE("the estimated cost of a task rises only after three slow runs in a row") {
   TypicalCost cost;
   CHECK(cost.add(Duration{5}) == Duration{5});
   CHECK(cost.add(Duration{900}) == Duration{5});

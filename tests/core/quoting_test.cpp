@@ -120,7 +120,7 @@ TEST_CASE("comma-separated URLs are read as one URL with several hosts, and must
                     Catch::Matchers::Contains("one login") && !Catch::Matchers::Contains("Q"));
 }
 
-TEST_CASE("no message tells the password of a URL in it") {
+TEST_CASE("error messages never reveal the password of a URL") {
   CHECK(without_secrets("write zmq+pub://HOST:PORT, or ask a@b") == "write zmq+pub://HOST:PORT, or ask a@b");
   check_property(
       "escaped or not",

@@ -11,7 +11,7 @@
 namespace waybill::test {
 namespace {
 
-TEST_CASE("what only looks like a secret in a URL is shown") {
+TEST_CASE("harmless URL parts that resemble secrets are not masked") {
   for (const char* url :
        {"mysql://host/db?password&mode=fast", "kafka://host/topic?key=aggregate_id", "mysql://host/db?socket=/run/a@b",
         "sqlite:/data/a1B2c3D4e5F6g7H8i9/events.db", "http://host?hide_path=yes", "http://host/?hide_path=yes"})

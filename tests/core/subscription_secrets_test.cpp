@@ -36,7 +36,7 @@ TEST_CASE("after a rotation the old and the new secret both sign, and a second r
   CHECK(hook.secrets(now + hour) == Secrets{secret_of_digit(2)});
 }
 
-TEST_CASE("only a webhook takes a secret") {
+TEST_CASE("only a webhook subscription accepts a signing secret") {
   Subscription printed{.name = "printed", .to = "stdout:"};
   CHECK_THROWS_WITH(set_webhook_secret(printed, secret_of_digit(0)), Catch::Contains("only http"));
   CHECK_NOTHROW(set_webhook_secret(printed, ""));

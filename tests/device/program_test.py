@@ -39,7 +39,7 @@ class DeviceProgram(unittest.TestCase):
             self.assertEqual(put.communicate(timeout=PATIENCE)[1], "waybill: out of memory\n")
             self.assertEqual(put.returncode, 1)
 
-    def test_a_relay_gives_memory_back_when_it_comes_to_rest(self):
+    def test_a_relay_releases_memory_when_it_goes_idle(self):
         with contextlib.ExitStack() as stack:
             relays = idle_relays(stack, ("stdout", "zmq+pub", "zmq+ack"))
             rig = stack.enter_context(Rig())

@@ -17,7 +17,7 @@ class SmallMachine(unittest.TestCase):
             rig.deliver("http")
             self.assertEqual(len(rig.receiver.requests), EVENTS)
 
-    def test_a_subscriber_that_stands_still_does_not_fill_the_relay_and_misses_nothing(self):
+    def test_a_stalled_subscriber_does_not_exhaust_the_relays_memory_and_misses_nothing(self):
         with Rig(DEFAULTS, 65536) as rig:
             rig.fill(1, 256)
             relay, subscriber = rig.relay("zmq+pub"), rig.subscribe("zmq+pub", 1 + EVENTS)

@@ -56,7 +56,7 @@ TEST_CASE("a set of id blocks answers as a std::set does") {
   });
 }
 
-TEST_CASE("a map of id blocks keeps each value in its place until it is taken") {
+TEST_CASE("IdMap keeps each value at a stable address until it is removed") {
   check_property("as a std::map of addresses", [] {
     IdMap<int> map;
     std::map<std::int64_t, const int*> model;

@@ -5,8 +5,7 @@
 namespace waybill::test {
 namespace {
 
-TEST_CASE_METHOD(Subscribing,
-                 "a subscription whose row is deleted by hand holds up no other, and lets the relay rest") {
+TEST_CASE_METHOD(Subscribing, "deleting a subscription's row by hand neither blocks others nor makes the relay spin") {
   subscribe({.name = "a"});
   subscribe({.name = "deleted"});
   drain();
@@ -153,7 +152,7 @@ TEST_CASE_METHOD(Subscribing,
   CHECK(destination->delivered == Names{"wanted"});
 }
 
-TEST_CASE_METHOD(Subscribing, "a relay that is started again under its name goes on at once, and fences the old one") {
+TEST_CASE_METHOD(Subscribing, "a relay restarted under the same name resumes at once, and fences its old instance") {
   subscribe({.name = "a"});
   append({"e"});
   const auto old = start("relay");

@@ -27,7 +27,8 @@ class RunningSubscriptions : public Running {
   std::unique_ptr<IEventRepository> store = make_memory_repository(database);
 };
 
-TEST_CASE_METHOD(RunningSubscriptions, "a subscription that hangs holds up no other, and one that is added is served") {
+TEST_CASE_METHOD(RunningSubscriptions,
+                 "a hanging subscription does not block others, and a newly added one is served") {
   settings.shutdown_deadline = 50ms;
   hanging.close();
   subscribe("hanging");
@@ -47,7 +48,7 @@ TEST_CASE_METHOD(RunningSubscriptions, "a subscription that hangs holds up no ot
 }
 
 TEST_CASE_METHOD(RunningSubscriptions,
-                 "a drain delivers all with few threads, and tells of a destination that can't be opened") {
+                 "a drain delivers everything with few threads, and reports a destination that can't be opened") {
   settings.most_threads = 2;
   for (const char* name : {"a", "b", "c", "d", "refused"}) subscribe(name);
   append(1500);

@@ -47,7 +47,7 @@ class SubscriptionWindow : public Subscribing {
   int quiet_turns{0};
 };
 
-TEST_CASE_METHOD(SubscriptionWindow, "a subscription delivers and records other events beside one that hangs") {
+TEST_CASE_METHOD(SubscriptionWindow, "a subscription delivers and records other events while one delivery hangs") {
   append({"slow"});
   append_many(300);
   play({[&] {
@@ -81,7 +81,7 @@ TEST_CASE_METHOD(SubscriptionWindow,
   CHECK(first_stats().delivered == followers + 2);
 }
 
-TEST_CASE_METHOD(SubscriptionWindow, "a retry comes when it is due, beside a delivery that hangs") {
+TEST_CASE_METHOD(SubscriptionWindow, "a retry is sent on time while another delivery hangs") {
   slots.answers["flaky"] = Outcome::retry("500");
   append({"slow", "flaky"});
   const auto wait_20s = [&] { wait(20s); };

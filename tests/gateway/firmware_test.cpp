@@ -38,7 +38,7 @@ WAYBILL_EVENT_WITH_TOPIC(AlarmTest, "alarm.test", "debug")
 
 }  // namespace
 
-TEST_CASE("new firmware reads old events with a field's default, and gives up those that it can't read") {
+TEST_CASE("new firmware reads old events using a field's default, and unreadable ones become dead") {
   const TempDir folder;
   const Store store = init_store("sqlite:" + (folder.path() / "a.db").string() + "?preset=device&reserve=0");
   const auto connection = store.connect();

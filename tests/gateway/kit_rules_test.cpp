@@ -99,7 +99,7 @@ TEST_CASE("the test kit applies a preset's ordering, retry delays and handling o
   CHECK(kit.relay.dead() == Numbers{"a3"});
 }
 
-TEST_CASE("the kit loses no event to a destination that fails them all, as a preset promises") {
+TEST_CASE("with a preset, the test kit loses no event to a destination that fails them all") {
   Kit kit({.preset = "production", .rules = {{"retry", "1m"}}});
   kit.destination.answer_with([](const Event&) { return Outcome::retry("500"); });
   for (char sensor = 'a'; sensor <= 't'; ++sensor) kit.append({sensor});
@@ -138,7 +138,7 @@ TEST_CASE("the kit follows a new rule, and applies retention on its clock") {
   CHECK(kit.relay.run() == 1);
 }
 
-TEST_CASE("the kit takes a program's own store, with its rules and its other connections") {
+TEST_CASE("the test kit works on a program's own store, with its rules and its other connections") {
   const TempDir folder;
   const std::string file = folder.path() / "a.db";
   const auto store = init_store("sqlite:" + file + "?preset=production").connect();

@@ -23,7 +23,7 @@ struct Shop {
   testing::SqliteTestRelay relay{database.getHandle()};
 };
 
-TEST_CASE_METHOD(Shop, "the kit delivers what is committed, once and with all its fields") {
+TEST_CASE_METHOD(Shop, "the test kit delivers committed events once, with all their fields") {
   SqliteOutbox::configure(database.getHandle());
   NewEvent full = paid("kept");
   full.topic = "order.paid";

@@ -30,7 +30,7 @@ class Binlog(Case):
         session.each(f"XA END '{name}'", f"XA PREPARE '{name}'")
         return session
 
-    def test_xa_transaction_counts_at_its_commit_also_after_a_restart(self):
+    def test_xa_transaction_is_delivered_at_its_commit_also_after_a_restart(self):
         self.drain()
         large = range(100, 400)
         sessions = [self.prepare("a", [1]), self.prepare("b", [2]), self.prepare("c", large, note="x" * 9000)]

@@ -67,7 +67,7 @@ class Source(Case):
         for said in first.stderr, self.said:
             self.assertIn("seen before 0", said)
 
-    def test_first_read_that_is_interrupted_goes_on_in_the_next_run(self):
+    def test_an_interrupted_initial_table_read_resumes_in_the_next_run(self):
         self.insert(range(300))
         self.waybill("consume", self.url(in_flight=10), "--store", FILE, "--count", 10)
         self.insert([300])
@@ -256,7 +256,7 @@ class StraightThrough(Case):
         self.stop(relay)
         self.assertEqual(sorted(self.arrived), list(range(300)))
 
-    def test_first_read_goes_on_where_it_was_after_a_pause_and_after_a_stop(self):
+    def test_the_initial_table_read_resumes_after_a_full_buffer_and_after_a_stop(self):
         self.insert(range(200), note="x" * 9000)
         limit = [60]
         relay = self.start_relay(MEMORY, answer=lambda n: 200 if n < limit[0] else 503, buffer="64KiB", in_flight=5)

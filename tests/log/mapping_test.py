@@ -136,7 +136,7 @@ class Mapping(Case):
 
         self.compare(table, write, 14, "create_time")
 
-    def test_version_that_is_no_whole_number_makes_a_dead_event(self):
+    def test_a_version_that_is_not_a_32_bit_integer_makes_the_event_dead(self):
         self.sql("CREATE TABLE shop (id integer PRIMARY KEY, body text, version varchar(20))")
         self.configure('name = "shop"\ncolumns = {event_payload = "body", event_version = "version"}')
         for row in enumerate(["2", " +3.00", "2147483647", "2.5", "2147483648", "v2"]):

@@ -68,7 +68,7 @@ class Position(Case):
         self.configure('layout = "debezium"\nname = "sales"', slot=re.search(r"with slot=(\w+)", self.said)[1])
         self.assertEqual([event["event_no"] for event in self.follow()], ["E00002", "E00003"])
 
-    def test_relay_stops_before_the_rows_of_a_table_that_is_renamed_beside_it(self):
+    def test_a_running_relay_stops_at_a_table_rename_without_skipping_rows(self):
         relay = self.start_relay(FILE, slot="one")
         self.wait_for_log("consuming")
         self.sql.each("ALTER TABLE outboxevent RENAME TO sales", "INSERT INTO sales VALUES ('E1', 'O', '1', 'P', '{}')",
@@ -95,7 +95,7 @@ class Position(Case):
         if store == MEMORY and not IS_POSTGRES:
             self.sql("INSERT INTO waybill_log_position VALUES (%s, %s)", slot, old_lines(position))
 
-    def test_positions_of_version_0_2_go_on_without_a_gap_or_a_repetition(self):
+    def test_positions_stored_by_version_0_2_resume_without_a_gap_or_a_repetition(self):
         for count in 1, 2:
             self.insert([count])
             for store in (FILE, MEMORY) * (RELEASED is not None or count == 2):

@@ -104,7 +104,7 @@ class Children(Case):
         self.assertEqual([event["event_no"] for event in self.drain(tables="outbox*")], ["E2"])
         self.assertIn("seen before 0, kept as dead 0", self.said)
 
-    def test_partition_that_is_created_beside_a_running_relay(self):
+    def test_rows_of_a_partition_created_while_the_relay_runs_are_delivered(self):
         self.publish()
         self.start_relay(FILE)
         self.wait_for_log("consuming")

@@ -202,7 +202,7 @@ class Rows(Case):
         for _, arrived in relays:
             self.assert_same(arrived()[1:], polled)
 
-    def test_relay_that_takes_over_follows_the_delayed_events_of_the_one_before(self):
+    def test_a_relay_that_takes_over_still_cancels_a_scheduled_event_whose_row_is_deleted(self):
         first, _ = self.start_printing(FILE)
         self.wait_for_log("consuming")
         self.start_printing(FILE)
@@ -293,7 +293,7 @@ class Rows(Case):
     def ids(self):
         return [key for (key,) in self.sql("SELECT id FROM outboxevent ORDER BY id")]
 
-    def test_a_locked_row_holds_up_no_other_and_is_deleted_by_the_next_run(self):
+    def test_a_locked_row_does_not_block_other_deletions_and_is_deleted_by_the_next_run(self):
         """The account has only the rights that the manual asks for."""
         name = self.database
         if KIND == "postgres":

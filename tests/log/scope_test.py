@@ -153,7 +153,7 @@ class NewShard(ShardCase):
         self.expect([2, 11, 12], **SHARDS)
 
     @only_on("postgres")
-    def test_shard_that_only_its_owner_may_publish_stops_no_other(self):
+    def test_a_shard_that_only_its_owner_may_publish_does_not_stop_other_shards(self):
         role = self.database
         self.create("shop_2")
         self.sql.each(f"CREATE ROLE {role} LOGIN REPLICATION", f"GRANT ALL ON ALL TABLES IN SCHEMA public TO {role}")

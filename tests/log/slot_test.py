@@ -33,7 +33,7 @@ class Slot(Case):
         self.assertNotIn("may be lost", self.said)
         self.assertEqual(len(self.slots()), 1)
 
-    def test_removing_the_source_leaves_what_others_have_made_under_its_names(self):
+    def test_removing_the_source_keeps_slots_and_publications_that_others_have_created(self):
         self.sql("CREATE PUBLICATION ours FOR TABLE outboxevent")
         for kind, argument in ("logical", "pgoutput"), ("physical", True):
             self.sql(f"SELECT pg_create_{kind}_replication_slot('ours_first', %s)", argument)
@@ -98,7 +98,7 @@ class Slot(Case):
         self.assertEqual(self.drained(), [1])
         self.assert_loss("ahead of the store's position")
 
-    def test_table_that_is_made_anew_beside_a_running_relay_is_published_again(self):
+    def test_a_table_recreated_while_the_relay_runs_is_published_again(self):
         self.start_relay(FILE)
         self.wait_for_log("consuming")
         self.insert([1])
@@ -203,7 +203,7 @@ class Slot(Case):
         self.sql.each("DROP PUBLICATION part", "ALTER TABLE outboxevent SET UNLOGGED")
         self.assertIn("SET LOGGED", self.doctor(2)["log-table"]["advice"])
 
-    def test_prepared_transaction_counts_at_its_commit(self):
+    def test_prepared_transaction_is_delivered_at_its_commit(self):
         self.drain()
         for number in 1, 2:
             self.sql("BEGIN")
@@ -251,7 +251,7 @@ class Slot(Case):
         self.assertEqual(self.drained(MEMORY, login="reader"), [1])
         self.assertRegex(self.doctor(0, login="reader")["log-slot"]["detail"], r"holds \d+ \w+ of log")
 
-    def test_commits_do_not_wait_for_the_source_where_any_standby_may_be_the_synchronous_one(self):
+    def test_the_source_never_acts_as_a_synchronous_standby(self):
         settings = "--synchronous-standby-names=*", "--synchronous-commit=local"
         self.use(new_server(self.stack, *settings).start())
         self.assertIn("log-synchronous", self.doctor(1))
@@ -265,7 +265,7 @@ class Slot(Case):
         self.wait(lambda: self.sql("SELECT 1 FROM pg_replication_slots WHERE confirmed_flush_lsn > %s", end))
         self.wait(lambda: self.sql("SELECT 1 FROM pg_stat_replication WHERE write_lsn > '0/0' AND flush_lsn IS NULL"))
 
-    def test_server_shuts_down_while_an_event_holds_the_position_and_a_standby_has_no_slot(self):
+    def test_a_stuck_event_does_not_block_server_shutdown_and_a_failover_without_a_slot_is_reported(self):
         self.use(new_server(self.stack).start())
         self.drain()
         relay = self.start_relay(MEMORY, "--retry", "1h", answer=lambda n: 500 if n == 1 else 200, slot="held")

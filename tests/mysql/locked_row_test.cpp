@@ -65,7 +65,7 @@ class LockedRow : protected OnSharedServers {
   PlainClient application;
 };
 
-TEST_CASE_METHOD(LockedRow, "a locked row keeps neither its batch from being settled nor the next from being claimed",
+TEST_CASE_METHOD(LockedRow, "a locked row blocks neither the acknowledgement of its batch nor the next claim",
                  "[locked]") {
   const auto store = open_mysql(options);
   const std::vector<Settlement> done = successes(claim_three(*store));
@@ -92,7 +92,8 @@ TEST_CASE_METHOD(LockedRow, "a deleted row is not mistaken for a locked one", "[
   CHECK(store->settle(done).at(1) == (adopted ? SettleStatus::applied : SettleStatus::fenced));
 }
 
-TEST_CASE_METHOD(LockedRow, "a locked row does not hinder the look-up of a lost COMMIT", "[locked]") {
+TEST_CASE_METHOD(LockedRow, "a locked row does not block finding out whether a COMMIT without an answer succeeded",
+                 "[locked]") {
   Proxy proxy(options.port);
   options.host = "127.0.0.1";
   options.port = proxy.port();
@@ -115,7 +116,7 @@ TEST_CASE_METHOD(LockedRow, "a claim of one event goes past a locked row", "[loc
   CHECK(numbers_of(store->claim(request).events) == Numbers{request.ordering == Ordering::none ? "a2" : "b1"});
 }
 
-TEST_CASE_METHOD(LockedRow, "a heartbeat extends the leases beside a locked row", "[locked]") {
+TEST_CASE_METHOD(LockedRow, "a heartbeat extends the other leases while one row is locked", "[locked]") {
   const auto store = open_mysql(options);
   std::vector<Token> tokens;
   for (const Event& event : claim_three(*store)) tokens.push_back(token_of(event));
@@ -142,7 +143,8 @@ TEST_CASE_METHOD(LockedRow, "lease recovery skips a locked row, and gives its ow
   CHECK(expired_ids(*store, 1) == std::vector{events[0].id});
 }
 
-TEST_CASE_METHOD(LockedRow, "leases start again beside a locked row when the clock was set back", "[locked]") {
+TEST_CASE_METHOD(LockedRow, "after the clock is set back, the other leases are corrected while one row is locked",
+                 "[locked]") {
   const auto store = open_mysql(options);
   (void)claim_three(*store);
   lock("e2");
@@ -155,7 +157,8 @@ TEST_CASE_METHOD(LockedRow, "leases start again beside a locked row when the clo
 }
 
 // At REPEATABLE READ a search that finds nothing locks the gap in the index where the settled event would go.
-TEST_CASE_METHOD(OnSharedServers, "a lock on a range of an index holds up only the settlements within it", "[locked]") {
+TEST_CASE_METHOD(OnSharedServers, "a lock on an index range blocks only the acknowledgements of rows in that range",
+                 "[locked]") {
   prepare_for_locks();
   const MysqlOptions& options = database.options();
   const auto store = open_mysql(options);

@@ -64,7 +64,8 @@ TEST_CASE_METHOD(Quiet, "a relay's own success does not end its next wait", "[qu
   CHECK_FALSE(store->wait_for_work(0ms));
 }
 
-TEST_CASE_METHOD(Quiet, "a late commit ends a wait and is claimed, whatever else stands in the index", "[quiet]") {
+TEST_CASE_METHOD(Quiet, "a late commit wakes a waiting relay and is claimed, despite many other rows in the index",
+                 "[quiet]") {
   request.routes = {{RoutePattern::parse("MQ:open"), true}};
   const int others = GENERATE(3, 40);
   insert(100, others, Status::pending, "NULL", "closed");

@@ -49,7 +49,7 @@ class Archives(InDatabase):
             self.archive(table)
         self.assertEqual(self.column(f"SELECT tenant FROM {table}_archive ORDER BY id"), ["a", "b"])
 
-    def test_a_generated_column_needs_no_place_in_the_archive(self):
+    def test_a_generated_column_is_not_needed_in_the_archive(self):
         self.waybill("init")
         kept = "STORED" if self.kind == "postgres" else "VIRTUAL"
         self.sql(f"ALTER TABLE biz_outbox_event ADD twice INTEGER GENERATED ALWAYS AS (2 * event_version) {kept}")

@@ -128,10 +128,10 @@ class FromLog(MessageIds):
         self.sql(insert("second", 2))
         self.deliver()
 
-    def test_a_route(self):
+    def test_a_route_from_a_log_keeps_a_message_id_across_restarts_and_changes_it_for_a_new_row(self):
         self.straight_through("[[route]]")
 
-    def test_a_subscription(self):
+    def test_a_subscription_from_a_log_keeps_a_message_id_across_restarts_and_changes_it_for_a_new_row(self):
         self.straight_through('[[subscription]]\nname = "billing"')
 
 

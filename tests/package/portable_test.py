@@ -209,14 +209,14 @@ class Portable(unittest.TestCase):
                     events = new_events()
                     self.assert_delivered(deliver(root, root.store_with(events, store), len(events)), events)
 
-    def test_the_main_job_needs_nothing_of_the_system(self):
+    def test_the_portable_program_delivers_events_without_any_system_library(self):
         for base, architecture in [*((None, one) for one in world.whole), *((one, "amd64") for one in world.roots)]:
             with self.subTest(root=base, architecture=architecture):
                 root = Root.with_tarball(base, architecture)
                 root.restrict = deny_write_execute if architecture == "amd64" else None  # An emulator writes code.
                 self.do_main_job(root)
 
-    def test_the_image_does_the_main_job_by_its_own_settings(self):
+    def test_the_image_delivers_events_with_its_own_entrypoint_and_settings(self):
         with tarfile.open(world.file("*-linux.oci.tar" if len(world.whole) > 1 else "*-linux-amd64.oci.tar")) as image:
             def blob(entry):
                 data = image.extractfile("blobs/" + entry["digest"].replace(":", "/")).read()
@@ -250,7 +250,7 @@ class Portable(unittest.TestCase):
                     printed = run(*command, *words.split(), "--store", "sqlite:events.db", cwd=folder)
                 self.assert_delivered([printed], [event])
 
-    def test_the_authorities_are_those_of_the_system_and_else_the_bundled_ones(self):
+    def test_the_ca_certificates_come_from_the_system_or_else_from_the_bundle(self):
         root, bundled = Root.with_tarball(), f"{INSTALLED}/lib/waybill/ca-certificates.crt"
         public = (root.path / bundled[1:]).read_text()
         self.assertGreater(public.count("BEGIN CERTIFICATE"), 100)
@@ -303,7 +303,7 @@ class Portable(unittest.TestCase):
             run(TOOLS / "broker-server", "python", TOOLS.parent / "tests/brokers" / file, "-k", cases,
                 env=os.environ | {"WAYBILL_COMMAND": str(world.top / "bin/waybill")})
 
-    def test_the_process_looks_like_any_other_and_reloads(self):
+    def test_the_process_has_a_normal_name_and_command_line_and_reloads_on_sighup(self):
         root, events = Root.with_tarball(), new_events(1)
         store = root.store_with([])
         with Receiver() as first, Receiver() as second:

@@ -65,7 +65,8 @@ TEST_CASE_METHOD(PostgresSchema, "doctor names a snapshot, dead rows and a seque
   CHECK_THAT(finding_named(*store, "snapshot").detail, Catch::Contains("the oldest belongs to process"));
 }
 
-TEST_CASE_METHOD(PostgresSchema, "a backup restores to another schema, whose ids go on", "[backup]") {
+TEST_CASE_METHOD(PostgresSchema, "a backup restores to another schema, where new ids continue after the restored ones",
+                 "[backup]") {
   const TempDir folder("waybill-postgres");
   const BackupFile file{(folder.path() / "outbox.sql").string()};
   std::vector<NewEvent> events{make_event("COPY \\."), make_event("DELETE FROM x;")};

@@ -84,7 +84,7 @@ class SettingTheClock(Proxy):
 
 
 class Connecting(Case):
-    def test_a_step_of_the_clock_ends_no_connection_that_is_being_made(self):
+    def test_a_clock_change_does_not_abort_a_connection_attempt(self):
         url = self.new_store()
         sql(url, self.events.insert(range(3)))
         proxy = SettingTheClock(self.stack, url, self.folder / "clock")

@@ -24,7 +24,7 @@ class Maintenance(Case):
         self.assertEqual(self.writer.errors, [])
         self.stop_relays()
 
-    def test_a_dump_beside_writers_restores_to_a_store_that_goes_on(self):
+    def test_a_dump_taken_during_writes_restores_to_a_working_store(self):
         url, copy = self.new_store(), shared_database(self.stack)
         self.start_traffic(url)
         self.add_traffic()

@@ -48,7 +48,7 @@ class Silence(Case):
         self.expect(range(20), repetitions=True)
         self.assertIsNone(self.proxy.last_words)
 
-    def test_a_relay_stops_when_told_to(self):
+    def test_a_relay_can_be_stopped_while_its_database_is_silent(self):
         self.start_relay()
         self.proxy.silence_all()
         self.stop_relays()

@@ -106,7 +106,7 @@ class Computing(unittest.TestCase):
         self.assertEqual(figures.latencies([1] * 100, range(101, 1, -1)), {"p50_ms": 50_000, "p99_ms": 99_000})
         self.assertEqual(figures.latencies([2], [1]), {"p50_ms": 0, "p99_ms": 0})
 
-    def test_ratios_are_of_one_round_and_failed_rounds_do_not_count(self):
+    def test_ratios_compare_results_of_the_same_round_and_ignore_failed_rounds(self):
         for contender, name, expected in [("straight", "settled", 5000), ("straight", "rate_ratio", 3),
                                           ("straight", "cpu_ratio", 0.2), ("straight", "repeats", 5),
                                           ("file", "rate_ratio", 1.5), ("file", "p50_ms", None)]:

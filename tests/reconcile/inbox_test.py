@@ -60,7 +60,7 @@ class Cases(WithOutbox):
         self.expect("complete", [], arrived=4)
         self.assertIn("did you mean 'billing'", self.refusal(*self.other_side[:3], "biling", "--send-again"))
 
-    def test_what_a_purged_inbox_may_have_handled_is_not_sent_again(self) -> None:
+    def test_events_that_a_purged_inbox_may_have_handled_are_not_sent_again(self) -> None:
         self.init()
         self.put("forgotten", age=72)  # Its last delivery is recent, but it may have had an earlier one.
         self.put("kept", "near the edge", age=23.99)

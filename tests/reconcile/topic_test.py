@@ -122,7 +122,7 @@ class Topics(WithOutbox):
         self.expect("complete", [], "--include-undelivered", arrived=2)
         self.assertEqual({"misspelt", "__consumer_offsets"} & set(self.admin.list_topics()), set())
 
-    def test_what_retention_may_have_deleted_is_not_sent_again(self) -> None:
+    def test_events_that_the_topics_retention_may_have_deleted_are_not_sent_again(self) -> None:
         self.new_topic(number="{key}")
         for number, age in [("deleted", 9), ("kept", 6)]:
             self.put(number, age=age)
@@ -135,7 +135,7 @@ class Topics(WithOutbox):
         self.admin.delete_records({TopicPartition(self.topic, 0): 2})
         self.expect("inconclusive", [], too_old=2, undelivered=1)
 
-    def test_only_committed_records_count(self) -> None:
+    def test_only_committed_kafka_records_count_as_arrived(self) -> None:
         self.put("aborted", "behind")
         drain(self.store)
         producer = self.enterContext(self.kafka.client("KafkaProducer", transactional_id="poller",

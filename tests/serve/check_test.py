@@ -84,7 +84,7 @@ class Check(DaemonTest):
         self.delivers(1)
         self.end()
 
-    def test_files_are_read_as_editors_save_them(self):
+    def test_configuration_files_are_read_in_any_unicode_encoding_and_line_ending(self):
         text = f'# für 📦\n{STORE}[relay]\nto = "exec:./größe📦"\n'
         for encoding, end in (("utf-8", "\r"), ("utf-16-le", "\r\n"), ("utf-16-be", "\n"), ("utf-32-le", "\n")):
             with self.subTest(encoding):

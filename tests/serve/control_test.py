@@ -113,7 +113,7 @@ class Orders(Controlled):
             self.assertEqual([self.world.ask("GET", path, role=role).status for role in (None, "read")], [401, 200])
 
     @unittest.skipUnless(has("http:"), "no HTTP in this build")
-    def test_try_ends_the_wait_for_a_destination_and_for_an_endpoint(self):
+    def test_the_try_command_ends_a_retry_after_pause_of_a_destination_or_an_endpoint(self):
         throttled = Reply(429, headers={"Retry-After": "3000"})
         for number, path in enumerate(("hook", "{topic}")):
             receiver = self.enterContext(Receiver(lambda one: throttled if one.number < 3 else 204))

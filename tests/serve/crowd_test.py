@@ -153,7 +153,7 @@ class CrowdTest(unittest.TestCase):
         kept.sendall(get("/livez"))
         self.assertEqual((answer_on(device)[0], answer_on(kept)[0]), (201, 200))
 
-    def test_bodies_for_which_there_is_no_memory_arrive_whole(self):
+    def test_request_bodies_arrive_whole_when_the_memory_for_bodies_is_used_up(self):
         self.start("serve")
         self.crowd(3, post(9 * MEGABYTE) + b" " * 8 * MEGABYTE)
         self.crowd(400, post(MEGABYTE) + b" " * 16_000)
@@ -161,7 +161,7 @@ class CrowdTest(unittest.TestCase):
         self.assertEqual(self.world.ask("POST", "/api/v1/events", large).status, 201)
         self.assertEqual(self.world.get("events/E1")["event_payload"], large["event_payload"])
 
-    def test_pages_that_end_early_go_on_with_the_next_event(self):
+    def test_a_page_cut_short_by_its_size_continues_with_the_next_event(self):
         self.put_large(7)
         self.world.put([event(number, event_headers={"a": "b"}) for number in range(7, 150)])
         self.start("serve")

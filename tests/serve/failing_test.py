@@ -83,7 +83,7 @@ class Failing(unittest.TestCase):
             self.fail_and_recover(receiver, ("--allow-destination", receiver.url + "/*"),
                                   lambda stats: stats["subscriptions"])
 
-    def test_retry_takes_deliveries_that_are_not_dead_yet_unless_told_otherwise(self):
+    def test_retry_includes_deliveries_that_are_not_dead_yet_unless_told_otherwise(self):
         self.say("subscriptions", "add", "crm", "--to", "exec:false", "--retry", "1h")
         self.world.put([event(1), event(2)])
         self.say("relay", "--allow-destination", "exec:false", "--drain")
@@ -92,7 +92,7 @@ class Failing(unittest.TestCase):
                             (["--all", "--deliveries", "exclude"], "0 events")):
             self.assertEqual(self.say("retry", "--dry-run", *words), f"{said} would be requeued\n")
 
-    def test_one_event_whose_status_pauses_the_receiver_holds_up_no_other(self):
+    def test_one_event_that_always_gets_a_pausing_http_status_does_not_block_others(self):
         def answer(request):
             is_bad = request.headers["ce-id"] == "E" + request.path[1:]
             return Reply(int(request.path[1:]), headers={"Location": "/"}) if is_bad else 204

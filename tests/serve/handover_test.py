@@ -69,7 +69,7 @@ class Handover(WithSubscriptions):
             self.say("subscriptions", "remove", name)
         self.assertEqual(self.states(), ["none"] * 6)
 
-    def test_cancel_takes_the_unfinished_deliveries_of_a_finished_event(self):
+    def test_cancel_also_cancels_the_unfinished_deliveries_of_a_finished_event(self):
         self.assertEqual(self.say("cancel", "E1", "E2", "E3", "--dry-run"), "3 deliveries would be cancelled\n")
         self.say("cancel", "E3", "--deliveries", "exclude", status=1)
         self.assertRegex(self.say("cancel", "--topic", "paused"), "(?s)^0 events cancelled.*with --subscription")

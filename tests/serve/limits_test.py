@@ -27,7 +27,7 @@ class Deadline(DaemonTest):
         eventually(lambda: self.read("pids"))
         return self.read("pids").split()
 
-    def test_a_reload_ends_a_program_before_it_starts_its_event_again(self):
+    def test_a_reload_kills_a_running_program_before_its_event_is_started_again(self):
         pids = self.start_stubborn()
         self.configure(JOB)
         self.hang_up("then this holds")

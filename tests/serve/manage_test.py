@@ -48,7 +48,7 @@ class FieldsTest(Case):
         self.assertFalse(self.manage("change", "a", "--topic", "z")["changed"])
         self.assertRegex(self.world.waybill("subscriptions", "list", "a").stdout, r"(?m)^retry +1m,5m$")
 
-    def test_what_is_wrong_is_named_and_nothing_is_saved(self):
+    def test_invalid_subscription_settings_are_refused_with_the_cause_and_not_saved(self):
         (self.world.folder / "bad.mustache").write_text('{"a":\n "{{event_typ}}"}\n')
         for words, message in [
                 (["--retry", "soon"], "retry: "), (["--rate", "fast"], "rate: "), (["--where", "a=b"], "where: "),
@@ -83,7 +83,7 @@ class FieldsTest(Case):
 
 
 class WebhookTest(Case):
-    def test_a_secret_is_shown_once_and_signs_beside_the_next_one(self):
+    def test_a_secret_is_shown_once_and_still_signs_during_a_rotation(self):
         to = self.receiver.url + "/in?query=key%3Dhush"
         said = self.world.waybill("subscriptions", "add", "a", "--to", to).stdout
         self.assertIn(f"--allow-destination {self.receiver.url}\n", said)

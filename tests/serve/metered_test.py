@@ -87,7 +87,7 @@ class Metered(unittest.TestCase):
         self.assertTrue(is_compressed(request))
         self.assertTrue(Request(**{**vars(request), "body": plain_body(request)}).is_signed_by(SECRET))
 
-    def test_a_refusal_is_named_and_costs_no_attempt_whatever_its_status(self) -> None:
+    def test_a_receiver_that_refuses_gzip_is_reported_and_uses_up_no_attempt(self) -> None:
         self.world.put([event(number, number) for number in range(20)])
         for status in 400, 401, 403, 415, 422, 500, 501:
             with self.subTest(status):
@@ -98,7 +98,7 @@ class Metered(unittest.TestCase):
         self.drain(lambda _: 204)
         self.assertEqual(self.fates(), (20, 0, 0))
 
-    def test_a_receiver_that_refuses_empty_batches_as_well_is_named_and_kills_nothing(self) -> None:
+    def test_a_receiver_that_refuses_gzip_and_empty_batches_makes_no_event_dead(self) -> None:
         self.world.put([event(number, number) for number in range(20)])
         log = self.drain(lambda one: 400 if is_compressed(one) or not numbers_in(one) else 204, status=1)
         self.assertIn(REFUSES, log)

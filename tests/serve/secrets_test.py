@@ -105,7 +105,7 @@ class Secrets(unittest.TestCase):
         self.said("relay", "--drain", "--to", f"MQ:new={url}")
         self.assertRegex(self.said("stats", "--json"), r'MQ:new=nats://\*\*\*@[^{]*(\{[^{]*)?repairs')
 
-    def test_nats_takes_a_login_without_a_password_for_a_token_or_else_for_a_user(self):
+    def test_a_nats_login_without_a_password_is_tried_as_a_token_and_then_as_a_user(self):
         self.need("nats")
         server = self.enterContext(socketserver.ThreadingTCPServer(("127.0.0.1", 0), NatsLogin))
         threading.Thread(target=server.serve_forever, daemon=True).start()

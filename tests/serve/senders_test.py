@@ -114,14 +114,14 @@ class Senders(unittest.TestCase):
         self.world.waybill("purge", "--older-than", "0s", store=store)
         self.assertEqual(server.post(measured("S"), ONE, Waybill_Origin="d")[0], 200)
 
-    def test_put_tells_sources_apart(self):
+    def test_put_keeps_cloudevents_with_the_same_id_from_different_sources_apart(self):
         lines = "\n".join(json.dumps(measured("1", source=source)) for source in ("/a", "/b", "/a", "/b"))
         for inserted in (2, 0):
             counts = json.loads(self.world.waybill("put", "--format", "cloudevents", "--json", stdin=lines).stdout)
             self.assertEqual((counts["inserted"], counts["duplicates"]), (inserted, 4 - inserted))
         self.world.waybill("put", stdin=json.dumps(event(1, event_no="1")), status=3)  # here the number is the key
 
-    def test_a_table_without_headers_takes_a_relays_events(self):
+    def test_a_table_without_a_headers_column_accepts_events_from_a_relay(self):
         server = Server(self.world, store="sqlite:events.db?table=biz_message_event")
         statuses = [server.post(measured("1", x="1", source=source), ONE, Waybill_Origin="a")[0] for source in "aab"]
         self.assertEqual(statuses, [201, 200, 409])

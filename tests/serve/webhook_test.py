@@ -34,7 +34,7 @@ class HeadersTest(Case):
         self.assertNotIn("hush", told)
         self.assertFalse([file for file in self.world.folder.glob("*.db*") if b"hush" in file.read_bytes()])
 
-    def test_a_stored_subscription_keeps_them_for_its_own_server_only(self):
+    def test_a_stored_subscriptions_headers_and_token_are_not_sent_to_another_server(self):
         other = Receiver()
         self.addCleanup(other.close)
         (self.world.folder / "headers").write_text("# of the shop\nX-Key: hush\n")
@@ -96,7 +96,7 @@ class TextTest(Case):
             done = self.world.waybill(*words, status=None)
             self.assertNotIn("hush", done.stdout + done.stderr)
 
-    def test_the_end_of_what_a_program_says_begins_with_a_whole_character(self):
+    def test_a_programs_truncated_output_starts_at_a_whole_character_in_the_fail_reason(self):
         (self.world.folder / "fail.sh").write_text(f"printf '{'金' * 300}!'; exit 1")
         self.world.put([event(1)])
         self.world.waybill("relay", "--drain", "--to", "exec:sh fail.sh?other=reject", status=None)

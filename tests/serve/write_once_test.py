@@ -72,7 +72,7 @@ class Relays(WriteOnceTest):
         with contextlib.closing(sqlite3.connect(self.world.folder / "events.db")) as database, database:
             database.execute("UPDATE waybill_note SET value = replace(value, 'partition_owner', 'unknown')")
 
-    def test_relays_of_this_release_that_differ_in_the_flag_repeat_nothing_and_are_no_problem(self):
+    def test_relays_with_and_without_write_once_repeat_nothing_and_get_no_warning(self):
         self.start("once", "order.*", "--write-once", "--batch", "10")
         self.world.put([event(number, topic="order.paid") for number in range(100)])
         self.start("usual", "*.paid")

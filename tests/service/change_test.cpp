@@ -105,7 +105,8 @@ TEST_CASE_METHOD(Changing, "a subscription's outage shows at once, without waiti
   CHECK_FALSE(counts.subscriptions.at(0).down_since);
 }
 
-TEST_CASE_METHOD(Changing, "a change by pattern takes the events that match, in batches of at least one") {
+TEST_CASE_METHOD(Changing,
+                 "cancelling by pattern changes the matching events in batches, and refuses a batch size of zero") {
   append_numbered({"a1", "b1", "a2", "a3"});
   ChangeRequest request{.search = make_search(*store, {{"event_no_like", "a"}}), .batch = 2};
   std::vector<std::size_t> totals;

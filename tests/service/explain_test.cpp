@@ -150,7 +150,8 @@ TEST_CASE_METHOD(Explaining,
   CHECK(kinds("e1") == "queued");
 }
 
-TEST_CASE_METHOD(Explaining, "an event tells of its destination's outage, pause and rate, and of no other endpoint") {
+TEST_CASE_METHOD(Explaining,
+                 "an event's explanation includes its destination's outage, pause and rate, but no other endpoint") {
   append_numbered({"e1", "e2", "e3"});
   route.rate = "1/m";
   route.destination.endpoints = {{"topic=order.other", kNow, kNow + 1min, "HTTP 503"}};
@@ -181,7 +182,8 @@ TEST_CASE_METHOD(Explaining, "an event's explanation reports a missing route, a 
   CHECK(kinds("e1") == "no_relay");
 }
 
-TEST_CASE_METHOD(Explaining, "a delivery names the delivery that blocks it, and the subscription counts them") {
+TEST_CASE_METHOD(Explaining,
+                 "a blocked delivery names the delivery that blocks it, and the subscription counts blocked ones") {
   subscribe("audit");
   append_behind("A", 3);
   finish_by_route(*plain);
@@ -244,7 +246,7 @@ TEST_CASE_METHOD(Explaining, "lost events are reported as a problem for one day"
   CHECK(recent_losses(*store, counts, 24h).empty());
 }
 
-TEST_CASE_METHOD(ServiceFixture, "a relay logs that events are blocked, with the cure") {
+TEST_CASE_METHOD(ServiceFixture, "a relay logs that events are blocked, with the command that unblocks them") {
   attempt(make_event("head", "A"), Command::reject, "HTTP 422");
   append(make_event("next", "A"));
   options.ordering = Ordering::aggregate;

@@ -21,7 +21,7 @@ TEST_CASE("grouping failures by cause masks ids, addresses and dates in their te
   for (const auto& [reason, cause] : causes) CHECK(cause_of({.fail_reason = reason}) == cause);
 }
 
-TEST_CASE("the cause of a failure keeps the words that say why") {
+TEST_CASE("grouping failures by cause does not mask meaningful words") {
   for (const char* reason : {"bad feed", "exit status 3", "SQLException in NullPointerError", "invalid id:missing",
                              R"(field "id" missing)", "'userId' must be set", "id= expected"})
     CHECK(cause_of({.fail_reason = reason}) == reason);

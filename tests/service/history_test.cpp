@@ -64,7 +64,7 @@ TEST_CASE("a route's estimated next try follows the circuit breaker, unless its 
   CHECK(route.destination.next_try == kNow + 7s);
 }
 
-TEST_CASE_METHOD(WatchedStore, "a store without an atomic replacement of notes still compares before it writes") {
+TEST_CASE_METHOD(WatchedStore, "the default replace_note() compares before it writes") {
   CHECK(store->IEventQueries::replace_note("turn", "", "a"));
   CHECK_FALSE(store->IEventQueries::replace_note("turn", "", "b"));
   CHECK(store->note("turn") == "a");

@@ -220,7 +220,7 @@ TEST_CASE_METHOD(HeldUp, "a running write-once relay is not reported as gone whe
   CHECK(kinds("e1") == (writes_once ? "queued partition" : "stale_lease"));
 }
 
-TEST_CASE_METHOD(HeldUp, "each event names the relay that holds its own partition of its own route") {
+TEST_CASE_METHOD(HeldUp, "each waiting event names the relay that holds its partition on its route") {
   PartitionLease one("g", "part-1", 30s);
   PartitionLease two("g", "part-10", 30s);
   for (PartitionLease* lease : {&one, &two, &one, &two}) (void)lease->renew(*plain);
@@ -247,7 +247,7 @@ TEST_CASE_METHOD(HeldUp, "each event names the relay that holds its own partitio
   CHECK(reasons(number_of_two).back().holder == "part-10");
 }
 
-TEST_CASE_METHOD(HeldUp, "an event names the predecessor that is in the way, and only within its own aggregate") {
+TEST_CASE_METHOD(HeldUp, "a blocked event names the earlier event of its own aggregate that blocks it") {
   routes[0].ordering = Ordering::aggregate;
   record();
   list({{"relay-a"}});
@@ -283,7 +283,7 @@ TEST_CASE_METHOD(HeldUp, "the count of blocked events says 'at least' when only 
   CHECK(front.detail.starts_with(front.events == 1001 ? "1001 events" : "at least"));
 }
 
-TEST_CASE_METHOD(HeldUp, "blocked events are found beside any backlog of other aggregates") {
+TEST_CASE_METHOD(HeldUp, "blocked events are found however large the backlog of other aggregates is") {
   routes[0].ordering = routes[1].ordering = Ordering::aggregate;
   attempt(make_event("head", "A"), GENERATE(Command::reject, Command::fail), "HTTP 422");
   const int others = GENERATE(60, 1100);

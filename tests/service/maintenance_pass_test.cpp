@@ -6,7 +6,7 @@
 
 namespace waybill::test {
 
-TEST_CASE_METHOD(WatchedStore, "one pass counts all days that have changed, in several steps") {
+TEST_CASE_METHOD(WatchedStore, "one maintenance run counts all days that have changed, in several steps") {
   for (const NewEvent& event : make_events("e", 10)) {
     append(event);
     clock->advance(24h);

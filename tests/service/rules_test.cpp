@@ -170,7 +170,7 @@ TEST_CASE_METHOD(Ruled, "the store's order holds for a bare RelayRunner") {
   CHECK(delivered.count() == 0);
 }
 
-TEST_CASE_METHOD(Ruled, "of the store's retention and a service's, the longer one counts") {
+TEST_CASE_METHOD(Ruled, "the longer of the store's retention and a service's retention applies") {
   const Duration own = GENERATE(as<Duration>{}, 1h, 90h);
   change({{"purge-after", "10h"}});
   options.maintenance = {.retention = {.purge_after = own}};
@@ -224,7 +224,7 @@ TEST_CASE_METHOD(Ruled, "a running service follows a change of the rules, and fi
   CHECK(plain->find("E1").value().retry_count == 0);
 }
 
-TEST_CASE_METHOD(Ruled, "relays of a store without rules are told when they differ in their order") {
+TEST_CASE_METHOD(Ruled, "relays get a warning when their order settings differ on a store without rules") {
   const bool is_same = GENERATE(false, true);
   list_relay("other", "*", is_same ? R"(,"order":"none")" : R"(,"order":"aggregate")");
   RelayService service(options, connectors);

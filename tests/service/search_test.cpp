@@ -146,7 +146,7 @@ TEST_CASE_METHOD(Searching, "the backlog's age is that of its oldest event, and 
   CHECK(aged_backlog(*store).oldest == kNow - 1h);
 }
 
-TEST_CASE("a position is read from what to_string() writes, and from nothing else") {
+TEST_CASE("a position is parsed back from its text, and malformed texts are refused") {
   const Position position{kNow, -1};
   CHECK(parse_position(to_string(position)) == position);
   for (const char* text : {"", "12", ".3", "12.", "-12.3", "12.-3", "12x.3", "12.3.4", "99999999999999999999.3"}) {

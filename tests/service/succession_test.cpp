@@ -294,7 +294,8 @@ TEST_CASE_METHOD(Succession, "a write-once relay keeps its mode if the other rel
   CHECK(log.count("claims events as usual") == 0);
 }
 
-TEST_CASE_METHOD(Succession, "a restarted relay takes the partitions of a predecessor that it knows to be dead") {
+TEST_CASE_METHOD(Succession,
+                 "a restarted relay takes over the partitions of a previous relay that is known to have died") {
   const TempDir folder;
   SECTION("by the lock on a file") {
     traits.file = folder.path();
@@ -345,7 +346,8 @@ TEST_CASE_METHOD(Succession, "a relay leaves the partitions of a predecessor tha
   CHECK(holds(silent));
 }
 
-TEST_CASE_METHOD(ServiceFixture, "with --partitions a relay whose destination is down gives them up until its probe") {
+TEST_CASE_METHOD(ServiceFixture,
+                 "with --partitions, a relay whose destination is down gives up its partitions until it probes") {
   options.partitions = true;
   answer = [](const Event&) { return Outcome::unavailable("cut off"); };
   RelayService service(options, connectors);

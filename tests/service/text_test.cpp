@@ -63,7 +63,7 @@ TEST_CASE("an unknown name gets the closest known name as a suggestion, or else 
   CHECK(name_advice("audit", {}) == "none is known here");
 }
 
-TEST_CASE("a loss says how many messages it took, as far as the broker has told") {
+TEST_CASE("a loss report gives the number of lost messages as far as it is known") {
   CHECK(loss_in_words(1, 0) == "1 message lost");
   CHECK(loss_in_words(10, 1) == "at least 10 messages lost");
   CHECK(loss_in_words(0, 1) == "messages may be lost");

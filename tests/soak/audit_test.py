@@ -159,7 +159,7 @@ class Deliveries(History):
         self.ledger.pauses.append(Pause(ALL, 10.5, 30))
         self.expect("early")
 
-    def test_what_arrives_after_a_deadline_is_late(self):
+    def test_the_audit_reports_an_event_that_arrives_after_its_deadline(self):
         self.ledger.deadlines.append(Deadline(self.ledger.owed(), 20.5, "at the end"))
         self.expect("late")
         self.second.deleted = 15

@@ -34,7 +34,7 @@ TEST_CASE_METHOD(ScriptedLog,
   CHECK(contains(trouble(), told));
 }
 
-TEST_CASE_METHOD(ScriptedLog, "a source tells a login that is refused from a server that is away") {
+TEST_CASE_METHOD(ScriptedLog, "a source distinguishes a refused login from an unreachable server") {
   const ErrorCode code = GENERATE(ErrorCode::denied, ErrorCode::unavailable);
   refuse_with(StorageError(code, "no"));
   start();

@@ -58,7 +58,8 @@ TEST_CASE_METHOD(ScriptedRows,
   CHECK(pending() == Numbers{"E1"});
 }
 
-TEST_CASE_METHOD(ScriptedRows, "a row that is too large is dead in its place, until the store's limit is raised") {
+TEST_CASE_METHOD(ScriptedRows,
+                 "an oversized log row is stored as dead in order, and can be reread after the limit is raised") {
   commit_large("large");
   commit("E1");
   run();
@@ -70,7 +71,8 @@ TEST_CASE_METHOD(ScriptedRows, "a row that is too large is dead in its place, un
   CHECK(pending() == Numbers{"large", "E1"});
 }
 
-TEST_CASE_METHOD(ScriptedRows, "a large row that can't be dead as its own event is kept as an unreadable message") {
+TEST_CASE_METHOD(ScriptedRows,
+                 "an oversized log row that can't be stored under its own number is kept as an unreadable message") {
   LogEvent& row = commit_large("large");
   SECTION("it has a flaw too") { row.flaw = "a column is missing"; }
   SECTION("the store's table is an existing one") { has_existing_table = true; }

@@ -92,7 +92,7 @@ TEST_CASE_METHOD(ScriptedLog, "a store that keeps its events delivers them altho
   CHECK(source->allows_delivery());
 }
 
-TEST_CASE_METHOD(ScriptedLog, "a standby waits for the lease of the reader before it only if its store is in memory") {
+TEST_CASE_METHOD(ScriptedLog, "a standby waits for the previous reader's lease only if its store is in memory") {
   const bool is_in_memory = GENERATE(false, true);
   if (!is_in_memory) use_file_of_unknown_kind();
   commit("E1");

@@ -4,7 +4,7 @@
 
 namespace waybill::test {
 
-TEST_CASE("a standby reads only when the lease of the reader before it has run out") {
+TEST_CASE("a standby starts reading only after the previous reader's lease has expired") {
   using std::chrono::milliseconds;
   input::ReaderLease first;
   input::ReaderLease second;

@@ -36,7 +36,7 @@ brokers::Message addressed_message(const std::string& body, const std::string& t
   return {.topic = topic, .routing_key = topic + ".paid", .key = key, .body = body};
 }
 
-TEST_CASE("a CloudEvent stays what it is, in each mode and whatever else the source accepts") {
+TEST_CASE("a consumed CloudEvent keeps its id in each mode, whatever accept is set to") {
   const VirtualTime time;
   ScriptedSource source(GENERATE("accept=events", "accept=any"));
   brokers::Message binary = message_with("{}");
@@ -141,7 +141,7 @@ TEST_CASE("a compressed message is read, unless it is compressed twice or unpack
   CHECK(reason_for(gzipped(event_json("E1") + std::string(brokers::kMostReceived, '\n'))) == reason);
 }
 
-TEST_CASE("with accept=any, whatever is not wholly CloudEvents in JSON becomes one event") {
+TEST_CASE("with accept=any, a message that is not entirely JSON CloudEvents becomes one event") {
   const VirtualTime time;
   const std::string body = GENERATE(as<std::string>{}, "plain text", "", event_json("E1"), R"({"specversion":"1.0"})",
                                     cloudevent_json("E1") + "\n{\"specversion\":\"1.0\"}",

@@ -21,7 +21,7 @@ void keep_and_mend(ScriptedSource& source) {
   source.set_source_options("accept=any");
 }
 
-TEST_CASE("a dead message is kept readable where it fits, and gives the same event as if it came anew") {
+TEST_CASE("a dead message is stored readably where it fits, and a reread gives the same event as a new one") {
   const VirtualTime time;
   const auto [body, member] = GENERATE(table<std::string, std::string>({
       {"plain text", R"("body":"plain text")"},

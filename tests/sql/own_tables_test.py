@@ -261,7 +261,7 @@ class OnSqlite(Store, OnEachDatabase):
         for (index,) in indexes:
             self.sql(index)
 
-    def test_a_table_that_is_made_anew_keeps_what_its_user_gave_it(self):
+    def test_a_table_that_init_rebuilds_keeps_the_users_columns_defaults_and_indexes(self):
         self.waybill("init")
         (create,), *indexes = self.sql("SELECT sql FROM sqlite_schema WHERE tbl_name = ? ORDER BY rowid", OUTBOX)
         self.sql(f"DROP TABLE {OUTBOX}")
@@ -283,7 +283,7 @@ class OnSqlite(Store, OnEachDatabase):
         for refused in ({"id": -1}, {"publish_status": 7}):
             self.assertRaises(sqlite3.IntegrityError, self.insert, "E3", **refused)
 
-    def test_a_lost_autoincrement_is_no_loss_of_events(self):
+    def test_a_dropped_autoincrement_is_not_reported_as_lost_events(self):
         self.waybill("init")
         self.put("E1")
         self.sql("PRAGMA writable_schema = ON")
@@ -343,7 +343,7 @@ class OnServer(Store):
                  "MODIFY deleted bit, MODIFY create_time datetime(3), MODIFY update_time timestamp NULL, "
                  f"MODIFY event_payload varchar(255), MODIFY remark varchar(255) CHARACTER SET latin1, MODIFY {more}")
 
-    def test_an_applications_own_table_is_made_no_narrower_and_each_change_is_said(self):
+    def test_init_does_not_narrow_the_applications_columns_and_logs_each_change(self):
         script = self.waybill("init", "--print-sql").stdout
         self.sql(next(one for one in script.split(";\n\n") if f"EXISTS {OUTBOX} (" in one))
         self.sql(f"ALTER TABLE {OUTBOX} MODIFY topic VARCHAR(255) COMMENT 'it''s, (\\\\', DROP trace_id, "
@@ -451,7 +451,7 @@ class OnPostgres(Store, OnEachDatabase):
         self.assertIn("event_headers: text[] where json is needed", self.waybill("check", status=2).stdout)
         self.assertEqual(self.sql(f"SELECT publish_status, version FROM {OUTBOX}"), [(0, 0)])
 
-    def test_a_job_whose_success_is_refused_at_the_commit_holds_up_no_other(self):
+    def test_a_job_whose_success_is_refused_at_the_commit_does_not_block_other_jobs(self):
         self.waybill("init")
         self.table = "?table=" + JOBS
         for number in ("J1", "J2", "J3"):

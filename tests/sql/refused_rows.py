@@ -42,7 +42,7 @@ class RefusedRows:
             self.assertEqual(self.deliver(), ["E3", "E8"])
             self.assertEqual(self.findings(), {})
 
-    def test_a_running_relay_takes_a_row_when_its_refusal_ends(self):
+    def test_a_running_relay_delivers_a_row_once_its_update_is_no_longer_refused(self):
         end = next(self.each_refusal("NEW.event_no = 'E3'"))
         log = self.enterContext(tempfile.TemporaryFile())
         with subprocess.Popen([self.command, "relay", "--store", self.url, "--to", "stdout:"], stdout=log,
@@ -62,7 +62,7 @@ class RefusedRows:
             self.sql(end)
             self.assertEqual(self.deliver(), [])
 
-    def test_a_lease_that_can_not_be_ended_holds_up_no_other(self):
+    def test_an_expired_lease_whose_row_refuses_updates_does_not_block_other_events(self):
         for end in self.each_refusal("NEW.event_no = 'E3' AND NEW.publish_status <> 1"):
             self.sql("UPDATE biz_outbox_event SET publish_status = 1, locked_by = 'gone', lock_until = ?", self.time(0))
             self.deliver()

@@ -62,7 +62,7 @@ class Mistakes(unittest.TestCase):
         for lines in self.messages(code, *flags):
             self.assertEqual([("error: " in line, cause in line) for line in lines], [(True, True)], lines)
 
-    def test_sound_code_gives_no_warning(self) -> None:
+    def test_correct_code_gives_no_compiler_warning(self) -> None:
         self.assertEqual(self.messages(SOUND), [[]] * len(COMPILERS))
 
     def test_an_omitted_member_and_an_ignored_result_give_warnings(self) -> None:

@@ -27,7 +27,7 @@ class Verdict(unittest.TestCase):
         self.assertRegex(after_ctest, r"(?s)FAILED: one\n1\n2\n.*\n1000\nexpected <2> .*\n0 passed, 1 failed")
         self.assertLess(len(after_ctest.splitlines()), 200)
 
-    def test_a_skipped_test_is_said_and_fails_in_ci_only(self):
+    def test_a_skipped_test_is_reported_and_fails_only_in_ci(self):
         by_hand = run("exit 77")
         self.assertEqual(by_hand.returncode, 0)
         self.assertIn("(Skipped)", by_hand.stdout)

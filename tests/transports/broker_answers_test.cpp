@@ -174,7 +174,8 @@ TEST_CASE_METHOD(AnsweringBroker, "a relay remembers only so many of a broker's 
   CHECK(tries_of("first") == 2);
 }
 
-TEST_CASE_METHOD(AnsweringBroker, "a broker that refuses the connection is down at once, with its own words") {
+TEST_CASE_METHOD(AnsweringBroker,
+                 "a broker that refuses the connection is down at once, with the broker's error as the reason") {
   on_connect = [] { throw TransportError("wrong password"); };
   open("orders");
   add("a");
@@ -287,7 +288,7 @@ TEST_CASE_METHOD(AnsweringBroker, "a message whose time is up on a slow link is 
   CHECK(sent == Numbers{"a", "b"});
 }
 
-TEST_CASE_METHOD(AnsweringBroker, "at the deadline of a stop, a relay waits no longer for a broker's receipts") {
+TEST_CASE_METHOD(AnsweringBroker, "at the shutdown deadline, a relay stops waiting for a broker's confirmations") {
   const Store store = init_store("memory:");
   (void)store.connect()->append(make_events("e", 1));
   ServiceOptions options{.stores = {{.store = store, .routes = {{.url = "asked://broker.invalid/a?timeout=10m"}}}}};

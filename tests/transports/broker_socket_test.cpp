@@ -40,7 +40,7 @@ class DeafPort {
   int socket_{::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)};
 };
 
-TEST_CASE_METHOD(DeafPort, "a broker that neither reads nor answers is waited for, and is no error of the socket") {
+TEST_CASE_METHOD(DeafPort, "a broker that neither reads nor answers fills the buffer without causing a socket error") {
   listen();
   brokers::CurlSocket connection(settings_for(address), address);
   CHECK(connection.read().empty());

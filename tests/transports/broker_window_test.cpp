@@ -218,7 +218,7 @@ TEST_CASE("a timeout on one partition, or on an aggregate's own topic, uses no a
   CHECK(outcomes[1].kind == Outcome::Kind::delivered);
 }
 
-TEST_CASE("new events are sent and ended while a message waits for its receipt") {
+TEST_CASE("new events are delivered while another message waits for its confirmation") {
   const VirtualTime time;
   const auto transport = whimsical("{event_type}?timeout=10m&in_flight=2");
   PlayedWindow window;
@@ -231,7 +231,7 @@ TEST_CASE("new events are sent and ended while a message waits for its receipt")
   CHECK(scene().connections == 1);
 }
 
-TEST_CASE("a message whose time is up ends alone, and those that have time left are sent again") {
+TEST_CASE("only the message that times out fails, and those with time left are sent again") {
   const VirtualTime time;
   const auto transport = whimsical("{event_type}?timeout=10m");
   REQUIRE(transport->deliver(std::vector{destined(9, 9, "fine")}, kAmple).front().kind == Outcome::Kind::delivered);

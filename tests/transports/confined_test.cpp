@@ -280,7 +280,7 @@ TEST_CASE("confined: a name that leads to this machine is not connected to, and 
   CHECK_THROWS_AS(confined_to({"*"}, server.url()), ConfigError);
 }
 
-TEST_CASE("confined: an allowed address that is down is told as down") {
+TEST_CASE("confined: an allowed address that is down is reported as down, and not as forbidden") {
   const DeadAddress dead;
   const Outcome outcome = deliver_one(*confined_to({"http://127.0.0.1:*"}, dead.url()));
   CHECK(outcome.kind == Outcome::Kind::unavailable);

@@ -84,7 +84,7 @@ TEST_CASE("a handler's outcome is recorded while the next handler runs, and one 
   CHECK(threads.size() == 1);
 }
 
-TEST_CASE("the thread of a handler relay outlives it, and settles before it ends") {
+TEST_CASE("a handler relay's thread outlives the relay object, and records its outcomes before it ends") {
   const InVirtualTime time;
   const Store store = init_store("memory:");
   std::promise<void> called;
@@ -131,7 +131,7 @@ TEST_CASE("under the preset production, a type without a handler waits for an in
   CHECK(seen == "other new behind ");
 }
 
-TEST_CASE("a handler that hangs is logged once, shows in the verdict, and holds up only its worker") {
+TEST_CASE("a hanging handler is logged once, shows in the health check, and blocks only its worker") {
   const InVirtualTime time;
   const Store store = init_store(GENERATE("memory:?preset=production", "memory:?preset=device"));
   append_order_event(store, "stuck", "1");

@@ -73,7 +73,7 @@ TEST_CASE("RetryLater uses up no attempt with concurrent handlers, and blocks it
   CHECK(calls == (is_ordered ? "a1ba1a2" : "a1a2ba1"));
 }
 
-TEST_CASE("a drain goes on past more events that ask to wait than a batch holds") {
+TEST_CASE("a drain gets past more postponed events than fit in a batch") {
   const Store store = init_store("memory:");
   std::vector<NewEvent> events;
   events.reserve(60);

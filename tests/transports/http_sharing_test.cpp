@@ -48,7 +48,7 @@ class SharedPoller {
   std::list<Webhook> webhooks;
 };
 
-TEST_CASE_METHOD(SharedPoller, "webhooks share a connection, and one that hangs holds up no other") {
+TEST_CASE_METHOD(SharedPoller, "webhooks share a connection, and a hanging one does not block the others") {
   Webhook& hanging = open(server.url("/hang?timeout=1h"));
   begin(hanging, "H");
   for (const char* path : {"/a", "/b", "/c"}) CHECK(send(open(server.url(path)), "E").kind == Outcome::Kind::delivered);

@@ -94,7 +94,7 @@ TEST_CASE("a Redis without replicas is trusted at once, unless Sentinel may have
   CHECK_FALSE(trusts({}, true));
 }
 
-TEST_CASE("of two Redis primaries, the one that was promoted from the other counts") {
+TEST_CASE("of two Redis primaries, only the one that was promoted from the other is trusted") {
   const Primary old{.history = "first", .parent = "0"};
   const Primary promoted{.history = "second", .parent = "first"};
   CHECK(rival_of(old, promoted) == Rival::successor);

@@ -73,7 +73,7 @@ class StoreWithoutNotes final : public ForwardingRepository {
 }  // namespace
 
 #ifdef WAYBILL_WITH_SUBSCRIPTIONS
-TEST_CASE("one drain of a service takes in, delivers to routes and subscriptions, and applies retention") {
+TEST_CASE("one drain of a service consumes, delivers to routes and subscriptions, and applies retention") {
   const Store store = init_store("memory:");
   REQUIRE(Subscriptions(*store.connect()).add({.name = "search", .to = "handler:"}));
   std::atomic<int> delivered{0};
@@ -215,7 +215,7 @@ TEST_CASE("a handler relay obeys a pause, and does nothing else unasked") {
   CHECK(relay.drain().total.delivered == 1);
 }
 
-TEST_CASE("a handler relay delivers from a store of the user's that keeps no notes") {
+TEST_CASE("a handler relay delivers from a custom store that keeps no metadata") {
   const Store inner = init_store("memory:");
   append_paid(inner, "a");
   const Store store([inner] { return std::make_unique<StoreWithoutNotes>(inner.connect()); });

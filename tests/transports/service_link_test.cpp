@@ -291,7 +291,7 @@ TEST_CASE("no more handlers run at once than the service allows") {
   CHECK(signs.get() == "+++x");
 }
 
-TEST_CASE("a service that stands still is down, costs no attempt and blocks no worker") {
+TEST_CASE("a frozen handler service counts as down, uses up no attempt and blocks no worker") {
   PlayedService service{4, std::chrono::milliseconds{50}};
   service.payload = '"' + std::string(1'000'000, 'x') + '"';  // That is more than the pipe holds.
   CHECK(service.deliver({"A1", "A2"}).get() == "!.");
@@ -339,7 +339,7 @@ TEST_CASE("a slow handler hands back the later events of its call, and the earli
   CHECK(window.hear("call")["events"][0][0] == "C1");
 }
 
-TEST_CASE("a handler that ends after its time limit, but within the budget, decides the outcome") {
+TEST_CASE("a handler that finishes after its timeout, but within the delivery budget, decides the outcome") {
   PlayedService service{1, std::chrono::milliseconds{50}};
   SteppedWindow window{service};
   window.offer({"A1"});

@@ -144,7 +144,7 @@ TEST_CASE("shaping: XML stays well-formed, and a parser reads from it what XML c
   CHECK(body("<a><!-- {{payload}} --></a>") == "<a><!-- " + lost + "&#45;&#45;\t\r\n --></a>");
 }
 
-TEST_CASE("shaping: a bad template is refused with its place") {
+TEST_CASE("shaping: an invalid template is refused with its line and column") {
   const auto [text, fault] = GENERATE(table<std::string, std::string>({
       {"", "line 1, column 1: it is empty"},
       {"{\n \"é\": \"{{topic\"}", "line 2, column 8: Unclosed tag"},

@@ -90,7 +90,8 @@ TEST_CASE_METHOD(StoppingHandlers,
   CHECK(delivered_and_free() == Counts{3, 2});
 }
 
-TEST_CASE_METHOD(StoppingService, "at the deadline of a stop a request is ended, and those before it are recorded") {
+TEST_CASE_METHOD(StoppingService,
+                 "at the shutdown deadline a hanging request is aborted, and earlier deliveries are recorded") {
   HttpServer server([](const HttpRequest& request) {
     return request.headers.at("ce-id") == "E3" ? HttpReply{"", HttpReply::Then::hang} : http_reply(204);
   });
@@ -102,7 +103,8 @@ TEST_CASE_METHOD(StoppingService, "at the deadline of a stop a request is ended,
   CHECK(delivered_and_free() == Counts{2, 3});
 }
 
-TEST_CASE_METHOD(StoppingService, "at the deadline of a stop a program is ended, and those before it are recorded") {
+TEST_CASE_METHOD(StoppingService,
+                 "at the shutdown deadline a hanging program is killed, and earlier deliveries are recorded") {
   const TempDir folder;
   const std::string script = folder.path() / "script";
   std::ofstream(script) << "[ $WAYBILL_EVENT_NO != E3 ] || { trap '' TERM; touch \"$0.began\"; sleep 3600; }\n";

@@ -102,7 +102,7 @@ TEST_CASE("the test kit probes a destination that is down, and counts no attempt
   CHECK(relay.event("a").retry_count == 0);
 }
 
-TEST_CASE("the test kit records once what the application's handlers make of each event") {
+TEST_CASE("the test kit records each outcome of the application's handlers once") {
   TestRelay relay;
   const auto handlers = std::make_shared<HandlerMap>();
   handlers->add("ORDER_PAID", [&](const Event& event) {
@@ -118,7 +118,7 @@ TEST_CASE("the test kit records once what the application's handlers make of eac
   CHECK(relay.event("bad").fail_reason == "no amount");
 }
 
-TEST_CASE("the test kit takes an exception of an answer for a failed attempt of that event alone") {
+TEST_CASE("the test kit treats an exception in answer_with as a failed attempt of that event only") {
   TestRelay relay;
   relay.destination().answer_with([](const Event& event) {
     if (event.event_no == "b") throw std::runtime_error("broken");

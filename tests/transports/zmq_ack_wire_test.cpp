@@ -368,7 +368,7 @@ TEST_CASE_METHOD(BareRelay,
   CHECK(taken == WireTexts{"x1", "x2", "x3", "x4", "x5"});
 }
 
-TEST_CASE_METHOD(BareRelay, "what a subscriber could not keep is not acknowledged") {
+TEST_CASE_METHOD(BareRelay, "an event that a subscriber failed to persist is not acknowledged") {
   can_keep = false;
   send_event("x", 1);
   run_until([&] { return thrown > 0 || !acknowledged.empty(); });

@@ -314,7 +314,7 @@ TEST_CASE("an encrypted message of too many frames is cut off, too") {
   CHECK(eventually([&] { return bed.log.hold("a client was cut off: its message has more than 8 MiB"); }));
 }
 
-TEST_CASE("asking for a replay again and again does not lift the limit on what waits unread") {
+TEST_CASE("repeated replay requests do not bypass the limit on unread data") {
   PublisherBed bed;
   bed.publish_large("L", 32, 60'000);
   HeapWatch heap;

@@ -20,7 +20,7 @@ extern "C" int getaddrinfo(const char* name, const char* port, const addrinfo* h
 namespace waybill::test {
 namespace {
 
-TEST_CASE("the look-up of a publisher's name does not count as its handshake") {
+TEST_CASE("a slow DNS lookup of a publisher does not count towards the handshake timeout") {
   PublisherBed bed;
   bed.options.endpoint = "tcp://127.0.0.1:0";
   bed.options.replay.clear();

@@ -121,12 +121,12 @@ class Settings(unittest.TestCase):
         with pymysql.connect(**{**mysql_options(database("mariadb")), "charset": "latin1"}) as connection:
             self.assertRaisesRegex(waybill.WaybillError, "latin1.*utf8mb4", outbox.append, connection, event())
 
-    def test_other_errors_of_the_driver_pass(self):
+    def test_other_driver_errors_are_raised_unchanged(self):
         with pymysql.connect(**mysql_options(database("mariadb"))) as connection:
             connection.query("START TRANSACTION READ ONLY")
             self.assertRaises(pymysql.OperationalError, outbox.append, connection, event())
 
-    def test_what_is_no_connection_of_this_kind_is_refused(self):
+    def test_a_cursor_or_an_async_connection_raises_type_error(self):
         self.assertRaisesRegex(TypeError, "sqlite3.Cursor", outbox.append, self.sqlite().cursor(), event())
         with Blocking("aiosqlite", database("sqlite")) as other:
             self.assertRaisesRegex(TypeError, "waybill.asyncio", outbox.append, other.client.connection, event())

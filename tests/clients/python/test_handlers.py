@@ -148,7 +148,7 @@ class Threads(WithStore):
                     self.assertRaisesRegex(WaybillError, "only the outbox", jobs.drain, session)
             self.assertEqual(column(url, "event_no") + column(url, "event_no", "biz_event_inbox"), [])
 
-    def test_a_frozen_relay_holds_up_neither_status_nor_stop(self) -> None:
+    def test_a_frozen_relay_blocks_neither_status_nor_stop(self) -> None:
         with self.handlers(plain, stop_timeout=BRIEF) as handlers:
             os.kill(self.relay(), signal.SIGSTOP)
             os.waitpid(self.relay(), os.WUNTRACED)
@@ -228,7 +228,7 @@ class Processes(WithStore):
                 assert (outcomes(url), handlers.status().restarts) == ([SUCCEEDED], 0)
         """)
 
-    def test_an_exit_without_stop_finishes_what_is_under_way(self) -> None:
+    def test_an_exit_without_stop_lets_the_running_handler_finish(self) -> None:
         add(self.url, "E1")
         self.run_service("""
             begun = queue.Queue()

@@ -116,7 +116,7 @@ class Values(InMemory):
                            ("1", '"1"'), (RawJSON(" 1"), " 1")):
             self.assertEqual(self.stored(event(data), encoder=pydantic_core.to_json).raw_data, text)
 
-    def test_what_an_encoder_returns_or_raises_is_checked(self):
+    def test_an_encoders_wrong_result_or_exception_is_reported_as_an_invalid_payload(self):
         for encoder, says in ((dict, "JSON text from the encoder, not dict"), (str, "not valid JSON"),
                               (lambda data: int(data["card"]), "the encoder raised ValueError$")):
             error = self.refused(event({"card": "secret"}), "event_payload", says, encoder=encoder)
@@ -145,7 +145,7 @@ class Tracing(InMemory):
         stored = self.stored(event())
         self.assertEqual((stored.raw_headers, stored.trace_id), (None, None))
 
-    def test_an_event_keeps_its_own_context(self):
+    def test_an_events_own_trace_context_is_not_overwritten(self):
         with self.span("1" * 32):
             by_header, by_id = self.stored(event(headers={"traceparent": PARENT})), self.stored(event(trace_id=TRACE))
         self.assertEqual((by_header.headers, by_header.trace_id), ({"traceparent": PARENT}, None))

@@ -90,7 +90,7 @@ TEST_CASE_METHOD(ScriptedBinlog, "binlog: other tables give no rows, even with a
   CHECK(read() == "ours reopened");
 }
 
-TEST_CASE_METHOD(ScriptedBinlog, "binlog: MySQL names a transaction by its GTID, and tells the microsecond") {
+TEST_CASE_METHOD(ScriptedBinlog, "binlog: a MySQL transaction gets its GTID and a commit time in microseconds") {
   name_transaction(3, std::string(17, 'p') + little(1'700'000'000'123'456 | std::uint64_t{1} << 55U, 7));
   query("BEGIN");
   query("UPDATE orders SET paid = 1");
@@ -144,7 +144,7 @@ TEST_CASE_METHOD(ScriptedBinlog, "binlog: transactions without GTIDs differ by f
   CHECK(next_name() != first);
 }
 
-TEST_CASE_METHOD(ScriptedBinlog, "binlog: rows that are rolled back, or cut off by a crash, do not count") {
+TEST_CASE_METHOD(ScriptedBinlog, "binlog: rows that are rolled back, or cut off by a crash, are not emitted") {
   begin(1);
   insert("undone");
   query("ROLLBACK");
@@ -237,7 +237,8 @@ TEST_CASE_METHOD(XaBinlog,
   CHECK(parser->place().file == "log.000002");
 }
 
-TEST_CASE_METHOD(ScriptedBinlog, "binlog: MySQL's XA transaction counts at its commit in one phase or in two") {
+TEST_CASE_METHOD(ScriptedBinlog,
+                 "binlog: rows of MySQL's XA transaction are emitted at its one-phase or two-phase commit") {
   name_transaction(1);
   query("XA START X'01'");
   query("UPDATE orders SET paid = 1");
@@ -277,7 +278,7 @@ TEST_CASE_METHOD(ScriptedBinlog, "binlog: an incident event is reported as missi
   CHECK(parser->place().offset == offset);
 }
 
-TEST_CASE_METHOD(ScriptedBinlog, "binlog: each file says anew whether events have checksums") {
+TEST_CASE_METHOD(ScriptedBinlog, "binlog: the checksum setting is read again for each file") {
   for (const bool with_checksums : {true, false, true}) {
     describe_format(with_checksums);
     commit_row(1, "a");
@@ -349,7 +350,7 @@ TEST_CASE_METHOD(ScriptedBinlog, "binlog: the position does not advance to an of
   CHECK(parser->place().offset == offset);
 }
 
-TEST_CASE_METHOD(ScriptedBinlog, "binlog: the events within MySQL's compressed transaction count like others") {
+TEST_CASE_METHOD(ScriptedBinlog, "binlog: rows within MySQL's compressed transactions are emitted like others") {
   describe_format(true);
   name_transaction(1);
   payload.emplace();

@@ -53,7 +53,7 @@ void check_json(const std::string& document, const std::string& text) {
 
 }  // namespace
 
-TEST_CASE("binlog: whole numbers of each size are read at both of their ends") {
+TEST_CASE("binlog: the minimum and maximum of each integer type are read correctly") {
   check_value("01", "tinyint(4)", hex("7f"), "127");
   check_value("01", "tinyint(4)", hex("80"), "-128");
   check_value("01", "tinyint(3) unsigned", hex("ff"), "255");
@@ -228,7 +228,7 @@ TEST_CASE("binlog: objects and arrays of binary JSON hold short values in place,
   CHECK_THAT(refused("0c 02 61"), Contains("too early"));
 }
 
-TEST_CASE("binlog: the marks for NULL count only the columns that a row image has") {
+TEST_CASE("binlog: the NULL bitmap covers only the columns that are in the row image") {
   const std::vector images(10, image_of("01"));
   const auto rows_in = [&](const char* digits) {
     const std::string body = little(0, 8) + hex(digits);
@@ -246,7 +246,7 @@ TEST_CASE("binlog: the marks for NULL count only the columns that a row image ha
   CHECK_THAT(refusal([&] { rows_in("0a 0300 00 30"); }), Contains("too early"));
 }
 
-TEST_CASE("binlog: a table map names its columns only if it names them all") {
+TEST_CASE("binlog: a table map's column names are used only if all are present") {
   const auto map_of = [](const std::string& more) {
     const std::string body = hex("08 0f 03 03 03 03 03 03 fc 03 0001 02 ff") + more;
     return mysql::read_table_map(mysql::ByteReader(body));

@@ -21,7 +21,7 @@ TEST_CASE("pgoutput: a relation has its schema, its name and its columns with th
   }
 }
 
-TEST_CASE("pgoutput: a new row tells NULL from an empty text, and has no other kind of value") {
+TEST_CASE("pgoutput: an inserted row distinguishes NULL from empty text, and refuses other kinds of value") {
   std::vector<std::optional<std::string_view>> values{"of the row before"};
   const auto read = [&](const std::string& message) {
     logs::ByteReader bytes(message);
