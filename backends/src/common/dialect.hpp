@@ -141,10 +141,6 @@ class Dialect {
   [[nodiscard]] virtual std::string bytes_parameter(std::string_view bytes) const = 0;
 
   // Tables of copies: a trigger copies the rows of some existing tables into a table of Waybill's (adopted_copies.hpp).
-  //
-  // Returns a column's copy, with the type that `table_columns` will report. If the database refused a copied value,
-  // the application's INSERT would fail. So bytes and times keep their kind, and all else becomes a text of any length,
-  // except numbers with which waybill `calculates`.
 
   /// Returns a column's copy, with the type that `table_columns` will report. If the database refused a copied value,
   /// the application's INSERT would fail. So bytes and times keep their kind, and all else becomes a text of any
