@@ -28,7 +28,7 @@ class ByteReader {
     return part;
   }
   std::uint8_t byte() { return static_cast<std::uint8_t>(bytes(1).front()); }
-  /// These read an unsigned number of up to 8 bytes.
+  /// Each of the next two reads an unsigned number of up to 8 bytes.
   std::uint64_t big_endian(std::size_t size) {
     std::uint64_t number = 0;
     for (const char c : bytes(size)) number = number << 8U | static_cast<std::uint8_t>(c);

@@ -1,11 +1,15 @@
-// Which tables of a pattern are followed. The rule is the same on all servers.
+// Decides which of the tables that match the option `tables` are followed. The rule is the same on all servers.
 //
-// The tables that fit when the source first starts are its members, and the position records them. A name alone does
-// not make a later table a shard: it may as well be a backup, a history table or the work of a migration, and no log
-// tells INSERT … SELECT from the application's INSERT. So a new table is judged once, by its first rows. It joins
-// unless they are rows of a member, or were created long before. Otherwise it is set aside: its rows are passed over,
-// the other tables go on, and the source asks until the URL has an answer. Nothing is lost by that while the table
-// keeps its rows, since `own_tables` has them read from there.
+// The tables that match when the source first starts are its members, and the position records them. A table that
+// appears later may be a new shard of the outbox. But it may as well be a backup, a history table or the work of a
+// migration, and following it would send old events again. The log does not tell INSERT … SELECT from the application's
+// own INSERT.
+//
+// So a new table is "unverified" until its first rows have been checked, which is done once. It is followed unless
+// those rows were copied or moved from a member, or were created long before they arrived. Otherwise the table is
+// "suspended" (the manual says "set aside"): its rows are skipped, the other tables go on, and the source warns until
+// the operator lists the table in `own_tables`, `other_tables` or `new_rows_of`. No event is lost while the table keeps
+// its rows, because `own_tables` makes the source read them from the table.
 
 #include <utility>
 
@@ -14,150 +18,155 @@
 namespace waybill::logs {
 namespace {
 
-/// A row may be created so long before its commit, by a slow transaction or by a writer whose clock is late.
-constexpr Duration kLongestWriting = std::chrono::minutes{10};
-/// A review has a query for each table, so with many tables it is done less often.
+/// A row's create_time may precede its commit by this much, because of a slow transaction or a writer's late clock.
+constexpr Duration kMaxCreateToCommit = std::chrono::minutes{10};
+/// review_tables() runs a query for each table, so the pause between two reviews grows with the number of tables.
 constexpr Duration kReviewEvery = std::chrono::seconds{5};
 constexpr Duration kReviewPausePerTable = std::chrono::milliseconds{500};
 
-/// Returns a key that is one whole number, or nullopt.
+/// Returns the key as a number if it is a single whole number, and otherwise nullopt.
 std::optional<std::uint64_t> number_in(std::string_view key_words) {
   return detail::parse_number<std::uint64_t>(key_words.substr(1));
 }
 
-std::string question_about(const std::string& name, Doubt doubt) {
+std::string suspension_message(const std::string& name, SuspensionReason reason) {
   const std::string choices =
       ". If they are no events, add other_tables=" + name + " to the source's URL; to send them, own_tables=" + name;
-  if (doubt == Doubt::unplaced)
+  if (reason == SuspensionReason::unknown_parent)
     return "rows of " + name + " wait in the log, since nothing tells whether it was a part of the outbox then" +
            choices;
-  const char* const why = doubt == Doubt::copied    ? "its rows seem to come from another followed table"
-                          : doubt == Doubt::old     ? "it began with a row that is older than itself"
-                          : doubt == Doubt::renamed ? "it had rows before it got its name"
-                                                    : "its columns or its key do not fit the mapping";
+  const char* const why = reason == SuspensionReason::copied    ? "its rows seem to come from another followed table"
+                          : reason == SuspensionReason::old     ? "it began with a row that is older than itself"
+                          : reason == SuspensionReason::renamed ? "it had rows before it got its name"
+                                                                : "its columns or its key do not fit the mapping";
   return "the rows of the new table " + name + " are not sent, since " + why + choices +
          "; to send only those that it gets from then on, new_rows_of=" + name;
 }
 
 }  // namespace
 
-Doubt LogReader::doubt_about(const std::string& name) const {
-  const auto found = position_.aside.find(name);
-  return found == position_.aside.end() ? Doubt::none : static_cast<Doubt>(found->second);
+SuspensionReason LogReader::suspension_reason_of(const std::string& name) const {
+  const auto found = position_.suspended.find(name);
+  return found == position_.suspended.end() ? SuspensionReason::none : static_cast<SuspensionReason>(found->second);
 }
 
-void LogReader::set_aside(const std::string& name, Doubt doubt) {
-  if (doubt_about(name) == doubt) return;
+void LogReader::suspend_table(const std::string& name, SuspensionReason reason) {
+  if (suspension_reason_of(name) == reason) return;
   forget_table(name);
-  position_.aside[name] = static_cast<std::uint64_t>(doubt);
-  tables_.leave_out(position_.aside);
-  asked_about_.erase(name);
-  ask_about(name);
+  position_.suspended[name] = static_cast<std::uint64_t>(reason);
+  tables_.set_suspended(position_.suspended);
+  reported_suspensions_.erase(name);
+  report_suspension(name);
 }
 
-// `check` shows one question, and the relay's log has them all.
-void LogReader::ask_about(const std::string& name) {
-  if (doubt_about(name) == Doubt::detached) return;
-  question_ = question_about(name, doubt_about(name));
-  if (asked_about_.insert(name).second) warn(question_);
+// `waybill check` shows the message of only one suspended table. The relay's log gets a warning for each of them.
+void LogReader::report_suspension(const std::string& name) {
+  if (suspension_reason_of(name) == SuspensionReason::detached) return;
+  suspension_message_ = suspension_message(name, suspension_reason_of(name));
+  if (reported_suspensions_.insert(name).second) warn(suspension_message_);
 }
 
 void LogReader::forget_table(const std::string& name) {
-  for (auto* facts : {&position_.members, &position_.fresh, &position_.aside, &position_.deferred}) facts->erase(name);
+  for (auto* facts : {&position_.members, &position_.unverified, &position_.suspended, &position_.deferred})
+    facts->erase(name);
   position_.unread.erase(name);
-  position_.firsts.erase(name);
-  tables_.leave_out(position_.aside);
+  position_.first_rows.erase(name);
+  tables_.set_suspended(position_.suspended);
 }
 
-// A member's name stays that of a member, so a copy that a migration swaps in is followed from then on.
+// If the new name is that of a member, it stays a member. So a copy that a migration swaps in is followed from then on.
 void LogReader::follow_rename(const std::string& before, const std::string& after) {
   if (before == after) return;
   if (!position_.members.contains(after))
-    for (auto* facts : {&position_.members, &position_.fresh, &position_.aside})
+    for (auto* facts : {&position_.members, &position_.unverified, &position_.suspended})
       if (const auto known = facts->find(before); known != facts->end()) facts->insert_or_assign(after, known->second);
-  if (position_.aside.contains(before)) forget_table(before);
-  tables_.leave_out(position_.aside);
+  if (position_.suspended.contains(before)) forget_table(before);
+  tables_.set_suspended(position_.suspended);
 }
 
-// The options own_tables and other_tables, as the source finds them at a start.
-void LogReader::take_answers() {
-  for (const auto& [name, doubt] : std::map(position_.aside)) {
-    const bool is_unplaced = doubt_about(name) == Doubt::unplaced;
-    if (tables_.is_listed_in("other_tables", name) || !(is_unplaced || tables_.fits(name))) {
+// Applies the options own_tables and other_tables at a start. With them the operator decides about suspended tables.
+void LogReader::apply_table_options() {
+  for (const auto& [name, reason] : std::map(position_.suspended)) {
+    const bool has_unknown_parent = suspension_reason_of(name) == SuspensionReason::unknown_parent;
+    if (tables_.is_listed_in("other_tables", name) || !(has_unknown_parent || tables_.fits(name))) {
       forget_table(name);
     } else if (tables_.is_listed_in("own_tables", name)) {
-      position_.aside.erase(name);
-      if (is_unplaced) continue;  // The log is read again for it.
-      position_.fresh[name] = kAskedFor;
+      position_.suspended.erase(name);
+      if (has_unknown_parent) continue;  // Its rows are deferred, and will be read from the log again.
+      position_.unverified[name] = kNamedInUrl;
       position_.unread.insert(name);
     }
   }
   for (const auto& [name, oid] : std::map(position_.members)) {
     if (!tables_.is_listed_in("other_tables", name)) continue;
     forget_table(name);
-    position_.rows = 0;  // Other rows of a transaction count now.
+    position_.rows = 0;  // The followed tables have changed, so the count of a transaction's rows no longer holds.
   }
-  tables_.leave_out(position_.aside);
+  tables_.set_suspended(position_.suspended);
 }
 
-// The table has appeared after the last event that was read, and after the first start. Unless the source has been
-// idle, that is within seconds of the truth.
-void LogReader::note_fresh(const std::string& name) {
-  position_.fresh.try_emplace(name, microseconds_of(std::max(position_.listed, position_.committed)) + 1);
+// Records a time at which the table did not exist yet: that of the last event that was read, or of the source's first
+// start if that is later. Unless the source has been idle, the table was created within seconds of that time.
+void LogReader::mark_unverified(const std::string& name) {
+  position_.unverified.try_emplace(name, microseconds_of(std::max(position_.listed, position_.committed)) + 1);
 }
 
-// Before the tables are read instead of the log, those that the log has not shown yet must be judged by what they hold.
-void LogReader::judge_newcomers() {
+// A new table is normally verified at its first row in the log. When the tables are about to be read instead of the
+// log, the new ones must be verified by the rows that they hold.
+void LogReader::verify_unseen_tables() {
   if (position_.members.empty()) return;
   for (const std::string& name : tables_.matching()) {
-    if (position_.aside.contains(name)) continue;
-    if (!position_.members.contains(name)) note_fresh(name);
-    if (position_.fresh.contains(name)) (void)passes_as_new(name);
+    if (position_.suspended.contains(name)) continue;
+    if (!position_.members.contains(name)) mark_unverified(name);
+    if (position_.unverified.contains(name)) (void)verify_or_suspend(name);
   }
 }
 
+// Returns whether a logged row of this table is to be passed on. The first row of an unverified table decides that.
 bool LogReader::takes_rows_of(LogTable& table, std::span<const Value> values) {
-  if (position_.fresh.empty() && position_.aside.empty()) return true;
+  if (position_.unverified.empty() && position_.suspended.empty()) return true;
   const std::string name = table.name();
-  if (!position_.fresh.contains(name)) return !position_.aside.contains(name);
-  if (!passes_as_new(name, sample_of(table, values, table.row_of(values, committed_, {})))) return false;
-  position_.fresh.erase(name);
+  if (!position_.unverified.contains(name)) return !position_.suspended.contains(name);
+  if (!verify_or_suspend(name, sample_of(table, values, table.row_of(values, committed_, {})))) return false;
+  position_.unverified.erase(name);
   return true;
 }
 
-bool LogReader::passes_as_new(const std::string& name, const std::optional<RowSample>& logged) {
-  const Doubt doubt = judge(name, logged);
-  if (doubt != Doubt::none) set_aside(name, doubt);
-  return doubt == Doubt::none;
+bool LogReader::verify_or_suspend(const std::string& name, const std::optional<RowSample>& logged) {
+  const SuspensionReason reason = find_suspension_reason(name, logged);
+  if (reason != SuspensionReason::none) suspend_table(name, reason);
+  return reason == SuspensionReason::none;
 }
 
-// A table that the account may not read yet passes, and is judged again before its rows are sent.
-Doubt LogReader::judge(const std::string& name, const std::optional<RowSample>& logged) {
-  const auto fresh = position_.fresh.find(name);
-  if (fresh == position_.fresh.end() || fresh->second == kAskedFor || tables_.is_listed_in("own_tables", name))
-    return Doubt::none;
+// A table that the account may not read yet passes for now, and is verified again before its rows are sent.
+SuspensionReason LogReader::find_suspension_reason(const std::string& name, const std::optional<RowSample>& logged) {
+  const auto unverified = position_.unverified.find(name);
+  if (unverified == position_.unverified.end() || unverified->second == kNamedInUrl ||
+      tables_.is_listed_in("own_tables", name))
+    return SuspensionReason::none;
   LogTable* table = nullptr;
   try {
     table = &tables_.at(name);
   } catch (const StorageError& error) {
     if (error.code() != ErrorCode::schema && error.code() != ErrorCode::denied) throw;
-    return error.code() == ErrorCode::schema ? Doubt::unfit : Doubt::none;
+    return error.code() == ErrorCode::schema ? SuspensionReason::unfit : SuspensionReason::none;
   }
-  // Another table stands in for one that is gone.
+  // If the table has been dropped, `table` describes another table of the pattern, whose first row says nothing here.
   const std::optional<RowSample> first = tables_.has(name) ? first_row(*table) : std::nullopt;
   for (const std::optional<RowSample>& sample : {logged, first})
-    if (sample && (is_copy(*sample, name) || was_moved(*sample, name))) return Doubt::copied;
+    if (sample && (is_copy(*sample, name) || was_moved(*sample, name))) return SuspensionReason::copied;
   const std::optional<Timestamp> created = logged ? logged->created : first ? first->created : std::nullopt;
-  const Timestamp arrived = logged ? committed_ : time_of(fresh->second);
+  const Timestamp arrived = logged ? committed_ : time_of(unverified->second);
   const bool is_old =
-      created && *created < arrived - kLongestWriting && table->doubt_of_zone(*created, arrived).empty();
-  return is_old ? Doubt::old : Doubt::none;
+      created && *created < arrived - kMaxCreateToCommit && table->time_zone_warning(*created, arrived).empty();
+  return is_old ? SuspensionReason::old : SuspensionReason::none;
 }
 
 bool LogReader::is_copy(const RowSample& sample, const std::string& name) {
   return std::ranges::any_of(tables_.matching(), [&](const std::string& other) {
-    // A table that is not judged yet may be the copy of this one.
-    const bool is_member = other.empty() || (position_.members.contains(other) && !position_.fresh.contains(other));
+    // An unverified table does not count as the original, because it may itself be the copy of this table.
+    const bool is_member =
+        other.empty() || (position_.members.contains(other) && !position_.unverified.contains(other));
     return other != name && is_member && backends::tolerating({ErrorCode::schema, ErrorCode::denied}, [&] {
              return has_row(tables_.at(other), sample);
            });
@@ -168,21 +177,22 @@ std::optional<RowSample> LogReader::first_row_of(const std::string& name) {
   return backends::tolerating({ErrorCode::schema, ErrorCode::denied}, [&] { return first_row(tables_.at(name)); });
 }
 
-// The record has the content and the key of the present first row, and behind them those of the one before. That one
-// serves if the record is renewed between a move and the judgement of its table.
+// A member's entry is CONTENT:KEY of its current first row, followed by a comma and the same for its previous first
+// row. The previous one is needed if the entry is updated after rows were moved out, but before their new table is
+// verified.
 void LogReader::note_first_row(const std::string& name, const RowSample& row) {
-  std::string& record = position_.firsts[name];
+  std::string& record = position_.first_rows[name];
   const std::string now = std::to_string(row.content) + ':' + std::to_string(number_in(row.key).value_or(UINT64_MAX));
   if (std::string_view rest = record; detail::cut_word(rest, ',') != now)
     record = record.empty() ? now : now + ',' + record.substr(0, record.find(','));
 }
 
-// A member no longer has the rows that were moved out of it. But old rows go first, so the new table has what was the
-// member's first row, or a key from the range that the member has lost since. A move of other rows shows only by their
-// create_time.
+// is_copy() can't find rows that were moved, because the member no longer has them. But a job that archives rows takes
+// the oldest first. So the new table has what used to be the member's first row, or a key between that row and the
+// member's current first row. A move of any other rows can be recognised only by their create_time.
 bool LogReader::was_moved(const RowSample& sample, const std::string& name) {
   const std::optional<std::uint64_t> key = number_in(sample.key);
-  for (const auto& [member, record] : position_.firsts) {
+  for (const auto& [member, record] : position_.first_rows) {
     if (member == name) continue;
     std::uint64_t lowest = UINT64_MAX;
     for (std::string_view rest = record; !rest.empty();) {
@@ -195,30 +205,32 @@ bool LogReader::was_moved(const RowSample& sample, const std::string& name) {
   return false;
 }
 
-// It runs when the reader has caught up, so the rows of each earlier move have been judged by the former first rows.
+// Repeats the warnings about suspended tables, forgets dropped tables, and updates each member's first row. It runs
+// only when the reader has caught up, so that rows which were moved earlier have been compared with the former first
+// rows.
 void LogReader::review_tables(bool is_behind) {
-  if ((tables_.pattern().empty() && position_.aside.empty()) || steady_time() < review_at_) return;
+  if ((tables_.pattern().empty() && position_.suspended.empty()) || steady_time() < review_at_) return;
   const std::vector<std::string> present = tables_.matching();
   review_at_ = steady_time() + std::max(kReviewEvery, kReviewPausePerTable * static_cast<int>(present.size()));
   const auto is_there = [&](const std::string& name) { return std::ranges::binary_search(present, name); };
-  question_.clear();
-  for (const auto& [name, unused] : std::map(position_.aside)) {
-    const bool is_of_pattern = doubt_about(name) != Doubt::unplaced;
+  suspension_message_.clear();
+  for (const auto& [name, unused] : std::map(position_.suspended)) {
+    const bool is_of_pattern = suspension_reason_of(name) != SuspensionReason::unknown_parent;
     if (is_of_pattern && !is_there(name)) {
       if (!is_behind) forget_table(name);  // Otherwise the log may still have rows of it.
     } else if (is_of_pattern && tables_.is_listed_in("new_rows_of", name)) {
       forget_table(name);
-      position_.fresh[name] = kAskedFor;
+      position_.unverified[name] = kNamedInUrl;
       record_floor(name);
     } else {
-      ask_about(name);
+      report_suspension(name);
     }
   }
   const auto is_gone = [&](const auto& one) { return !is_there(one.first); };
-  std::erase_if(position_.firsts, is_gone);
-  if (!is_behind) std::erase_if(position_.fresh, is_gone);
+  std::erase_if(position_.first_rows, is_gone);
+  if (!is_behind) std::erase_if(position_.unverified, is_gone);
   for (const std::string& name : present) {
-    if (!position_.members.contains(name) || position_.fresh.contains(name)) continue;
+    if (!position_.members.contains(name) || position_.unverified.contains(name)) continue;
     if (const std::optional<RowSample> first = first_row_of(name)) note_first_row(name, *first);
   }
 }

@@ -1,5 +1,5 @@
 #pragma once
-// What the URLs of all logs have in common.
+// Parses the URL options that the logs of all servers have in common.
 
 #include <span>
 #include <vector>
@@ -9,14 +9,16 @@
 
 namespace waybill::logs {
 
+/// The parsed URL of a source that follows a log.
 struct LogOptions {
-  Options given;
-  Url store_url{};  ///< The URL has only the options that a store on that server takes.
+  Options given;    ///< All options of the URL.
+  Url store_url{};  ///< The same URL with only the options that a store on that server accepts.
   IChangeLog::Settings settings{};
   TableModel model{};
+  /// The name under which the position is saved. On PostgreSQL it also names the replication slot.
   std::string slot{};
   std::string publication{};  ///< Only PostgreSQL has one.
-  bool reads_existing{true};
+  bool reads_existing{true};  ///< Whether the first start delivers the rows that the table already has.
   std::string database{};
 };
 
@@ -38,7 +40,7 @@ template <class Log>
   return {open, scheme + "://USER@HOST[:PORT]/DATABASE", Log::kSummary, specs};
 }
 
-/// Each is defined if its store is built.
+/// Each of the next two is defined only if Waybill is built with that database's store.
 [[nodiscard]] FactoryRegistry<IChangeLog>::Entry mysql_log(const std::string& scheme);
 [[nodiscard]] FactoryRegistry<IChangeLog>::Entry postgres_log(const std::string& scheme);
 

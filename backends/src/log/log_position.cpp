@@ -19,17 +19,18 @@ void for_each_line(Position& position, Visit visit) {
   visit("not_before", position.not_before), visit("gap", position.fills_gap), visit("after", position.after);
   visit("seen", position.seen), visit("horizon", position.horizon), visit("table", position.table);
   visit("table_oid", position.table_oid), visit("floors", position.floors), visit("members", position.members);
-  visit("unread", position.unread), visit("single", position.single), visit("refilled", position.refilled);
+  visit("unread", position.unread), visit("single", position.single),
+      visit("refilled", position.last_reset_transaction);
   visit("deferred", position.deferred), visit("resumed", position.resumed);
   visit("renamed", position.renamed), visit("strayed", position.strayed);
   visit("floor_times", position.floor_times), visit("unordered", position.unordered);
-  visit("emptied", position.emptied), visit("fresh", position.fresh), visit("aside", position.aside);
-  visit("firsts", position.firsts), visit("listed", position.listed), visit("attached", position.attached);
+  visit("emptied", position.last_bulk_removal), visit("fresh", position.unverified), visit("aside", position.suspended);
+  visit("firsts", position.first_rows), visit("listed", position.listed), visit("attached", position.attached);
   visit("rewritten", position.rewritten), visit("bases", position.bases);
 }
 constexpr std::size_t kFirstLines = 5;
 
-/// These return what follows a line's name, and whether the value is other than its default.
+/// Each overload returns the text that follows a line's name, and whether the value differs from its default.
 std::pair<std::string, bool> line_rest(const std::string& text) { return {' ' + text, !text.empty()}; }
 std::pair<std::string, bool> line_rest(std::uint64_t number) { return {' ' + std::to_string(number), number != 0}; }
 std::pair<std::string, bool> line_rest(bool is_set) { return {"", is_set}; }
@@ -112,7 +113,8 @@ std::optional<std::string> value_of_word(std::string_view word) {
   return word.starts_with('=') ? percent_decode(word.substr(1)) : std::nullopt;
 }
 
-// The shape of a single table has no heading. Several tables are mostly alike, and then share their lines.
+// The shape of a single table has no heading. The tables of a pattern mostly have the same shape, so each distinct
+// shape is written once, under a line `tables` that lists their names.
 std::string LogPosition::text() const {
   std::string lines;
   for_each_line(*this, [&, count = std::size_t{0}](std::string_view name, const auto& member) mutable {

@@ -1,6 +1,7 @@
 #pragma once
-// All that a reader must know to go on. Stores, files and tables keep it as text, so its lines are a stored format.
-// docs/contributing/log.md explains how it is used.
+// The position of a source in a database's log: everything that a reader must know to continue where another stopped.
+// Stores, files and tables keep it as lines of text, so those lines are a stored format. for_each_line() in
+// log_position.cpp gives each member's line its name. docs/contributing/log.md explains the design.
 
 #include <map>
 #include <optional>
@@ -15,21 +16,22 @@ namespace waybill::logs {
 
 using Column = backends::TableFacts::Column;
 
-/// Returns any bytes, or NULL, as one word of printable ASCII that is not empty.
+/// Encodes any bytes, or NULL, as one non-empty word of printable ASCII. value_of_word() decodes such a word.
 [[nodiscard]] std::string word_of(std::optional<std::string_view> value);
 [[nodiscard]] std::optional<std::string> value_of_word(std::string_view word);
 
-/// A table at a place of a log that does not describe it.
+/// The columns that a table had at some place in a log. MySQL's binlog does not name a row's columns by default, so the
+/// position has to remember them.
 struct TableShape {
   std::vector<Column> columns{};
-  bool may_be_altered{false};  ///< A statement may have changed their types since, or appended others.
-  bool may_be_moved{false};    ///< A statement may have changed their order too.
+  bool may_be_altered{false};  ///< A later statement may have changed the columns' types, or appended columns.
+  bool may_be_moved{false};    ///< A later statement may also have changed the columns' order.
 };
 
-/// No row tells yet where a table's history ends.
+/// The value in LogPosition::floors while no row has shown where a table's skipped rows end.
 inline constexpr std::uint64_t kUnknownFloor = UINT64_MAX;
-/// See LogPosition::fresh.
-inline constexpr std::uint64_t kAskedFor = 0;
+/// The value in LogPosition::unverified for a table that the operator has asked for, and that needs no verification.
+inline constexpr std::uint64_t kNamedInUrl = 0;
 
 [[nodiscard]] inline std::uint64_t microseconds_of(Timestamp time) {
   return static_cast<std::uint64_t>(std::max(time, Timestamp{}).time_since_epoch().count());
@@ -38,93 +40,106 @@ inline constexpr std::uint64_t kAskedFor = 0;
   return Timestamp{Duration{static_cast<std::int64_t>(std::min<std::uint64_t>(microseconds, INT64_MAX / 2))}};
 }
 
-/// Why the rows of a table are not sent. The numbers are stored.
-enum class Doubt : std::uint8_t {
+/// Why a table is suspended, which means that its rows are not sent. The numbers are part of the stored format.
+enum class SuspensionReason : std::uint8_t {
   none = 0,
-  copied = 1,    ///< It has a row of a followed table.
-  old = 2,       ///< It has got a row that was created long before.
-  renamed = 3,   ///< It had rows before its name fitted the pattern.
-  unfit = 4,     ///< Its columns do not fit the mapping.
-  detached = 5,  ///< PostgreSQL: it was a partition of a followed table, so there is nothing to ask.
-  unplaced = 6,  ///< PostgreSQL: nothing tells whether it was a child of a followed table when it got its rows.
+  copied = 1,    ///< The table has a row that was copied or moved from a followed table.
+  old = 2,       ///< The table began with a row that was created long before it arrived there.
+  renamed = 3,   ///< The table had rows before its name matched the pattern.
+  unfit = 4,     ///< The table's columns or key do not fit the mapping.
+  detached = 5,  ///< PostgreSQL: the table was a partition of a followed table. The operator is not asked about it.
+  /// PostgreSQL: the table may or may not have been a child of a followed table when it got its rows.
+  unknown_parent = 6,
 };
 
+/// An LSN or a GTID alone would not be enough. A restored server gives the same ones to other transactions, a batch may
+/// end inside a transaction, and after a gap in the log the missed rows must be found in the table. So the position
+/// also identifies the server's history, counts rows, and summarises what has been read.
 struct LogPosition {
-  // Who reads, and for whom.
-  std::string reader{};   ///< It is empty once the reader has signed off.
-  std::uint64_t turn{0};  ///< The number rises whenever another reader takes over.
-  std::string store{};    ///< The origin of the store that is fed; it is empty for one in memory.
+  // Who reads the log, and into which store.
+  std::string reader{};   ///< The unique name of the reader's run. It is empty after a clean stop.
+  std::uint64_t turn{0};  ///< A fencing token, which rises whenever another reader takes over.
+  std::string store{};    ///< The origin of the store that gets the events. It is empty for a store in memory.
   std::string store_file{};
-  Timestamp written{};      ///< The time at which the database's record was written.
-  bool is_complete{false};  ///< The reader has signed off with all delivered that it had read.
+  Timestamp written{};      ///< When the position record was written.
+  bool is_complete{false};  ///< The reader stopped cleanly, and had delivered everything that it had read.
 
-  // On which history.
+  // Which server's history the position belongs to.
   std::string server{};       ///< PostgreSQL: the cluster and its timeline. MySQL: the server's UUID.
   std::string node{};         ///< PostgreSQL: the time of the server's start. MariaDB: its id, host and port.
   std::uint64_t version{0};   ///< PostgreSQL's major version.
-  std::string publication{};  ///< PostgreSQL: the catalogue's rows that publish the table.
-  bool has_outlasted{false};  ///< PostgreSQL: the slot has outlasted a restart or a failover.
+  std::string publication{};  ///< PostgreSQL: the text of ReplicationSlot::Coverage, which shows later changes.
+  bool has_outlasted{false};  ///< PostgreSQL: the slot has survived a restart or a failover.
   std::string children{};     ///< PostgreSQL: the tables' partitions and inheritance children; see LoggedRelations.
 
-  // How far.
-  std::string at{};  ///< A place between two transactions, as that kind of server names it.
-  /// So many rows of this transaction have been read, which matters if it lies behind `at`.
+  // How far the log has been read.
+  std::string at{};  ///< A place between two transactions, in the server's own notation.
+  /// The last transaction that had events, and the number of its rows that have been read. If it lies after `at`, the
+  /// server sends it again, and those rows are skipped.
   std::string transaction{};
   std::uint64_t rows{0};
-  Timestamp committed{};   ///< The time of that transaction.
-  Timestamp not_before{};  ///< An operator has asked to pass over what is older.
+  Timestamp committed{};   ///< The commit time of that transaction.
+  Timestamp not_before{};  ///< Older rows are skipped, because the operator has given this time to --seek.
 
-  // How far in the table.
-  bool reads_existing{false};  ///< The table is to be read before the log.
-  bool fills_gap{false};       ///< Only its rows that may have been missed are.
-  std::string after{};         ///< The last row that this reading has had.
-  SeenRows seen{};
-  std::uint64_t horizon{0};  ///< PostgreSQL: all transactions with lower ids lie before `at`.
+  // How far the table has been read.
+  bool reads_existing{false};  ///< The table must be read before the log.
+  bool fills_gap{false};       ///< That read takes only the rows that may have been missed in a gap of the log.
+  std::string after{};         ///< The last row that the read has passed on; see TableRead::place().
+  SeenRows seen{};             ///< A summary of all rows that were read, from the table or from the log.
+  std::uint64_t horizon{0};    ///< PostgreSQL: all transactions with lower ids lie before `at`.
 
-  // Which table.
-  std::string table{};         ///< Its name, or the pattern of several.
-  std::uint64_t table_oid{0};  ///< PostgreSQL: the relation that has last had that name.
-  std::string generation{};    ///< The suffix of event numbers that are made of keys, since those may have come again.
-  std::map<std::string, TableShape> shapes{};  ///< By the names that LogTables has, as the next three are.
-  /// Rows with a lower MappedRow::serial were there before the source began, and fill no gap.
+  // Which tables are followed. Maps and sets are keyed by the names that LogTables gives the tables.
+  std::string table{};         ///< The table's name, or the pattern of several tables.
+  std::uint64_t table_oid{0};  ///< PostgreSQL: the relation that last had that name.
+  /// A suffix for event numbers that are made of keys. It changes when keys may be used again.
+  std::string generation{};
+  std::map<std::string, TableShape> shapes{};  ///< MySQL: each table's columns at `at`.
+  /// A table's "floor" separates the rows that the operator chose to skip (existing=skip, --seek) from later ones. Rows
+  /// with a lower MappedRow::serial are not sent when a gap is filled from the table.
   std::map<std::string, std::uint64_t> floors{};
   /// When each floor was set, in microseconds by the server's clock.
   std::map<std::string, std::uint64_t> floor_times{};
-  /// The floor as it was just before the place in the log was chosen. The rows in between lie above it.
+  /// Each floor as it was just before the place in the log was chosen. Keys below it were certainly skipped, while
+  /// higher ones may belong to rows that the log has too.
   std::map<std::string, std::uint64_t> bases{};
-  std::set<std::string> unordered{};  ///< Later rows of these tables have come below their floors.
-  std::set<std::string> unread{};     ///< These tables have joined later, and the rows that they had are still owed.
-  std::string single{};               ///< The table that was followed alone before there was a pattern.
-  std::string refilled{};             ///< Names the last transaction that may have emptied or replaced a table.
-  Timestamp emptied{};                ///< PostgreSQL: when rows may last have gone without a DELETE.
-  /// PostgreSQL: the files in which delayed rows were seen, with those in which some of them have been seen since.
+  /// The tables in which a later row sorts among the skipped ones, so that no floor separates them.
+  std::set<std::string> unordered{};
+  std::set<std::string> unread{};  ///< The tables that have joined later, and whose existing rows are still to be read.
+  std::string single{};            ///< The table that was followed alone before there was a pattern.
+  std::string last_reset_transaction{};  ///< The last transaction that may have emptied or replaced a table.
+  Timestamp last_bulk_removal{};         ///< PostgreSQL: when rows may last have gone without a DELETE, as by TRUNCATE.
+  /// PostgreSQL: maps a relation's file in which delayed rows were seen to a later file in which some of them were seen
+  /// again. That proves that the relation was rewritten, as by VACUUM FULL, and not truncated.
   std::map<std::string, std::string> rewritten{};
 
-  // Which tables of a pattern count; see log_members.cpp.
-  /// The followed tables. On PostgreSQL they have their OIDs, and are those that `publication` speaks of.
+  // Which tables of a pattern are followed; see log_members.cpp.
+  /// The followed tables. On PostgreSQL each has its OID, and `publication` describes exactly these tables.
   std::map<std::string, std::uint64_t> members{};
-  /// The new tables whose first rows are still to be judged, each with a time in microseconds at which it was not there
-  /// yet. With kAskedFor instead, the URL has named the table.
-  std::map<std::string, std::uint64_t> fresh{};
-  std::map<std::string, std::uint64_t> aside{};  ///< The tables that are not followed, each with its Doubt.
-  std::map<std::string, std::string> firsts{};   ///< Each member's first row, and the one that it had before.
-  Timestamp listed{};                            ///< When the members were first recorded, by the server's clock.
+  /// The new tables whose first rows are still to be checked. Each has a time in microseconds at which it did not exist
+  /// yet, or kNamedInUrl.
+  std::map<std::string, std::uint64_t> unverified{};
+  /// The tables whose rows are not sent, each with its SuspensionReason.
+  std::map<std::string, std::uint64_t> suspended{};
+  /// Each member's current and previous first row; see note_first_row().
+  std::map<std::string, std::string> first_rows{};
+  Timestamp listed{};  ///< When the members were first recorded, by the server's clock.
   /// PostgreSQL: the children that were tables of their own before, by OID, with the transactions that attached them.
   std::map<std::string, std::uint64_t> attached{};
 
-  // PostgreSQL: the tables that lag behind `at`, each with the LSN from which its logged rows are still owed.
-  std::map<std::string, std::uint64_t> deferred{};  ///< They wait for the rows that only the table has.
-  std::map<std::string, std::uint64_t> resumed{};   ///< The log is being read again for them.
+  // PostgreSQL: the tables that lag behind `at`, each with the LSN from which its logged rows are still to be read.
+  std::map<std::string, std::uint64_t> deferred{};  ///< These wait for a table read, or for the operator.
+  std::map<std::string, std::uint64_t> resumed{};   ///< For these, the log is being read a second time.
 
-  /// MySQL: the names that followed tables have been given, each with the followed name that it has left vacant.
+  /// MySQL: maps the new name of each followed table that was renamed to the followed name that it had before.
   std::map<std::string, std::string> renamed{};
-  /// The shards that have got rows under a name outside the pattern: by that vacant name, or on PostgreSQL by OID.
+  /// The shards that got rows while their name did not match the pattern. MySQL lists them by their former name, and
+  /// PostgreSQL by their OID.
   std::set<std::string> strayed{};
 
   [[nodiscard]] std::string text() const;
-  /// Returns whether the text begins as text() has begun in every release.
+  /// Returns whether the text begins with the lines that text() has written first in every release.
   [[nodiscard]] static bool is_position(std::string_view lines);
-  /// Skips the lines that it does not know.
+  /// Skips unknown lines, so a position that a newer release has written can be read.
   [[nodiscard]] static LogPosition parse(std::string_view lines);
 };
 

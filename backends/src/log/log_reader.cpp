@@ -13,13 +13,13 @@ namespace {
 
 constexpr Duration kCheckAfterRows = std::chrono::seconds{1};
 constexpr Duration kCheckEvery = std::chrono::seconds{5};
-/// A row waits so long at most for others, while the reader works through the changes of other tables.
-constexpr Duration kLongestGathering = std::chrono::milliseconds{20};
-/// Writers round NOW(), and MariaDB logs whole seconds, so a due time that is nearer to the commit means "at once".
+/// A row waits at most this long for more rows to join its batch, while the reader passes other tables' changes.
+constexpr Duration kMaxBatchDelay = std::chrono::milliseconds{20};
+/// Writers round NOW(), and MariaDB logs whole seconds, so a due time this close to the commit means "at once".
 constexpr Duration kLeastDelay = std::chrono::seconds{1};
 constexpr std::size_t kMostRememberedRows = 250'000;
 
-/// Texts that are too long for an event count too, since such a row is kept whole.
+/// Texts that are too long for an event count too, because such a row is stored whole as a dead event.
 std::size_t bytes_of(const LogEvent& row) {
   const NewEvent& event = row.event;
   std::size_t bytes = sizeof row + row.reference.size() + event.event_payload.size();
@@ -51,11 +51,11 @@ void LogReader::start(const std::string& position) {
     position_.after.clear();
     position_.not_before = parse_time(feed_.seek).value_or(Timestamp{});
     position_.seen = {};
-    position_.floors = position_.floor_times = position_.bases = position_.members = position_.fresh = {};
+    position_.floors = position_.floor_times = position_.bases = position_.members = position_.unverified = {};
     position_.unread = position_.unordered = {};
   }
-  take_answers();
-  if (position_.reads_existing) judge_newcomers();
+  apply_table_options();
+  if (position_.reads_existing) verify_unseen_tables();
   if (feed_.seek == "table") {  // No row counts as skipped or as read, not even in a gap that lies ahead.
     position_.horizon = 0;
     for (const std::string& name : tables_.names()) position_.floors[name] = 0;
@@ -82,7 +82,7 @@ void LogReader::choose_position(const std::string& given) {
     position_.reads_existing = options_.reads_existing;
     return require_no_earlier_slot();
   }
-  // A store in memory holds nothing that its record has passed, so any other store may take its place.
+  // A store in memory has delivered all events before its record, so any other store may take its place.
   const bool is_unnamed = keeper_ == PositionKeeper::caller && feed_.store.empty();
   const bool is_others = !is_unnamed && recorded_->store != feed_.store;
   if (is_others && !recorded_->store.empty() && !feed_.adopts)
@@ -97,10 +97,10 @@ void LogReader::choose_position(const std::string& given) {
     report_loss("the store that was fed before has not recorded what it had delivered");
 }
 
-std::string LogReader::claim(std::string refusal) {
+std::string LogReader::register_reader(std::string refusal) {
   const auto is_mine = [&](const LogPosition& one) { return one.reader == feed_.reader && one.store == feed_.store; };
-  const bool is_claimed = recorded_ && is_mine(*recorded_);
-  if (!is_mine(position_) || (recorded_ && !is_claimed))
+  const bool is_registered = recorded_ && is_mine(*recorded_);
+  if (!is_mine(position_) || (recorded_ && !is_registered))
     position_.turn = std::max(position_.turn, recorded_ ? recorded_->turn : 0) + 1;
   position_.reader = feed_.reader;
   position_.store = feed_.store;
@@ -108,7 +108,7 @@ std::string LogReader::claim(std::string refusal) {
   position_.written = {};
   position_.is_complete = false;
   if (keeper_ == PositionKeeper::caller && feed_.store.empty()) return "the store has no origin";
-  // Without a place in the log, a record only says whether whoever takes it begins with the table.
+  // A new record has no place in the log yet. It only tells the next reader whether to begin with the table's rows.
   LogPosition record = recorded_.value_or(
       LogPosition{.reads_existing = position_.at.empty() ? position_.reads_existing : options_.reads_existing,
                   .table = position_.table});
@@ -117,14 +117,14 @@ std::string LogReader::claim(std::string refusal) {
   record.store = feed_.store;
   record.store_file = feed_.file;
   record.is_complete = false;
-  if (refusal.empty() && !(is_claimed && recorded_->turn == position_.turn)) refusal = record_.write(record);
+  if (refusal.empty() && !(is_registered && recorded_->turn == position_.turn)) refusal = record_.write(record);
   keeps_record_ = refusal.empty();
   if (keeps_record_) recorded_ = std::move(record);
   if (!keeps_record_ && feed_.adopts && recorded_ && recorded_->store != feed_.store) refuse_without_record(refusal);
   return refusal;
 }
 
-void LogReader::keep_record(LogPosition position) {
+void LogReader::write_position_record(LogPosition position) {
   if (!keeps_record_) return;
   const std::string refusal = record_.write(position);
   if (!refusal.empty() && keeper_ == PositionKeeper::log) refuse_without_record(refusal);
@@ -140,31 +140,32 @@ void LogReader::refuse_without_record(const std::string& why) const {
 
 bool LogReader::is_same_database() const { return feed_.adopts || (recorded_ && record_.is_in_database()); }
 
-// A position from before another reader's turn would set that one's work back.
+// A position of an earlier turn is ignored, because it would undo the progress of the reader that came after it.
 void LogReader::confirm(const std::string& position) {
   const LogPosition safe = LogPosition::parse(position);
   if (safe.turn != position_.turn) return;
-  if (keeper_ == PositionKeeper::log && !has_signed_off_) keep_record(safe);
+  if (keeper_ == PositionKeeper::log && !has_signed_off_) write_position_record(safe);
   release(safe);
 }
 
 void LogReader::note_delivered(const std::string& position) {
-  if (LogPosition safe = LogPosition::parse(position); safe.turn == position_.turn) keep_record(std::move(safe));
+  if (LogPosition safe = LogPosition::parse(position); safe.turn == position_.turn)
+    write_position_record(std::move(safe));
 }
 
-// The first record makes the server write its log, so that reading on reaches what check() has seen. The second one
-// has the result. Each is itself in the log, and pg_upgrade refuses a slot that has not passed it.
+// The record's write is itself in the log, and pg_upgrade refuses a slot with unread changes, so the reader reads past
+// it. The first write also makes the server flush its log. The second write saves the place that was reached.
 std::string LogReader::sign_off(const std::string& position, const std::string& delivered) {
   if (LogPosition::parse(position).turn != position_.turn || !recorded_) return position;
   bool reads_on = position == returned_ && is_streaming_ && !table_read_;
-  if (reads_on) check();
+  if (reads_on) check_server();
   std::string last = position;
   for (int round = 0; round < 2 && (round == 0 || reads_on); ++round) {
     LogPosition record = LogPosition::parse(position == delivered ? last : delivered);
     if (record.turn != position_.turn) record = *recorded_;
     record.reader.clear();
     record.is_complete = position == delivered;
-    keep_record(std::move(record));
+    write_position_record(std::move(record));
     reads_on = reads_on && read_to_end();
     if (reads_on) last = position_.text();
   }
@@ -172,12 +173,12 @@ std::string LogReader::sign_off(const std::string& position, const std::string& 
   return last;
 }
 
-/// Returns false if that has brought anything for the caller.
+/// Reads on for up to a second. Returns false if that is not allowed, or has brought anything for the caller.
 bool LogReader::read_to_end() {
-  if (!aim_at_end()) return false;
+  if (!target_end_of_log()) return false;
   const Duration until = steady_time() + std::chrono::seconds{1};
   const auto is_clear = [&] { return batch_.events.empty() && batch_.deleted.empty() && !batch_.is_milestone; };
-  while (!note_place() && is_clear() && steady_time() < until) (void)advance(until - steady_time());
+  while (!update_position() && is_clear() && steady_time() < until) (void)advance(until - steady_time());
   return is_clear();
 }
 
@@ -191,18 +192,18 @@ LogBatch LogReader::read(Duration wait, std::size_t most_bytes) {
 
 LogBatch LogReader::read_events(Duration wait, std::size_t most_bytes) {
   if (steady_time() - checked_at_ >= (has_unchecked_rows_ ? kCheckAfterRows : kCheckEvery)) {
-    check();
+    check_server();
     checked_at_ = steady_time();
     has_unchecked_rows_ = false;
   }
-  if (!looked_at_ || steady_time() - *looked_at_ >= kCheckEvery) {
-    server_time_ = look_at_end();
-    looked_at_ = steady_time();
+  if (!end_queried_at_ || steady_time() - *end_queried_at_ >= kCheckEvery) {
+    server_time_ = query_end_of_log();
+    end_queried_at_ = steady_time();
   }
   fill_batch(wait, most_bytes);
   has_unchecked_rows_ = has_unchecked_rows_ || !batch_.events.empty();
   follow_delayed_rows();
-  batch_.has_caught_up = note_place() && !table_read_ && is_streaming_;
+  batch_.has_caught_up = update_position() && !table_read_ && is_streaming_;
   if (table_read_) position_.after = table_read_->place();
   if (batch_.has_caught_up) {
     read_from_table_ = {};
@@ -211,7 +212,7 @@ LogBatch LogReader::read_events(Duration wait, std::size_t most_bytes) {
   batch_.lag = measure_lag();
   if (batch_.has_caught_up) review_tables(batch_.lag->is_behind);
   batch_.trouble = trouble_;
-  batch_.obstacle = obstacle_.empty() ? question_ : obstacle_;
+  batch_.obstacle = obstacle_.empty() ? suspension_message_ : obstacle_;
   batch_.position = returned_ = position_.text();
   batch_bytes_ = 0;
   LogBatch batch = std::exchange(batch_, {});
@@ -219,7 +220,7 @@ LogBatch LogReader::read_events(Duration wait, std::size_t most_bytes) {
   return batch;
 }
 
-// A table that is read beside the log gets every other batch, and neither waits long for the other.
+// While a table is read concurrently with the log, the two take turns by batch, so neither waits long for the other.
 void LogReader::fill_batch(Duration wait, std::size_t most_bytes) {
   is_tables_turn_ = !is_tables_turn_;
   Duration until = steady_time() + wait;
@@ -227,13 +228,13 @@ void LogReader::fill_batch(Duration wait, std::size_t most_bytes) {
          batch_bytes_ < most_bytes) {
     const Duration now = steady_time();
     const bool has_table_row = table_read_ && !table_read_->is_waiting();
-    if (has_table_row && (is_tables_turn_ || !table_read_->is_beside_log())) {
-      if (now >= until + kLongestGathering) break;
+    if (has_table_row && (is_tables_turn_ || !table_read_->is_concurrent_with_log())) {
+      if (now >= until + kMaxBatchDelay) break;
       read_table_row();
       continue;
     }
     if (!std::exchange(is_streaming_, true)) open_stream();
-    if (!batch_.events.empty() || table_read_) until = std::min(until, now + kLongestGathering);
+    if (!batch_.events.empty() || table_read_) until = std::min(until, now + kMaxBatchDelay);
     const bool may_end = (!batch_.events.empty() || has_table_row) && !is_in_transaction();
     if (now >= until || !advance(may_end ? Duration{0} : until - now)) break;
   }
@@ -243,7 +244,8 @@ LogLag LogReader::measure_lag() {
   LogLag measured = lag();
   measured.is_behind = measured.is_behind || table_read_.has_value();
   if (const Timestamp commit = last_commit(); commit != Timestamp{} && !table_read_)
-    measured.age = std::max(Duration{0}, server_time_ + (steady_time() - looked_at_.value_or(Duration{})) - commit);
+    measured.age =
+        std::max(Duration{0}, server_time_ + (steady_time() - end_queried_at_.value_or(Duration{})) - commit);
   return measured;
 }
 
@@ -266,21 +268,22 @@ void LogReader::read_table_row() {
   try {
     if (table_read_->step(take)) return;
   } catch (const StorageError& error) {
-    // A source that skips the existing rows has needed no right to read them so far.
+    // A source with existing=skip has not needed the privilege SELECT until now, so the message explains it.
     if (error.code() != ErrorCode::denied || !position_.fills_gap) throw;
     throw StorageError(ErrorCode::denied, std::string("a gap can't be filled from the table: ") + error.what() +
                                               "; to go on without its rows, run `waybill consume URL --store STORE "
                                               "--seek end`");
   }
-  if (const std::string doubt = table_read_->doubt(); !doubt.empty() && !std::exchange(has_warned_of_order_, true))
-    warn(doubt);
+  if (const std::string warning = table_read_->order_warning();
+      !warning.empty() && !std::exchange(has_warned_of_order_, true))
+    warn(warning);
   for (const std::string& name : table_read_->names()) position_.unread.erase(name);
   table_read_.reset();
-  if (is_streaming_) (void)aim_at_end();  // Up to there, the log may have these rows too.
+  if (is_streaming_) (void)target_end_of_log();  // Up to there, the log may have these rows too.
   std::sort(read_from_table_.begin(), read_from_table_.end());
   position_.reads_existing = position_.fills_gap = false;
   position_.after.clear();
-  batch_.is_milestone = true;  // Another read of the table would bring newer rows before those that only the log has.
+  batch_.is_milestone = true;  // Save now: a second read would send newer rows before older logged ones.
 }
 
 void LogReader::begin_rows(const std::string& transaction, Timestamp committed) {
@@ -319,7 +322,7 @@ void LogReader::add_deleted_row(const LogTable& table, std::span<const Value> va
 bool LogReader::push(LogTable& table, std::span<const Value> values, MappedRow& row, Timestamp written) {
   position_.seen.add(row.mark);
   if (!position_.floors.empty()) lower_floor(table, row, written);
-  if (!table.name().empty() && !position_.firsts.contains(table.name()))
+  if (!table.name().empty() && !position_.first_rows.contains(table.name()))
     note_first_row(table.name(), sample_of(table, values, row));
   if (row.is_numbered_by_key) row.row.home = home_of(table);
   std::optional<DelayedRow> delayed;
@@ -333,36 +336,37 @@ bool LogReader::push(LogTable& table, std::span<const Value> values, MappedRow& 
 }
 
 const std::string& LogReader::home_of(const LogTable& table) {
-  const std::uint64_t filling = detail::fnv1a(position_.refilled) + position_.table_oid;
-  if (const std::uint64_t all = detail::fnv1a(table.name(), filling); all != home_.first) {
+  const std::uint64_t reset_hash = detail::fnv1a(position_.last_reset_transaction) + position_.table_oid;
+  if (const std::uint64_t all = detail::fnv1a(table.name(), reset_hash); all != home_.first) {
     const auto brief = [](const std::string& text) { return detail::hex_digits(detail::fnv1a(text)).substr(9); };
     home_ = {all, brief(options_.database + ' ' + tables_.qualified(table.name())) + '.' +
-                      brief(options_.settings.name + ' ' + std::to_string(filling))};
+                      brief(options_.settings.name + ' ' + std::to_string(reset_hash))};
   }
   return home_.second;
 }
 
 void LogReader::check_zone(LogTable& table, const MappedRow& row, std::optional<Timestamp> committed) {
   if (has_warned_of_zone_ || !row.is_in_assumed_zone) return;
-  std::string doubt = table.doubt_of_zone(*row.created, committed);
-  has_warned_of_zone_ = !doubt.empty();
-  if (has_warned_of_zone_) warn(std::move(doubt));
+  std::string warning = table.time_zone_warning(*row.created, committed);
+  has_warned_of_zone_ = !warning.empty();
+  if (has_warned_of_zone_) warn(std::move(warning));
 }
 
-// An event that is read late is due as soon as it is stored, so what has happened to its row must be known before.
+// An event that is read late is due as soon as it is stored, so its row is checked before the batch is returned.
 void LogReader::follow_delayed_rows() {
   if (delayed_.empty()) return;
   std::vector<std::string> references;
   for (const std::size_t at : delayed_) references.push_back(batch_.events[at].reference);
   await_commits();
-  const std::vector<Sighting> sightings = sight(references);
+  const std::vector<RowLookupResult> lookups = look_up_with_deletes(references);
   std::vector<bool> is_unwanted(batch_.events.size());
-  for (std::size_t at = 0; at < sightings.size(); ++at) {
-    const std::optional<RowState>& state = sightings[at].state;
+  for (std::size_t at = 0; at < lookups.size(); ++at) {
+    const std::optional<RowState>& state = lookups[at].state;
     if (!state) continue;
     LogEvent& row = batch_.events[delayed_[at]];
-    add_file(row.reference, sightings[at].file);
-    // Only a row that is deleted before its due time has certainly been taken back.
+    add_file(row.reference, lookups[at].file);
+    // A row that is gone after its due time may have been either cancelled or cleaned up, so it is flagged, not
+    // dropped.
     if (state->is_gone && !state->is_wanted && row.flaw.empty() && row.event.next_retry_time <= SystemClock{}.now())
       row.flaw = LogRow::kGone;
     else
@@ -377,42 +381,42 @@ void LogReader::follow_delayed_rows() {
 
 std::vector<std::optional<RowState>> LogReader::look_up(std::span<const std::string> references) {
   std::vector<std::optional<RowState>> states;
-  for (const Sighting& one : sight(references)) states.push_back(one.state);
+  for (const RowLookupResult& one : look_up_with_deletes(references)) states.push_back(one.state);
   return states;
 }
 
-// A row also goes with its partition, by TRUNCATE, or when the table is replaced. None of that is the application's
-// word on the event, which therefore stays.
-std::vector<Sighting> LogReader::sight(std::span<const std::string> references) {
-  if (!can_look_up()) return std::vector<Sighting>(references.size());
-  std::vector<Sighting> sightings = look_up_rows(tables_, references);
-  const auto hash_of = [](const Sighting& one) {
+// A row also disappears with its partition, by TRUNCATE, or when the table is replaced. None of these means that the
+// application has cancelled the event, so the event is kept unless were_deleted() proves a DELETE.
+std::vector<RowLookupResult> LogReader::look_up_with_deletes(std::span<const std::string> references) {
+  if (!can_look_up()) return std::vector<RowLookupResult>(references.size());
+  std::vector<RowLookupResult> lookups = look_up_rows(tables_, references);
+  const auto hash_of = [](const RowLookupResult& one) {
     return detail::fnv1a(one.table + ' ' + one.key, microseconds_of(one.recorded.written));
   };
-  // A row that has come into another file of its relation shows that the first was written anew, and not emptied.
+  // A row that is now in another file of the same relation proves that the relation was rewritten, not truncated.
   const auto relation_of = [](std::string_view file) { return detail::cut_word(file, '.'); };
-  for (const Sighting& one : sightings)
+  for (const RowLookupResult& one : lookups)
     if (one.file != one.recorded.file && relation_of(one.file) == relation_of(one.recorded.file))
       position_.rewritten[one.recorded.file] = one.file;
   std::vector<std::size_t> places;
-  std::vector<Sighting> missing;
-  for (std::size_t at = 0; at < sightings.size(); ++at)
-    if (const std::optional<RowState>& state = sightings[at].state; state && state->is_gone)
-      places.push_back(at), missing.push_back(sightings[at]);
-  if (missing.empty()) return sightings;
+  std::vector<RowLookupResult> missing;
+  for (std::size_t at = 0; at < lookups.size(); ++at)
+    if (const std::optional<RowState>& state = lookups[at].state; state && state->is_gone)
+      places.push_back(at), missing.push_back(lookups[at]);
+  if (missing.empty()) return lookups;
   if (vanished_.size() > kMostRememberedRows) vanished_.clear();
-  const auto is_new = [&](const Sighting& one) { return !vanished_.contains(hash_of(one)); };
+  const auto is_new = [&](const RowLookupResult& one) { return !vanished_.contains(hash_of(one)); };
   const std::vector<bool> is_deleted = were_deleted(missing, std::ranges::any_of(missing, is_new));
   std::size_t count = 0;
   for (std::size_t at = 0; at < missing.size(); ++at) {
-    if (is_deleted[at]) sightings[places[at]].state = RowState{.is_wanted = false, .is_gone = true};
+    if (is_deleted[at]) lookups[places[at]].state = RowState{.is_wanted = false, .is_gone = true};
     if (!is_deleted[at] && vanished_.insert(hash_of(missing[at])).second) ++count;
   }
   if (count != 0)
     warn(tables_.label() + " has lost the rows of " + counted(count, "delayed event") +
          " without a DELETE that the source can see, as with a dropped partition; the events stay due, and "
          "`waybill cancel` takes one back");
-  return sightings;
+  return lookups;
 }
 
 void LogReader::erase(std::span<const std::string> references) {
@@ -427,7 +431,7 @@ void LogReader::renumber(Timestamp time) {
   position_.generation = "@" + std::to_string(time.time_since_epoch() / std::chrono::milliseconds{1});
 }
 
-// Without a summary the whole table may be read again, and the store must then recognise its rows.
+// Without a summary the whole table may be read again. Its rows then keep their numbers, so that the store drops them.
 void LogReader::note_divergence() {
   if (!position_.seen.empty()) renumber(SystemClock{}.now());
   position_.transaction.clear();
@@ -435,7 +439,7 @@ void LogReader::note_divergence() {
 
 void LogReader::note_truncation(const std::string& name, Timestamp time) {
   renumber(time);
-  position_.refilled = transaction_;
+  position_.last_reset_transaction = transaction_;
   read_from_table_.clear();
   if (const auto floor = position_.floors.find(name); floor != position_.floors.end()) floor->second = 0;
   position_.unordered.erase(name);
@@ -454,18 +458,19 @@ void LogReader::refuse_other_server(const std::string& why) const {
                          "reads what is missing from the table; otherwise correct the URL, or give it another slot=");
 }
 
-void LogReader::refuse_rival() {
-  const LogPosition rival = record_.read().value_or(LogPosition{});
-  throw LogInUse(kAnotherReader + (" with slot=" + options_.slot) + (rival.reader.empty() ? "" : ": " + rival.reader),
-                 {rival.reader, rival.store, rival.store_file});
+void LogReader::throw_log_in_use() {
+  const LogPosition holder = record_.read().value_or(LogPosition{});
+  throw LogInUse(kAnotherReader + (" with slot=" + options_.slot) + (holder.reader.empty() ? "" : ": " + holder.reader),
+                 {holder.reader, holder.store, holder.store_file});
 }
 
-// Any answer on the connection proves the lock. Behind a pooler, and among several primaries, only the record tells.
+// Any answer on the connection proves that it still holds the lock. Behind a pooler, or with several primaries, there
+// is no such lock, and only the record shows another reader.
 void LogReader::renew() {
   if (!record_.is_in_database()) (void)connection_->is_read_only();
   std::optional<LogPosition> now = record_.read();
   if (!now) return;
-  if (now->reader != feed_.reader) refuse_rival();
+  if (now->reader != feed_.reader) throw_log_in_use();
   recorded_ = std::move(now);
   keeps_record_ = true;
 }

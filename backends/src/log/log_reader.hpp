@@ -1,5 +1,5 @@
 #pragma once
-// What the readers of all logs share: whose position counts, the rows of the table, and batches.
+// The part of a log reader that is the same for PostgreSQL and MySQL.
 
 #include <unordered_set>
 
@@ -9,12 +9,28 @@
 
 namespace waybill::logs {
 
-/// A server frees a reader's lock when its connection has been idle so long, as after its machine has vanished.
+/// The server ends a reader's connection after this idle time, which frees the lock of a reader whose machine is gone.
 inline constexpr std::chrono::seconds kLockIdleLimit{60};
 
-/// A server's reader finds its place and turns the messages of its log into calls of add_row().
+/// Turns a database's log into batches of events, each with the position at which a later reader can continue.
+/// Thread-compatible. A subclass for each server speaks its protocol, and calls add_row() for each inserted row.
+///
+/// Streaming the log from a saved place is not enough, for three reasons:
+/// - Two copies of the position may exist: the caller's, and the record in the database (PositionRecord). Another relay
+///   may have advanced the record, so start() chooses between them. Each takeover raises LogPosition::turn, and a
+///   position of an earlier turn is never confirmed, so a former reader can't move the record back.
+/// - Some rows are only in the table: those from before the first start, and those of a part of the log that the server
+///   has discarded (a "gap"). TableRead reads them before the log continues. The log may have the same rows, so the
+///   reader remembers the latest ones from the table and drops them when they come again.
+/// - The application may cancel or delete the row of a delayed event. Such rows are looked up before their batch is
+///   returned.
+///
+/// The reader may repeat rows. If it finds that rows may have been missed, it reports a loss in the batch, or throws.
+///
+/// The methods are defined in log_reader.cpp, log_scope.cpp (floors and gaps) and log_members.cpp (new tables).
 class LogReader : public ILogReader {
  public:
+  /// The SQL and the behaviour that differ between the servers.
   struct Server {
     LogTable::Server table;
     PositionRecord::Sql record;
@@ -37,105 +53,110 @@ class LogReader : public ILogReader {
   void renew() override;
 
  protected:
-  /// Finds position_ on this server, calls claim(), and then read_table() if the position says so.
+  /// Finds position_ in this server's log, calls register_reader(), and then read_table() if the position requires it.
   virtual void locate() = 0;
   /// Begins to read the log at position_.
   virtual void open_stream() = 0;
   /// Handles the next message of the log. Returns false if none has come within `wait`.
   virtual bool advance(Duration wait) = 0;
   [[nodiscard]] virtual bool is_in_transaction() const = 0;
-  /// Brings position_ up to date, and returns LogBatch::has_caught_up.
-  virtual bool note_place() = 0;
-  /// Runs a statement on connection_, which keeps the lock alive. Throws if the log no longer shows the table.
-  virtual void check() = 0;
+  /// Writes the stream's current place into position_, and returns whether the stream has caught up.
+  virtual bool update_position() = 0;
+  /// Is called every few seconds. It runs a statement on connection_, which keeps the lock alive, and throws if the log
+  /// no longer gets the table's rows.
+  virtual void check_server() = 0;
   /// Asks the server where its log ends now. Returns the server's time.
-  virtual Timestamp look_at_end() = 0;
+  virtual Timestamp query_end_of_log() = 0;
   [[nodiscard]] virtual Timestamp server_now() = 0;
-  /// Returns for each missing row whether a DELETE is known to have removed it. `has_new` is false if it has answered
-  /// for all of them before.
-  [[nodiscard]] virtual std::vector<bool> were_deleted(std::span<const Sighting> missing, bool has_new) = 0;
-  /// Compares the stream's place with that end, without asking the server. LogLag::age is left to the caller.
+  /// Returns for each missing row whether a DELETE is known to have removed it. `has_new` is false if an earlier call
+  /// has already answered for all of these rows.
+  [[nodiscard]] virtual std::vector<bool> were_deleted(std::span<const RowLookupResult> missing, bool has_new) = 0;
+  /// Compares the stream's place with the end from query_end_of_log(), without a query. It leaves LogLag::age unset.
   [[nodiscard]] virtual LogLag lag() const = 0;
   /// Returns the time of the last commit that the stream has brought, or the epoch if there was none.
   [[nodiscard]] virtual Timestamp last_commit() const = 0;
   /// Lets the server discard its log before this position.
   virtual void release(const LogPosition& /*safe*/) {}
-  /// Returns whether a reader that signs off is to read on to the end of the log. If so, that end is what note_place()
-  /// compares with from now on.
-  virtual bool aim_at_end() = 0;
+  /// Makes the current end of the log the place at which update_position() reports that the stream has caught up.
+  /// Returns false if a reader that is stopping should not read on to there.
+  virtual bool target_end_of_log() = 0;
   /// Returns when the rows of the transactions that were read can be seen in the table.
   virtual void await_commits() {}
-  /// Returns false while the tables lack some of what was read.
+  /// Returns false while the tables lack rows that were already read, as on a replica that is behind the position.
   [[nodiscard]] virtual bool can_look_up() const { return true; }
   /// Returns whether locate() has found a gap that the stream has yet to reach.
   [[nodiscard]] virtual bool has_gap_ahead() const { return false; }
 
-  /// Records that this reader has taken over. It follows all checks of the server, so that none that is refused gets a
-  /// record. Returns why no record can be kept, or nothing. The caller may know such a reason already.
-  [[nodiscard]] std::string claim(std::string refusal = {});
-  /// Writes the record, and throws if that is no longer allowed although the position has no other place.
-  void keep_record(LogPosition position);
+  /// Writes into the position record that this reader has taken over. Call it after all checks of the server, so that a
+  /// server which is refused gets no record. Returns why the record can't be written, or an empty text. If the caller
+  /// already knows such a reason, it passes it as `refusal`, and nothing is written.
+  [[nodiscard]] std::string register_reader(std::string refusal = {});
+  /// Updates the record, if this reader keeps one. Throws if the write is refused and no store keeps the position.
+  void write_position_record(LogPosition position);
   [[noreturn]] void refuse_without_record(const std::string& why) const;
-  /// Returns whether a server with another history has this source's database all the same.
+  /// Returns whether a server with another history holds this source's database nevertheless: it has the source's
+  /// record, or the operator has said so with --adopt.
   [[nodiscard]] bool is_same_database() const;
   /// Returns whether the position asks for read_table().
-  [[nodiscard]] bool owes_table_rows();
+  [[nodiscard]] bool needs_table_read();
   [[nodiscard]] bool is_reading_table() const noexcept { return table_read_.has_value(); }
-  /// The log waits for these rows, unless its stream is open already.
+  /// Begins to read the tables. The log is not read until that is done, unless its stream is already open.
   void read_table(TableRead::Snapshot snapshot, std::string gap_condition = {});
-  /// Says to which transaction the following rows belong. It may be repeated.
+  /// Names the transaction to which the following rows belong. It may be called repeatedly for one transaction.
   void begin_rows(const std::string& transaction, Timestamp committed);
-  /// Takes a row with the columns that the table is bound to. With a `flaw` it is kept, but gives no event. Returns
-  /// whether it is a delayed event.
+  /// Takes an inserted row, whose values are in the order given to LogTable::bind(). A row with a `flaw` is passed on
+  /// with that reason, and gives no event. Returns whether the row is a delayed event.
   bool add_row(LogTable& table, std::span<const Value> values, std::string_view flaw = {});
   /// Takes a row that was deleted before it was due.
   void add_deleted_row(const LogTable& table, std::span<const Value> values, const MappedRow& row);
-  /// Counts a row that another pass over the log takes, so that all rows have the same places in both.
+  /// Counts a row that another pass over the log takes, so that each row has the same ordinal number in both passes.
   void skip_row() noexcept { ++ordinal_; }
-  /// Keys may come again from this time on, so the event numbers that are made of them get a new suffix.
+  /// Gives a new suffix to the event numbers that are made of keys, because keys may be used again from this time on.
   void renumber(Timestamp time);
-  /// The database has lost commits that were read, as by a restore.
+  /// Notes that the database has lost commits that were already read, as after a restore.
   void note_divergence();
   void note_truncation(const std::string& name, Timestamp time);
   void warn(std::string text) { batch_.warnings.push_back(std::move(text)); }
   void report_loss(std::string reason);
-  /// One of LogPosition::strayed is back in the pattern, under this name.
+  /// Reports a loss for a table of LogPosition::strayed that matches the pattern again, under this name.
   void report_stray_rows(const std::string& name);
-  /// Reports a gap in the log, which is then filled from the table as far as the rows are still there. Throws if
-  /// they can't be told from those that the source was to leave out. `onward` is the place behind the gap, for --seek.
-  void begin_again(std::string reason, const std::string& onward = "end");
-  /// Does only that check. `gap` says what has happened.
+  /// Reports a gap in the log as a loss, and marks the position so that the gap is filled from the rows still in the
+  /// table. Throws if those can't be told from rows that were skipped on purpose. `onward` is the place after the gap,
+  /// which that error suggests for --seek.
+  void recover_from_gap(std::string reason, const std::string& onward = "end");
+  /// Throws unless each table's floor separates the missed rows from the skipped ones. `gap` begins the message.
   void require_floors(const std::string& gap, const std::string& onward = "end");
+  /// Sets the table's floor above all rows that it has now; see LogPosition::floors.
   void record_floor(const std::string& name);
 
-  // These are about the tables of a pattern, and log_members.cpp explains them.
+  // The next methods manage the tables of a pattern. log_members.cpp explains "unverified" and "suspended".
 
-  /// Records that a table has appeared, whose first rows are still to be judged.
-  void note_fresh(const std::string& name);
-  /// Returns false, and sets the table aside, unless the rows that it has can be those of a new shard.
-  [[nodiscard]] bool passes_as_new(const std::string& name, const std::optional<RowSample>& logged = {});
+  /// Records that a table has appeared whose first rows are still to be checked.
+  void mark_unverified(const std::string& name);
+  /// Returns true if the table's rows can be those of a new shard. Otherwise it suspends the table and returns false.
+  [[nodiscard]] bool verify_or_suspend(const std::string& name, const std::optional<RowSample>& logged = {});
   /// Returns whether a followed table other than `name` has that row.
   [[nodiscard]] bool is_copy(const RowSample& sample, const std::string& name);
-  void set_aside(const std::string& name, Doubt doubt);
-  [[nodiscard]] Doubt doubt_about(const std::string& name) const;
-  /// A table has changed one name that fits the pattern for another.
+  void suspend_table(const std::string& name, SuspensionReason reason);
+  [[nodiscard]] SuspensionReason suspension_reason_of(const std::string& name) const;
+  /// Notes that a table was renamed, and that both of its names match the pattern.
   void follow_rename(const std::string& before, const std::string& after);
-  /// Drops all that is recorded of a table.
+  /// Removes the table from the members, and from the unverified, suspended, deferred and unread tables.
   void forget_table(const std::string& name);
 
   [[noreturn]] void refuse_other_server(const std::string& why) const;
-  [[noreturn]] void refuse_rival();
+  [[noreturn]] void throw_log_in_use();
 
-  const std::shared_ptr<remote::Connection> connection_;  ///< It has the lock, and reopen() passes it on.
+  const std::shared_ptr<remote::Connection> connection_;  ///< It holds the reader's lock, and reopen() passes it on.
   const LogOptions options_;
   const PositionKeeper keeper_;
-  LogFeed feed_;
+  LogFeed feed_;  ///< Who reads, for which store, and any --seek or --adopt.
   LogTables tables_;
   PositionRecord record_;
   std::optional<LogPosition> recorded_;  ///< The record as it was last read or written.
   LogPosition position_;
   bool is_from_record_{false};  ///< position_ was taken from the record, not from the caller.
-  bool keeps_record_{false};
+  bool keeps_record_{false};    ///< register_reader() was able to write the record.
   bool has_signed_off_{false};
   std::string trouble_;   ///< For LogBatch::trouble.
   std::string obstacle_;  ///< For LogBatch::obstacle.
@@ -147,16 +168,17 @@ class LogReader : public ILogReader {
   void follow_other_pattern(const std::string& former);
   [[nodiscard]] std::uint64_t floor_now(const std::string& name);
   void lower_floor(const LogTable& table, const MappedRow& row, Timestamp written);
-  void take_answers();
-  void judge_newcomers();
-  [[nodiscard]] Doubt judge(const std::string& name, const std::optional<RowSample>& logged);
+  void apply_table_options();
+  void verify_unseen_tables();
+  [[nodiscard]] SuspensionReason find_suspension_reason(const std::string& name,
+                                                        const std::optional<RowSample>& logged);
   [[nodiscard]] bool takes_rows_of(LogTable& table, std::span<const Value> values);
-  void ask_about(const std::string& name);
+  void report_suspension(const std::string& name);
   void note_first_row(const std::string& name, const RowSample& row);
   [[nodiscard]] bool was_moved(const RowSample& sample, const std::string& name);
   [[nodiscard]] std::optional<RowSample> first_row_of(const std::string& name);
   void review_tables(bool is_behind);
-  [[nodiscard]] std::vector<Sighting> sight(std::span<const std::string> references);
+  [[nodiscard]] std::vector<RowLookupResult> look_up_with_deletes(std::span<const std::string> references);
   void fill_batch(Duration wait, std::size_t most_bytes);
   void read_table_row();
   [[nodiscard]] LogLag measure_lag();
@@ -167,24 +189,25 @@ class LogReader : public ILogReader {
   [[nodiscard]] bool read_to_end();
 
   std::optional<TableRead> table_read_;
-  /// The newest rows of a table read, which the log may have too. They are sorted when that read is over.
+  /// The fingerprints of the latest rows from a table read, which the log may repeat. They are sorted when the read
+  /// ends.
   std::vector<std::uint64_t> read_from_table_;
   std::uint64_t table_rows_{0};
   LogBatch batch_{.is_milestone = true};
-  std::vector<std::size_t> delayed_;            ///< The rows of batch_ that are delayed.
+  std::vector<std::size_t> delayed_;            ///< The indexes of the delayed events in batch_.
   std::unordered_set<std::uint64_t> vanished_;  ///< Hashes of the references whose rows went without a DELETE.
-  std::set<std::string> asked_about_;           ///< This reader has warned of these tables.
+  std::set<std::string> reported_suspensions_;  ///< The suspended tables of which this reader has warned.
   Duration review_at_{Duration::min()};
-  std::string question_;  ///< What the source asks about the tables that are set aside.
+  std::string suspension_message_;  ///< The advice about a suspended table, for LogBatch::obstacle.
   std::size_t batch_bytes_{0};
   std::string returned_;                        ///< The position of the last batch.
-  std::pair<std::uint64_t, std::string> home_;  ///< What the last home_of() was made of, and its result.
+  std::pair<std::uint64_t, std::string> home_;  ///< The cache of home_of(): a hash of its inputs, and its result.
   std::string transaction_;
   Timestamp committed_{};
   std::uint64_t ordinal_{0};  ///< The number of the last row within its transaction.
   Duration checked_at_{steady_time()};
-  std::optional<Duration> looked_at_;  ///< When look_at_end() was last called,
-  Timestamp server_time_{};            ///< and what it returned.
+  std::optional<Duration> end_queried_at_;  ///< When query_end_of_log() was last called.
+  Timestamp server_time_{};                 ///< The server's time that it returned.
   bool has_unchecked_rows_{false};
   bool is_streaming_{false};
   bool is_tables_turn_{false};
@@ -198,7 +221,7 @@ void require_no_error(const std::vector<Finding>& findings);
 /// Returns a finding that is an error, with the advice, unless `is_met`.
 [[nodiscard]] Finding requirement(bool is_met, std::string name, std::string seen, std::string advice);
 
-/// The log of a server, to which connections are made with a `Login`.
+/// The base class of each server's IChangeLog. It makes a `Reader` for each connection, and connects with a `Login`.
 template <class Reader, class Login>
 class ServerLog : public IChangeLog {
  public:
@@ -221,7 +244,7 @@ class ServerLog : public IChangeLog {
   }
 
  protected:
-  /// The findings that it has added before an error are kept.
+  /// Adds the findings of `waybill doctor`. If it throws, the findings that it has added so far are kept.
   virtual void examine(std::vector<Finding>& findings) const = 0;
   [[noreturn]] static void refuse_removal() {
     throw StorageError(ErrorCode::busy, "a relay follows this log; stop it first");

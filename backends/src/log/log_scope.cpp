@@ -1,4 +1,9 @@
-// Which tables a position speaks of, and which of their rows it owes.
+// Adapts a position when the URL names other tables than before, and keeps the floors that limit how a gap is filled.
+//
+// After a gap in the log, the missed rows are read from the table. But the table may also hold old rows that the
+// operator chose to skip, with existing=skip or --seek, and those must not be sent now. So each table gets a floor: a
+// key or a time below which its rows count as skipped. If no floor separates the skipped rows from the missed ones, the
+// source stops and asks the operator rather than guess.
 
 #include <utility>
 
@@ -7,7 +12,7 @@
 namespace waybill::logs {
 namespace {
 
-/// Keeps what is known of these tables, under the names that they have now.
+/// Keeps only the facts about the tables in `kept`, under the names that those tables have now.
 template <class Fact>
 void carry_over(std::map<std::string, Fact>& facts, LogTables& tables, const std::set<std::string>& kept) {
   for (auto& [name, fact] : std::exchange(facts, {}))
@@ -16,8 +21,8 @@ void carry_over(std::map<std::string, Fact>& facts, LogTables& tables, const std
 
 }  // namespace
 
-// The default name of a slot has the table's or the pattern, so a changed URL would otherwise begin anew and leave the
-// old slot.
+// A slot's default name contains the table or the pattern. Without this check, changing either in the URL would
+// silently start a new source, and leave the old slot behind.
 void LogReader::require_no_earlier_slot() {
   if (options_.given.given("slot")) return;
   const std::vector<std::string> names = tables_.names();
@@ -28,14 +33,15 @@ void LogReader::require_no_earlier_slot() {
     if (!overlaps && tables_.exists(other.table)) continue;
     const std::string seen = "the table " + other.table + (overlaps ? " is" : ", which is gone, was") +
                              " followed with slot=" + slot + ". Put that into the URL to go on from there";
-    // Relays without a disk need not have anything to do with each other.
+    // Two relays with stores in memory may be unrelated, so a record of a table that is gone gives only a warning.
     if (overlaps || !feed_.store.empty())
       throw StorageError(ErrorCode::schema, seen + ", or slot=" + options_.slot + " to begin another source");
     warn(seen + ", or to drop it with `waybill consume URL --remove`");
   }
 }
 
-// The rows of a table that was renamed are in the log under its former name. A table that is still there is another.
+// Handles a position that names another table than the URL. If the former table no longer exists, it is taken to have
+// been renamed, and the position keeps the former name, under which the log has its rows.
 void LogReader::follow_other_table() {
   tables_.remember_single(position_.single);
   const std::string former = position_.table;
@@ -46,7 +52,7 @@ void LogReader::follow_other_table() {
   position_.table_oid = 0;
 }
 
-// The tables that were followed before go on where they were. The others begin as at a first start.
+// The tables that were followed before continue where they were. The added ones begin as at a first start.
 void LogReader::follow_other_pattern(const std::string& former) {
   if (former.find_first_of("*?") == std::string::npos)
     tables_.remember_single(position_.single = tables_.qualified(former));
@@ -60,14 +66,14 @@ void LogReader::follow_other_pattern(const std::string& former) {
   carry_over(position_.members, tables_, kept);
   for (const std::string& name : std::exchange(position_.unordered, {}))
     position_.unordered.insert(tables_.name_now(name));
-  std::erase_if(added, [&](const std::string& name) { return position_.aside.contains(name); });
+  std::erase_if(added, [&](const std::string& name) { return position_.suspended.contains(name); });
   if (!tables_.pattern().empty())
-    for (const std::string& name : added) position_.fresh[name] = kAskedFor;
+    for (const std::string& name : added) position_.unverified[name] = kNamedInUrl;
   carry_over(position_.deferred, tables_, kept);
   carry_over(position_.resumed, tables_, kept);
-  position_.rows = 0;  // Other rows of a transaction count now.
+  position_.rows = 0;  // The followed tables have changed, so the count of a transaction's rows no longer holds.
   position_.after.clear();
-  // They may be the former tables under new names, whose rows were sent.
+  // If no table is kept, the new ones may be the former tables under new names, whose rows were already sent.
   if (kept.empty())
     return warn("the position is that of " + former + ", so the rows that are in " + tables_.label() +
                 " are not read; `waybill consume URL --store STORE --seek table` has the source do that");
@@ -88,8 +94,9 @@ void LogReader::record_floor(const std::string& name) {
   position_.unordered.erase(name);
 }
 
-// Each row that is read lowers the floor to itself, so the source may begin at an earlier place of the log. But if a
-// row that came after the floor sorts among the skipped ones, as with ids of two generators, no floor parts the two.
+// Each row that is read lowers the floor to itself, since the source may have begun at an earlier place in the log. But
+// a row that was written after the floor was set may sort among the skipped rows, as with ids from two generators. No
+// floor separates the two kinds then, and the table is marked as unordered.
 void LogReader::lower_floor(const LogTable& table, const MappedRow& row, Timestamp written) {
   const auto floor = position_.floors.find(table.name());
   if (floor == position_.floors.end() || row.serial >= floor->second) return;
@@ -104,16 +111,16 @@ void LogReader::lower_floor(const LogTable& table, const MappedRow& row, Timesta
   if (written >= set_at && is_among_skipped) position_.unordered.insert(table.name());
 }
 
-bool LogReader::owes_table_rows() {
+bool LogReader::needs_table_read() {
   if (position_.reads_existing || position_.unread.empty()) return position_.reads_existing;
   const std::vector<std::string> names = tables_.names();
   return std::any_of(names.begin(), names.end(),
                      [&](const std::string& one) { return position_.unread.contains(one); });
 }
 
-// If all keys of a table lie below its floor, they may have begun again within the gap.
+// If all keys of a table lie below its floor, its keys may have started again from the beginning during the gap.
 void LogReader::require_floors(const std::string& gap, const std::string& onward) {
-  // A position of version 0.2 has no floors, and the first row that was read stands for them.
+  // A position of version 0.2 has no floors. The first row that was read serves as the floor there.
   const bool has_start = !position_.floors.empty() || (!position_.seen.empty() && tables_.any().has_rising_ranks());
   if (!options_.reads_existing && !has_start) refuse_gap(gap, tables_.label(), onward);
   for (const std::string& name : tables_.names()) {
@@ -132,14 +139,14 @@ void LogReader::report_stray_rows(const std::string& name) {
               "; `waybill consume URL --store STORE --seek table` reads those that are still there");
 }
 
-void LogReader::begin_again(std::string reason, const std::string& onward) {
-  judge_newcomers();
+void LogReader::recover_from_gap(std::string reason, const std::string& onward) {
+  verify_unseen_tables();
   const bool is_exact = position_.horizon != 0;
   if (!is_exact) require_floors(reason, onward);
   const auto has_history = [](const auto& floor) { return floor.second != 0; };
   const bool leaves_history = !is_exact && std::any_of(position_.floors.begin(), position_.floors.end(), has_history);
   position_.reads_existing = position_.fills_gap = true;
-  position_.emptied = server_now();
+  position_.last_bulk_removal = server_now();
   reason += "; the rows that are still in the table are read";
   if (leaves_history) reason += ", but not those that it had when the position was set";
   report_loss(std::move(reason));

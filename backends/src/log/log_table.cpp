@@ -8,9 +8,9 @@
 namespace waybill::logs {
 namespace {
 
-constexpr std::size_t kMostVerdicts = 10'000;
+constexpr std::size_t kMaxCachedFilterResults = 10'000;
 
-/// Returns whether an event takes anything from the field. The others are the state of a delivery.
+/// Returns whether the field is part of the event. The other fields hold the state of its delivery.
 bool is_content(std::string_view field) {
   return field == "next_retry_time" ||
          !(backends::is_among(backends::kWritten, field) || field == "publish_status" || field == "deleted");
@@ -40,7 +40,7 @@ LogTable::LogTable(backends::Statements& statements, const TableModel& model, Se
   if (has_status_) {
     TableModel alive = model_;
     alive.status.failed
-        .clear();  // What another sender has given up is not sent, unless that status is for retries too.
+        .clear();  // A row that another sender has given up is not sent, unless that status also means "retry".
     condition_ = backends::AdoptedTable(std::move(alive), facts_, std::move(times), *driver.dialect)
                      .render("({live}{or_unset}) AND {not_deleted} AND {filter}");
   }
@@ -58,7 +58,8 @@ std::string LogTable::quoted_name() const {
   return (database_.empty() ? "" : dialect.quoted(database_) + ".") + dialect.quoted_table(facts_.name);
 }
 
-// Each of several tables may count its keys for itself.
+// Returns the column for RowMark::rank. The tables of a pattern may each count their keys separately, so they are
+// ranked by create_time if they have one.
 std::string LogTable::rank_column() const {
   if (!model_.order.empty()) return model_.order;
   const bool has_rising_key = key_.size() == 1 && rises(*facts_.column(key_[0])) && name_.empty();
@@ -72,7 +73,7 @@ bool LogTable::is_ordered_by_key() const {
          (model_.order.empty() || model_.order == key_[0]);
 }
 
-// Any other column may lack an index, so that its highest value would cost a scan.
+// Only the key is asked for its highest value. Any other column may lack an index, and would cost a full scan.
 std::uint64_t LogTable::next_serial() const {
   const backends::Driver& driver = statements_.driver();
   const std::string key = "t." + driver.dialect->quoted(key_[0]);
@@ -97,15 +98,16 @@ LogTable::Order LogTable::order() const {
     const std::string by = has_create_time()      ? "by create_time"
                            : !order.terms.empty() ? "as their transactions began to write"
                                                   : "by their key";
-    order.doubt = "the rows that were in table " + facts_.name + " have come " + by +
-                  ", which may not be the order of their commits; if a column has that order, name it with `order`";
+    order.order_warning =
+        "the rows that were in table " + facts_.name + " have come " + by +
+        ", which may not be the order of their commits; if a column has that order, name it with `order`";
     if (has_create_time()) order.terms.insert(order.terms.begin(), term(model_.columns.at("create_time")));
   }
   for (const std::string& name : key_) order.terms.push_back(term(name));
   for (const auto& [value, column] : order.terms) {
     // The text of such a value is rounded, or does not compare as the value sorts.
     for (const char* inexact : {"float", "double", "real", "enum", "set", "bit", "json"})
-      if (column.type.starts_with(inexact)) return {order.terms, "", order.doubt};
+      if (column.type.starts_with(inexact)) return {order.terms, "", order.order_warning};
     order.signature += value + column.type + column.collation;
   }
   order.signature = detail::hex_digits(detail::fnv1a(order.signature));
@@ -129,7 +131,8 @@ bool LogTable::uses(const std::string& column) const {
          backends::is_among(condition_columns(), column);
 }
 
-// A column that is not among the bound ones has been renamed if the one in its place is no longer in the table.
+// Returns the index of a current column among the bound ones. If its name is not among them, and the bound column at
+// the same index is no longer in the table, the column is taken to have been renamed.
 std::size_t LogTable::place_of(const std::string& name) {
   const Column* now = facts_.column(name);
   const auto is_it = [&](const Column& one) { return facts_.column(one.name) == now; };
@@ -195,7 +198,7 @@ void LogTable::bind(std::vector<Column> columns) {
     condition_places_.push_back(place_of(name));
     row += ", " + server_.parameter_like(*facts_.column(name)) + " AS " + dialect.quoted(name);
   }
-  verdicts_.clear();
+  filter_results_.clear();
   check_ = "SELECT 1 FROM (SELECT " + row + ") AS t WHERE " + condition_;
 }
 
@@ -217,7 +220,8 @@ bool LogTable::may_be_delayed(std::span<const Value> values) {
   return place != kNoColumn && values[place].has_value();
 }
 
-// Only the server knows what the filter means. Few rows differ in a status or a tenant, so it is seldom asked.
+// The filter is SQL, so only the server can evaluate it. It reads few columns with few distinct values, such as a
+// status or a tenant, so the results are cached and the server is seldom asked.
 bool LogTable::is_event(std::span<const Value> values) {
   if (condition_.empty()) return true;
   std::string key;
@@ -225,7 +229,7 @@ bool LogTable::is_event(std::span<const Value> values) {
     const Value value = place == kNoColumn ? Value{} : values[place];
     key.append(value ? std::to_string(value->size()) : "").append(":").append(value.value_or(""));
   }
-  if (const auto known = verdicts_.find(key); known != verdicts_.end()) return known->second;
+  if (const auto known = filter_results_.find(key); known != filter_results_.end()) return known->second;
   std::vector<std::optional<std::string>> parameters;
   for (const std::size_t place : condition_places_) {
     auto& one = parameters.emplace_back(place == kNoColumn ? Value{} : values[place]);
@@ -234,8 +238,9 @@ bool LogTable::is_event(std::span<const Value> values) {
   const std::unique_ptr<backends::Statement> check = statements_.driver().prepare(check_);
   for (const std::optional<std::string>& one : parameters) check->add(one);
   const bool holds = backends::first_integer(*check).has_value();
-  if (verdicts_.size() >= kMostVerdicts) verdicts_.clear();
-  if (constexpr std::size_t kLongestKey = 500; key.size() <= kLongestKey) verdicts_.emplace(std::move(key), holds);
+  if (filter_results_.size() >= kMaxCachedFilterResults) filter_results_.clear();
+  if (constexpr std::size_t kLongestKey = 500; key.size() <= kLongestKey)
+    filter_results_.emplace(std::move(key), holds);
   return holds;
 }
 
@@ -245,8 +250,9 @@ std::string LogTable::key_words(std::span<const Value> values) const {
   return backends::list_of(words, " ");
 }
 
-// A row may tell of an earlier time than its commit for many reasons, so only the server's own offset counts as a sign.
-std::string LogTable::doubt_of_zone(Timestamp created, std::optional<Timestamp> committed) {
+// A row's create_time may differ from its commit for many reasons. So this warns only if the difference matches that
+// between UTC and the assumed zone, or between UTC and the server's zone.
+std::string LogTable::time_zone_warning(Timestamp created, std::optional<Timestamp> committed) {
   constexpr Duration kLeastOffset = std::chrono::minutes{14};
   const Duration shift = created - (committed ? *committed : SystemClock{}.now());
   if (committed ? std::chrono::abs(shift) < kLeastOffset : shift < kLeastOffset) return {};

@@ -1,6 +1,7 @@
 #pragma once
-// Applies the mapping of existing tables to the rows of a log. Those rows may be gone from the table, so this does in
-// C++ what the stores do in SQL; tests/log/mapping_test.py holds the two together.
+// Maps a row from a database's log to an event. A polling store applies the same mapping in SQL. That is not possible
+// here, because the row may be gone from the table by the time it is read. tests/log/mapping_test.py checks that both
+// implementations agree.
 
 #include <array>
 #include <memory>
@@ -16,10 +17,10 @@
 
 namespace waybill::logs {
 
-/// A column's value as SELECT shows it, in UTF-8; bytes as they are; nullopt for NULL.
+/// A column's value as SELECT shows it: text in UTF-8, bytes unchanged, and nullopt for NULL.
 using Value = std::optional<std::string_view>;
 
-/// A table's list of fields begins with these, so that their places are known at compile time.
+/// LogTable::fields_ begins with these fields, so that their indexes are known at compile time.
 inline constexpr std::array<std::string_view, 19> kFieldNames{"event_no",
                                                               "aggregate_type",
                                                               "aggregate_id",
@@ -40,34 +41,42 @@ inline constexpr std::array<std::string_view, 19> kFieldNames{"event_no",
                                                               detail::kKeyTypeField,
                                                               detail::kWhileDelayedField};
 
+/// A row as an event, together with what the reader needs to know about the row itself.
 struct MappedRow {
   LogEvent row{};
   RowMark mark{};
-  std::uint64_t serial{kUnknownFloor};  ///< It rises within the row's table, if that has a column which does.
+  /// A number that rises within the table, if a column does. It is compared with floors.
+  std::uint64_t serial{kUnknownFloor};
   std::optional<Timestamp> due{};
-  std::optional<Timestamp> created{};  ///< The time is set only if the row has one.
+  std::optional<Timestamp> created{};  ///< The row's own create_time, if it has one.
   bool is_numbered_by_key{false};      ///< The number is made of the key, or is a column of integers.
-  bool is_in_assumed_zone{false};      ///< That time names no zone, and neither has the user.
+  bool is_in_assumed_zone{false};      ///< `created` has no time zone, and the user has not configured one.
 };
 
-/// A table as it was described when this object was made. Confined to the thread of its connection. Throws
-/// StorageError.
+/// The definition and the mapping of one followed table, as they were when this object was made. Confined to the thread
+/// of its connection. Throws StorageError.
+///
+/// A row in the log has the columns that the table had when the row was written, which may differ from today's. So the
+/// caller first passes those columns to bind(), which resolves each field of the event to a column once. row_of() then
+/// maps each row without looking up any name.
 class LogTable {
  public:
   struct SortTerm {
-    std::string value;  ///< SQL, in which the table is `t`.
-    Column column;      ///< Its type.
+    std::string value;  ///< An SQL expression, in which the table's alias is `t`.
+    Column column;      ///< The type of that expression.
   };
   /// The order in which the table's rows are read.
   struct Order {
     std::vector<SortTerm> terms{};
-    /// While this word stays the same, so does each row's place. It is empty if the terms can't be compared exactly.
+    /// A hash of the terms. An interrupted read can continue after its last row only while this hash is unchanged. It
+    /// is empty if the terms' values can't be compared exactly.
     std::string signature{};
-    std::string doubt{};  ///< Says why this may not be the order of commits, or is empty.
+    std::string order_warning{};  ///< Says why this may not be the order of commits, or is empty.
   };
   /// What differs between the servers.
   struct Server {
-    std::string_view utc_type;  ///< Times of types that begin so are in UTC, unless they have an offset.
+    /// Times in columns whose type begins with this are in UTC, unless they have an offset.
+    std::string_view utc_type;
     /// Returns SQL that turns a text parameter into a value that compares like those of the column.
     std::string (*parameter_like)(const Column&);
     bool (*holds_bytes)(const Column&);
@@ -76,29 +85,31 @@ class LogTable {
         tables_like;  ///< The query returns SCHEMA.TABLE for the tables whose names are LIKE its parameter.
     bool schemas_are_databases{false};
     bool sorts_nulls_first{false};
-    std::string_view awaiting_commit{};  ///< The end of a SELECT that waits for rows whose commit is not visible yet.
-    std::string_view hides_rows{};       ///< The query returns whether the session may not see all rows of a table.
-    std::string_view file_of_row{};      ///< SQL for RELATION.FILE, where the row `t` lies.
+    /// A suffix that makes a SELECT wait for rows whose commit is not visible yet.
+    std::string_view awaiting_commit{};
+    std::string_view hides_rows{};   ///< The query returns whether the session may not see all rows of a table.
+    std::string_view file_of_row{};  ///< An SQL expression for RELATION.FILE, the place where the row `t` is stored.
     /// If it is set, it returns the order in which the rows were written.
     Order (*order_of_writing)(const LogTable&){nullptr};
-    // A row must not change between the look at it and its deletion. A server has one of these two ways to see to that.
-    std::string_view unless_locked{};  ///< The end of a SELECT that locks its rows, and skips those that others hold.
+    // A row must not change between its comparison and its deletion. Each server sets one of the next two to ensure
+    // that.
+    std::string_view unless_locked{};  ///< A suffix that makes a SELECT lock rows, and skip locked ones.
     /// Makes the transaction that has just begun fail at a row that has changed, or that somebody else holds.
     void (*guard_deletion)(remote::Connection&){nullptr};
   };
   /// One of the tables that fit a pattern.
   struct Shard {
-    std::string name;        ///< As LogTables names it.
-    std::string table;       ///< As the catalogue's queries take it.
-    std::string database{};  ///< That of `table`, where they can't be told.
+    std::string name;        ///< The name that LogTables uses.
+    std::string table;       ///< The name that the catalogue's queries take.
+    std::string database{};  ///< The table's database, on servers whose catalogue queries take no database.
   };
 
   /// Throws `schema` if the model does not fit the table.
   LogTable(backends::Statements& statements, const TableModel& model, Server server, const Shard& shard);
 
-  /// Returns the name that LogTables has for it.
+  /// Returns the name under which LogTables knows this table.
   [[nodiscard]] const std::string& name() const noexcept { return name_; }
-  /// Makes this the description of another table of its pattern.
+  /// Gives this description another name, so that it can map the rows of a dropped or renamed table.
   void stand_in_for(const std::string& name) { model_.table = name_ = name; }
   [[nodiscard]] const backends::TableFacts& facts() const noexcept { return facts_; }
   [[nodiscard]] const std::vector<std::string>& key() const noexcept { return key_; }
@@ -117,36 +128,37 @@ class LogTable {
   [[nodiscard]] bool is_ordered_by_key() const;
   /// Returns a MappedRow::serial above those of all rows: 0 if there is none, or kUnknownFloor if the key can't tell.
   [[nodiscard]] std::uint64_t next_serial() const;
-  /// The SQL holds for the rows that are events. It is empty if all are.
+  /// Returns the SQL condition for the rows that are events. It is empty if all rows are.
   [[nodiscard]] const std::string& condition() const noexcept { return condition_; }
   [[nodiscard]] Order order() const;
   /// Returns a value as a parameter of Server::parameter_like() takes it.
   [[nodiscard]] std::string as_parameter(const Column& column, const std::string& value) const;
 
-  /// Says which columns the following rows have. They are those of the table when the rows were written.
+  /// Sets the columns of the rows that follow, which are the table's columns at the time those rows were written.
   void bind(std::vector<Column> columns);
-  /// Returns a SELECT of all rows, with `more` values behind their columns, and binds those columns.
+  /// Returns a SELECT of all rows, with the values of `more` after the table's columns, and binds those columns.
   [[nodiscard]] std::string select(std::span<const SortTerm> more);
-  /// Returns whether the bound column is read. The others may be given as NULL.
+  /// Returns whether the mapping reads the bound column with this index. The caller may pass NULL for the others.
   [[nodiscard]] bool needs(std::size_t column) const { return needed_[column]; }
 
   /// Returns false for a row that has no due time, without mapping it.
   [[nodiscard]] bool may_be_delayed(std::span<const Value> values);
   /// Returns false for a row that the filter leaves out, or that was inserted as finished.
   [[nodiscard]] bool is_event(std::span<const Value> values);
-  /// `written` stands in for a missing create_time, and `generation` is that of LogPosition.
+  /// Maps a row. `written` replaces a missing create_time, and `generation` is LogPosition::generation.
   [[nodiscard]] MappedRow row_of(std::span<const Value> values, std::optional<Timestamp> written,
                                  const std::string& generation);
   /// Returns word_of() for each part of the key, with blanks between them.
   [[nodiscard]] std::string key_words(std::span<const Value> values) const;
   /// Returns a warning if a row's time shows that its writer has another zone than the one assumed.
-  [[nodiscard]] std::string doubt_of_zone(Timestamp created, std::optional<Timestamp> committed);
+  [[nodiscard]] std::string time_zone_warning(Timestamp created, std::optional<Timestamp> committed);
 
  private:
   static constexpr std::size_t kNoColumn = SIZE_MAX;
   /// How the mapping fills one field. bind() works that out, so that no row has to look for a name.
   struct Field {
-    /// Some text of a constant, and the place in fields_ of the field whose value follows it.
+    /// A piece of a constant such as `order-{topic}`: literal text, and the index in fields_ of the placeholder after
+    /// it.
     struct Part {
       std::string text;
       std::optional<std::size_t> field{};
@@ -155,9 +167,9 @@ class LogTable {
     bool is_needed{false};
     /// It is kNoColumn for a column that was added after the row was written, which counts as NULL.
     std::optional<std::size_t> column{};
-    std::vector<detail::JsonPath> paths{};  ///< The first with a value counts.
-    std::optional<std::string> constant{};  ///< It counts for a field without a column.
-    std::vector<Part> parts{};              ///< Those of the constant.
+    std::vector<detail::JsonPath> paths{};  ///< The first path that has a value is used.
+    std::optional<std::string> constant{};  ///< The value of a field that has no column.
+    std::vector<Part> parts{};              ///< The constant, split at its placeholders.
   };
   class Row;
 
@@ -193,8 +205,8 @@ class LogTable {
   std::size_t serial_place_{kNoColumn};
   bool has_integer_numbers_{false};
   std::vector<std::size_t> condition_places_;
-  std::string check_;                               ///< The SQL applies condition_ to the values of those places.
-  std::unordered_map<std::string, bool> verdicts_;  ///< The results of check_, by its parameters.
+  std::string check_;  ///< A query that evaluates condition_ for the values of those columns.
+  std::unordered_map<std::string, bool> filter_results_;  ///< The cached results of check_, keyed by its parameters.
 };
 
 }  // namespace waybill::logs

@@ -18,7 +18,8 @@ std::uint64_t value_in_base_36(char digit) {
                                                                  : 0);
 }
 
-/// Any result is safe, but it should keep the order of numbers, times, and keys such as ULIDs and UUIDs of version 7.
+/// Returns RowMark::rank for a column's value. Any result is correct, but fewer rows are repeated after a gap if it
+/// keeps the order of numbers, of times, and of keys such as ULIDs and UUIDs of version 7.
 std::uint64_t rank_of(std::string_view text) {
   if (const auto number = detail::parse_number<std::uint64_t>(text)) return *number;
   if (text.size() > 4 && text[4] == '-')
@@ -33,7 +34,7 @@ std::uint64_t rank_of(std::string_view text) {
   return rank;
 }
 
-/// One of kFieldNames, whose place the compiler finds.
+/// Converts a name from kFieldNames to its index at compile time. An unknown name does not compile.
 struct KnownField {
   consteval KnownField(const char* name) {  // NOLINT(google-explicit-constructor): it stands for the name
     while (kFieldNames.at(place) != name) ++place;
@@ -43,6 +44,8 @@ struct KnownField {
 
 }  // namespace
 
+/// Fills one MappedRow from the values of one row. A value that can't be mapped does not throw: the first such problem
+/// is recorded in LogEvent::flaw, and the other fields are still filled.
 class LogTable::Row {
  public:
   Row(LogTable& table, std::span<const Value> values, MappedRow& mapped)
@@ -84,7 +87,8 @@ class LogTable::Row {
   [[nodiscard]] bool is(const Field& one, KnownField known) const { return &one == &field(known); }
   [[nodiscard]] Value value_at(std::size_t column) const { return column == kNoColumn ? Value{} : values_[column]; }
 
-  /// The payload tells a row from an earlier one with its key. JSON has other blanks in the log than in the table.
+  /// Hashes the table, the key and the start of the payload. The payload tells a row from an earlier one with the same
+  /// key. Blanks are left out, because JSON has different ones in the log and in the table.
   [[nodiscard]] std::uint64_t fingerprint(std::uint64_t hash) const {
     hash = detail::fnv1a(table_.name_, hash);
     for (const std::size_t column : table_.key_places_)
@@ -94,7 +98,7 @@ class LogTable::Row {
       if (c != ' ') hash = detail::fnv1a({&c, 1}, hash);
       if (c != ' ' && --left == 0) break;
     }
-    // Fingerprints are added up, so those of like rows must not differ by like amounts.
+    // SeenRows adds fingerprints up, so the bits are mixed. Otherwise the differences of similar rows could cancel out.
     for (int round = 0; round < 2; ++round) hash = (hash ^ hash >> 31U) * 0x9E3779B97F4A7C15U;
     return hash;
   }
@@ -105,7 +109,7 @@ class LogTable::Row {
 
   // Each function that appends a text returns false for NULL, and then appends nothing.
 
-  /// Bytes that are no text are a flaw of the field `strict`, if one is given.
+  /// If `strict` is given, bytes that are neither text nor a UUID are recorded as a flaw of that field.
   bool append_column(std::size_t column, const Field* strict, std::string& to) {
     const Value value = value_at(column);
     if (!value) return false;
@@ -120,7 +124,7 @@ class LogTable::Row {
     return true;
   }
 
-  /// A constant that names a NULL is NULL.
+  /// A constant is NULL as a whole if one of its placeholders is NULL.
   bool append_constant(const Field& from, std::string& to) {
     const std::size_t before = to.size();
     for (const Field::Part& part : from.parts) {
@@ -220,7 +224,7 @@ class LogTable::Row {
     return storable_time(is_local_ ? table_.to_utc(read->time) : read->time);
   }
 
-  /// The usual constant says only something about bytes, so a text is spared its copies.
+  /// The default content type applies only to binary payloads, so for a text payload this avoids copying it.
   std::string content_type() {
     const Field& type = field("content_type");
     const bool says_nothing =

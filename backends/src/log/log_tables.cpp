@@ -46,7 +46,7 @@ std::vector<std::string> LogTables::matching() {
 
 std::vector<std::string> LogTables::names() {
   std::vector<std::string> all = matching();
-  std::erase_if(all, [&](const std::string& name) { return aside_.contains(name); });
+  std::erase_if(all, [&](const std::string& name) { return suspended_.contains(name); });
   std::vector<std::string> followed = all;
   std::erase_if(followed, [&](const std::string& name) { return !members_.contains(name); });
   return followed.empty() ? all : followed;
@@ -84,10 +84,10 @@ LogTable& LogTables::described(const std::string& name) {
   return tables_.emplace(name, *std::move(table)).first->second;
 }
 
-// A table with other columns, whose name happens to fit, must not keep the source from the rest.
+// One table whose name matches by chance, but whose columns do not fit, must not stop the source for the others.
 LogTable LogTables::first_that_fits() {
   std::vector<std::string> all = matching();
-  std::stable_partition(all.begin(), all.end(), [&](const std::string& name) { return !aside_.contains(name); });
+  std::stable_partition(all.begin(), all.end(), [&](const std::string& name) { return !suspended_.contains(name); });
   for (const std::string& name : all)
     if (auto table =
             backends::tolerating({ErrorCode::schema, ErrorCode::denied}, [&] { return std::optional(describe(name)); }))
@@ -102,7 +102,8 @@ LogTable LogTables::describe(const std::string& name) {
   return {statements_in(schema), model_, server_, {name, name.substr(schema.size() + 1), schema}};
 }
 
-// The catalogue's queries ask about the current database, and a prepared statement keeps the one that it was made in.
+// MySQL's catalogue queries ask about the current database, and a prepared statement stays in the database in which it
+// was prepared. So each statement is prepared between two USE statements.
 backends::Statements& LogTables::statements_in(const std::string& database) {
   if (database == schema_) return statements_;
   backends::Driver driver = statements_.driver();

@@ -6,37 +6,39 @@
 
 namespace waybill::logs {
 
-/// A table of a pattern is named SCHEMA.TABLE; a single one has the empty name. Confined to the thread of its
-/// connection. Throws StorageError.
+/// Lists the followed tables, and caches a LogTable for each. Confined to the thread of its connection. Throws
+/// StorageError.
+///
+/// Each table of a pattern is named SCHEMA.TABLE. A source without a pattern has one table, whose name here is empty.
 class LogTables {
  public:
   LogTables(backends::Statements& statements, const LogOptions& options, LogTable::Server server);
 
-  /// The pattern has its schema in front. It is empty for a single table.
+  /// Returns the pattern with its schema in front, or an empty text for a single table.
   [[nodiscard]] const std::string& pattern() const noexcept { return pattern_; }
   /// Returns whether SCHEMA.TABLE fits the pattern, and is not among the option `other_tables`.
   [[nodiscard]] bool fits(const std::string& name) const;
   /// Returns the names of an option such as `other_tables`, each as a pattern with a schema.
   [[nodiscard]] std::vector<std::string> listed_in(const char* option) const;
   [[nodiscard]] bool is_listed_in(const char* option, const std::string& name) const;
-  /// Returns the names that fit and that the server has now, in order. Throws `schema` if there is none.
+  /// Returns the sorted names of the server's tables that match the pattern. Throws `schema` if there is none.
   [[nodiscard]] std::vector<std::string> matching();
   [[nodiscard]] bool has(const std::string& name) { return std::ranges::binary_search(matching(), name); }
-  /// Returns those of them that are followed.
+  /// Returns the matching tables that are followed: those that are not suspended, and within restrict_to().
   [[nodiscard]] std::vector<std::string> names();
-  /// Has only these tables be followed, for as long as the server has any of them.
-  void keep_to(std::map<std::string, std::uint64_t> members) { members_ = std::move(members); }
-  /// Has these tables not be followed.
-  void leave_out(std::map<std::string, std::uint64_t> aside) { aside_ = std::move(aside); }
+  /// Limits names() to these tables. The limit is ignored if the server has none of them.
+  void restrict_to(std::map<std::string, std::uint64_t> members) { members_ = std::move(members); }
+  /// Removes these tables from names().
+  void set_suspended(std::map<std::string, std::uint64_t> suspended) { suspended_ = std::move(suspended); }
   /// Returns a name or a label() with its schema in front.
   [[nodiscard]] std::string qualified(const std::string& name);
   /// Returns whether a source with this label() follows the table of that name.
   [[nodiscard]] bool covers(const std::string& label, const std::string& name);
   /// Says which table had the empty name before there was a pattern.
   void remember_single(std::string name) { single_ = std::move(name); }
-  /// Returns what a table is called now that had this name under another label().
+  /// Translates a name that was saved before the source changed from a single table to a pattern, or back.
   [[nodiscard]] std::string name_now(const std::string& name);
-  /// Returns the table as it was last described. One that was dropped is taken to be like the others.
+  /// Returns the table's cached description. A table that was dropped is assumed to be like the other tables.
   [[nodiscard]] LogTable& at(const std::string& name);
   /// Reads the table's definition again.
   [[nodiscard]] LogTable& described(const std::string& name);
@@ -44,7 +46,7 @@ class LogTables {
   [[nodiscard]] LogTable& any() { return tables_.empty() ? at(first_that_fits().name()) : tables_.begin()->second; }
   /// Returns the pattern, or the name of the single table.
   [[nodiscard]] std::string label() { return pattern_.empty() ? any().facts().name : pattern_; }
-  /// Returns whether a table of this label() is there. A pattern always is.
+  /// Returns whether the table with this label() exists. It is always true for a pattern.
   [[nodiscard]] bool exists(const std::string& label);
 
  private:
@@ -56,11 +58,11 @@ class LogTables {
   const Options given_;
   const TableModel model_;
   const LogTable::Server server_;
-  std::string schema_;  ///< That of the connection.
+  std::string schema_;  ///< The connection's default schema.
   std::string pattern_;
   std::string single_;
   std::map<std::string, std::uint64_t> members_;
-  std::map<std::string, std::uint64_t> aside_;
+  std::map<std::string, std::uint64_t> suspended_;
   std::map<std::string, backends::Statements> in_databases_;
   std::map<std::string, LogTable> tables_;
 };

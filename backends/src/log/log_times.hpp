@@ -10,7 +10,7 @@ namespace waybill::logs {
 
 struct WrittenTime {
   Timestamp time{};
-  bool is_local{false};  ///< The text names no zone, and `time` has its digits.
+  bool is_local{false};  ///< The text names no zone, so `time` is its digits read as UTC.
 };
 
 inline constexpr Timestamp kLastEventTime = std::chrono::sys_days{std::chrono::year{10000} / 1 / 1} - Duration{1};
@@ -21,7 +21,8 @@ inline constexpr Timestamp kLastEventTime = std::chrono::sys_days{std::chrono::y
   return std::min(time, kLastEventTime);
 }
 
-/// Tells seconds, milli-, micro- and nanoseconds since 1970 by their magnitude, as ServerColumnTimes::by_unit() does.
+/// Reads a count of seconds, milliseconds, microseconds or nanoseconds since 1970. The magnitude decides the unit, as
+/// in ServerColumnTimes::by_unit().
 [[nodiscard]] inline std::optional<WrittenTime> read_counted_time(std::string_view text) {
   const std::optional<std::int64_t> count = detail::parse_number<std::int64_t>(detail::cut_word(text, '.'));
   const std::optional<std::int64_t> millionths =

@@ -36,7 +36,7 @@ PositionRecord::PositionRecord(remote::Connection& connection, const LogOptions&
       publication_(options.publication),
       sql_(sql) {}
 
-// The catalogue is asked first, since a failed statement would stand in the server's log.
+// The catalogue is asked first, because a query of a missing table would leave an error in the server's log.
 std::map<std::string, std::string> PositionRecord::rows() {
   backends::Statements& statements = connection_.statements();
   std::map<std::string, std::string> all;
@@ -54,7 +54,7 @@ std::map<std::string, std::string> PositionRecord::rows() {
 std::optional<LogPosition> PositionRecord::read() {
   text_.reset();
   if (!is_in_database() && std::filesystem::exists(file_)) text_ = read_text_file(file_, "position_file");
-  // The file is replaced with each save, and removed with the source.
+  // The file is overwritten by each save and deleted with the source, so a file with other contents is refused.
   if (text_ && !text_->empty() && !LogPosition::is_position(*text_))
     throw ConfigError("position_file: '" + file_ + "' holds something else than a position; name another file");
   if (is_in_database())
@@ -69,9 +69,9 @@ std::map<std::string, LogPosition> PositionRecord::others() {
   return all;
 }
 
-std::string PositionRecord::objection() {
-  if (!is_in_database() || !lacks_table_ || sql_.objection.empty()) return {};
-  return backends::first_text(connection_.statements().get(sql_.objection).add(publication_)).value_or("");
+std::string PositionRecord::creation_obstacle() {
+  if (!is_in_database() || !lacks_table_ || sql_.creation_obstacle.empty()) return {};
+  return backends::first_text(connection_.statements().get(sql_.creation_obstacle).add(publication_)).value_or("");
 }
 
 std::string PositionRecord::write(LogPosition position) {
@@ -94,7 +94,7 @@ std::string PositionRecord::write_row(const std::string& text) try {
   backends::Statements& statements = connection_.statements();
   if (!text_ && connection_.is_read_only()) return kReadOnly;
   if (lacks_table_) {
-    if (std::string why = objection(); !why.empty()) return why;
+    if (std::string why = creation_obstacle(); !why.empty()) return why;
     sql_.change_schema(connection_, [&] {
       statements.driver().execute(std::string(sql_.create), "create the table waybill_log_position");
     });
@@ -121,7 +121,7 @@ std::string PositionRecord::forget() {
   return "its row in waybill_log_position";
 }
 
-// It is no warning, since a source works without.
+// The level is `ok`, because a source also works without the record.
 Finding finding_without_record(const std::string& why) {
   return {Finding::Level::ok,
           "log-record",

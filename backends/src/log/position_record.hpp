@@ -1,6 +1,6 @@
 #pragma once
-// The position that stays with the database: a row of its table waybill_log_position, or else a file. Whoever reads
-// next learns there which store the log feeds, and from where no event is owed.
+// The position record: a copy of the position that stays with the followed database, as a row of its table
+// waybill_log_position, or else in the file that position_file names.
 
 #include "log/log_options.hpp"
 #include "log/log_position.hpp"
@@ -8,7 +8,12 @@
 
 namespace waybill::logs {
 
-/// Confined to the thread of its connection. Throws StorageError.
+/// Reads and writes one source's position record. Confined to the thread of its connection. Throws StorageError.
+///
+/// A position in the relay's store alone would be lost with that store, and would not stop a second store from reading
+/// the same log. The record tells the next reader which store the log feeds, and up to where all events are delivered.
+///
+/// The row is written by compare-and-swap, so a reader that has been replaced can't overwrite its successor's record.
 class PositionRecord {
  public:
   /// Each statement takes the position first, and then the slot.
@@ -16,8 +21,8 @@ class PositionRecord {
     std::string_view create;
     std::string_view insert;
     std::string_view update;  ///< Its third parameter is the position that the row must still have.
-    /// If it is not empty, the query returns why the table must not be created. It takes the source's publication.
-    std::string_view objection;
+    /// An optional query that returns why the table must not be created. Its parameter is the source's publication.
+    std::string_view creation_obstacle;
     /// Runs the creation so that other sessions can attempt it at the same moment.
     void (*change_schema)(remote::Connection& connection, const std::function<void()>& change);
   };
@@ -30,12 +35,12 @@ class PositionRecord {
   [[nodiscard]] std::optional<LogPosition> read();
   /// Returns the records of the database's other sources, by their slots.
   [[nodiscard]] std::map<std::string, LogPosition> others();
-  /// Returns why the table, which read() has not found, may not be created, or nothing.
-  [[nodiscard]] std::string objection();
-  /// Replaces what was last read or written. Returns why that is not allowed here, or nothing. Throws `busy` if another
-  /// reader has written meanwhile.
+  /// If read() has not found the table, returns why it must not be created. Otherwise the result is empty.
+  [[nodiscard]] std::string creation_obstacle();
+  /// Replaces the record that was last read or written. Returns why this server or account does not allow that, or an
+  /// empty text. Throws `busy` if another reader has changed the row meanwhile.
   [[nodiscard]] std::string write(LogPosition position);
-  /// Returns a name for the place, or nothing if it had no record.
+  /// Deletes the record. Returns a description of what was deleted, or an empty text if there was no record.
   [[nodiscard]] std::string forget();
 
  private:

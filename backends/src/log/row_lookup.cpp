@@ -44,10 +44,10 @@ void for_each_table(LogTables& tables, std::span<const std::string> texts,
   }
 }
 
-/// A statement that ends with the condition for some keys, and with `end`.
+/// A prepared statement of the form `PREFIX WHERE (key columns) IN (the references' keys) END`, with its parameters.
 class KeyedStatement {
  public:
-  KeyedStatement(const LogTable& table, const std::string& front, const References& references,
+  KeyedStatement(const LogTable& table, const std::string& sql_prefix, const References& references,
                  std::string_view end = {}) {
     const backends::Driver& driver = table.statements().driver();
     std::vector<std::string> names;
@@ -57,8 +57,8 @@ class KeyedStatement {
       places.push_back(table.server().parameter_like(*table.facts().column(name)));
     }
     const std::vector<std::string> rows(references.size(), "(" + backends::list_of(places) + ")");
-    statement_ = driver.prepare(front + " WHERE (" + backends::list_of(names) + ") IN (" + backends::list_of(rows) +
-                                ")" + std::string(end));
+    statement_ = driver.prepare(sql_prefix + " WHERE (" + backends::list_of(names) + ") IN (" +
+                                backends::list_of(rows) + ")" + std::string(end));
     for (Reference one : references)
       for (const std::string& name : table.key())
         parameters_.push_back(
@@ -74,13 +74,13 @@ class KeyedStatement {
 };
 
 struct FoundRow {
-  Sighting sighting;
+  RowLookupResult lookup;
   std::string fingerprint;
   RowSample sample;
 };
 using FoundRows = std::map<std::string, FoundRow, std::less<>>;
 
-/// Returns the front of a query whose rows found_by() takes. Without `filters`, each row counts as wanted.
+/// Returns a SELECT without a WHERE clause, for found_by(). Unless `filters` is set, each row counts as wanted.
 std::string select_for_lookup(LogTable& table, bool filters) {
   const std::string condition = !filters || table.condition().empty() ? "1 = 1" : table.condition();
   const std::string_view file = table.server().file_of_row;
@@ -100,9 +100,9 @@ FoundRows found_by(backends::Statement& statement, LogTable& table) {
   for (const auto& texts : rows) {
     const std::vector<Value> values(texts.begin(), texts.end());
     const MappedRow row = table.row_of(values, std::nullopt, {});
-    const Sighting sighting{RowState{values.end()[-2] == "1", row.due}, texts.back().value_or("")};
+    const RowLookupResult lookup{RowState{values.end()[-2] == "1", row.due}, texts.back().value_or("")};
     found.insert(
-        {table.key_words(values), {sighting, detail::hex_digits(row.mark.fingerprint), sample_of(table, values, row)}});
+        {table.key_words(values), {lookup, detail::hex_digits(row.mark.fingerprint), sample_of(table, values, row)}});
   }
   return found;
 }
@@ -118,23 +118,23 @@ DelayedRow recorded_in(std::string_view words) {
   return {cut_time(), cut_time(), std::string(words)};
 }
 
-Sighting missing_row(const std::string& table, const Reference& reference) {
+RowLookupResult missing_row(const std::string& table, const Reference& reference) {
   const DelayedRow recorded = recorded_in(reference.delay);
   return {RowState{.due = recorded.due, .is_gone = true}, {}, recorded, table, std::string(reference.key)};
 }
 
-/// Takes the references that are found out of the list. Returns false if a row has come whose key nobody has asked for,
-/// as when the server compares without regard to case.
-bool take_found(LogTable& table, References& references, std::string_view end, std::vector<Sighting>& sightings) {
+/// Fills in the results of the references whose rows are found, and removes those from the list. Returns false if the
+/// server has returned a key that was not asked for, as when it ignores case. The remaining rows may then exist too.
+bool take_found(LogTable& table, References& references, std::string_view end, std::vector<RowLookupResult>& lookups) {
   const auto found = find_rows(table, references, end);
   std::set<std::string_view> asked;
   std::erase_if(references, [&](const Reference& one) {
     const auto row = found.find(one.key);
     if (row == found.end()) return false;
     asked.insert(one.key);
-    sightings[one.index] = row->second.sighting;
+    lookups[one.index] = row->second.lookup;
     // After TRUNCATE, another row may have the key.
-    if (row->second.fingerprint == one.fingerprint) sightings[one.index].recorded = recorded_in(one.delay);
+    if (row->second.fingerprint == one.fingerprint) lookups[one.index].recorded = recorded_in(one.delay);
     return true;
   });
   return asked.size() == found.size();
@@ -176,7 +176,7 @@ std::string reference_to(const std::string& source, const std::optional<DelayedR
   if (delayed)
     for (const Timestamp time : {delayed->due, delayed->written})
       fingerprint += '/' + std::to_string(microseconds_of(time));
-  // The home stands where earlier releases still find the row.
+  // The home is put at a place where earlier releases can still parse the reference.
   return source + (delayed ? LogRow::kDelayed + fingerprint + home : " due" + home + ' ' + fingerprint) + ' ' +
          word_of(table.name()) + ' ' + table.key_words(values);
 }
@@ -186,8 +186,8 @@ void add_file(std::string& reference, std::string_view file) {
   if (!file.empty()) reference.insert(reference.find_first_of(" %", fingerprint), '/' + std::string(file));
 }
 
-// The table's name is left out, and with it the fields that may be made of it. JSON has other blanks in the log than in
-// the table.
+// The hash leaves out the table's name, and the fields that may be derived from it. It also leaves out blanks, because
+// JSON has different ones in the log and in the table.
 RowSample sample_of(const LogTable& table, std::span<const Value> values, const MappedRow& row) {
   const NewEvent& event = row.row.event;
   const std::string key = table.key_words(values);
@@ -196,20 +196,21 @@ RowSample sample_of(const LogTable& table, std::span<const Value> values, const 
   return {key, detail::fnv1a(content, microseconds_of(row.created.value_or(Timestamp{}))), row.created};
 }
 
-// A missing row may cancel its event, so nothing else may be able to hide the row.
-std::vector<Sighting> look_up_rows(LogTables& tables, std::span<const std::string> references) {
-  std::vector<Sighting> sightings(references.size());
+// A missing row may cancel its event. So a row is reported as missing only if neither a commit that is not visible yet
+// nor row-level security can be hiding it.
+std::vector<RowLookupResult> look_up_rows(LogTables& tables, std::span<const std::string> references) {
+  std::vector<RowLookupResult> lookups(references.size());
   for_each_table(tables, references, [&](LogTable& table, References missing) {
     const LogTable::Server& server = table.server();
     backends::tolerating({ErrorCode::denied}, [&] {
-      if (!take_found(table, missing, {}, sightings) || missing.empty()) return;
-      if (!server.awaiting_commit.empty() && !take_found(table, missing, server.awaiting_commit, sightings)) return;
+      if (!take_found(table, missing, {}, lookups) || missing.empty()) return;
+      if (!server.awaiting_commit.empty() && !take_found(table, missing, server.awaiting_commit, lookups)) return;
       const std::string name = table.quoted_name();
       if (!server.hides_rows.empty() && first_integer(table.statements().get(server.hides_rows).add(name)) != 0) return;
-      for (const Reference& one : missing) sightings[one.index] = missing_row(tables.name_now(table.name()), one);
+      for (const Reference& one : missing) lookups[one.index] = missing_row(tables.name_now(table.name()), one);
     });
   });
-  return sightings;
+  return lookups;
 }
 
 std::optional<RowSample> first_row(LogTable table) {
@@ -222,7 +223,7 @@ std::optional<RowSample> first_row(LogTable table) {
   return found.empty() ? std::nullopt : std::optional(found.begin()->second.sample);
 }
 
-// A key of another table may be no value of this one's columns.
+// Errors are tolerated because the key comes from another table, and may not be valid for this table's columns.
 bool has_row(LogTable table, const RowSample& sample) {
   if (detail::split_at(' ', sample.key).size() != table.key().size()) return false;
   const FoundRows found = backends::tolerating({ErrorCode::denied, ErrorCode::schema, ErrorCode::invalid}, [&] {
@@ -242,7 +243,7 @@ void erase_rows(remote::Connection& connection, LogTables& tables, std::span<con
     const std::optional<std::size_t> together = try_erase(connection, table, rows);
     left -= together.value_or(0);
     if (together || rows.size() == 1) return;
-    // One row that the application holds must not keep the others.
+    // The rows are tried one by one, so that a row which the application has locked does not keep the others.
     for (auto row = rows.begin(); row != rows.end() && waited < kLongestWait; ++row) {
       const Duration begun = steady_time();
       const std::optional<std::size_t> alone = try_erase(connection, table, {*row});

@@ -1,13 +1,17 @@
 #pragma once
-// Finds the rows of events again. The table says what has become of a row that is still there. Why a row is missing,
-// only the reader of each server can tell.
+// Finds the row of a stored event in its table again, to see whether a delayed event was cancelled or rescheduled, or
+// to delete a delivered row.
+//
+// The event carries a "reference": a text with the row's table, key and fingerprint. The key alone would not do,
+// because another row may have the same key after a TRUNCATE. These functions only report that a row is missing.
+// Whether a DELETE removed it is decided by each server's reader, in LogReader::were_deleted().
 
 #include "log/log_tables.hpp"
 
 namespace waybill::logs {
 
-/// What the reference of a delayed row records, so that its event can be judged once the row is gone. The references
-/// of earlier releases have none of it.
+/// What a delayed row's reference records, so that its event can still be handled once the row is gone. References from
+/// earlier releases have none of these values.
 struct DelayedRow {
   Timestamp due{};
   Timestamp written{};  ///< The time of its commit, or at which it was read from the table.
@@ -20,34 +24,35 @@ struct DelayedRow {
 /// Adds DelayedRow::file to a reference that has none yet.
 void add_file(std::string& reference, std::string_view file);
 
-/// What the table has for a reference.
-struct Sighting {
-  /// It is nullopt where the table can't tell. A missing row is gone, and still wanted.
+/// The result of looking up one reference in its table.
+struct RowLookupResult {
+  /// It is nullopt if the table can't tell. For a missing row, both `is_gone` and `is_wanted` are true.
   std::optional<RowState> state{};
-  std::string file{};  ///< Where the row lies now.
-  DelayedRow recorded{};
-  // These are set for a missing row.
-  std::string table{};  ///< As LogTables names it now.
+  std::string file{};     ///< Where the row is stored now, as LogTable::Server::file_of_row.
+  DelayedRow recorded{};  ///< The values from the reference.
+  // The next two are set only for a missing row.
+  std::string table{};  ///< The table's current name in LogTables.
   std::string key{};    ///< As LogTable::key_words().
 };
 
-/// One row, by which a copy of it can be recognised in another table.
+/// Identifies a row independently of its table, so that a copy of it can be recognised in another table.
 struct RowSample {
-  std::string key;  ///< As LogTable::key_words().
-  std::uint64_t content;
+  std::string key;        ///< As LogTable::key_words().
+  std::uint64_t content;  ///< A hash of the key, the event number, the payload and create_time.
   std::optional<Timestamp> created;
 };
 
 [[nodiscard]] RowSample sample_of(const LogTable& table, std::span<const Value> values, const MappedRow& row);
 
-// These throw StorageError.
+// The following functions throw StorageError.
 
-[[nodiscard]] std::vector<Sighting> look_up_rows(LogTables& tables, std::span<const std::string> references);
+[[nodiscard]] std::vector<RowLookupResult> look_up_rows(LogTables& tables, std::span<const std::string> references);
 /// Returns the row with the lowest key, or nullopt if there is none that the account may read.
 [[nodiscard]] std::optional<RowSample> first_row(LogTable table);
 /// Returns whether the table has a row with that key and that content.
 [[nodiscard]] bool has_row(LogTable table, const RowSample& sample);
-/// Deletes what it can, and then throws `busy` if other transactions hold some of the rows.
+/// Deletes the rows that are unchanged since they were read. If other transactions have locked some of them, it deletes
+/// what it can and then throws `busy`.
 void erase_rows(remote::Connection& connection, LogTables& tables, std::span<const std::string> references);
 
 }  // namespace waybill::logs

@@ -1,6 +1,10 @@
 #pragma once
-// A summary of the rows that a source has read, small enough for its position. After a gap in the log it tells which
-// parts of the table may hold rows that were missed. A part is passed over only if it has just the rows that were read.
+// A summary of the rows that a source has read, small enough to be saved in each position.
+//
+// After a gap in the log, the missed rows must be found in the table. Remembering the highest key would miss a row with
+// a lower key that was committed late, and sending the whole table would repeat every event. So the summary keeps a
+// count and a checksum for each of a few ranges of rows. A range is skipped only if the table's rows in it give the
+// same count and checksum. The other ranges are sent again.
 
 #include <algorithm>
 #include <cstdint>
@@ -13,11 +17,11 @@
 namespace waybill::logs {
 
 struct RowMark {
-  std::uint64_t rank{0};  ///< The better it rises with time, the fewer rows are repeated after a gap.
-  std::uint64_t fingerprint{0};
+  std::uint64_t rank{0};  ///< Chooses the row's range. The better it rises with time, the fewer rows a gap repeats.
+  std::uint64_t fingerprint{0};  ///< A hash of the row's table, its key and the start of its payload.
 };
 
-/// Has the number of rows and the sum of their fingerprints for some ranges of ranks. Newer ranges are smaller.
+/// Keeps the number of rows and the sum of their fingerprints for up to 32 ranges of ranks. Newer ranges are smaller.
 class SeenRows {
  public:
   class Comparison;
@@ -40,7 +44,7 @@ class SeenRows {
     return words;
   }
 
-  /// Returns an empty summary for a text that is none.
+  /// Returns an empty summary if the text is empty, or its ranges are out of order.
   [[nodiscard]] static SeenRows parse(std::string_view words) {
     const auto number = [](std::string_view& text, char end, int base = 10) {
       return detail::parse_number<std::uint64_t>(detail::cut_word(text, end), base).value_or(0);
@@ -67,17 +71,18 @@ class SeenRows {
     bool operator==(const Tally&) const = default;
   };
   struct Range {
-    std::uint64_t last{0};  ///< The range begins behind the last rank of the one before.
+    std::uint64_t last{0};  ///< The range's highest rank. It begins after the previous range.
     Tally tally{};
   };
 
-  /// Returns the number of ranges for a rank above them all.
+  /// Returns the index of the rank's range, or ranges_.size() if the rank is above all ranges.
   [[nodiscard]] std::size_t range_of(std::uint64_t rank) const {
     const auto is_below = [&](const Range& one) { return one.last < rank; };
     return static_cast<std::size_t>(std::partition_point(ranges_.begin(), ranges_.end(), is_below) - ranges_.begin());
   }
 
-  /// Makes room by joining the two neighbours that are smallest in relation to the rows behind them.
+  /// Appends an empty range. At the limit, it first merges the two neighbours that are smallest relative to the number
+  /// of newer rows.
   void begin_range() {
     if (ranges_.size() >= kMostRanges) {
       std::pair<double, std::size_t> best{1e300, 0};
@@ -98,13 +103,14 @@ class SeenRows {
   std::vector<Range> ranges_;
 };
 
-/// Is first given every row of the table, and then tells which ones to read.
+/// Compares a table with the summary. Call count() for every row first; may_be_missed() then tells which rows to send.
 class SeenRows::Comparison {
  public:
   explicit Comparison(SeenRows seen)
       : seen_(std::move(seen)), of_events_(seen_.ranges_.size()), of_all_(seen_.ranges_.size()) {}
 
-  /// A row that is no event now may have been one when it was read, so each range is added up both ways.
+  /// A row that is finished or filtered out now may have been an event when it was read. So each range is added up both
+  /// with and without such rows, and it matches if either sum does.
   void count(RowMark row, bool is_event) {
     const std::size_t range = seen_.range_of(row.rank);
     if (is_older(row) || range == of_all_.size()) return;

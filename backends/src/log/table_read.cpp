@@ -31,7 +31,7 @@ TableRead::TableRead(Snapshot snapshot, LogTables& tables, LogPosition& position
 }
 
 TableRead::~TableRead() {
-  // The client library would fetch all the remaining rows first.
+  // Without the shutdown, the client library would fetch all remaining rows before it closes the query.
   if (first_row_.valid() || rows_) (void)::shutdown(socket_.get(), SHUT_RDWR);
 }
 
@@ -49,14 +49,14 @@ bool TableRead::step(const Take& take) {
     ++at_;
   } else if (is_comparing_) {
     const MappedRow row = table_->row_of(values_, std::nullopt, {});
-    if (!is_history(row)) comparison_->count(row.mark, table_->is_event(values_));
+    if (!is_below_floor(row)) comparison_->count(row.mark, table_->is_event(values_));
   } else {
     pass_on(take);
   }
   return true;
 }
 
-// A place has the table, the signature of its order, and the last row's values in that order.
+// place_ consists of the table's name, the signature of its order, and the last row's values of the sort terms.
 void TableRead::open_table() {
   std::string_view after = place_;
   const std::string last_table = value_of_word(detail::cut_word(after)).value_or("");
@@ -81,7 +81,7 @@ void TableRead::open_table() {
     sql = table_->select(order_.terms) + " WHERE " + backends::list_of(conditions, " AND ") + " ORDER BY " +
           backends::list_of(terms);
   }
-  first_row_ = detail::start_async(is_beside_log() ? std::launch::async : std::launch::deferred, [this, sql] {
+  first_row_ = detail::start_async(is_concurrent_with_log() ? std::launch::async : std::launch::deferred, [this, sql] {
     statement_ = snapshot_.connection->statements().driver().prepare(sql);
     for (const std::optional<std::string>& one : parameters_) statement_->add(one);
     rows_.emplace(statement_->streamed());
@@ -89,7 +89,8 @@ void TableRead::open_table() {
   });
 }
 
-// A row comes later if its first term does, or if that is equal and the rest comes later.
+// Returns the condition for rows that sort after the saved one. A row does so if its first term is greater, or if that
+// is equal and its remaining terms sort later.
 std::string TableRead::condition_after(std::string_view words) {
   const bool nulls_first = table_->server().sorts_nulls_first;
   std::string sql;
@@ -116,13 +117,13 @@ bool TableRead::fetch() {
   return true;
 }
 
-// A server that knows which rows lie in the gap needs no floor.
-bool TableRead::is_history(const MappedRow& row) {
+// Returns whether the row was skipped on purpose. If the server itself selects the rows of the gap, no floor applies.
+bool TableRead::is_below_floor(const MappedRow& row) {
   const auto floor = position_.floors.find(names_[at_]);
   if (is_whole_ || !choice_.condition.empty() || floor == position_.floors.end()) return false;
   if (floor->second != kUnknownFloor && row.serial >= floor->second) return false;
-  // A row that was created after the floor was set shows that the keys do not rise. NOW() may have been rounded up, and
-  // a time in the future shows only a wrong zone.
+  // If a row below the floor was created after the floor was set, the keys do not rise, and the floor is useless. One
+  // second allows for a rounded NOW(). A time in the future only shows a wrong time zone.
   const auto set_at = position_.floor_times.find(names_[at_]);
   if (set_at != position_.floor_times.end() && row.created > time_of(set_at->second) + std::chrono::seconds{1} &&
       row.created < SystemClock{}.now() + std::chrono::minutes{1})
@@ -130,7 +131,7 @@ bool TableRead::is_history(const MappedRow& row) {
   return true;
 }
 
-// In a position without floors, the first row that was read stands for them.
+// In a position without floors, the first row that was ever read serves as the floor.
 bool TableRead::was_read(RowMark row) const {
   if (!comparison_ || is_joining_) return false;
   if (comparison_->is_older(row)) return !choice_.wants_existing && position_.floors.empty();
@@ -139,7 +140,7 @@ bool TableRead::was_read(RowMark row) const {
 
 void TableRead::pass_on(const Take& take) {
   MappedRow row = table_->row_of(values_, std::nullopt, position_.generation);
-  if (is_history(row) || was_read(row.mark)) return;
+  if (is_below_floor(row) || was_read(row.mark)) return;
   if (row.created && *row.created < position_.not_before) return;
   place_ = word_of(names_[at_]) + ' ' + order_.signature;
   for (const Value& value : std::span(values_).last(order_.terms.size())) place_ += ' ' + word_of(value);

@@ -1,7 +1,6 @@
 #pragma once
-// Reads the rows that are in the tables: all that are unfinished at the first start or when a table joins, and after a
-// gap in the log those that may have been missed. The position says how far it has come, so that another reader can go
-// on there.
+// Reads events from the tables themselves, for the rows that the log can't supply. These are all unfinished rows at the
+// first start or when a table joins, and after a gap in the log the rows that may have been missed.
 
 #include <future>
 
@@ -11,10 +10,17 @@
 
 namespace waybill::logs {
 
-/// Throws the error for a gap whose rows in that table can't be told from skipped ones. `onward` is a place for --seek.
+/// Throws the error for a gap in which the table's missed rows can't be told from rows that were skipped on purpose.
+/// `onward` is the place that the message suggests for --seek.
 [[noreturn]] void refuse_gap(const std::string& gap, const std::string& table, const std::string& onward);
 
-/// Has one query for each table, whose rows are fetched as they are needed. Thread-confined. Throws StorageError.
+/// One pass over the followed tables in a consistent snapshot. Thread-confined. Throws StorageError.
+///
+/// Each table is read by one sorted query, whose rows are streamed, so a table of any size needs little memory. place()
+/// names the last row that was passed on. It is saved in the position, so that another reader can continue after it.
+///
+/// To fill a gap without a server-side condition, the tables are read twice: first to compare them with the summary in
+/// LogPosition::seen, and then to pass on the rows of the ranges that differ.
 class TableRead {
  public:
   /// A connection that has begun its transaction, and its socket.
@@ -23,9 +29,9 @@ class TableRead {
     int socket;
   };
   struct Choice {
-    std::string condition{};    ///< If the server knows which rows lie in the gap, the SQL selects them.
-    bool wants_existing{true};  ///< The source does not skip existing rows.
-    bool is_beside_log{false};  ///< The log is read meanwhile, so a thread waits while the server sorts the rows.
+    std::string condition{};             ///< An SQL condition for the rows of the gap, if the server can tell them.
+    bool wants_existing{true};           ///< The source does not skip existing rows.
+    bool is_concurrent_with_log{false};  ///< The log is read meanwhile, so a thread waits while the server sorts.
   };
   using Take = std::function<void(LogTable&, std::span<const Value>, MappedRow)>;
 
@@ -37,20 +43,20 @@ class TableRead {
 
   /// Begins a query, or fetches one row and passes it on if it is wanted. Returns false at the end.
   bool step(const Take& take);
-  [[nodiscard]] bool is_beside_log() const noexcept { return choice_.is_beside_log; }
-  /// Returns whether step() would have to wait for that thread.
+  [[nodiscard]] bool is_concurrent_with_log() const noexcept { return choice_.is_concurrent_with_log; }
+  /// Returns whether step() would block because that thread has not got the first row yet.
   [[nodiscard]] bool is_waiting() const {
     return first_row_.valid() && first_row_.wait_for(Duration{0}) == std::future_status::timeout;
   }
   [[nodiscard]] const std::vector<std::string>& names() const noexcept { return names_; }
   /// Returns the text for LogPosition::after.
   [[nodiscard]] const std::string& place() const noexcept { return place_; }
-  /// Says why the rows may not come in the order of their commits, once there have been two, or is empty.
-  [[nodiscard]] std::string doubt() const { return taken_ > 1 ? order_.doubt : ""; }
+  /// Says why the rows may not be in the order of their commits. It is empty until two rows have been passed on.
+  [[nodiscard]] std::string order_warning() const { return taken_ > 1 ? order_.order_warning : ""; }
 
  private:
   void open_table();
-  [[nodiscard]] bool is_history(const MappedRow& row);
+  [[nodiscard]] bool is_below_floor(const MappedRow& row);
   [[nodiscard]] bool was_read(RowMark row) const;
   [[nodiscard]] std::string condition_after(std::string_view words);
   [[nodiscard]] bool fetch();
@@ -63,11 +69,11 @@ class TableRead {
   const Choice choice_;
   std::vector<std::string> names_;
   std::optional<SeenRows::Comparison> comparison_;
-  bool is_comparing_{false};  ///< The tables are read once more before, for comparison_.
-  std::size_t at_{0};         ///< The place in names_.
+  bool is_comparing_{false};  ///< This is the first of the two reads, which only fills comparison_.
+  std::size_t at_{0};         ///< The index of the current table in names_.
   std::optional<LogTable> table_;
-  bool is_joining_{false};  ///< That table is among LogPosition::unread.
-  bool is_whole_{false};    ///< All of its rows are wanted.
+  bool is_joining_{false};  ///< The current table is in LogPosition::unread.
+  bool is_whole_{false};    ///< All rows of the current table are wanted, not only those of a gap.
   LogTable::Order order_;
   std::vector<std::optional<std::string>> parameters_;
   std::unique_ptr<backends::Statement> statement_;
@@ -75,7 +81,8 @@ class TableRead {
   std::vector<Value> values_;  ///< The table's columns, and behind them the terms of order_.
   std::string place_;
   std::uint64_t taken_{0};
-  std::future<bool> first_row_;  ///< Until it is ready, its thread has the query. It is destroyed first.
+  /// Its thread uses the query until it is ready. It is the last member, so that it is destroyed first.
+  std::future<bool> first_row_;
 };
 
 }  // namespace waybill::logs

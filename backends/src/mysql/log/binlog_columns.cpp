@@ -10,7 +10,7 @@ namespace {
 
 using Definitions = std::vector<logs::Column>;
 
-/// The declared types that are logged as each type. The first is the one to assume.
+/// For each type in the log, the declared types that are logged as it. The first is assumed if the column is unknown.
 constexpr std::array<std::pair<LogType, std::string_view>, 24> kDeclaredTypes{{
     {LogType::tiny, "tinyint"},
     {LogType::small, "smallint"},
@@ -49,7 +49,8 @@ bool agrees(const ColumnImage& image, const logs::Column& column) {
   return std::count(types.begin(), types.end(), column.type.substr(0, column.type.find_first_of("( "))) != 0;
 }
 
-/// MariaDB logs hidden columns behind the others: the hash of a long unique key, and the times of a versioned table.
+/// Returns whether the columns' types match the table map. MariaDB logs hidden columns after the others: the hash of a
+/// long unique key, and the times of a versioned table.
 bool describes(const Definitions& columns, const TableMap& map) {
   const auto is_hidden = [](const ColumnImage& one) {
     return one.type == LogType::big || one.type == LogType::timestamp;
@@ -61,7 +62,8 @@ bool describes(const Definitions& columns, const TableMap& map) {
 }
 
 std::vector<std::string> names_of_rows(const TableMap& map, const logs::TableShape& shape,
-                                       const backends::TableFacts& now, const std::vector<std::string>& told,
+                                       const backends::TableFacts& now,
+                                       const std::vector<std::string>& configured_names,
                                        const std::function<bool()>& moves_later) {
   const Definitions& before = shape.columns;
   const std::size_t count = map.images.size();
@@ -76,11 +78,11 @@ std::vector<std::string> names_of_rows(const TableMap& map, const logs::TableSha
   if (!shape.may_be_moved && before.size() == count && (is_retyped || describes(before, map)))
     return first_names(before);
   const bool fits_now = count <= now.columns.size() || describes(now.columns, map);
-  // However many ALTERs lie between the rows and now, they have left the older columns in their places.
+  // If the earlier columns are still the table's first ones, no ALTER since has moved them.
   const bool has_only_grown = !before.empty() && before.size() <= std::min(count, now.columns.size()) &&
                               std::equal(before.begin(), before.end(), now.columns.begin(), stays);
   if (fits_now && (has_only_grown || !moves_later())) return first_names(now.columns);
-  if (told.size() == count) return told;
+  if (configured_names.size() == count) return configured_names;
   throw StorageError(ErrorCode::schema,
                      "table '" + now.name +
                          "' was altered more than once behind the rows that come next, and the log does "
@@ -97,12 +99,12 @@ bool holds_bytes(const logs::Column& column) {
 }
 
 std::vector<logs::Column> columns_of(const TableMap& map, const logs::TableShape& shape,
-                                     const backends::TableFacts& now, const std::vector<std::string>& told,
+                                     const backends::TableFacts& now, const std::vector<std::string>& configured_names,
                                      const std::function<bool()>& moves_later) {
   backends::TableFacts before;
   before.columns = shape.columns;
   Definitions columns;
-  for (const std::string& name : names_of_rows(map, shape, now, told, moves_later)) {
+  for (const std::string& name : names_of_rows(map, shape, now, configured_names, moves_later)) {
     const ColumnImage& image = map.images[columns.size()];
     std::array<const logs::Column*, 2> known{before.column(name), now.column(name)};
     if (shape.may_be_altered) std::swap(known[0], known[1]);

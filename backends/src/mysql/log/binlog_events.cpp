@@ -71,7 +71,7 @@ EventHeader EventHeader::of(std::string_view event) {
           number(), static_cast<std::uint16_t>(bytes.little_endian(2))};
 }
 
-// A replica has the same rule: it stops at an event that it does not know, unless the server has marked that so.
+// A replica has the same rule: it stops at an unknown event, unless the server has flagged the event as ignorable.
 bool EventHeader::may_be_skipped() const {
   constexpr unsigned kIgnorable = 0x80;
   constexpr auto kWithoutInserts = std::to_array<unsigned>({

@@ -1,6 +1,6 @@
 #pragma once
-// The layouts of a binary log's events. MariaDB compresses events and columns with zlib, and MySQL whole transactions
-// with zstd. All throws StorageError `corrupt`, or ConfigError if such a library is missing.
+// Decodes the layouts of a binary log's events. MariaDB compresses events and columns with zlib, and MySQL whole
+// transactions with zstd. All functions throw StorageError `corrupt`, or ConfigError if such a library is missing.
 
 #include <memory>
 #include <optional>
@@ -90,9 +90,9 @@ class RowImages {
   ByteReader rest_;
 };
 
-/// Takes the part of an event that log_bin_compress has compressed.
+/// Uncompresses the part of an event that MariaDB's log_bin_compress has compressed.
 [[nodiscard]] std::string uncompressed_event(std::string_view part);
-/// Takes a value of a COMPRESSED column.
+/// Uncompresses a value of a MariaDB column that is declared COMPRESSED.
 [[nodiscard]] std::string uncompressed_column(std::string_view value);
 
 /// Returns the events of a Transaction_payload one by one, so that the transaction need not fit into memory.

@@ -10,19 +10,21 @@ namespace {
 constexpr Duration kEventWait = std::chrono::seconds{1};
 constexpr std::uint32_t kFirstOffset = 4;
 
-/// The number at the end of a file's name may gain a digit.
+/// Compares the lengths first, because the number at the end of a file's name may gain a digit.
 bool precedes(const std::string& file, const std::string& other) {
   return std::pair(file.size(), file) < std::pair(other.size(), other);
 }
 
 std::string stem_of(const std::string& file) { return file.substr(0, file.rfind('.')); }
 
-/// Reads a log without its inserts.
-class Skimmer final : BinlogParser::Handler {
+/// Reads a log on a connection of its own for its places, DDL and deletions, and ignores its inserts.
+class BinlogScanner final : BinlogParser::Handler {
  public:
-  Skimmer(const MysqlOptions& login, const BinlogStart& from, const FollowedTable& table, BinlogPlace end,
-          BinlogHistory::DeleteTaker taker = {})
-      : stream_(login, from.asked()), parser_(*this, table, from.place, std::move(end)), taker_(std::move(taker)) {}
+  BinlogScanner(const MysqlOptions& login, const BinlogStart& from, const FollowedTable& table, BinlogPlace end,
+                BinlogHistory::DeleteHandlers delete_handlers = {})
+      : stream_(login, from.asked()),
+        parser_(*this, table, from.place, std::move(end)),
+        delete_handlers_(std::move(delete_handlers)) {}
 
   /// Returns false at the end.
   bool advance() {
@@ -35,10 +37,10 @@ class Skimmer final : BinlogParser::Handler {
  private:
   std::optional<std::string_view> next_event(Duration wait) override { return stream_.next(wait); }
   void take_table_map(const TableName& name, std::string_view body) override {
-    if (taker_.take_table_map) taker_.take_table_map(name, body, has_seen_move_);
+    if (delete_handlers_.take_table_map) delete_handlers_.take_table_map(name, body, has_seen_move_);
   }
   void take_deletes(EventType type, std::string_view body, Timestamp time) override {
-    if (taker_.take_deletes) taker_.take_deletes(type, body, time);
+    if (delete_handlers_.take_deletes) delete_handlers_.take_deletes(type, body, time);
   }
   void take_rows(EventType /*type*/, std::string_view /*body*/, const std::string& /*name*/,
                  Timestamp /*time*/) override {}
@@ -48,11 +50,12 @@ class Skimmer final : BinlogParser::Handler {
 
   BinlogStream stream_;
   BinlogParser parser_;
-  const BinlogHistory::DeleteTaker taker_;
+  const BinlogHistory::DeleteHandlers delete_handlers_;
   bool has_seen_move_{false};
 };
 
-/// Takes what SHOW BINLOG EVENTS says of an event, as `table_id: 90 (shop.outbox)` or `table_id: 90 flags: …`.
+/// Returns whether a row of SHOW BINLOG EVENTS is an insert into the table. `info` is like `table_id: 90 (shop.outbox)`
+/// or `table_id: 90 flags: …`. `ids` collects the table's ids from the table maps.
 bool is_insert_into(const FollowedTable& table, std::string_view type, std::string_view info,
                     std::set<std::string>& ids) {
   detail::cut_word(info);
@@ -86,7 +89,7 @@ BinlogPlace BinlogStart::asked() const {
 }
 
 FileFit fit_by_file(const logs::LogPosition& position, const BinlogPlace& place, const BinlogQuestions& server) {
-  // MariaDB has no UUID, and a position of version 0.2 does not name it at all.
+  // MariaDB has no server UUID, and a position of version 0.2 does not identify a MariaDB server at all.
   const bool is_unnamed = server.uuid.empty() && position.node.empty();
   const auto id_in = [](std::string_view node) { return detail::cut_word(node); };
   const bool has_its_id = position.server == server.uuid && (is_unnamed || id_in(position.node) == id_in(server.node));
@@ -131,7 +134,7 @@ BinlogHistory::Fit BinlogHistory::fit_by_gtids(const logs::LogPosition& position
     fit.is_left_behind = gtids.has_source(position.server) && !executed.has_source(position.server);
     const std::string lacking = server_.lacking(gtids);
     fit.lacks_commits = !lacking.empty();
-    // The server that has lost these may give their numbers again.
+    // A writable server that lacks some transactions may use their GTIDs again, so they must not count as read.
     const GtidSet shared = server_.without(gtids.text(), lacking);
     if (!server_.is_read_only()) gtids = shared;
     // While the log has a transaction that was read, all that is purged lies before the position.
@@ -192,11 +195,11 @@ BinlogStart BinlogHistory::seek(const std::string& place) {
     if (file == files.end() || *offset > file->size) throw ConfigError("the server has no binary log at " + place);
     // Only reading the file tells its GTIDs up to there, and where the transaction at that offset begins.
     BinlogStart found{start_of(name)};
-    Skimmer skimmer(login_, found, {}, server_.log_end());
+    BinlogScanner scanner(login_, found, {}, server_.log_end());
     for (bool has_more = true; has_more && found.place.offset < *offset;) {
-      has_more = skimmer.advance();
-      if (skimmer.place().file != name || skimmer.place().offset > *offset) break;
-      found.place = skimmer.place();
+      has_more = scanner.advance();
+      if (scanner.place().file != name || scanner.place().offset > *offset) break;
+      found.place = scanner.place();
     }
     return found;
   }
@@ -210,7 +213,7 @@ BinlogStart BinlogHistory::seek(const std::string& place) {
   return start;
 }
 
-BinlogPlace BinlogHistory::behind_anonymous(const BinlogPlace& from, const FollowedTable& table) {
+BinlogPlace BinlogHistory::skip_anonymous_transactions(const BinlogPlace& from, const FollowedTable& table) {
   const BinlogPlace end = server_.log_end();
   std::set<std::string> ids;
   for (const BinlogServer::File& file : server_.files()) {
@@ -232,16 +235,17 @@ BinlogPlace BinlogHistory::behind_anonymous(const BinlogPlace& from, const Follo
   return dated(end);
 }
 
-BinlogPlace BinlogHistory::read_deletes(const BinlogStart& from, const FollowedTable& table, DeleteTaker taker) {
-  Skimmer skimmer(login_, from, table, server_.log_end(), std::move(taker));
-  while (skimmer.advance()) continue;
-  return skimmer.place();
+BinlogPlace BinlogHistory::read_deletes(const BinlogStart& from, const FollowedTable& table,
+                                        DeleteHandlers delete_handlers) {
+  BinlogScanner scanner(login_, from, table, server_.log_end(), std::move(delete_handlers));
+  while (scanner.advance()) continue;
+  return scanner.place();
 }
 
 bool BinlogHistory::moves_columns(const BinlogStart& from, const FollowedTable& table) {
-  Skimmer skimmer(login_, from, table, server_.log_end());
-  while (skimmer.advance() && !skimmer.has_seen_move()) continue;
-  return skimmer.has_seen_move();
+  BinlogScanner scanner(login_, from, table, server_.log_end());
+  while (scanner.advance() && !scanner.has_seen_move()) continue;
+  return scanner.has_seen_move();
 }
 
 }  // namespace waybill::mysql

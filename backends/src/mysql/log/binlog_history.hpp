@@ -1,6 +1,9 @@
 #pragma once
-// Finds places in a server's binary log, and tells whether a position is one of them. GTIDs alone can't: a server that
-// is restored gives the same ones to other transactions.
+// Finds places in a server's binary log, and decides whether a saved position belongs to that log.
+//
+// GTIDs alone can't decide that, because a restored server gives the same GTIDs to other transactions. So on the server
+// that wrote the position, its file must still exist, be long enough, and have been created in the same second. GTIDs
+// are used on other servers, and when the file has been purged.
 
 #include <functional>
 
@@ -9,16 +12,16 @@
 
 namespace waybill::mysql {
 
-/// What a server means by the error with which it ends a dump. It has one number for them all.
+/// Why the server has ended a binlog dump. It uses error 1236 for all these reasons, so only its text tells them apart.
 enum class DumpEnd { other, purged, unknown_place, anonymous };
 [[nodiscard]] DumpEnd dump_end_of(const ServerError& error);
 
-/// Where to ask for a log. Only on the server that has written it do the file and the offset count.
+/// The place from which to request the log. The file and the offset are valid only on the server that wrote them.
 struct BinlogStart {
   BinlogPlace place{};
   bool by_file{true};
 
-  /// Returns the place as BinlogStream is to ask for it.
+  /// Returns the place for BinlogStream, which requests the log by GTIDs only if `has_gtids` is set.
   [[nodiscard]] BinlogPlace asked() const;
 };
 
@@ -31,6 +34,7 @@ struct BinlogQuestions {
   std::function<bool(const GtidSet&)> has_executed;
 };
 
+/// The result of comparing a position with the server's files.
 enum class FileFit {
   fits,         ///< The reader may ask for the file and the offset. The server tells if they are purged.
   needs_gtids,  ///< The files say nothing of this position.
@@ -41,15 +45,17 @@ enum class FileFit {
 [[nodiscard]] FileFit fit_by_file(const logs::LogPosition& position, const BinlogPlace& place,
                                   const BinlogQuestions& server);
 
-/// Makes short connections of its own. Thread-confined. Throws StorageError.
+/// Answers questions about a server's log by reading parts of it, on short connections of its own. Thread-confined.
+/// Throws StorageError.
 class BinlogHistory {
  public:
+  /// Whether a position belongs to this server's log, and where to continue if it does.
   struct Fit {
     BinlogStart start{};
     std::string misfit{};        ///< Says why the position is not of this log, or is empty.
-    bool is_same_server{false};  ///< It is of this very server, whatever has happened to its log.
-    bool lacks_commits{false};   ///< The position has transactions that the server has not.
-    bool is_left_behind{false};  ///< The server has none of those of the server that was followed.
+    bool is_same_server{false};  ///< The position is from this very server, whatever has happened to its log.
+    bool lacks_commits{false};   ///< The position has transactions that the server lacks.
+    bool is_left_behind{false};  ///< The server has no transaction of the server that was followed last.
   };
 
   BinlogHistory(const MysqlOptions& login, BinlogServer& server) : login_(login), server_(server) {}
@@ -62,20 +68,21 @@ class BinlogHistory {
   [[nodiscard]] std::optional<BinlogPlace> first_file_after(const BinlogPlace& place);
   /// Takes a place as seek_log() does. For a time it returns a place before it. Throws ConfigError too.
   [[nodiscard]] BinlogStart seek(const std::string& place);
-  /// Returns the place behind the transactions without GTIDs that follow `from`, which a server with gtid_mode=ON does
-  /// not send. Throws with advice if they insert into the table.
-  [[nodiscard]] BinlogPlace behind_anonymous(const BinlogPlace& from, const FollowedTable& table);
+  /// Returns the place after the transactions without GTIDs that follow `from`, which a server with gtid_mode=ON
+  /// refuses to send. Throws with advice if they insert into the table, since skipping them would lose events.
+  [[nodiscard]] BinlogPlace skip_anonymous_transactions(const BinlogPlace& from, const FollowedTable& table);
   /// Returns whether a statement behind `from` may change the order of the table's columns.
   [[nodiscard]] bool moves_columns(const BinlogStart& from, const FollowedTable& table);
 
-  /// What takes the deleted rows of the followed tables, as BinlogParser::Handler does. `has_moved` says that a
-  /// statement on the way may have changed the order of columns.
-  struct DeleteTaker {
+  /// The callbacks of read_deletes(), which correspond to those of BinlogParser::Handler. `has_moved` says that a
+  /// statement since `from` may have changed the order of columns.
+  struct DeleteHandlers {
     std::function<void(const TableName& name, std::string_view body, bool has_moved)> take_table_map;
     std::function<void(EventType type, std::string_view body, Timestamp time)> take_deletes;
   };
   /// Reads the log from `from` to its end, and returns the place that it has reached.
-  [[nodiscard]] BinlogPlace read_deletes(const BinlogStart& from, const FollowedTable& table, DeleteTaker taker);
+  [[nodiscard]] BinlogPlace read_deletes(const BinlogStart& from, const FollowedTable& table,
+                                         DeleteHandlers delete_handlers);
 
  private:
   [[nodiscard]] Fit fit_by_gtids(const logs::LogPosition& position, Fit fit);

@@ -29,11 +29,11 @@ std::uint64_t savepoint_hash(std::string_view name) { return detail::fnv1a(detai
 
 BinlogParser::BinlogParser(Handler& handler, FollowedTable table, BinlogPlace start, BinlogPlace end)
     : handler_(handler), table_(std::move(table)), place_(std::move(start)), end_(std::move(end)) {
-  // The server would say so only with its first heartbeat.
+  // If the start already has all GTIDs of the end, the server would show that only with its first heartbeat.
   has_reached_end_ = place_.has_gtids && place_.gtids.text() == end_.gtids.text();
 }
 
-void BinlogParser::aim_at(BinlogPlace end) {
+void BinlogParser::set_target_end(BinlogPlace end) {
   end_ = std::move(end);
   has_reached_end_ = is_at_end();
 }

@@ -1,12 +1,6 @@
 #pragma once
 // Finds the committed inserts into the followed tables among the events of a binary log. It has no connection of its
 // own.
-//
-// A transaction in the log has nearly always been committed whole. The exceptions are a prepared XA transaction, and
-// ROLLBACK TO after a change that the server can't undo, so rows are held back until their transaction ends. Only a
-// large one that is neither of these is passed on as it comes.
-//
-// Rows are passed over only if the log says that they are another table's. What can't be placed is refused.
 
 #include <list>
 #include <map>
@@ -19,7 +13,15 @@
 
 namespace waybill::mysql {
 
-/// Throws StorageError.
+/// A state machine over a binary log's events, which calls its Handler for each committed change. Throws StorageError.
+///
+/// A transaction in the log has nearly always been committed whole, but there are two exceptions. A prepared XA
+/// transaction may still be rolled back, and ROLLBACK TO is logged after a change that the server can't undo. So rows
+/// are held back until their transaction ends. Only a large transaction without XA or savepoints is passed on as it
+/// arrives.
+///
+/// Rows are skipped only if the log says that they belong to another table. An unknown event that might hold rows is an
+/// error, so that no row is lost silently.
 class BinlogParser {
  public:
   class Handler {
@@ -27,13 +29,13 @@ class BinlogParser {
     virtual ~Handler() = default;
     /// Returns the server's next event, which is valid until the next call, or nullopt after `wait`.
     virtual std::optional<std::string_view> next_event(Duration wait) = 0;
-    /// Takes what read_table_map() reads, before each statement's rows.
+    /// Takes the body for read_table_map(). A table map comes before each statement's rows.
     virtual void take_table_map(const TableName& name, std::string_view body) = 0;
     virtual void take_rows(EventType type, std::string_view body, const std::string& transaction, Timestamp time) = 0;
     virtual void take_statement(const Effect& effect, const std::string& transaction, Timestamp time) = 0;
-    /// A write to another table is logged as a statement, which does not show what its triggers have inserted.
+    /// Takes a write to another table that is logged as a statement, and so does not show what its triggers inserted.
     virtual void take_opaque_write(const std::set<Action>& /*actions*/, const std::string& /*transaction*/) {}
-    /// Any other statement may have changed a trigger, a routine, a view or a privilege.
+    /// Is called for the other statements, any of which may have changed a trigger, a routine, a view or a privilege.
     virtual void take_other_statement() {}
     virtual void take_name_change(const FollowedTable::Change& /*change*/) {}
     /// It is called only if FollowedTable::wants_deletes.
@@ -43,14 +45,14 @@ class BinlogParser {
   /// The server was asked for the events from `start` on. `end` is where its log ended then.
   BinlogParser(Handler& handler, FollowedTable table, BinlogPlace start, BinlogPlace end);
 
-  /// Moves the end that has_caught_up() is about.
-  void aim_at(BinlogPlace end);
+  /// Sets the place at which has_caught_up() becomes true.
+  void set_target_end(BinlogPlace end);
   /// Handles one event. Returns false if none has come within `wait`.
   bool advance(Duration wait);
   [[nodiscard]] const FollowedTable& table() const noexcept { return table_; }
   [[nodiscard]] bool is_in_transaction() const noexcept { return open_.has_value(); }
   [[nodiscard]] bool has_caught_up() const noexcept { return has_reached_end_ && !open_; }
-  /// Returns where to start again, so that no row is missed that the handler has not had.
+  /// Returns the place from which a new stream misses no row. It stays before a prepared XA transaction with rows.
   [[nodiscard]] const BinlogPlace& place() const { return prepared_.empty() ? place_ : prepared_.front().before; }
   /// Returns the file and the offset up to which the server's events have come or were not needed.
   [[nodiscard]] std::pair<std::string_view, std::uint32_t> received() const;
@@ -70,7 +72,7 @@ class BinlogParser {
   };
   struct Mapped {
     bool is_followed{false};
-    std::string vacant{};  ///< The name that it had in the pattern, if it is a shard that has left it.
+    std::string vacant{};  ///< For a shard that was renamed out of the pattern, the name that it had in the pattern.
   };
   struct Prepared {
     std::string xid;
@@ -100,12 +102,13 @@ class BinlogParser {
   bool has_wrapped_{false};  ///< The file has grown past the 4 GiB that an offset can name.
   bool has_checksums_{false};
   bool has_reached_end_{false};
-  bool is_releasing_{false};
+  bool is_releasing_{false};                ///< advance() is passing the held events of open_ to the handler.
   std::map<std::uint64_t, Mapped> mapped_;  ///< By the ids of the tables that the open transaction has mapped.
   std::optional<TransactionPayload> payload_;
   std::optional<Transaction> open_;
   std::list<Prepared> prepared_;  ///< The oldest is first. Only those with rows of the table are here.
-  std::list<Prepared>::iterator committed_{prepared_.end()};  ///< The one whose rows open_ has taken over.
+  /// The prepared transaction that open_ commits or rolls back.
+  std::list<Prepared>::iterator committed_{prepared_.end()};
 };
 
 }  // namespace waybill::mysql

@@ -1,5 +1,5 @@
 #pragma once
-// A place in a binary log: by file and offset, which holds for one server, and by GTIDs, which hold for its replicas.
+// A place in a binary log. Its file and offset are valid on one server only, and its GTIDs on the replicas too.
 
 #include <map>
 
@@ -12,7 +12,7 @@ struct Gtid {
   std::string source{};  ///< MySQL: the server's UUID, maybe with a colon and a tag. MariaDB: `DOMAIN-SERVER`.
   std::uint64_t number{0};
 
-  /// These read the bodies of the events, and throw StorageError `corrupt`.
+  /// Each reads the body of a GTID event, and throws StorageError `corrupt`.
   [[nodiscard]] static Gtid of_mysql(logs::ByteReader& body);
   [[nodiscard]] static Gtid of_tagged(logs::ByteReader& body);
 };
@@ -37,9 +37,10 @@ class GtidSet {
 
 struct BinlogPlace {
   std::string file{};
-  std::uint32_t offset{0};      ///< It is 0 while only the GTIDs tell the place.
-  std::uint32_t file_begun{0};  ///< The time tells the file from a later one of its name; it is 0 if it is not known.
-  bool has_gtids{false};        ///< The last transaction had a GTID, so `gtids` stands for this place.
+  std::uint32_t offset{0};  ///< It is 0 while only the GTIDs tell the place.
+  /// When the file was created, which tells it from a later file of the same name; 0 if unknown.
+  std::uint32_t file_begun{0};
+  bool has_gtids{false};  ///< The last transaction had a GTID, so `gtids` stands for this place.
   GtidSet gtids{};
 
   [[nodiscard]] static BinlogPlace parse(std::string_view text);

@@ -67,7 +67,8 @@ bool BinlogServer::logs_applied() const {
   return variable("log_slave_updates") == "ON" || variable("log_replica_updates") == "ON";
 }
 
-// MariaDB wants a further right for the status, and without it tells only whether any replication runs.
+// MariaDB requires a further privilege for the replica status. Without it, only the number of running replicas is
+// visible.
 BinlogServer::Replication BinlogServer::replication() try {
   constexpr unsigned long kRenamedIn = 80022;
   std::vector<std::string> names;
@@ -101,7 +102,7 @@ BinlogServer::Replication BinlogServer::membership() try {
   return Replication::unknown;
 }
 
-// A replica that was promoted may keep its stopped channel, but then the events are its own.
+// A promoted replica may keep its stopped channel. That is no problem if the last events were written on this server.
 std::string BinlogServer::trouble(const std::string& transaction) {
   const Replication state = replication();
   if (state == Replication::running)
@@ -207,7 +208,7 @@ std::vector<BinlogServer::File> BinlogServer::files() {
   return all;
 }
 
-// To list all files the server opens each one, so a reader that is in the last one does not ask for that.
+// SHOW BINARY LOGS makes the server open every file, so it is avoided when the reader is in the last file.
 std::vector<BinlogServer::File> BinlogServer::files_from(std::string_view name) {
   const std::vector<std::string> status = log_status().at(0);
   std::vector<File> later;
@@ -283,14 +284,14 @@ bool BinlogServer::take_lock() {
   return take(of_server) && take(of_database);
 }
 
-// The first name holds for the whole server, as in earlier releases. The second tells in which database its holder
-// reads.
+// The first lock is named by the slot alone, as in earlier releases. The second also has the database, so that a relay
+// of this database can be told from a source elsewhere that happens to have the same slot.
 std::pair<std::string, std::string> BinlogServer::lock_names() const {
   return {"waybill log " + detail::hex_digits(detail::fnv1a(slot_)),
           "waybill log " + detail::hex_digits(detail::fnv1a(slot_ + ' ' + detail::folded(database_)))};
 }
 
-std::optional<std::int64_t> BinlogServer::stranger() {
+std::optional<std::int64_t> BinlogServer::foreign_holder() {
   const auto [of_server, of_database] = lock_names();
   const auto holder = first_integer(connection_.statements().get(kHolderOfOneLock).add(of_server, of_database));
   return holder == 0 ? std::nullopt : holder;

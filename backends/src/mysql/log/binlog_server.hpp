@@ -1,5 +1,5 @@
 #pragma once
-// What a source asks of a MySQL or MariaDB server beside the log itself.
+// The queries that a source sends to a MySQL or MariaDB server, apart from reading the log itself.
 
 #include "log/log_reader.hpp"
 #include "mysql/log/binlog_place.hpp"
@@ -7,7 +7,8 @@
 
 namespace waybill::mysql {
 
-/// Reads the server's settings once. Throws StorageError.
+/// Checks a server's settings and replication state, lists its log files, and takes the reader's lock. The server's
+/// variables are read once, by the constructor. Throws StorageError.
 class BinlogServer {
  public:
   using Rows = std::vector<std::vector<std::string>>;
@@ -20,7 +21,7 @@ class BinlogServer {
 
   /// Returns an empty text for a variable that this server lacks.
   [[nodiscard]] std::string variable(const std::string& name) const;
-  /// These return the texts of LogPosition::server and LogPosition::node.
+  /// The next two return the texts of LogPosition::server and LogPosition::node.
   [[nodiscard]] std::string uuid() const { return variable("server_uuid"); }
   [[nodiscard]] std::string node() const;
   [[nodiscard]] bool has_gtids() const { return is_mariadb_ || variable("gtid_mode") == "ON"; }
@@ -29,13 +30,13 @@ class BinlogServer {
   [[nodiscard]] bool is_replica() { return replication() == Replication::running; }
   /// Returns what must hold before the log can be followed.
   [[nodiscard]] std::vector<Finding> requirements();
-  /// Tells what is good to have, and how much log there is.
+  /// Returns the findings of `waybill doctor` about recommended settings, and about how much log the server keeps.
   [[nodiscard]] std::vector<Finding> advice();
   /// Returns why the application's commits do not reach this log, or nothing. `transaction` names the last one that had
   /// events, if that is known.
   [[nodiscard]] std::string trouble(const std::string& transaction);
 
-  /// There is one at least.
+  /// Returns the server's log files, oldest first. The list is never empty.
   [[nodiscard]] std::vector<File> files();
   /// Returns the files from that one on, the last one with the size that readers can see.
   [[nodiscard]] std::vector<File> files_from(std::string_view name);
@@ -44,19 +45,21 @@ class BinlogServer {
   [[nodiscard]] BinlogPlace log_end();
   /// Returns some of the events from that offset on, as SHOW BINLOG EVENTS does.
   [[nodiscard]] Rows events(const std::string& file, const std::string& offset);
-  /// These are for MySQL's sets. On MariaDB nothing is lacking.
+  /// The next three work on MySQL's GTID sets. lacking() returns those of `gtids` that the server has not executed, and
+  /// always an empty text on MariaDB.
   [[nodiscard]] std::string lacking(const GtidSet& gtids);
   [[nodiscard]] std::string purged() { return ask("SELECT @@global.gtid_purged").at(0).at(0); }
   [[nodiscard]] GtidSet without(const std::string& gtids, const std::string& others);
 
-  /// Returns false too if this account may not see them.
+  /// Returns whether XA RECOVER lists a transaction. It is false too if this account may not run that statement.
   [[nodiscard]] bool has_prepared_transactions() { return !prepared().empty(); }
-  /// Returns when the transactions that the log has by now are probably visible, and the prepared ones have ended.
+  /// Waits a second, so that the transactions now in the log are probably visible. Throws `busy` if an XA transaction
+  /// stays prepared throughout.
   void await_logged_transactions();
-  /// Returns false if another connection has the slot's lock. This one keeps it until it ends.
+  /// Takes the slot's lock, which this connection then holds until it ends. Returns false if another connection has it.
   [[nodiscard]] bool take_lock();
-  /// Returns the id of the connection that has that lock, unless it has shown that it follows this database.
-  [[nodiscard]] std::optional<std::int64_t> stranger();
+  /// Returns the id of the connection that holds the slot's lock, unless it has shown that it follows this database.
+  [[nodiscard]] std::optional<std::int64_t> foreign_holder();
 
  private:
   enum class Replication { unknown, none, stopped, running };

@@ -57,8 +57,8 @@ bool is_one_of(std::string_view token, std::string_view words) {
   return !token.empty() && words.find(' ' + detail::folded(token) + ' ') != std::string_view::npos;
 }
 
-/// What decides the effect of a statement.
-struct Wording {
+/// The words and names in a statement that decide its effect.
+struct StatementFacts {
   std::vector<std::string> tables{};
   bool is_on_table{false};  ///< It is about tables, and not about an index, a trigger or a view.
   bool is_target{false};    ///< A followed table is the first that it names.
@@ -75,20 +75,20 @@ bool moves_column(std::string_view word, std::string_view rest) {
   return rest.empty() || is_quote(rest.front()) || !is_one_of(cut_token(rest), kNoColumns);
 }
 
-/// With `stops`, it ends at the first name.
-Wording wording_of(const FollowedTable& table, std::string_view database, std::string_view sql, bool stops) {
-  Wording wording;
+/// Collects those facts. With `stops`, the scan ends at the statement's first name.
+StatementFacts scan_statement(const FollowedTable& table, std::string_view database, std::string_view sql, bool stops) {
+  StatementFacts facts;
   bool is_first = true;
   for (skip_comments(sql); !sql.empty() && (is_first || !stops); skip_comments(sql)) {
     std::string_view in_database = database;
     const bool is_quoted = is_quote(sql.front());
     std::string_view name = cut_token(sql);
     if (!is_quoted) {
-      wording.is_on_table = wording.is_on_table || (is_first && is_one_of(name, " table tables "));
-      wording.is_conditional = wording.is_conditional || (is_first && is_one_of(name, " exists "));
-      wording.renames = wording.renames || is_one_of(name, " rename ");
-      wording.selects = wording.selects || is_one_of(name, " select ");
-      wording.moves = wording.moves || (!is_first && moves_column(name, sql));
+      facts.is_on_table = facts.is_on_table || (is_first && is_one_of(name, " table tables "));
+      facts.is_conditional = facts.is_conditional || (is_first && is_one_of(name, " exists "));
+      facts.renames = facts.renames || is_one_of(name, " rename ");
+      facts.selects = facts.selects || is_one_of(name, " select ");
+      facts.moves = facts.moves || (!is_first && moves_column(name, sql));
       if (is_one_of(name, " low_priority delayed high_priority online ignore into table or replace if not exists "))
         continue;
     }
@@ -98,24 +98,25 @@ Wording wording_of(const FollowedTable& table, std::string_view database, std::s
       sql = rest;
     }
     if (table.is(in_database, name)) {
-      wording.tables.push_back(table.whole_name(in_database, name));
-      wording.is_target = wording.is_target || is_first;
+      facts.tables.push_back(table.whole_name(in_database, name));
+      facts.is_target = facts.is_target || is_first;
     }
     is_first = false;
   }
-  return wording;
+  return facts;
 }
 
-// MySQL logs CREATE TABLE IF NOT EXISTS even if it does nothing. Where it does, a DROP or a RENAME has come before.
-StatementEffect kind_of(std::string_view verb, const Wording& wording) {
+// MySQL logs CREATE TABLE IF NOT EXISTS even if it does nothing, so it does not count as replacing the table. If it did
+// create the table, an earlier DROP or RENAME has already had that effect.
+StatementEffect kind_of(std::string_view verb, const StatementFacts& facts) {
   using enum StatementEffect;
-  if (is_one_of(verb, " truncate ")) return wording.is_target ? empties : none;
+  if (is_one_of(verb, " truncate ")) return facts.is_target ? empties : none;
   if (is_one_of(verb, " rename ")) return moves;
-  if (is_one_of(verb, " drop ")) return wording.is_on_table ? replaces : alters;
-  if (is_one_of(verb, " create ") && wording.is_on_table && wording.is_target && wording.selects) return inserts;
+  if (is_one_of(verb, " drop ")) return facts.is_on_table ? replaces : alters;
+  if (is_one_of(verb, " create ") && facts.is_on_table && facts.is_target && facts.selects) return inserts;
   if (is_one_of(verb, " create "))
-    return wording.is_on_table && wording.is_target && !wording.is_conditional ? replaces : alters;
-  return wording.is_on_table && (wording.is_target ? wording.moves : wording.renames) ? moves : alters;
+    return facts.is_on_table && facts.is_target && !facts.is_conditional ? replaces : alters;
+  return facts.is_on_table && (facts.is_target ? facts.moves : facts.renames) ? moves : alters;
 }
 
 /// MariaDB logs a statement with the `SET STATEMENT … FOR` or the `ANALYZE` that stood before it.
@@ -138,7 +139,7 @@ bool skip_one_of(std::string_view& sql, std::string_view words) {
   return true;
 }
 
-/// Cuts off all up to and including the first of them. Returns false if there is none.
+/// Cuts off everything up to and including the first of these keywords. Returns false if there is none.
 bool skip_past_one_of(std::string_view& sql, std::string_view words) {
   for (; !sql.empty(); cut_token(sql))
     if (skip_one_of(sql, words)) return true;
@@ -328,12 +329,12 @@ Effect effect_on(const FollowedTable& table, std::string_view database, std::str
     return {.is_opaque_write = is_one_of(verb, " update delete select do with ")};
   if (is_one_of(verb, " load "))
     while (!sql.empty() && !is_one_of(cut_token(sql), " into ")) continue;
-  Wording wording = wording_of(table, database, sql, inserts);
-  if (wording.tables.empty()) return {.is_opaque_write = inserts};
-  const StatementEffect kind = inserts ? StatementEffect::inserts : kind_of(verb, wording);
-  // The table after LIKE stays as it is.
-  if (is_one_of(verb, " create ") && wording.is_target) wording.tables.resize(1);
-  return {kind, std::move(wording.tables)};
+  StatementFacts facts = scan_statement(table, database, sql, inserts);
+  if (facts.tables.empty()) return {.is_opaque_write = inserts};
+  const StatementEffect kind = inserts ? StatementEffect::inserts : kind_of(verb, facts);
+  // In CREATE TABLE a LIKE b, only the first table is affected.
+  if (is_one_of(verb, " create ") && facts.is_target) facts.tables.resize(1);
+  return {kind, std::move(facts.tables)};
 }
 
 }  // namespace waybill::mysql

@@ -1,6 +1,7 @@
 #pragma once
-// What a statement in a binary log means for the followed tables. The log has DDL as text, and so it has the inserts of
-// a session that has left the row format.
+// Works out what an SQL statement in a binary log means for the followed tables. The log has all DDL as text, and also
+// the writes of any session whose binlog_format is not ROW. The functions here only scan for keywords and names; they
+// do not parse the whole statement.
 
 #include <cstdint>
 #include <map>
@@ -11,27 +12,29 @@
 
 namespace waybill::mysql {
 
-/// A table stays the followed one through its renames, until it is dropped or another takes its name. So the copy that
-/// an online migration fills counts only from the swap on, and the original only until then.
+/// The name or the pattern of the tables to follow, with the renames seen so far. A single table stays the followed one
+/// through its renames, until it is dropped or another table takes its name. So the copy that an online migration fills
+/// is followed only from the swap on, and the original only until then.
 struct FollowedTable {
   std::string database{};
   std::string table{};
   bool ignores_case{false};                      ///< The server's lower_case_table_names is set.
   bool is_pattern{false};                        ///< The two names are globs.
   std::string former{};                          ///< The table has had this name too.
-  std::map<std::string, std::string> renamed{};  ///< These two are those of LogPosition.
+  std::map<std::string, std::string> renamed{};  ///< This member and the next are copies of those in LogPosition.
   std::set<std::string> strayed{};
   std::vector<std::string> others{};  ///< These DATABASE.TABLE patterns are left out of a pattern.
-  bool wants_deletes{false};          ///< Its deleted rows are passed on too.
+  bool wants_deletes{false};          ///< Deleted rows are passed to the handler too.
 
   /// What a statement has done to a name that is followed. The names are DATABASE.TABLE.
   struct Change {
     std::string before;  ///< The followed name that the table has had last, or empty if it had none.
     std::string after;   ///< It is empty if the table was dropped.
-    bool has_strayed;    ///< It has got rows in between, under a name outside the pattern.
+    bool has_strayed;    ///< The table got rows in between, under a name outside the pattern.
   };
 
-  /// A shard is not followed outside its pattern, where it may be an archive or belong to another source.
+  /// Returns whether this table is followed. A shard that is renamed out of its pattern is not, because it may now be
+  /// an archive or belong to another source.
   [[nodiscard]] bool is(std::string_view in_database, std::string_view name) const;
   /// Returns DATABASE.TABLE, as `renamed` has it.
   [[nodiscard]] std::string whole_name(std::string_view in_database, std::string_view name) const;
@@ -39,12 +42,13 @@ struct FollowedTable {
   std::vector<Change> follow_renames(std::string_view in_database, std::string_view sql);
 };
 
+/// What a statement does to a followed table.
 enum class StatementEffect {
   none,
   alters,    ///< Columns may have changed their types, or have been added at the end.
-  moves,     ///< They may have changed their order or their names too.
+  moves,     ///< Columns may also have changed their order or their names.
   empties,   ///< The table is truncated, so keys may come again.
-  replaces,  ///< It is dropped or made anew.
+  replaces,  ///< The table is dropped or created again.
   inserts,   ///< Rows are inserted that the log does not show.
 };
 
@@ -86,7 +90,8 @@ struct Action {
   auto operator<=>(const Action&) const = default;
 };
 
-/// Takes a statement, or the body of a trigger or a routine. Of a write to several tables it returns the first.
+/// Returns the writes and calls in a statement, or in the body of a trigger or a routine. Of a write to several tables,
+/// only the first table is returned.
 [[nodiscard]] std::set<Action> actions_in(std::string_view database, std::string_view sql);
 /// Returns what a write to a view does to the first table of its definition.
 [[nodiscard]] Action action_behind_view(const Action& on_view, std::string_view definition);

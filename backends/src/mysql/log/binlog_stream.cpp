@@ -18,7 +18,8 @@ namespace {
 constexpr std::size_t kMostFetched = std::size_t{256} << 10U;
 constexpr unsigned kLostConnection = 2013;
 
-/// A server drops the older of two readers with one id, and does not wait for more events with the id 0.
+/// A server drops the older of two readers with the same id, so the id is random. It is never 0, for which the server
+/// would end the dump at the end of the log.
 unsigned random_server_id() { return std::random_device{}() | 0x80000000U; }
 
 }  // namespace
@@ -92,8 +93,8 @@ class BinlogStream::Dump {
 
 #endif
 
-// With the checksum NONE, only the events behind a file's format description have one. A slow destination may take
-// longer for the events in the buffers than the server would wait by default.
+// With the checksum setting NONE, only the events after a file's format description have a checksum. net_write_timeout
+// is raised because a slow destination can keep the source from reading for longer than the server waits by default.
 BinlogStream::BinlogStream(const MysqlOptions& options, const BinlogPlace& start) : connection_(options) {
   const std::string period =
       std::to_string(std::min<Duration>(options.timeout / 4, std::chrono::seconds{1}).count() * 1000);

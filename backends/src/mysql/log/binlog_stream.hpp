@@ -10,8 +10,9 @@
 
 namespace waybill::mysql {
 
-/// Both client libraries block until an event comes, and neither tells whether one waits in its buffers. So a thread
-/// fetches them, a little ahead. The methods are for one thread, and throw StorageError.
+/// A binlog dump whose next event can be awaited with a timeout. Both client libraries block until an event arrives,
+/// and neither tells whether one is waiting in its buffers. So a thread of this class fetches the events, up to about
+/// 256 KiB ahead. The methods are for one thread, and throw StorageError.
 class BinlogStream {
  public:
   BinlogStream(const MysqlOptions& options, const BinlogPlace& start);

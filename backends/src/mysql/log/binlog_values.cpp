@@ -344,7 +344,7 @@ std::string ValueFormat::label_text(std::uint64_t number) const {
   return text;
 }
 
-// The log leaves out the zeros at the end of a BINARY, and MariaDB's UUID and addresses are such.
+// The log omits the trailing zero bytes of a BINARY value. MariaDB stores UUID, INET4 and INET6 values as BINARY.
 std::string_view ValueFormat::padded_text(std::string_view raw) {
   const bool is_address = declared_.starts_with("inet");
   if (!declared_.starts_with("binary") && declared_ != "uuid" && !is_address) return raw;

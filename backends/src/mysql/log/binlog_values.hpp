@@ -1,5 +1,5 @@
 #pragma once
-// The values of a row image, as the text that SELECT shows. All functions throw StorageError `corrupt`.
+// Converts the values of a row image to the text that SELECT shows. All functions throw StorageError `corrupt`.
 
 #include <vector>
 

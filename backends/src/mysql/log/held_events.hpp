@@ -1,5 +1,5 @@
 #pragma once
-// The events of a transaction wait here until it is known that they count.
+// Holds the binlog events of one transaction until it is known that they were committed.
 
 #include <algorithm>
 #include <cstdio>
@@ -12,7 +12,8 @@
 
 namespace waybill::mysql {
 
-/// Is first written and then read. What exceeds kMostInMemory goes to a temporary file. Throws StorageError.
+/// A queue that is first written and then read. Beyond kMostInMemory, its contents go to a temporary file, so that a
+/// transaction of any size can be held. Throws StorageError.
 class HeldEvents {
  public:
   static constexpr std::size_t kMostInMemory = std::size_t{512} << 10U;

@@ -1,8 +1,9 @@
 // A delayed event whose row is missing is cancelled only if the binary log has the row's DELETE.
 //
-// The stream brings each DELETE in its turn, and the batch then has the event looked up at once. But an event can be
-// due before the stream has come so far, as after a stop or while the store is full. So when a row is first found
-// missing, a second connection reads the rest of the log for deletions alone.
+// The stream reaches each DELETE in the order of the log, and the batch then names the row, so that its event is looked
+// up at once. But an event can become due before the stream has come that far, as after a stop or while the store is
+// full. So when a row is first found missing, a second connection reads ahead through the rest of the log, and looks
+// only at deletions.
 
 #include "mysql/log/binlog_columns.hpp"
 #include "mysql/log/mysql_reader.hpp"
@@ -18,12 +19,13 @@ std::uint64_t hash_of_row(const std::string& table, const std::string& key) { re
 
 void MysqlReader::take_deletes(EventType type, std::string_view body, Timestamp time) {
   Decoder& decoder = *by_id_.at(ByteReader(body).little_endian(6));
-  if (!position_.aside.contains(decoder.name))
+  if (!position_.suspended.contains(decoder.name))
     note_deletes(tables_.at(decoder.name), decoder, {type, body, decoder.images}, time, false);
 }
 
-// The log has the row as it was last. One that is deleted after its due time is only being cleaned up, unless its
-// status had cancelled it. A session whose binlog_row_image is not FULL logs the key alone.
+// Records the deletions that cancel an event. The log has each row as it was when it was deleted. A row that is deleted
+// after its due time is only being cleaned up, unless its status had already cancelled it. A session whose
+// binlog_row_image is not FULL logs only the key, so all its deletions count.
 void MysqlReader::note_deletes(logs::LogTable& table, Decoder& decoder, RowImages rows, Timestamp time, bool is_ahead) {
   bool is_whole = true;
   for (std::size_t at = 0; at < decoder.images.size(); ++at) is_whole = is_whole && (rows.has(at) || !table.needs(at));
@@ -34,46 +36,47 @@ void MysqlReader::note_deletes(logs::LogTable& table, Decoder& decoder, RowImage
     const bool is_early = !is_whole || row.due > time;
     if (!is_early && table.is_event(values)) continue;
     const std::uint64_t hash = hash_of_row(table.name(), table.key_words(values));
-    if (!is_ahead || deleted_.size() <= kMostDeletions || asked_.contains(hash))
+    if (!is_ahead || deleted_.size() <= kMostDeletions || sought_rows_.contains(hash))
       deleted_[hash] = std::max(deleted_[hash], time);
     row.is_numbered_by_key = row.is_numbered_by_key || !is_whole;
     if (is_early && !is_ahead) add_deleted_row(table, values, row);
   }
 }
 
-// No batch is being followed up when this runs, so what is forgotten has either been used or can be read again.
+// This runs between two batches, so each forgotten deletion has either been used already or can be read again.
 void MysqlReader::forget_deletes_if_many() {
   if (deleted_.size() <= kMostDeletions) return;
   deleted_.clear();
-  ahead_.reset();
+  deletes_read_to_.reset();
 }
 
 // A key may have been used before, so only a deletion since the row was written counts.
-std::vector<bool> MysqlReader::were_deleted(std::span<const logs::Sighting> missing, bool has_new) {
-  const auto is_deleted = [&](const logs::Sighting& row) {
+std::vector<bool> MysqlReader::were_deleted(std::span<const logs::RowLookupResult> missing, bool has_new) {
+  const auto is_deleted = [&](const logs::RowLookupResult& row) {
     const auto found = deleted_.find(hash_of_row(row.table, row.key));
     return found != deleted_.end() && found->second >= std::chrono::floor<std::chrono::seconds>(row.recorded.written);
   };
   if (has_new && !std::ranges::all_of(missing, is_deleted)) {
-    asked_.clear();
-    for (const logs::Sighting& row : missing) asked_.insert(hash_of_row(row.table, row.key));
+    sought_rows_.clear();
+    for (const logs::RowLookupResult& row : missing) sought_rows_.insert(hash_of_row(row.table, row.key));
     BinlogStart from = reached();
     const auto order = [](const BinlogPlace& one) { return std::tuple(one.file.size(), one.file, one.offset); };
-    if (ahead_ && from.by_file && order(*ahead_) > order(from.place)) from.place = *ahead_;
+    if (deletes_read_to_ && from.by_file && order(*deletes_read_to_) > order(from.place))
+      from.place = *deletes_read_to_;
     try {
       read_deletes_ahead(from);
     } catch (const ServerError& error) {
       if (dump_end_of(error) == DumpEnd::other) throw;
-      // The stream will tell of this place when it comes there.
+      // Part of the log is gone. The main stream reports that gap when it gets there.
       if (dump_end_of(error) == DumpEnd::purged) read_deletes_ahead({history_.log_start()});
     }
   }
   std::vector<bool> answers;
-  for (const logs::Sighting& row : missing) answers.push_back(is_deleted(row));
+  for (const logs::RowLookupResult& row : missing) answers.push_back(is_deleted(row));
   return answers;
 }
 
-// The stream's tables stay bound to the columns of its own place, so this works on copies.
+// The main stream's tables must stay bound to the columns at its own place in the log, so this works on copies.
 void MysqlReader::read_deletes_ahead(const BinlogStart& from) {
   struct Ahead {
     logs::LogTable table;
@@ -88,14 +91,15 @@ void MysqlReader::read_deletes_ahead(const BinlogStart& from) {
     if (by_id.size() > 2 * position_.members.size() + 100) by_id.clear();
     by_id.erase(logged.id);
     const std::string name = name_of(logged);
-    if (position_.aside.contains(name)) return;
+    if (position_.suspended.contains(name)) return;
     backends::tolerating({ErrorCode::schema}, [&] {
       logs::LogTable table = tables_.at(name);
       TableMap map = read_table_map(ByteReader(body));
       const auto known = position_.shapes.find(name);
       logs::TableShape shape = known == position_.shapes.end() ? logs::TableShape{} : known->second;
       if (has_moved) shape.may_be_altered = shape.may_be_moved = true;
-      // With the wrong columns a key fits no event, so today's are tried without a look at the rest of the log.
+      // With the wrong columns, a key just matches no event. So the current ones are tried without scanning the log for
+      // ALTERs.
       std::vector<logs::Column> columns = columns_of(map, shape, table.facts(), {}, [] { return false; });
       Decoder decoder = decoder_for(table, body, std::move(map), std::move(columns));
       by_id.emplace(logged.id, Ahead{std::move(table), std::move(decoder)});
@@ -107,8 +111,8 @@ void MysqlReader::read_deletes_ahead(const BinlogStart& from) {
     auto& [table, decoder] = found->second;
     note_deletes(table, decoder, {type, body, decoder.images}, time, true);
   };
-  ahead_ = history_.read_deletes(from, parser_ ? parser_->table() : followed(), {take_map, take_rows});
-  if (deleted_.size() > kMostDeletions) ahead_.reset();
+  deletes_read_to_ = history_.read_deletes(from, parser_ ? parser_->table() : followed(), {take_map, take_rows});
+  if (deleted_.size() > kMostDeletions) deletes_read_to_.reset();
 }
 
 }  // namespace waybill::mysql

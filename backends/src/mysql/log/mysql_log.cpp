@@ -1,4 +1,4 @@
-// The log of MySQL or MariaDB, as its URL opens it.
+// Implements IChangeLog for MySQL and MariaDB: opens readers, diagnoses the server, and describes or removes a source.
 
 #include "mysql/log/mysql_reader.hpp"
 
@@ -53,7 +53,7 @@ class MysqlLog final : public logs::ServerLog<MysqlReader, MysqlOptions> {
     findings = server.requirements();
     logs::LogTables tables(connection.statements(), options_, log_server().table);
     if (const auto recorded = logs::PositionRecord(connection, options_, log_server().record).read())
-      tables.leave_out(recorded->aside);
+      tables.set_suspended(recorded->suspended);
     for (const std::string& name : tables.names()) (void)tables.at(name);
     const auto is_met = [](const Finding& one) { return one.level == Finding::Level::ok; };
     if (!std::all_of(findings.begin(), findings.end(), is_met)) return;

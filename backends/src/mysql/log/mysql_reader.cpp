@@ -22,7 +22,7 @@ std::string converted_parameter(const logs::Column& column) {
   return holds_bytes(column) ? "CAST(? AS BINARY)" : "CAST(? AS CHAR)";
 }
 
-// Accounts of version 0.2 have no right to UPDATE the table.
+// The update uses REPLACE, because accounts that were set up for version 0.2 lack the privilege UPDATE on the table.
 constexpr logs::PositionRecord::Sql kRecordSql{
     .create =
         "CREATE TABLE IF NOT EXISTS waybill_log_position (slot VARCHAR(64) CHARACTER SET ascii NOT NULL "
@@ -31,7 +31,7 @@ constexpr logs::PositionRecord::Sql kRecordSql{
     .update =
         "REPLACE INTO waybill_log_position (position, slot) SELECT ?, slot FROM waybill_log_position "
         "WHERE slot = ? AND position = ? AND CONCAT(@@read_only) IN ('0', 'OFF')",
-    .objection = {},
+    .creation_obstacle = {},
     // The server locks the table's name, and the driver repeats a creation that loses a deadlock over it.
     .change_schema = [](remote::Connection& /*unused*/, const std::function<void()>& change) { change(); }};
 
@@ -107,19 +107,19 @@ BinlogStart MysqlReader::reached() const { return parser_ ? BinlogStart{parser_-
 bool MysqlReader::advance(Duration wait) try { return parser_->advance(wait); } catch (const ServerError& error) {
   const DumpEnd end = dump_end_of(error);
   if (end != DumpEnd::purged && end != DumpEnd::anonymous) throw;
-  (void)note_place();
+  (void)update_position();
   const BinlogPlace place = reached().place;
   parser_.reset();
   stream_.reset();
   forget_order_of_columns();
   if (end == DumpEnd::anonymous) {
-    start_ = {history_.behind_anonymous(place, followed())};
+    start_ = {history_.skip_anonymous_transactions(place, followed())};
     open_stream();
     return true;
   }
   start_ = {history_.log_start()};
-  begin_again("the server no longer has its binary log from " + place.file + " on, as after a purge or a reset",
-              start_.place.file + ':' + std::to_string(start_.place.offset));
+  recover_from_gap("the server no longer has its binary log from " + place.file + " on, as after a purge or a reset",
+                   start_.place.file + ':' + std::to_string(start_.place.offset));
   if (position_.reads_existing) open_snapshot();
   return true;
 }
@@ -136,17 +136,17 @@ void MysqlReader::take_table_map(const TableName& logged, std::string_view body)
   if (by_id_.size() > 2 * decoders_.size() + 100)
     std::erase_if(by_id_, [&](const auto& one) { return one.second == &decoder; });
   by_id_[logged.id] = &decoder;
-  if (position_.aside.contains(name)) return decoder.map.clear();
-  if (!name.empty() && position_.members.try_emplace(name).second) note_fresh(name);
+  if (position_.suspended.contains(name)) return decoder.map.clear();
+  if (!name.empty() && position_.members.try_emplace(name).second) mark_unverified(name);
   if (body == decoder.map && !position_.shapes[name].may_be_altered) return;
   try {
     describe(logged, body, decoder);
   } catch (const StorageError& error) {
-    const auto fresh = position_.fresh.find(name);
-    const bool is_asked_for =
-        fresh == position_.fresh.end() || fresh->second == logs::kAskedFor || tables_.is_listed_in("own_tables", name);
-    if (error.code() != ErrorCode::schema || is_asked_for) throw;
-    set_aside(name, logs::Doubt::unfit);
+    const auto unverified = position_.unverified.find(name);
+    const bool must_be_followed = unverified == position_.unverified.end() || unverified->second == logs::kNamedInUrl ||
+                                  tables_.is_listed_in("own_tables", name);
+    if (error.code() != ErrorCode::schema || must_be_followed) throw;
+    suspend_table(name, logs::SuspensionReason::unfit);
   }
 }
 
@@ -154,8 +154,8 @@ void MysqlReader::describe(const TableName& logged, std::string_view body, Decod
   const std::string name = decoder.name;
   logs::LogTable& table = tables_.described(name);
   logs::TableShape& shape = position_.shapes[name];
-  // A new table that is gone again has only the other tables to tell its columns, if their types agree with the log.
-  if (shape.columns.empty() && !shape.may_be_moved && position_.fresh.contains(name) && !tables_.has(name))
+  // A new table that has been dropped again is assumed to have the other tables' columns, if their types match the log.
+  if (shape.columns.empty() && !shape.may_be_moved && position_.unverified.contains(name) && !tables_.has(name))
     shape = {table.facts().columns};
   TableMap map = read_table_map(ByteReader(body));
   FollowedTable alone = parser_->table();
@@ -165,7 +165,7 @@ void MysqlReader::describe(const TableName& logged, std::string_view body, Decod
   decoder = decoder_for(table, body, std::move(map), shape.columns);
 }
 
-/// Binds the table to the columns too.
+/// Also binds the table to these columns.
 MysqlReader::Decoder MysqlReader::decoder_for(logs::LogTable& table, std::string_view body, TableMap map,
                                               std::vector<logs::Column> columns) {
   Decoder decoder{table.name(), std::string(body), std::move(map.images)};
@@ -186,7 +186,7 @@ void MysqlReader::Decoder::decode(const logs::LogTable& table, std::vector<logs:
 void MysqlReader::take_rows(EventType type, std::string_view body, const std::string& transaction, Timestamp time) {
   begin_rows(transaction, time);
   Decoder& decoder = *by_id_.at(ByteReader(body).little_endian(6));
-  if (position_.aside.contains(decoder.name)) return;
+  if (position_.suspended.contains(decoder.name)) return;
   logs::LogTable& table = tables_.at(decoder.name);
   RowImages rows(type, body, decoder.images);
   std::string flaw;
@@ -200,7 +200,8 @@ void MysqlReader::take_rows(EventType type, std::string_view body, const std::st
   }
 }
 
-// The position must not pass a rename for good, since the table's definition is looked up by its name.
+// Throws if the single table no longer exists under its name. The position must not pass a rename that is never undone,
+// because the table's definition is looked up by that name.
 void MysqlReader::require_table() {
   // MySQL logs a statement before its catalogue shows the effect. Opening the table waits for the statement's lock.
   const std::string open = "DO (SELECT 1 FROM " + tables_.at("").quoted_name() + " LIMIT 0)";
@@ -210,8 +211,9 @@ void MysqlReader::require_table() {
 }
 
 void MysqlReader::take_statement(const Effect& effect, const std::string& transaction, Timestamp time) {
-  const auto is_aside = [&](const std::string& name) { return position_.aside.contains(name); };
-  if (effect.kind == StatementEffect::inserts && !effect.tables.empty() && std::ranges::all_of(effect.tables, is_aside))
+  const auto is_suspended = [&](const std::string& name) { return position_.suspended.contains(name); };
+  if (effect.kind == StatementEffect::inserts && !effect.tables.empty() &&
+      std::ranges::all_of(effect.tables, is_suspended))
     return;
   if (effect.kind == StatementEffect::inserts)
     return report_loss("the log lacks the rows of " + transaction + ", as when a session's binlog_format is not ROW");
@@ -226,18 +228,19 @@ void MysqlReader::take_statement(const Effect& effect, const std::string& transa
     if (effect.kind == StatementEffect::empties) note_truncation(name, time);
   }
   if (effect.kind == StatementEffect::replaces) renumber(time);
-  if (effect.kind != StatementEffect::alters) position_.refilled = transaction;
+  if (effect.kind != StatementEffect::alters) position_.last_reset_transaction = transaction;
 }
 
 void MysqlReader::take_name_change(const FollowedTable::Change& change) {
   const std::string& before = change.before;
   const std::string& after = change.after;
-  if (change.has_strayed && !position_.aside.contains(before)) report_stray_rows(after);
+  if (change.has_strayed && !position_.suspended.contains(before)) report_stray_rows(after);
   if (tables_.pattern().empty()) return;
   if (after.empty()) return forget_table(before);
   if (!before.empty()) return follow_rename(before, after);
   if (position_.members.contains(after) || !tables_.has(after)) return;
-  // The log has passed over the rows that it had, and no gap is to bring them either.
+  // An unrelated table was renamed into the pattern. The reader has skipped its earlier rows in the log, so it gets a
+  // floor that keeps a later gap from sending them.
   backends::tolerating({ErrorCode::schema}, [&] { record_floor(after); });
   if (position_.floors[after] != 0)
     warn("table " + after + " has been renamed into tables=" + tables_.pattern() +
@@ -258,14 +261,15 @@ void MysqlReader::take_opaque_write(const std::set<Action>& actions, const std::
        "or a view, they are missed unless its binlog_format is ROW");
 }
 
-// If the log expired with nothing in it but the record, that would look like a gap. Only a store can be ahead of it.
-bool MysqlReader::aim_at_end() {
+// If the log expired with only the record's own write unread, the next start would report a gap. So the reader reads
+// past that write. That helps only if a store keeps the position, since the record can't point past its own write.
+bool MysqlReader::target_end_of_log() {
   if (keeper_ == PositionKeeper::log || !keeps_record_) return false;
-  parser_->aim_at(server_.log_end());
+  parser_->set_target_end(server_.log_end());
   return true;
 }
 
-Timestamp MysqlReader::look_at_end() {
+Timestamp MysqlReader::query_end_of_log() {
   forget_deletes_if_many();
   unread_ = server_.files_from(parser_ ? parser_->received().first : start_.place.file);
   return server_.now();
@@ -282,7 +286,7 @@ LogLag MysqlReader::lag() const {
   return {.is_behind = bytes > 0, .bytes = bytes};
 }
 
-bool MysqlReader::note_place() {
+bool MysqlReader::update_position() {
   position_.at = reached().place.text();
   if (!parser_) return false;
   position_.renamed = parser_->table().renamed;

@@ -24,6 +24,12 @@ class Recoder {
   std::string text_;
 };
 
+/// Reads the binary log as a replica does, and turns the inserts that BinlogParser finds into events.
+/// Thread-compatible. Throws StorageError.
+///
+/// Unlike PostgreSQL with its slots, the server keeps nothing for a reader: it purges its log on its own schedule, and
+/// lets any number of readers connect. So this class takes a named lock to keep other readers out, and fills the gap
+/// from the table when the log at its position is gone.
 class MysqlReader final : public logs::LogReader, BinlogParser::Handler {
  public:
   /// The login has one host, so that all connections go to one server.
@@ -36,9 +42,9 @@ class MysqlReader final : public logs::LogReader, BinlogParser::Handler {
   }
 
  private:
-  /// How to read a table's rows.
+  /// Decodes the rows of one table, for as long as its table map stays the same.
   struct Decoder {
-    std::string name{};  ///< As LogTables has it.
+    std::string name{};  ///< The table's name in LogTables.
     std::string map{};   ///< The table map that the members below are made for.
     std::vector<ColumnImage> images{};
     std::vector<ValueFormat> formats{};
@@ -54,11 +60,11 @@ class MysqlReader final : public logs::LogReader, BinlogParser::Handler {
   void begin_at_end();
   void forget_order_of_columns();
   void record_members();
-  void require_no_rival_elsewhere();
+  void require_no_reader_on_other_node();
   void renew_record();
   void open_snapshot(std::unique_ptr<Connection> rows = nullptr);
   void note_trouble();
-  void check() override;
+  void check_server() override;
 
   void open_stream() override;
   bool advance(Duration wait) override;
@@ -78,15 +84,15 @@ class MysqlReader final : public logs::LogReader, BinlogParser::Handler {
   void take_deletes(EventType type, std::string_view body, Timestamp time) override;
   void note_deletes(logs::LogTable& table, Decoder& decoder, RowImages rows, Timestamp time, bool is_ahead);
   void read_deletes_ahead(const BinlogStart& from);
-  [[nodiscard]] std::vector<bool> were_deleted(std::span<const logs::Sighting> missing, bool has_new) override;
+  [[nodiscard]] std::vector<bool> were_deleted(std::span<const logs::RowLookupResult> missing, bool has_new) override;
   void forget_deletes_if_many();
   [[nodiscard]] bool can_look_up() const override { return !is_behind_; }
 
   [[nodiscard]] Timestamp server_now() override { return server_.now(); }
   [[nodiscard]] bool is_in_transaction() const override { return parser_->is_in_transaction(); }
-  bool note_place() override;
-  bool aim_at_end() override;
-  Timestamp look_at_end() override;
+  bool update_position() override;
+  bool target_end_of_log() override;
+  Timestamp query_end_of_log() override;
   [[nodiscard]] LogLag lag() const override;
   [[nodiscard]] Timestamp last_commit() const override { return parser_ ? parser_->last_commit() : Timestamp{}; }
   /// Returns the place that the parser has reached.
@@ -103,14 +109,15 @@ class MysqlReader final : public logs::LogReader, BinlogParser::Handler {
   BinlogStart start_;
   std::optional<BinlogStream> stream_;
   std::optional<BinlogParser> parser_;
-  std::vector<BinlogServer::File> unread_;  ///< The files that were not read to their end at the last look.
+  /// The files that were not read to their end at the last query_end_of_log().
+  std::vector<BinlogServer::File> unread_;
   std::map<std::string, Decoder> decoders_;
   std::map<std::uint64_t, Decoder*> by_id_;  ///< By the ids of the last table maps.
   std::vector<logs::Value> values_;
   /// When delayed rows were deleted, by the hashes of their tables and keys.
   std::unordered_map<std::uint64_t, Timestamp> deleted_;
-  std::optional<BinlogPlace> ahead_;         ///< deleted_ has the deletions from the parser's place up to here.
-  std::unordered_set<std::uint64_t> asked_;  ///< The rows for which the log is being read ahead.
+  std::optional<BinlogPlace> deletes_read_to_;     ///< deleted_ has the deletions from the parser's place up to here.
+  std::unordered_set<std::uint64_t> sought_rows_;  ///< The rows for which the log is being read ahead.
   Duration recorded_at_{steady_time()};
 };
 

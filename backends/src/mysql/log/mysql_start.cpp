@@ -1,11 +1,13 @@
-// Where a reader of a binary log goes on, and whether it is on the right server.
+// The start of a MysqlReader: it takes the reader's lock, checks that the position belongs to this server's log, and
+// decides where to continue.
 
 #include "mysql/log/mysql_reader.hpp"
 
 namespace waybill::mysql {
 namespace {
 
-/// A lock holds on one node only. Where several take writes, the reader renews its record instead.
+/// A named lock holds on one node only. In a cluster with several primaries, the reader therefore rewrites its record
+/// regularly, and other readers stay away until the record is older than kLongestSilence.
 constexpr Duration kRenewEvery = std::chrono::seconds{5};
 constexpr Duration kLongestSilence = std::chrono::seconds{30};
 constexpr const char* kFormerPrimary =
@@ -21,16 +23,16 @@ MysqlReader::MysqlReader(MysqlOptions login, const logs::LogOptions& options, Po
       was_read_only_(server_.is_read_only()) {
   logs::require_no_error(server_.requirements());
   if (server_.take_lock()) return;
-  // A relay of an earlier release shows only by its record that it follows this database.
-  const std::optional<std::int64_t> stranger = server_.stranger();
-  if (!stranger || !record_.read().value_or(logs::LogPosition{}).reader.empty()) refuse_rival();
+  // A relay of an earlier release takes only the first lock, so only its record shows that it follows this database.
+  const std::optional<std::int64_t> foreign_holder = server_.foreign_holder();
+  if (!foreign_holder || !record_.read().value_or(logs::LogPosition{}).reader.empty()) throw_log_in_use();
   throw StorageError(ErrorCode::schema, "the lock of slot=" + options_.slot + " is held by connection " +
-                                            std::to_string(*stranger) +
+                                            std::to_string(*foreign_holder) +
                                             ", which is no relay of this database; give this source another slot=");
 }
 
 void MysqlReader::locate() {
-  require_no_rival_elsewhere();
+  require_no_reader_on_other_node();
   bool begins_at_end = false;
   if (!feed_.seek.empty() && feed_.seek != "table") {
     start_ = history_.seek(feed_.seek);
@@ -45,17 +47,18 @@ void MysqlReader::locate() {
   }
   position_.server = server_.uuid();
   position_.node = server_.node();
-  // A replica that takes writes would get a transaction that its primary lacks, and a store needs no record.
+  // Writing the record on a writable replica would give it a transaction that its primary lacks. A source with a
+  // durable store can do without the record.
   const bool spares_replica = keeper_ == PositionKeeper::caller && record_.is_in_database() && server_.is_replica();
-  const std::string refusal = claim(spares_replica ? "the server is a replica" : "");
+  const std::string refusal = register_reader(spares_replica ? "the server is a replica" : "");
   if (!refusal.empty() && keeper_ == PositionKeeper::log) refuse_without_record(refusal);
   note_trouble();
   record_members();
   if (begins_at_end) return begin_at_end();
-  if (owes_table_rows()) open_snapshot();
+  if (needs_table_read()) open_snapshot();
 }
 
-// An earlier release has recorded no members, but has the shapes of the tables that it knew.
+// A position of an earlier release lists no members, but has the shapes of the tables that it followed.
 void MysqlReader::record_members() {
   if (tables_.pattern().empty()) return position_.members.clear();
   if (!position_.members.empty()) return;
@@ -66,10 +69,10 @@ void MysqlReader::record_members() {
     for (const std::string& name : tables_.names()) position_.members.try_emplace(name);
 }
 
-void MysqlReader::require_no_rival_elsewhere() {
+void MysqlReader::require_no_reader_on_other_node() {
   if (server_.has_other_primaries() && recorded_ && !recorded_->reader.empty() && recorded_->reader != feed_.reader &&
       SystemClock{}.now() - recorded_->written < kLongestSilence)
-    refuse_rival();
+    throw_log_in_use();
 }
 
 /// Clears `position_.at` if the reader is to begin at the end of the log.
@@ -84,10 +87,11 @@ void MysqlReader::follow_position() {
   warn("the database has lost commits that were read, as by a restore or a failover");
 }
 
-// A record that was restored with the database is of its history, so nothing is missed from there.
+// Handles a position that does not belong to this server's log. A record that was restored with the database does
+// belong to it, so nothing is missed from there. Without such a record, the gap is filled from the table.
 void MysqlReader::leave_other_history(const BinlogHistory::Fit& fit) {
   if (!fit.is_same_server && !is_same_database()) refuse_other_server(fit.misfit);
-  // MariaDB's GTIDs do not tell a former primary, but its record is from the time when it was followed.
+  // MariaDB's GTIDs do not reveal a former primary. But its record still names it, from the time when it was followed.
   if (!fit.is_same_server && !feed_.adopts && recorded_ && !recorded_->node.empty() &&
       recorded_->node == server_.node())
     refuse_other_server(kFormerPrimary);
@@ -101,7 +105,7 @@ void MysqlReader::leave_other_history(const BinlogHistory::Fit& fit) {
           "from the position that the database has recorded");
     }
   note_divergence();
-  begin_again("the position does not fit the server: " + fit.misfit);
+  recover_from_gap("the position does not fit the server: " + fit.misfit);
   const std::optional<BinlogPlace> unread =
       fit.is_same_server ? history_.first_file_after(fit.start.place) : std::nullopt;
   if (!unread) return position_.at.clear();
@@ -113,10 +117,14 @@ void MysqlReader::forget_order_of_columns() {
   for (auto& [name, shape] : position_.shapes) shape.may_be_altered = shape.may_be_moved = true;
 }
 
-// While the tables are locked, each of their rows is either in the snapshot or behind the end of the log. Without the
-// lock some are in both. Writers wait behind a lock that waits, so it is given up after a second, and not tried where
-// a prepared transaction would make each start fail anew. If this process freezes, the server ends the session that
-// holds the lock. UNLOCK TABLES then fails, and so does this start.
+// Starts at the end of the log, with a snapshot for the existing rows if those are wanted.
+//
+// While the tables are locked, each row is either in the snapshot or after the end of the log. Without the lock, some
+// rows are in both. The application's writers queue behind a lock request that waits, so the request is given up after
+// a second. It is not made at all while a prepared XA transaction would block it.
+//
+// If this process freezes, the server ends the session that holds the lock. UNLOCK TABLES then fails, and so does this
+// start.
 void MysqlReader::begin_at_end() {
   std::string locks;
   position_.shapes.clear();
@@ -150,15 +158,16 @@ void MysqlReader::begin_at_end() {
 }
 
 void MysqlReader::open_snapshot(std::unique_ptr<Connection> rows) {
-  // A table whose rows are read here has been judged, and its next logged row is not its first.
+  // A new table whose rows are read here has been verified by them, so its next logged row must not count as its first.
   for (const std::string& name : tables_.names())
-    if (position_.fresh.contains(name) && (position_.reads_existing || position_.unread.contains(name)) &&
+    if (position_.unverified.contains(name) && (position_.reads_existing || position_.unread.contains(name)) &&
         logs::first_row(tables_.at(name))) {
       position_.members.try_emplace(name);
-      position_.fresh.erase(name);
+      position_.unverified.erase(name);
     }
   if (!rows) rows = std::make_unique<Connection>(login_);
-  // MySQL sorts rows with their JSON, and fails on one that does not fit the buffer, which it fills as needed.
+  // MySQL sorts rows together with their JSON, and fails on a row that exceeds the sort buffer. It allocates the buffer
+  // only as needed, so a large one costs nothing.
   if (!is_mariadb(rows->handle())) rows->execute("SET sort_buffer_size = 67108864, max_execution_time = 0");
   rows->execute("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ");
   rows->execute("START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY");
@@ -168,7 +177,7 @@ void MysqlReader::open_snapshot(std::unique_ptr<Connection> rows) {
 
 void MysqlReader::note_trouble() { trouble_ = server_.trouble(position_.transaction); }
 
-void MysqlReader::check() {
+void MysqlReader::check_server() {
   // The URL may lead to another server by now.
   if (server_.is_read_only() != was_read_only_)
     throw StorageError(ErrorCode::unavailable,
@@ -185,7 +194,7 @@ void MysqlReader::renew() {
 
 void MysqlReader::renew_record() {
   if (!server_.has_other_primaries() || !recorded_ || steady_time() - recorded_at_ < kRenewEvery) return;
-  keep_record(*recorded_);
+  write_position_record(*recorded_);
   recorded_at_ = steady_time();
 }
 

@@ -16,7 +16,7 @@ WHERE routine_schema = ? AND routine_name = ?)";
 constexpr std::string_view kBodyOfView =
     "SELECT COALESCE(view_definition, ''), '' FROM information_schema.views WHERE table_schema = ? AND table_name = ?";
 
-/// The catalogue has only characters of up to three bytes, and a comparison with others is an error.
+/// The catalogue's names have only characters of up to three bytes, and comparing them with longer ones is an error.
 bool may_be_in_catalogue(const std::string& name) {
   return utf8_length(name).value_or(0) != 0 &&
          std::none_of(name.begin(), name.end(), [](unsigned char c) { return c >= 0xF0; });

@@ -1,13 +1,14 @@
 #pragma once
-// A write that is logged as a statement does not show what its triggers, functions and views have inserted. Their
-// definitions do, as they are now and as far as the account may see them.
+// A write that is logged as a statement does not show what its triggers, functions and views have inserted into the
+// outbox. To report such a loss, the source searches their current definitions, as far as its account may see them.
 
 #include "common/statements.hpp"
 #include "mysql/log/binlog_statements.hpp"
 
 namespace waybill::mysql {
 
-/// Remembers what the catalogue has answered. Confined to the thread of its connection. Throws StorageError.
+/// Follows writes through triggers, routines and views, and caches their definitions' actions. Confined to the thread
+/// of its connection. Throws StorageError.
 class StoredPrograms {
  public:
   explicit StoredPrograms(backends::Statements& statements) : statements_(statements) {}

@@ -15,13 +15,17 @@ constexpr std::array<std::pair<std::uint64_t, std::string_view>, 7> kBuiltInType
                                                                                    {1042, "bpchar"},
                                                                                    {1184, "timestamptz"}}};
 
-// These queries begin with the age of the oldest transaction that may be unread, by the horizon and by the slot. What
-// an older one has written into the catalogue holds for all unread rows.
+// The next three queries begin with `unread`: the age of the oldest transaction that may not have been read yet,
+// according to the horizon and the slot. A catalogue row from an older transaction holds for all unread rows.
 //
-// Returns each followed table and its descendants: the table's number in the list, or 1 for the one that is given by
-// its OID; the relation; whether that is the table; whether its children are logged under their own names; an id above
-// all transactions that this query sees; the transaction that has attached a child which was a table of its own before,
-// if that may be unread; and the server's time.
+// Returns a row for each followed table and each of its descendants, with these columns:
+// - the table's number in the list of names, or 1 for the table that is given by its OID;
+// - the relation's OID;
+// - whether the relation is the followed table itself;
+// - whether the table's children are logged under their own names;
+// - a transaction id above all that this query sees;
+// - the transaction that attached a child which was a table of its own before, if that transaction may be unread;
+// - the server's time.
 constexpr std::string_view kFamilies = R"(
 WITH RECURSIVE /* report */ unread(oldest) AS (
     SELECT LEAST(age((NULLIF(?::bigint, 0) & 4294967295)::text::xid),
@@ -40,7 +44,8 @@ SELECT number, relid::bigint, is_root, logs_children, pg_snapshot_xmax(pg_curren
         AND xmin::text <> joined AND age(joined::xid) BETWEEN 0 AND oldest),
     (extract(epoch FROM clock_timestamp()) * 1000000)::bigint
 FROM family ORDER BY is_root DESC)";
-// Returns the columns that are as they were for all unread rows. The system column -1 dates the relation's creation.
+// Returns a relation's "settled" columns: those that have not changed since any unread row was written. The catalogue
+// row of the system column -1 tells when the relation was created.
 constexpr std::string_view kSettledColumns = R"(
 WITH /* report */ unread(oldest) AS (
     SELECT LEAST(age((NULLIF(?::bigint, 0) & 4294967295)::text::xid),
@@ -48,9 +53,10 @@ WITH /* report */ unread(oldest) AS (
 SELECT own.attname::text FROM pg_attribute AS own JOIN pg_attribute AS created USING (attrelid), unread
 WHERE attrelid = ?::bigint::oid AND own.attnum > 0 AND created.attnum = -1
     AND ((own.xmin = created.xmin AND own.cmin = created.cmin) OR age(own.xmin) NOT BETWEEN 0 AND oldest))";
-// A file has lost rows only by DELETE while it is the one of its relation. A relation gets a new file by TRUNCATE, but
-// also by VACUUM FULL or pg_repack. The log tells these apart once it has been read so far, if it names the relation's
-// truncations. Returns the relations of a table that hold rows: each with its file, and whether the log has told.
+// As long as a relation keeps its file, only DELETE can have removed rows from it. TRUNCATE gives it a new file, but so
+// do VACUUM FULL and pg_repack, which remove nothing. The log tells these cases apart if the relation's truncations are
+// published, and the log has been read past the change. Returns each relation of a table that holds rows, with its file
+// and whether both conditions are met.
 constexpr std::string_view kFiles = R"(
 WITH RECURSIVE /* report */ unread(oldest) AS (
     SELECT LEAST(age((NULLIF(?::bigint, 0) & 4294967295)::text::xid),
@@ -60,8 +66,9 @@ SELECT oid::bigint, relfilenode::bigint, age(xmin) NOT BETWEEN 0 AND oldest AND 
     SELECT FROM pg_publication WHERE pubname = ? AND pubtruncate AND NOT (pubviaroot AND relispartition))
 FROM pg_class, unread WHERE oid = ANY (ARRAY(TABLE family)) AND relkind = 'r')";
 constexpr std::string_view kOidOfTable = "SELECT to_regclass(?)::oid::bigint";
-// A table that has a child has relhassubclass. Setting that flag or clearing it writes the table's row in pg_class
-// anew, so a row without it that is older than a transaction shows that there was no child in that transaction.
+// Counts the tables that may have had a child during a transaction. A table with a child has relhassubclass set, and
+// setting or clearing that flag rewrites its row in pg_class. So if the flag is clear and the row is older than the
+// transaction, the table had no child then.
 constexpr std::string_view kMayHaveHadChild = R"(
 SELECT /* report */ count(*) FROM pg_class
 WHERE oid = ANY (string_to_array(?, ' ')::oid[]) AND relkind = 'r' AND age(xmin) BETWEEN 0 AND age(?::text::xid)
@@ -69,12 +76,12 @@ WHERE oid = ANY (string_to_array(?, ' ')::oid[]) AND relkind = 'r' AND age(xmin)
 // Returns a row if the relation is a child, which tells whether it has become one after a transaction.
 constexpr std::string_view kJoinedSince = R"(
 SELECT /* report */ age(xmin) BETWEEN 0 AND age(?::text::xid) - 1 FROM pg_inherits WHERE inhrelid = ?::bigint::oid)";
-// pg_repack makes its copies in such a schema.
+// Tells whether a schema belongs to an extension. pg_repack makes its copies of tables in such a schema.
 constexpr std::string_view kIsSchemaOfExtension = R"(
 SELECT /* report */ count(*) FROM pg_namespace JOIN pg_depend ON classid = 'pg_namespace'::regclass AND objid = oid
 WHERE nspname = ? AND deptype = 'e')";
-// Returns the conditions of the partitions that have been attached since before a transaction. That of a default
-// partition changes with its siblings, so it and all below it are left out.
+// Returns the bounds of the partitions that were attached before a given transaction. A default partition's bounds
+// change with its siblings, so it and its descendants are left out.
 constexpr std::string_view kOlderPartitions = R"(
 WITH RECURSIVE /* report */ older(oid) AS (
     SELECT unnest(string_to_array(?, ' ')::oid[])
@@ -88,7 +95,7 @@ constexpr std::string_view kIsPartitionOf =
 
 std::int64_t as_bigint(std::uint64_t number) { return static_cast<std::int64_t>(number); }
 
-/// Returns the columns that the mapping reads, and that the relation has, or else those that it lacks.
+/// Returns the mapping's columns that the relation has if `are_there` is true, and otherwise those that it lacks.
 std::vector<std::string> mapped_columns(const logs::LogTable& table, const Relation& relation, bool are_there) {
   std::vector<std::string> names;
   for (const logs::Column& column : table.facts().columns) {
@@ -110,11 +117,13 @@ LoggedRelations::LoggedRelations(Statements& statements, const logs::LogOptions&
 void LoggedRelations::describe(Relation relation, const std::string& single) {
   const std::uint64_t oid = relation.oid;
   if (tables_.pattern().empty() && relation.name == single && std::exchange(position_.table_oid, oid) != oid) {
-    for (auto& one : described_) one.second.is_judged = false;
-    position_.emptied = std::max(position_.emptied, kServerEpoch + Duration{reader_.transaction.time});
+    for (auto& one : described_) one.second.is_classified = false;
+    position_.last_bulk_removal =
+        std::max(position_.last_bulk_removal, kServerEpoch + Duration{reader_.transaction.time});
   }
   Described& known = described_[oid];
-  if (known.relation != relation || !known.followed || known.followed->is_unplaced) known = {std::move(relation)};
+  if (known.relation != relation || !known.followed || known.followed->has_unknown_parent)
+    known = {std::move(relation)};
 }
 
 void LoggedRelations::clear() {
@@ -128,14 +137,15 @@ bool LoggedRelations::is_table(std::uint64_t oid) const {
   return found != described_.end() && !is_child(oid) && tables_.fits(found->second.relation.name);
 }
 
-// A relation is judged at its first row, since the server also describes partitions whose rows it logs as their root's.
+// A relation is classified at its first row, not at its description, because the server also describes partitions whose
+// rows it then logs under the name of their root.
 const LoggedRelations::Followed* LoggedRelations::of_row(std::uint64_t oid) {
   const auto found = described_.find(oid);
   if (found == described_.end()) logs::refuse_message("a row comes before the description of its table");
   Described& one = found->second;
-  if (!one.is_judged) {
-    one.followed = judge(one.relation);
-    one.is_judged = true;
+  if (!one.is_classified) {
+    one.followed = classify(one.relation);
+    one.is_classified = true;
   }
   if (!one.followed) return nullptr;
   // The children of one table may have their columns in different orders.
@@ -151,27 +161,28 @@ std::optional<std::string> LoggedRelations::parent_of(const Relation& relation) 
   const bool is_shard = !tables_.pattern().empty() && roots_.contains(oid);
   if (!is_child(oid) && !is_shard && !lacks_column(relation)) {
     reader_.await_commit();
-    look();
+    refresh_children();
   }
   return is_child(oid) ? std::optional(children_.at(oid).table) : std::nullopt;
 }
 
-// A partition's name may fit the pattern too, so its parent comes first.
-std::optional<LoggedRelations::Followed> LoggedRelations::judge(const Relation& relation) {
+// A partition's own name may match the pattern too, so its parent is looked for first.
+std::optional<LoggedRelations::Followed> LoggedRelations::classify(const Relation& relation) {
   const bool is_single = tables_.pattern().empty();
   if (is_single && is_table(relation.oid)) return follow(relation, "");
-  const auto is_aside = [&](const std::string& name) {
-    const auto found = position_.aside.find(name);
-    return found != position_.aside.end() && found->second != static_cast<std::uint64_t>(logs::Doubt::unplaced);
+  const auto is_suspended = [&](const std::string& name) {
+    const auto found = position_.suspended.find(name);
+    return found != position_.suspended.end() &&
+           found->second != static_cast<std::uint64_t>(logs::SuspensionReason::unknown_parent);
   };
   if (const std::optional<std::string> parent = parent_of(relation)) {
-    if (is_aside(*parent)) return std::nullopt;
+    if (is_suspended(*parent)) return std::nullopt;
     Followed followed = follow(relation, *parent);
     const auto attached = position_.attached.find(std::to_string(relation.oid));
     if (attached != position_.attached.end()) followed.attached = static_cast<std::uint32_t>(attached->second);
     return followed;
   }
-  if (is_aside(relation.name)) return std::nullopt;
+  if (is_suspended(relation.name)) return std::nullopt;
   if (roots_.contains(relation.oid) && is_table(relation.oid)) return follow(relation, relation.name);
   if (lacks_column(relation)) return std::nullopt;
   const bool is_answered = tables_.is_listed_in("own_tables", relation.name);
@@ -181,11 +192,12 @@ std::optional<LoggedRelations::Followed> LoggedRelations::judge(const Relation& 
   if (is_table(relation.oid)) return follow(relation, relation.name);
   if (!is_root && !may_have_been_child(relation)) return std::nullopt;
   Followed followed = follow(relation, is_single ? "" : relation.name);
-  followed.is_unplaced = true;
+  followed.has_unknown_parent = true;
   return followed;
 }
 
-// A child has all the columns of its parent, but some may have been added or renamed since its rows were written.
+// Returns whether the relation can't be a child, because it lacks a mapped column. A child has all columns of its
+// parent, but a column that was added or renamed after the rows were written proves nothing.
 bool LoggedRelations::lacks_column(const Relation& relation) {
   const logs::LogTable& table = tables_.any();
   if (mapped_columns(table, relation, true).empty()) return true;
@@ -196,8 +208,9 @@ bool LoggedRelations::lacks_column(const Relation& relation) {
   return std::ranges::find_first_of(absent, settled_columns(oid)) != absent.end();
 }
 
-// It is not among the followed tables' children, so any parent is another one. Only a child that came, got rows and was
-// handed over, all while no source ran, was ours before; but tools fill a table before they attach it all the time.
+// The relation is no child of a followed table, so any parent that it has is an unrelated table. It could have been
+// attached to a followed table, filled, and moved to that parent, all while no source ran. But tools fill a table
+// before attaching it all the time, so that case gives only a warning.
 bool LoggedRelations::has_other_parent(const Relation& relation) {
   const std::string xid = std::to_string(reader_.transaction.xid);
   const auto is_late = first_integer(statements_.get(kJoinedSince).add(xid, as_bigint(relation.oid)));
@@ -207,7 +220,8 @@ bool LoggedRelations::has_other_parent(const Relation& relation) {
   return is_late.has_value();
 }
 
-// Whoever detaches a child changes all its inherited columns, so one that is unchanged shows that nobody has.
+// Detaching a child rewrites the catalogue rows of all its inherited columns. So one settled column proves that the
+// relation has not been detached.
 bool LoggedRelations::may_have_been_child(const Relation& relation) {
   const std::vector<std::string> shared = mapped_columns(tables_.any(), relation, true);
   if (std::ranges::find_first_of(shared, settled_columns(relation.oid)) != shared.end()) return false;
@@ -218,8 +232,8 @@ bool LoggedRelations::may_have_been_child(const Relation& relation) {
   return logs_children_ || first_integer(statements_.get(kMayHaveHadChild).add(oids, xid)) != 0;
 }
 
-// The bounds of partitions do not overlap, so the server is asked whether the row lies within those of another one.
-bool LoggedRelations::has_other_place(const Followed& followed, std::span<const logs::Value> values) {
+// Partitions do not overlap, so a row within the bounds of another partition can't have been in this one.
+bool LoggedRelations::fits_older_partition(const Followed& followed, std::span<const logs::Value> values) {
   const std::string oids = roots();
   const std::string xid = std::to_string(reader_.transaction.xid);
   const std::vector<std::string> bounds = backends::texts_of(statements_.get(kOlderPartitions).add(oids, xid));
@@ -241,21 +255,21 @@ bool LoggedRelations::has_other_place(const Followed& followed, std::span<const 
   });
 }
 
-// The source's publication has no deletes, since PostgreSQL refuses those of the application on a table that publishes
-// them and has no replica identity. But the only other ways for a row to go all leave their mark: its relation is no
-// longer a part of the table, or has another file. Of a row that was never seen in the table, the relation is not
-// known, so no relation may show such a mark.
-std::vector<bool> LoggedRelations::were_deleted(std::span<const logs::Sighting> missing) {
+// The source's publication has no deletes, because PostgreSQL would then refuse the application's DELETE on a table
+// without a replica identity. So a DELETE is proven by exclusion. Every other way for a row to disappear leaves a
+// trace: its relation is no longer part of the table, or has a new file. For a row that was never seen in the table the
+// relation is unknown, so none of the table's relations may show such a trace.
+std::vector<bool> LoggedRelations::were_deleted(std::span<const logs::RowLookupResult> missing) {
   struct File {
     std::uint64_t oid;
     std::uint64_t number;
-    bool is_told;
+    bool truncations_are_read;
   };
   std::map<std::string, std::vector<File>> files;
   std::map<std::string, bool> is_same_table;
-  look();
+  refresh_children();
   std::vector<bool> answers;
-  for (const logs::Sighting& row : missing) {
+  for (const logs::RowLookupResult& row : missing) {
     if (!files.contains(row.table)) {
       const std::string name = tables_.at(row.table).quoted_name();
       Statement& query =
@@ -267,14 +281,15 @@ std::vector<bool> LoggedRelations::were_deleted(std::span<const logs::Sighting> 
       is_same_table[row.table] = first_integer(statements_.get(kOidOfTable).add(name)) ==
                                  as_bigint(member == position_.members.end() ? position_.table_oid : member->second);
     }
-    const bool is_undisturbed = position_.emptied == Timestamp{} || position_.emptied < row.recorded.written;
+    const bool is_undisturbed =
+        position_.last_bulk_removal == Timestamp{} || position_.last_bulk_removal < row.recorded.written;
     const auto moved = position_.rewritten.find(row.recorded.file);
     std::string_view recorded = moved == position_.rewritten.end() ? row.recorded.file : moved->second;
     const auto oid = detail::parse_number<std::uint64_t>(detail::cut_word(recorded, '.'));
     const auto number = detail::parse_number<std::uint64_t>(recorded);
-    // A relation's first file has its OID for a number.
+    // The number of a relation's first file equals its OID.
     const auto is_intact = [&](const File& one) {
-      return one.number == number.value_or(one.oid) || (one.is_told && is_undisturbed);
+      return one.number == number.value_or(one.oid) || (one.truncations_are_read && is_undisturbed);
     };
     const std::vector<File>& all = files[row.table];
     const auto own = std::ranges::find(all, oid.value_or(0), &File::oid);
@@ -301,7 +316,7 @@ LoggedRelations::Followed LoggedRelations::follow(const Relation& relation, cons
       if (known == oid) type = known_name;
     followed.columns.push_back({.name = column, .type = std::move(type), .collation = {}});
   }
-  // A column that was added after the row counts as NULL. One that was there had a value, which the log leaves out.
+  // A column that was added after the row was written counts as NULL. A settled column had a value that the log omits.
   const std::vector<std::string> absent = mapped_columns(table, relation, false);
   if (absent.empty()) return followed;
   if (const auto lost = std::ranges::find_first_of(absent, settled_columns(relation.oid)); lost != absent.end())
@@ -314,8 +329,8 @@ std::vector<std::string> LoggedRelations::settled_columns(std::uint64_t oid) {
       statements_.get(kSettledColumns).add(as_bigint(position_.horizon), options_.slot, as_bigint(oid)));
 }
 
-void LoggedRelations::look() {
-  if (!std::exchange(has_looked_, true)) read_record();
+void LoggedRelations::refresh_children() {
+  if (!std::exchange(has_read_record_, true)) read_record();
   const std::vector<std::string> names = tables_.matching();
   std::vector<std::string> quoted;
   quoted.reserve(names.size());
@@ -345,7 +360,7 @@ void LoggedRelations::look() {
   for (const auto& [oid, child] : children_) {
     const bool has_left =
         now.try_emplace(oid, Child{child.table, child.left_before != 0 ? child.left_before : unseen}).second;
-    if (has_left && child.left_before == 0) position_.emptied = time;
+    if (has_left && child.left_before == 0) position_.last_bulk_removal = time;
   }
   children_ = std::move(now);
   std::erase_if(position_.rewritten, [&](const auto& one) {
@@ -361,16 +376,16 @@ void LoggedRelations::pass_horizon() {
     return one.second.left_before != 0 && one.second.left_before <= position_.horizon;
   };
   for (const auto& one : children_)
-    if (is_past(one) && described_.contains(one.first)) described_.at(one.first).is_judged = false;
+    if (is_past(one) && described_.contains(one.first)) described_.at(one.first).is_classified = false;
   if (std::erase_if(children_, is_past) != 0) write_record();
 }
 
-/// The OIDs mean nothing in another cluster, nor once the source follows other tables.
+/// Returns the cluster and the followed table. The recorded OIDs are valid only while both stay the same.
 std::string LoggedRelations::heading() const {
   return position_.server.substr(0, position_.server.find(' ')) + logs::word_of(position_.table);
 }
 
-// The record is the heading, and then for each table its name and the OIDs of its children.
+// LogPosition::children consists of heading(), and then each table's name followed by the OIDs of its children.
 void LoggedRelations::read_record() {
   std::string_view words = position_.children;
   if (detail::cut_word(words) != heading()) return;

@@ -1,10 +1,13 @@
 #pragma once
-// Tells to which table a row of PostgreSQL's log belongs.
+// Decides to which followed table a row in PostgreSQL's log belongs.
 //
-// The log may name a row by its partition or inheritance child, and never says who the parent was. The catalogue tells
-// only who it is now. So the position records the children of the followed tables, and keeps a former child until all
-// rows that it had as a child are read. The rows of a relation that neither of them accounts for
-// wait in the log until the URL says whose they are.
+// Comparing names is not enough. The log may name a row by its partition or inheritance child, and never says who the
+// parent was at that time. The catalogue shows only the current parent, and a partition may have been detached or
+// dropped before its rows are read. So the position records the children of the followed tables, and keeps a former
+// child until all rows that it got as a child have been read.
+//
+// If neither the position nor the catalogue can tell, the relation has an "unknown parent". Its rows then wait in the
+// log until the operator lists it in `own_tables` or `other_tables`.
 
 #include <functional>
 #include <set>
@@ -15,67 +18,72 @@
 
 namespace waybill::postgres {
 
-/// Confined to the thread of its connection. Throws StorageError.
+/// Classifies the relations that the stream describes. Confined to the thread of its connection. Throws StorageError.
 class LoggedRelations {
  public:
   /// A relation whose rows are, or may be, those of a followed table.
   struct Followed {
-    std::string name;  ///< The table's, as LogTables has it.
+    std::string name;  ///< The followed table's name in LogTables.
     std::vector<logs::Column> columns{};
-    std::string flaw{};         ///< Says why its rows can't become events, or is empty.
-    std::string relation{};     ///< Its own SCHEMA.TABLE.
-    bool is_unplaced{false};    ///< Nothing has told yet whether it was a child of that table, or another table.
-    std::uint32_t attached{0};  ///< If it is not 0, the rows of older transactions may be from before it was a child.
+    std::string flaw{};              ///< Says why its rows can't become events, or is empty.
+    std::string relation{};          ///< The relation's own name, as SCHEMA.TABLE.
+    bool has_unknown_parent{false};  ///< The relation may have been a child of that table, or an unrelated table.
+    /// The transaction that attached it, or 0. Older rows may be from before it was a child.
+    std::uint32_t attached{0};
   };
 
-  /// What it needs of the log's reader.
+  /// What this class needs from the log's reader.
   struct Reader {
-    const Begin& transaction;            ///< The one that is being read.
-    std::function<void()> await_commit;  ///< Returns when that is visible.
+    const Begin& transaction;            ///< The transaction that is being read.
+    std::function<void()> await_commit;  ///< Returns when that transaction is visible to queries.
     std::function<void(std::string)> warn;
   };
 
-  /// It keeps `table_oid`, `children`, `attached`, `emptied` and `rewritten` of the position up to date.
+  /// The object keeps these members of the position up to date: `table_oid`, `children`, `attached`,
+  /// `last_bulk_removal` and `rewritten`.
   LoggedRelations(Statements& statements, const logs::LogOptions& options, logs::LogTables& tables,
                   logs::LogPosition& position, Reader reader);
 
   /// Takes a Relation message. `single` is SCHEMA.TABLE of the followed table, unless there is a pattern.
   void describe(Relation relation, const std::string& single);
-  /// Forgets those messages, for a new stream.
+  /// Forgets all Relation messages. Call it when a new stream begins.
   void clear();
-  /// Returns nullptr if the row is known to be another table's. Otherwise its table is bound to the relation's columns.
+  /// Returns the followed table to which a row of this relation belongs, and binds that table to the relation's
+  /// columns. Returns nullptr if the row is known to belong to another table.
   [[nodiscard]] const Followed* of_row(std::uint64_t oid);
   /// Returns the followed table whose child the relation is, at any depth.
   [[nodiscard]] std::optional<std::string> parent_of(const Relation& relation);
   [[nodiscard]] bool is_table(std::uint64_t oid) const;
   [[nodiscard]] bool is_child(std::uint64_t oid) const { return children_.contains(oid); }
-  /// Returns whether a table of the pattern has been a child of another one until lately.
+  /// Returns whether the relation was a child of a followed table until recently.
   [[nodiscard]] bool was_partition(std::uint64_t oid) const {
     return is_child(oid) && children_.at(oid).left_before != 0;
   }
-  /// Takes a row of an unplaced relation. Returns whether a partition that was there then would have got such a row.
-  [[nodiscard]] bool has_other_place(const Followed& followed, std::span<const logs::Value> values);
-  /// Says that an unplaced relation has turned out to be another table.
+  /// Takes a row of a relation with an unknown parent. Returns whether it fits the bounds of a partition that was
+  /// attached at that time, which proves that this relation was no partition of the table.
+  [[nodiscard]] bool fits_older_partition(const Followed& followed, std::span<const logs::Value> values);
+  /// Notes that a relation with an unknown parent has turned out to be an unrelated table.
   void dismiss(std::uint64_t oid) { described_.at(oid).followed.reset(); }
   /// Returns for each missing row whether nothing but a DELETE can have removed it.
-  [[nodiscard]] std::vector<bool> were_deleted(std::span<const logs::Sighting> missing);
+  [[nodiscard]] std::vector<bool> were_deleted(std::span<const logs::RowLookupResult> missing);
   /// Records the children that the followed tables have now.
-  void look();
+  void refresh_children();
   /// Forgets the former children whose rows all lie before the position's horizon.
   void pass_horizon();
 
  private:
   struct Described {
     Relation relation;
-    bool is_judged{false};
+    bool is_classified{false};
     std::optional<Followed> followed{};
   };
   struct Child {
     std::string table;
-    std::uint64_t left_before{0};  ///< It was detached or dropped by a transaction with a lower id; 0 if it was not.
+    /// It was detached or dropped by a transaction with a lower id. It is 0 for a current child.
+    std::uint64_t left_before{0};
   };
 
-  [[nodiscard]] std::optional<Followed> judge(const Relation& relation);
+  [[nodiscard]] std::optional<Followed> classify(const Relation& relation);
   [[nodiscard]] bool has_other_parent(const Relation& relation);
   [[nodiscard]] bool may_have_been_child(const Relation& relation);
   [[nodiscard]] bool lacks_column(const Relation& relation);
@@ -93,10 +101,10 @@ class LoggedRelations {
   const Reader reader_;
   std::map<std::uint64_t, Described> described_;
   std::map<std::string, std::vector<Relation::Column>> bound_;  ///< The columns that each table is bound to.
-  std::set<std::uint64_t> roots_;                               ///< The followed tables at the last look.
+  std::set<std::uint64_t> roots_;  ///< The OIDs of the followed tables at the last refresh_children().
   std::map<std::uint64_t, Child> children_;
   bool logs_children_{false};  ///< The unread log may have rows of a followed table under another name.
-  bool has_looked_{false};
+  bool has_read_record_{false};
 };
 
 }  // namespace waybill::postgres

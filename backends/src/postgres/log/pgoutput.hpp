@@ -58,14 +58,14 @@ inline void read_new_tuple(logs::ByteReader& message, std::vector<std::optional<
   }
 }
 
-/// Returns a value as `CAST(… AS text)` shows it, or the bytes of a bytea, which are then kept in `room`.
-[[nodiscard]] inline std::string_view plain_value(std::string_view sent, std::string_view type, std::string& room) {
+/// Returns a value as `CAST(… AS text)` shows it. For a bytea it returns the decoded bytes, which `buffer` then holds.
+[[nodiscard]] inline std::string_view plain_value(std::string_view sent, std::string_view type, std::string& buffer) {
   if (type == "bool") return sent == "t" ? "true" : "false";
   if (type == "bpchar") return sent.substr(0, sent.find_last_not_of(' ') + 1);
   if (type != "bytea") return sent;
   std::optional<std::string> bytes = sent.starts_with("\\x") ? backends::bytes_of_hex(sent.substr(2)) : std::nullopt;
   if (!bytes) logs::refuse_message("a bytea is not in hexadecimal digits");
-  return room = std::move(*bytes);
+  return buffer = std::move(*bytes);
 }
 
 }  // namespace waybill::postgres

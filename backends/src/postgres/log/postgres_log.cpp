@@ -1,4 +1,4 @@
-// The log of PostgreSQL, as its URL opens it.
+// Implements IChangeLog for PostgreSQL: opens readers, diagnoses the server, and describes or removes a source.
 
 #include "postgres/log/postgres_reader.hpp"
 #include "postgres/log/postgres_sql.hpp"
@@ -48,10 +48,10 @@ class PostgresLog final : public logs::ServerLog<PostgresReader, PostgresOptions
     logs::PositionRecord record = record_in(connection);
     const std::optional<logs::LogPosition> recorded = record.read();
     findings = slot_advice(connection, slot, recorded && recorded->has_outlasted);
-    if (const std::string objection = record.objection(); !objection.empty())
-      findings.push_back(logs::finding_without_record(objection));
+    if (const std::string creation_obstacle = record.creation_obstacle(); !creation_obstacle.empty())
+      findings.push_back(logs::finding_without_record(creation_obstacle));
     logs::LogTables tables(connection.statements(), options_, log_server().table);
-    if (recorded) tables.leave_out(recorded->aside);
+    if (recorded) tables.set_suspended(recorded->suspended);
     const auto needed = slot.requirements(tables, recorded.has_value());
     findings.insert(findings.begin(), needed.begin(), needed.end());
     std::optional<ReplicationConnection> stream;

@@ -13,8 +13,8 @@ using logs::ByteReader;
 constexpr std::string_view kKindsWithoutRows = "UDOYM";
 constexpr std::size_t kMostSamples = 100;
 
-// A transaction that is visible may not have been flushed yet, so its commit is only known to lie before what is
-// inserted into the log.
+// A visible transaction may not have been flushed yet. So a sample's end is the log's insert position, not its flush
+// position.
 constexpr std::string_view kSample = R"(
 SELECT pg_snapshot_xmin(pg_current_snapshot())::text::bigint,
     CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_insert_lsn() END::text,
@@ -29,7 +29,8 @@ constexpr std::string_view kSnapshot = "SELECT pg_current_snapshot()::text";
 
 bool precedes(std::uint32_t xid, std::uint32_t other) { return static_cast<std::int32_t>(xid - other) < 0; }
 
-/// A snapshot is `XMIN:XMAX:XID,XID`, with the transactions between the two that still run.
+/// Returns whether the transaction has ended in this snapshot. A snapshot's text is `XMIN:XMAX:XID,XID`, where the list
+/// has the transactions that are still running.
 bool has_ended(std::uint32_t xid, std::string_view snapshot) {
   const auto next = [&](char end) {
     return static_cast<std::uint32_t>(detail::parse_number<std::uint64_t>(detail::cut_word(snapshot, end)).value_or(0));
@@ -58,10 +59,11 @@ void PostgresReader::open_stream() {
   stream_->stream(slot_.name(), slot_.publication(), earliest(at_, position_.resumed));
 }
 
-// A status that confirms nothing still lets the server shut down, which waits for all that it has sent to arrive.
+// The status message here confirms no position. It still reports what was received, which a server that is shutting
+// down waits for.
 bool PostgresReader::advance(Duration wait) try {
   if (has_unpublished_ && at_ >= end_ && !is_in_transaction_) return fill_unpublished(false), true;
-  if (awaits_newcomers_ && at_ >= end_ && !is_in_transaction_ && !is_reading_table() && position_.resumed.empty())
+  if (has_pending_join_step_ && at_ >= end_ && !is_in_transaction_ && !is_reading_table() && position_.resumed.empty())
     return continue_joining(), true;
   if (steady_time() - asked_at_ >= options_.settings.timeout / 8) {
     stream_->send_status(received_, 0, true);
@@ -71,7 +73,7 @@ bool PostgresReader::advance(Duration wait) try {
   if (bytes) take_message(*bytes);
   return bytes.has_value();
 } catch (const ServerError& error) {
-  // Before version 18, the slot can't pass a change from a time at which the publication was not there.
+  // Before version 18, the slot fails (error 42704) on a change that was written while the publication did not exist.
   const bool lacks_publication = std::string_view(error.what()).find("[42704]") != std::string_view::npos;
   if (!lacks_publication || stream_->is_streaming() || session().is_read_only()) throw;
   coverage_ = slot_.coverage(tables_);
@@ -97,7 +99,7 @@ void PostgresReader::take_message(std::string_view bytes) {
   }
 }
 
-/// The stream has brought all transactions before that place.
+/// Notes that the stream has delivered all transactions before `place`.
 void PostgresReader::reach(Lsn place) {
   if (place >= at_) position_.resumed.clear();
   for (auto& [name, from] : position_.resumed) from = std::max(from, place);
@@ -107,9 +109,9 @@ void PostgresReader::reach(Lsn place) {
 void PostgresReader::take_change(ByteReader& message) {
   const std::uint8_t kind = message.byte();
   if (kind == 'B') {
-    begun_ = read_begin(message);
-    if (has_unpublished_ && !precedes(begun_.xid, coverage_.since)) return fill_unpublished(false);
-    begin_rows(lsn_text(begun_.commit), kServerEpoch + Duration{begun_.time});
+    last_begin_ = read_begin(message);
+    if (has_unpublished_ && !precedes(last_begin_.xid, coverage_.since)) return fill_unpublished(false);
+    begin_rows(lsn_text(last_begin_.commit), kServerEpoch + Duration{last_begin_.time});
     is_in_transaction_ = true;
   } else if (kind == 'C') {
     message.bytes(9);
@@ -118,8 +120,8 @@ void PostgresReader::take_change(ByteReader& message) {
   } else if (kind == 'R') {
     Relation relation = read_relation(message);
     if (!tables_.pattern().empty())
-      meet_logged_table(relations_.parent_of(relation).value_or(relation.name), relation.oid);
-    relations_.describe(std::move(relation), wanted_.name);
+      note_logged_table(relations_.parent_of(relation).value_or(relation.name), relation.oid);
+    relations_.describe(std::move(relation), single_table_.name);
   } else if (kind == 'I') {
     take_insert(message);
   } else if (kind == 'T') {
@@ -129,13 +131,13 @@ void PostgresReader::take_change(ByteReader& message) {
   }
 }
 
-// The keys of a child may come again too, but the table's other rows are still there.
+// After a child is truncated its keys may be used again too, but the rows of the table's other children remain.
 void PostgresReader::take_truncation(std::uint64_t oid) {
   if (!relations_.is_table(oid) && !relations_.is_child(oid)) return;
   const LoggedRelations::Followed* followed = relations_.of_row(oid);
   if (followed != nullptr && !takes_change_of(followed->name)) return;
-  const Timestamp time = kServerEpoch + Duration{begun_.time};
-  position_.emptied = std::max(position_.emptied, time);
+  const Timestamp time = kServerEpoch + Duration{last_begin_.time};
+  position_.last_bulk_removal = std::max(position_.last_bulk_removal, time);
   if (relations_.is_table(oid) && followed != nullptr) note_truncation(followed->name, time);
   if (relations_.is_child(oid)) renumber(time);
 }
@@ -143,36 +145,38 @@ void PostgresReader::take_truncation(std::uint64_t oid) {
 void PostgresReader::take_insert(ByteReader& message) {
   const std::uint64_t oid = message.big_endian(4);
   const LoggedRelations::Followed* found = relations_.of_row(oid);
-  if (found == nullptr) return meet_other_row(oid);
+  if (found == nullptr) return note_unfollowed_row(oid);
   const LoggedRelations::Followed& followed = *found;
   read_new_tuple(message, values_);
   if (values_.size() != followed.columns.size()) logs::refuse_message("a row has other columns than its table");
-  const bool is_unplaced = followed.is_unplaced || (followed.attached != 0 && precedes(begun_.xid, followed.attached));
-  if (is_unplaced && !tables_.is_listed_in("own_tables", followed.relation)) {
+  const bool has_unknown_parent =
+      followed.has_unknown_parent || (followed.attached != 0 && precedes(last_begin_.xid, followed.attached));
+  if (has_unknown_parent && !tables_.is_listed_in("own_tables", followed.relation)) {
     if (is_dismissed(oid, followed)) return;
-    set_aside(followed.relation, logs::Doubt::unplaced);
+    suspend_table(followed.relation, logs::SuspensionReason::unknown_parent);
   }
-  if (!takes_change_of(is_unplaced ? followed.relation : followed.name)) return skip_row();
-  if (position_.fresh.contains(followed.name)) await_own_commit();  // It is judged by what the table has too.
-  if (add_row(decode(followed), values_, followed.flaw) && (awaited_.empty() || awaited_.back() != begun_.xid))
-    awaited_.push_back(begun_.xid);
+  if (!takes_change_of(has_unknown_parent ? followed.relation : followed.name)) return skip_row();
+  if (position_.unverified.contains(followed.name)) await_own_commit();  // The verification also queries the table.
+  if (add_row(decode(followed), values_, followed.flaw) && (awaited_.empty() || awaited_.back() != last_begin_.xid))
+    awaited_.push_back(last_begin_.xid);
 }
 
 logs::LogTable& PostgresReader::decode(const LoggedRelations::Followed& followed) {
   logs::LogTable& table = tables_.at(followed.name);
-  rooms_.resize(values_.size());
+  value_buffers_.resize(values_.size());
   for (std::size_t at = 0; at < values_.size(); ++at)
     if (logs::Value& value = values_[at]; value && table.needs(at))
-      value = plain_value(*value, followed.columns[at].type, rooms_[at]);
+      value = plain_value(*value, followed.columns[at].type, value_buffers_[at]);
   return table;
 }
 
-// The first row of a relation that is gone may still show that it was no child: a partition would not have taken it, or
-// the outbox has that very row, so it is a copy.
+// Returns whether a relation with an unknown parent is an unrelated table after all. Even if it has been dropped, its
+// first row can show that: the row fits another partition, or the outbox has the same row, so this one is a copy.
 bool PostgresReader::is_dismissed(std::uint64_t oid, const LoggedRelations::Followed& followed) {
   if (tables_.is_listed_in("other_tables", followed.relation)) return true;
-  if (!followed.is_unplaced || doubt_about(followed.relation) == logs::Doubt::unplaced) return false;
-  if (!relations_.has_other_place(followed, values_)) {
+  if (!followed.has_unknown_parent || suspension_reason_of(followed.relation) == logs::SuspensionReason::unknown_parent)
+    return false;
+  if (!relations_.fits_older_partition(followed, values_)) {
     logs::LogTable& table = decode(followed);
     if (!is_copy(logs::sample_of(table, values_, table.row_of(values_, std::nullopt, {})), followed.relation))
       return false;
@@ -181,6 +185,8 @@ bool PostgresReader::is_dismissed(std::uint64_t oid, const LoggedRelations::Foll
   return true;
 }
 
+// Recovers from a time in which the table was not published: reconnects the stream, and fills the gap from the table.
+// With `skips_log`, the stream continues at the end of the log, because the slot can't decode what lies before.
 void PostgresReader::fill_unpublished(bool skips_log) {
   connect_for_log(stream_, login_, session().is_pooled());
   if (skips_log) at_ = std::max(at_, ServerIdentity::of(*stream_).end);
@@ -190,25 +196,26 @@ void PostgresReader::fill_unpublished(bool skips_log) {
   relations_.clear();
   samples_.clear();
   position_.publication = coverage_.text();
-  begin_again("table '" + tables_.label() + "' was not in its publication for a while, as after one was made anew");
+  recover_from_gap("table '" + tables_.label() +
+                   "' was not in its publication for a while, as after one was made anew");
   take_sample();
-  awaits_newcomers_ = is_joining();
+  has_pending_join_step_ = is_joining();
   if (position_.reads_existing) open_snapshot({});
 }
 
-bool PostgresReader::note_place() {
+bool PostgresReader::update_position() {
   position_.at = lsn_text(at_);
-  if (!position_.deferred.empty()) samples_.clear();  // The horizon must stay before the rows that are owed.
+  if (!position_.deferred.empty()) samples_.clear();  // The horizon must stay before the deferred rows.
   for (; !is_reading_table() && !samples_.empty() && samples_.front().end <= at_; samples_.pop_front()) {
     position_.horizon = samples_.front().horizon;
     relations_.pass_horizon();
   }
-  return at_ >= end_ && !has_unpublished_ && !awaits_newcomers_;
+  return at_ >= end_ && !has_unpublished_ && !has_pending_join_step_;
 }
 
-// A sample counts only if the table is still published after it.
-void PostgresReader::check() {
-  relations_.look();
+// A sample may become the horizon only if the table is still published after the sample was taken.
+void PostgresReader::check_server() {
+  relations_.refresh_children();
   take_sample();
   const ReplicationSlot::Coverage now = slot_.coverage(tables_);
   if (!now.missing.empty() || now.is_later_than(coverage_.text())) {
@@ -216,10 +223,10 @@ void PostgresReader::check() {
     throw StorageError(ErrorCode::schema, "table '" + tables_.label() + "' is no longer in its publication as it was");
   }
   if (has_unpublished_) return;
-  tables_.pattern().empty() ? position_.unread.clear() : look_for_newcomers();
+  tables_.pattern().empty() ? position_.unread.clear() : discover_new_tables();
   if (!is_joining()) return;
-  samples_.clear();  // The horizon must stay before the rows that are owed.
-  if (!std::exchange(awaits_newcomers_, true)) end_ = end_of_log(session());
+  samples_.clear();  // The horizon must stay before the unread rows of the joining tables.
+  if (!std::exchange(has_pending_join_step_, true)) end_ = end_of_log(session());
 }
 
 void PostgresReader::take_sample() {
@@ -230,7 +237,7 @@ void PostgresReader::take_sample() {
   }
 }
 
-Timestamp PostgresReader::look_at_end() {
+Timestamp PostgresReader::query_end_of_log() {
   Timestamp now{};
   for (const Query row(connection_->statements().get(kLag).add(slot_.name())); row->next();) {
     seen_end_ = parse_lsn(row->text(0));
@@ -244,7 +251,7 @@ Timestamp PostgresReader::look_at_end() {
 LogLag PostgresReader::lag() const { return {at_ < seen_end_, {}, seen_end_ - std::min(at_, seen_end_), held_bytes_}; }
 
 Timestamp PostgresReader::last_commit() const {
-  return begun_.commit == 0 ? Timestamp{} : kServerEpoch + Duration{begun_.time};
+  return last_begin_.commit == 0 ? Timestamp{} : kServerEpoch + Duration{last_begin_.time};
 }
 
 void PostgresReader::release(const logs::LogPosition& safe) {
@@ -256,21 +263,22 @@ void PostgresReader::release(const logs::LogPosition& safe) {
   // With synchronous_standby_names = '*', commits may wait for any reader whose last status confirms something.
   stream_->send_status(received_, 0, false);
   if (!has_signed_off_ || !recorded_ || !recorded_->is_complete) return;
-  // The slot has passed the record. If its beginning has too, the next reader would take it for a new one.
+  // The slot is now ahead of the record. If its restart_lsn is too, the next reader would conclude that the slot was
+  // dropped and created again, so the record is moved forward.
   stream_.reset();
   if (slot_.state().restart <= parse_lsn(recorded_->at)) return;
   logs::LogPosition record = *recorded_;
   record.at = safe.at;
-  keep_record(std::move(record));
+  write_position_record(std::move(record));
 }
 
-bool PostgresReader::aim_at_end() {
+bool PostgresReader::target_end_of_log() {
   end_ = end_of_log(session());
   return !has_unpublished_;
 }
 
 void PostgresReader::await_own_commit() {
-  awaited_.push_back(begun_.xid);
+  awaited_.push_back(last_begin_.xid);
   await_commits();
 }
 

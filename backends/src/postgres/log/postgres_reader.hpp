@@ -1,6 +1,6 @@
 #pragma once
-// Follows the inserts into tables by logical replication. postgres_start.cpp finds the place at which to go on,
-// postgres_reader.cpp reads from there, and postgres_shards.cpp takes in the new tables of a pattern.
+// Follows the inserts into tables by logical replication. postgres_start.cpp finds the place at which to continue,
+// postgres_reader.cpp reads from there, and postgres_shards.cpp adds the new tables of a pattern.
 
 #include <deque>
 
@@ -9,6 +9,14 @@
 
 namespace waybill::postgres {
 
+/// Reads a replication slot with the plugin pgoutput. Thread-compatible. Throws StorageError.
+///
+/// The slot alone does not guarantee that no row is missed. A failover or a restore can remove it or give it another
+/// history, and it silently omits the rows that were inserted while the table was not in the publication. So the reader
+/// compares the slot with its position at each start, and checks the publication every few seconds.
+///
+/// To fill such gaps exactly, it maintains a "horizon" (LogPosition::horizon): a transaction id below which everything
+/// has been read. The rows of a gap are then the table's rows whose xmin is not below the horizon.
 class PostgresReader final : public logs::LogReader {
  public:
   PostgresReader(PostgresOptions login, const logs::LogOptions& options, PositionKeeper keeper,
@@ -20,30 +28,30 @@ class PostgresReader final : public logs::LogReader {
   }
 
  private:
-  /// Once the stream has reached `end`, it has had all transactions below `horizon`.
+  /// A candidate for the horizon. Once the stream has reached `end`, it has had all transactions below `horizon`.
   struct Sample {
     std::uint64_t horizon;
     Lsn end;
   };
 
-  /// A table that fits the pattern, and is not among LogPosition::members yet.
-  struct Newcomer {
+  /// A table that matches the pattern, and is not among LogPosition::members yet.
+  struct JoiningTable {
     std::uint64_t oid{0};
     std::string obstacle{};                          ///< Says why it can't be followed, or is empty.
     std::optional<std::int64_t> published_before{};  ///< The log has all inserts of transactions from this id on.
-    bool is_told{false};                             ///< The source has said that the table waits.
+    bool has_warned{false};  ///< The source has warned that the table waits for open transactions.
   };
 
   void require_tables(bool has_record);
   void warn_of_unlogged_rows(const std::vector<Finding>& findings);
   void locate() override;
-  /// These return why rows may be missing between the position and what the slot will send, or nothing.
+  /// The next four return why rows may be missing between the position and what the slot will send, or an empty text.
   [[nodiscard]] std::string follow_position(const ReplicationSlot::State& state);
   [[nodiscard]] std::string follow_into_other_cluster(const ReplicationSlot::State& state);
   [[nodiscard]] std::string gap_before_slot(const ReplicationSlot::State& state, const SharedHistory& history) const;
   [[nodiscard]] std::string begin_without_position(const ReplicationSlot::State& state);
   void seek(const ReplicationSlot::State& state);
-  void claim_with_marker(const ReplicationSlot::State& state);
+  void register_with_marker(const ReplicationSlot::State& state);
   [[nodiscard]] bool publish();
   [[nodiscard]] std::string create_slot();
   void open_snapshot(const std::string& name);
@@ -51,16 +59,16 @@ class PostgresReader final : public logs::LogReader {
 
   void choose_members(bool goes_on);
   [[nodiscard]] std::map<std::string, std::uint64_t> matching_relations();
-  void look_for_newcomers();
+  void discover_new_tables();
   [[nodiscard]] bool may_join(const std::string& name, std::uint64_t oid);
-  void publish_newcomer(const std::string& name, Newcomer& newcomer);
-  void meet_logged_table(const std::string& name, std::uint64_t oid);
-  void meet_other_row(std::uint64_t oid);
+  void publish_joining_table(const std::string& name, JoiningTable& joining);
+  void note_logged_table(const std::string& name, std::uint64_t oid);
+  void note_unfollowed_row(std::uint64_t oid);
   [[nodiscard]] bool is_joining() const;
   [[nodiscard]] bool waits_for_table(const std::string& name) const;
   [[nodiscard]] bool takes_change_of(const std::string& name);
   void continue_joining();
-  void admit_ready_newcomers();
+  void admit_ready_tables();
   [[nodiscard]] bool has_early_writers(const std::string& name, std::int64_t before);
   [[nodiscard]] bool resume_deferred();
   void forget_deferred();
@@ -79,18 +87,19 @@ class PostgresReader final : public logs::LogReader {
   void take_truncation(std::uint64_t oid);
   void fill_unpublished(bool skips_log);
   [[nodiscard]] bool is_in_transaction() const override { return is_in_transaction_; }
-  bool note_place() override;
-  void check() override;
+  bool update_position() override;
+  void check_server() override;
   void take_sample();
-  Timestamp look_at_end() override;
-  [[nodiscard]] Timestamp server_now() override { return look_at_end(); }
-  [[nodiscard]] std::vector<bool> were_deleted(std::span<const logs::Sighting> missing, bool /*has_new*/) override {
+  Timestamp query_end_of_log() override;
+  [[nodiscard]] Timestamp server_now() override { return query_end_of_log(); }
+  [[nodiscard]] std::vector<bool> were_deleted(std::span<const logs::RowLookupResult> missing,
+                                               bool /*has_new*/) override {
     return relations_.were_deleted(missing);
   }
   [[nodiscard]] LogLag lag() const override;
   [[nodiscard]] Timestamp last_commit() const override;
   void release(const logs::LogPosition& safe) override;
-  bool aim_at_end() override;
+  bool target_end_of_log() override;
   void await_commits() override;
   void await_own_commit();
   [[nodiscard]] Connection& session() const { return static_cast<Connection&>(*connection_); }
@@ -99,38 +108,39 @@ class PostgresReader final : public logs::LogReader {
   ReplicationSlot slot_;
   std::optional<ReplicationConnection> stream_;
   ServerIdentity server_{};
-  Relation wanted_;  ///< The single table as it is now, without columns.
+  Relation single_table_;  ///< The OID and the name that the single table has now. Its columns are not set.
   ReplicationSlot::Coverage coverage_;
-  /// The table was out of the publication for a while. What lies before that is read first, and then the table.
+  /// The table was out of the publication for a while. The log before that time is read first, and then the table.
   bool has_unpublished_{false};
-  Begin begun_{};
+  Begin last_begin_{};  ///< The Begin message of the current or last transaction.
   LoggedRelations relations_{
       connection_->statements(),
       options_,
       tables_,
       position_,
-      {begun_, [this] { await_own_commit(); }, [this](std::string text) { warn(std::move(text)); }}};
-  std::map<std::string, Newcomer> newcomers_;
-  bool awaits_newcomers_{false};  ///< continue_joining() is due when the stream has reached end_.
+      {last_begin_, [this] { await_own_commit(); }, [this](std::string text) { warn(std::move(text)); }}};
+  std::map<std::string, JoiningTable> joining_tables_;
+  bool has_pending_join_step_{false};  ///< continue_joining() is due when the stream has reached end_.
   std::vector<logs::Value> values_;
-  std::vector<std::string> rooms_;
+  std::vector<std::string> value_buffers_;  ///< Holds the decoded bytes to which values_ may point.
   std::deque<Sample> samples_;
   std::vector<std::uint32_t> awaited_;  ///< The transactions of delayed rows that may not be visible yet.
-  Lsn at_{0};
-  Lsn first_{0};     ///< The slot was here when this reader started.
-  Lsn end_{0};       ///< The end of the log when the stream began.
-  Lsn seen_end_{0};  ///< The end of the log at the last look.
+  Lsn at_{0};                           ///< All transactions before this place have been read.
+  Lsn first_{0};                        ///< The slot was here when this reader started.
+  Lsn end_{0};                          ///< The stream has caught up when it reaches this place.
+  Lsn seen_end_{0};                     ///< The end of the log at the last query_end_of_log().
   std::optional<std::uint64_t> held_bytes_;
   Lsn received_{0};
-  Duration asked_at_{};
+  Duration asked_at_{};  ///< When the server was last asked for a keepalive message.
   bool is_in_transaction_{false};
-  bool has_marker_{false};
+  bool has_marker_{false};  ///< The marker slot exists; see replication_slot.hpp.
 };
 
-/// Returns false if another session keeps the lock that makes it the slot's reader. Waits for a reader that is ending.
+/// Takes the advisory lock that makes this session the slot's only reader, waiting briefly for a reader that is ending.
+/// Returns false if another session keeps the lock.
 [[nodiscard]] bool take_reader_lock(Connection& connection, const std::string& slot);
 [[nodiscard]] Lsn end_of_log(Connection& connection);
-/// Throws with advice unless the server takes a connection for replication. A pooler may not pass one on.
+/// Opens a replication connection. If that fails behind a pooler, the error advises the server's own address.
 void connect_for_log(std::optional<ReplicationConnection>& stream, const PostgresOptions& login, bool is_pooled);
 
 }  // namespace waybill::postgres

@@ -1,6 +1,15 @@
-// How a new table of a pattern joins, while the stream goes on for the others. It is published first. What it had got
-// until then is read from the table, once the transactions that wrote it have ended. Its logged rows must not
-// overtake those, so they are deferred: the slot keeps them, and that part of the log is read again for them alone.
+// Adds a new table of a pattern, while the stream continues for the other tables.
+//
+// The log lacks the rows that the table got before it was published, and the later rows must not overtake those. So the
+// table joins in steps:
+// 1. It is verified (log_members.cpp) and published. From then on its logged rows are "deferred": the reader skips
+//    them, but does not let the slot advance past them.
+// 2. Once the transactions that wrote to it before the publication have ended, its rows are read from the table.
+// 3. The table is "resumed": the stream goes back to the first deferred row, and takes only this table's rows until it
+//    is where it was.
+//
+// Unlike a buffer for the deferred rows, this needs no memory and survives a restart. But the other tables wait during
+// step 3.
 
 #include "common/text_lists.hpp"
 #include "postgres/log/postgres_reader.hpp"
@@ -13,8 +22,9 @@ namespace {
 constexpr std::string_view kOidsOfNames = R"(
 SELECT COALESCE(to_regclass(name)::oid::bigint, 0)
 FROM unnest(string_to_array(?, chr(10))) WITH ORDINALITY AS names (name, place) ORDER BY place)";
-// The log has all inserts of a published table that needs no entry, that got it in the transaction which made its row
-// type, or that has never had a page. TRUNCATE would have changed its file, and VACUUM its reltuples.
+// Tells whether the log has all inserts of a published table. That is so if the publication covers it without an entry
+// of its own, if it got its entry in the transaction that created its row type, or if it has never had a page. TRUNCATE
+// would have changed its file, and VACUUM its reltuples.
 constexpr std::string_view kIsLoggedWhole = R"(
 SELECT /* report */ entry.oid IS NULL
     OR own.relkind = 'r' AND EXISTS (SELECT FROM pg_depend
@@ -23,11 +33,12 @@ SELECT /* report */ entry.oid IS NULL
 FROM pg_class AS own LEFT JOIN pg_publication_rel AS entry
     ON prrelid = own.oid AND prpubid = (SELECT oid FROM pg_publication WHERE pubname = ?)
 WHERE own.oid = to_regclass(?))";
-// A table's row type is written anew when the table gets another name, schema or owner. The other query finds a row
-// from before that transaction.
+// Returns the transaction that last gave a table another name, schema or owner, since each of those rewrites its row
+// type. may_join() then looks for a row from before that transaction.
 constexpr std::string_view kRenamedIn = R"(
 SELECT /* report */ pg_type.xmin::text FROM pg_type JOIN pg_attribute ON attrelid = typrelid AND attnum = -1
 WHERE typrelid = ?::bigint::oid AND pg_type.xmin <> pg_attribute.xmin)";
+// Counts the open transactions that write to a table or its partitions, and are older than a given transaction.
 constexpr std::string_view kEarlyWriters = R"(
 WITH locks AS MATERIALIZED (SELECT * FROM pg_locks WHERE granted)
 SELECT /* report */ count(*) FROM to_regclass(?) AS own, locks AS held JOIN locks AS writer USING (virtualtransaction)
@@ -46,20 +57,22 @@ std::map<std::string, std::uint64_t> PostgresReader::matching_relations() {
   std::map<std::string, std::uint64_t> all;
   for (const Query row(connection_->statements().get(kOidsOfNames).add(list)); row->next();)
     all.emplace(names.at(all.size()), row->count(0));
-  std::erase_if(all, [&](const auto& one) { return position_.aside.contains(one.first); });
+  std::erase_if(all, [&](const auto& one) { return position_.suspended.contains(one.first); });
   return all;
 }
 
-// A first start and a gap concern all tables alike.
+// Sets LogPosition::members at a start. `goes_on` is false at a first start and after a gap, when all tables are
+// treated alike.
 void PostgresReader::choose_members(bool goes_on) {
   auto& members = position_.members;
   if (tables_.pattern().empty()) return members.clear();
   const auto is_as_recorded = [&](const std::map<std::string, std::uint64_t>& some) {
-    tables_.keep_to(some);
+    tables_.restrict_to(some);
     const ReplicationSlot::Coverage now = slot_.coverage(tables_);
     return now.missing.empty() && !now.is_later_than(position_.publication);
   };
-  // A position of a single table, or of an earlier release, has only the publication's entries of its time.
+  // A position of a single table, or of an earlier release, lists no members. They are then the tables whose entries in
+  // the publication are as old as the position.
   if (goes_on && members.empty())
     for (const auto& one : matching_relations())
       if (is_as_recorded({one})) members.insert(one);
@@ -70,42 +83,42 @@ void PostgresReader::choose_members(bool goes_on) {
                     [&](const auto& one) { return !members.contains(one.first) && !may_join(one.first, one.second); });
     members = std::move(all);
   }
-  tables_.keep_to(members);
+  tables_.restrict_to(members);
 }
 
-// Only check() calls this, when it has found the members published as they were.
-void PostgresReader::look_for_newcomers() {
+// Only check_server() calls this, after it has found that the publication of the members is unchanged.
+void PostgresReader::discover_new_tables() {
   const std::map<std::string, std::uint64_t> present = matching_relations();
-  std::erase_if(newcomers_, [&](const auto& one) { return !present.contains(one.first); });
+  std::erase_if(joining_tables_, [&](const auto& one) { return !present.contains(one.first); });
   const std::size_t members_before = position_.members.size();
   for (const auto& [name, oid] : present) {
     if (position_.strayed.erase(std::to_string(oid)) != 0) report_stray_rows(name);
     if (position_.members.contains(name)) continue;
-    if (!newcomers_.contains(name) && !may_join(name, oid)) continue;
-    Newcomer& newcomer = newcomers_[name];
-    if (newcomer.oid != oid) newcomer = {oid};
-    if (!newcomer.published_before) publish_newcomer(name, newcomer);
+    if (!joining_tables_.contains(name) && !may_join(name, oid)) continue;
+    JoiningTable& joining = joining_tables_[name];
+    if (joining.oid != oid) joining = {oid};
+    if (!joining.published_before) publish_joining_table(name, joining);
   }
   if (position_.members.size() != members_before) forget_dropped_members();
   std::erase_if(position_.unread, [&](const std::string& name) { return !present.contains(name); });
   obstacle_.clear();
-  for (const auto& [name, newcomer] : newcomers_)
-    if (!newcomer.obstacle.empty()) obstacle_ = newcomer.obstacle;
+  for (const auto& [name, joining] : joining_tables_)
+    if (!joining.obstacle.empty()) obstacle_ = joining.obstacle;
 }
 
-// A table is judged before it is published, so that the source leaves a backup or a history table as it is.
+// A table is verified before it is published, so that the source never changes a backup or a history table.
 bool PostgresReader::may_join(const std::string& name, std::uint64_t oid) {
   const auto former = std::ranges::find_if(position_.members, [&](const auto& one) { return one.second == oid; });
   if (former != position_.members.end()) {
-    if (const auto fresh = position_.fresh.find(former->first); fresh != position_.fresh.end())
-      position_.fresh[name] = fresh->second;
+    if (const auto unverified = position_.unverified.find(former->first); unverified != position_.unverified.end())
+      position_.unverified[name] = unverified->second;
     return true;
   }
   if (position_.unread.contains(name) || tables_.is_listed_in("own_tables", name)) return true;
-  note_fresh(name);
-  if (position_.fresh[name] == logs::kAskedFor) return true;
-  if (relations_.was_partition(oid)) return set_aside(name, logs::Doubt::detached), false;
-  if (!passes_as_new(name)) return false;
+  mark_unverified(name);
+  if (position_.unverified[name] == logs::kNamedInUrl) return true;
+  if (relations_.was_partition(oid)) return suspend_table(name, logs::SuspensionReason::detached), false;
+  if (!verify_or_suspend(name)) return false;
   Statements& statements = connection_->statements();
   const std::optional<std::string> renamed = first_text(statements.get(kRenamedIn).add(static_cast<std::int64_t>(oid)));
   const bool had_rows = renamed && backends::tolerating({ErrorCode::denied, ErrorCode::schema}, [&] {
@@ -113,20 +126,20 @@ bool PostgresReader::may_join(const std::string& name, std::uint64_t oid) {
                                                   " WHERE age(xmin) > age(?::text::xid) LIMIT 1";
                           return first_integer(statements.driver().prepare(sql)->add(*renamed)).has_value();
                         });
-  if (had_rows) set_aside(name, logs::Doubt::renamed);
+  if (had_rows) suspend_table(name, logs::SuspensionReason::renamed);
   return !had_rows;
 }
 
-/// Admits the table at once if none of its rows has to be read.
-void PostgresReader::publish_newcomer(const std::string& name, Newcomer& newcomer) try {
+/// Adds the table to the publication. If the log has all of its rows that are wanted, it becomes a member at once.
+void PostgresReader::publish_joining_table(const std::string& name, JoiningTable& joining) try {
   Statements& statements = connection_->statements();
   logs::LogTables alone(statements, options_, log_server().table);
-  alone.keep_to({{name, newcomer.oid}});
-  newcomer.obstacle.clear();
+  alone.restrict_to({{name, joining.oid}});
+  joining.obstacle.clear();
   const std::vector<Finding> findings = slot_.requirements(alone, true);
   for (const Finding& one : findings)
-    if (one.level == Finding::Level::error) newcomer.obstacle = one.detail + "; " + one.advice;
-  if (!newcomer.obstacle.empty()) return;
+    if (one.level == Finding::Level::error) joining.obstacle = one.detail + "; " + one.advice;
+  if (!joining.obstacle.empty()) return;
   warn_of_unlogged_rows(findings);
   const bool was_published = slot_.coverage(alone).missing.empty();
   if (!was_published)
@@ -134,7 +147,7 @@ void PostgresReader::publish_newcomer(const std::string& name, Newcomer& newcome
       session().pipeline().execute("SET LOCAL lock_timeout = '200ms'");
       slot_.publish(alone);
     });
-  const auto has_its_oid = [&](const auto& member) { return member.second == newcomer.oid; };
+  const auto has_its_oid = [&](const auto& member) { return member.second == joining.oid; };
   const auto former = std::find_if(position_.members.begin(), position_.members.end(), has_its_oid);
   const bool is_renamed = former != position_.members.end();
   if (is_renamed && position_.unread.contains(former->first))
@@ -146,81 +159,84 @@ void PostgresReader::publish_newcomer(const std::string& name, Newcomer& newcome
   if (!position_.unread.contains(name) &&
       (skips_rows || first_integer(statements.get(kIsLoggedWhole).add(slot_.publication(), table)) == 1))
     return admit(name);
-  // A standby neither gives ids nor shows the locks of its primary.
-  newcomer.published_before = session().is_read_only() ? 0 : statements.integer(kNewTransaction);
+  // A standby assigns no transaction ids, and does not show the locks of its primary.
+  joining.published_before = session().is_read_only() ? 0 : statements.integer(kNewTransaction);
 } catch (const ServerError& error) {
-  if (error.traits().lock_timeout) return;  // The next look tries again.
+  if (error.traits().lock_timeout) return;  // The next discover_new_tables() tries again.
   if (error.code() != ErrorCode::denied) throw;
-  newcomer.obstacle = "the new table " + name + " can't be published: " + error.what() +
-                      "; as the owner: ALTER PUBLICATION " + dialect().quoted(slot_.publication()) + " ADD TABLE " +
-                      dialect().quoted_table(name);
+  joining.obstacle = "the new table " + name + " can't be published: " + error.what() +
+                     "; as the owner: ALTER PUBLICATION " + dialect().quoted(slot_.publication()) + " ADD TABLE " +
+                     dialect().quoted_table(name);
 }
 
-// The log describes a table before its first row.
-void PostgresReader::meet_logged_table(const std::string& name, std::uint64_t oid) {
-  const auto is_known = [&] { return position_.members.contains(name) || position_.aside.contains(name); };
+// Handles a table's description, which the log has before its first row, so that a new table is noticed in time.
+void PostgresReader::note_logged_table(const std::string& name, std::uint64_t oid) {
+  const auto is_known = [&] { return position_.members.contains(name) || position_.suspended.contains(name); };
   if (is_known() || !tables_.fits(name)) return;
-  check();
-  // A table that is gone again is judged by its logged rows, unless this is a former name of a member.
+  check_server();
+  // A table that has been dropped again is verified by its logged rows, unless this is a former name of a member.
   const auto has_its_oid = [&](const auto& member) { return member.second == oid; };
-  if (!is_known() && !newcomers_.contains(name) && std::ranges::none_of(position_.members, has_its_oid) &&
-      std::ranges::none_of(newcomers_, [&](const auto& one) { return one.second.oid == oid; }))
-    note_fresh(name);
+  if (!is_known() && !joining_tables_.contains(name) && std::ranges::none_of(position_.members, has_its_oid) &&
+      std::ranges::none_of(joining_tables_, [&](const auto& one) { return one.second.oid == oid; }))
+    mark_unverified(name);
 }
 
-// A shard is not followed outside its pattern, where it may be an archive or belong to another source. Each look tells
-// whether it has come back.
-void PostgresReader::meet_other_row(std::uint64_t oid) {
+// Notes a row of a member whose name no longer matches the pattern. It is not followed under that name, since it may
+// now be an archive or belong to another source. discover_new_tables() reports a loss if it matches again.
+void PostgresReader::note_unfollowed_row(std::uint64_t oid) {
   if (std::ranges::none_of(position_.members, [&](const auto& member) { return member.second == oid; })) return;
-  if (position_.strayed.insert(std::to_string(oid)).second) awaits_newcomers_ = true;
+  if (position_.strayed.insert(std::to_string(oid)).second) has_pending_join_step_ = true;
 }
 
 bool PostgresReader::is_joining() const {
-  return !newcomers_.empty() || !position_.unread.empty() || !position_.deferred.empty() || !position_.resumed.empty();
+  return !joining_tables_.empty() || !position_.unread.empty() || !position_.deferred.empty() ||
+         !position_.resumed.empty();
 }
 
 bool PostgresReader::waits_for_table(const std::string& name) const {
-  return newcomers_.contains(name) || position_.unread.contains(name) || doubt_about(name) == logs::Doubt::unplaced;
+  return joining_tables_.contains(name) || position_.unread.contains(name) ||
+         suspension_reason_of(name) == logs::SuspensionReason::unknown_parent;
 }
 
 /// Returns false if the open transaction's changes of that table were taken before, or are deferred.
 bool PostgresReader::takes_change_of(const std::string& name) {
-  if (!position_.resumed.empty() && begun_.commit < at_) {
+  if (!position_.resumed.empty() && last_begin_.commit < at_) {
     const auto resumed = position_.resumed.find(name);
-    return resumed != position_.resumed.end() && resumed->second <= begun_.commit;
+    return resumed != position_.resumed.end() && resumed->second <= last_begin_.commit;
   }
   position_.resumed.clear();
   if (!waits_for_table(name) && !position_.deferred.contains(name)) return true;
-  Lsn& from = position_.deferred.try_emplace(name, begun_.commit).first->second;
-  from = std::min(from, begun_.commit);  // A restart of the server may have set the stream back.
+  Lsn& from = position_.deferred.try_emplace(name, last_begin_.commit).first->second;
+  from = std::min(from, last_begin_.commit);  // A restart of the server may have set the stream back.
   return false;
 }
 
-// One step is taken each time the stream has caught up, so the earlier events of other tables come first.
+// Takes the next step of joining. It is called each time the stream has caught up, so that the earlier events of other
+// tables come first.
 void PostgresReader::continue_joining() {
-  check();
+  check_server();
   if (resume_deferred()) return;
-  if (!owes_table_rows()) admit_ready_newcomers();
-  awaits_newcomers_ = owes_table_rows();
-  if (awaits_newcomers_) open_snapshot({});
+  if (!needs_table_read()) admit_ready_tables();
+  has_pending_join_step_ = needs_table_read();
+  if (has_pending_join_step_) open_snapshot({});
 }
 
-void PostgresReader::admit_ready_newcomers() {
+void PostgresReader::admit_ready_tables() {
   std::vector<std::string> ready;
-  for (auto& [name, newcomer] : newcomers_) {
-    if (newcomer.published_before && !has_early_writers(name, *newcomer.published_before))
+  for (auto& [name, joining] : joining_tables_) {
+    if (joining.published_before && !has_early_writers(name, *joining.published_before))
       ready.push_back(name);
-    else if (newcomer.obstacle.empty() && !std::exchange(newcomer.is_told, true))
+    else if (joining.obstacle.empty() && !std::exchange(joining.has_warned, true))
       warn("the new table " + name + " is followed once the open transactions that hold it have ended");
   }
   if (ready.empty()) return;
   for (const std::string& name : ready) {
     // The transactions that have just ended may have filled it with copies.
-    if (!passes_as_new(name)) {
-      newcomers_.erase(name);
+    if (!verify_or_suspend(name)) {
+      joining_tables_.erase(name);
       continue;
     }
-    position_.fresh.erase(name);
+    position_.unverified.erase(name);
     if (position_.unread.insert(name).second)
       report_loss("table '" + name +
                   "' was not in its publication from its first row on; the rows that are still in it are read");
@@ -236,12 +252,13 @@ bool PostgresReader::has_early_writers(const std::string& name, std::int64_t bef
   return first_integer(connection_->statements().get(kEarlyWriters).add(table, xid)) != 0;
 }
 
-/// Sets the stream back for the tables that wait no longer. Returns false if there is none.
+/// Restarts the stream at the first deferred row of the tables that no longer wait. Returns false if there is no such
+/// table.
 bool PostgresReader::resume_deferred() {
   for (const auto& one : std::exchange(position_.deferred, {}))
     (waits_for_table(one.first) ? position_.deferred : position_.resumed).insert(one);
   if (position_.resumed.empty()) return false;
-  // The last transaction comes again, and other rows of it count now.
+  // The last transaction will come again, and this time other rows of it are taken.
   position_.rows = 0;
   begin_rows({}, {});
   received_ = 0;
@@ -253,27 +270,28 @@ bool PostgresReader::resume_deferred() {
   return true;
 }
 
-/// The part of the log that has these rows is gone.
+/// Gives up the deferred rows, because the part of the log that has them is gone or skipped.
 void PostgresReader::forget_deferred() {
   for (const auto& [name, from] : std::exchange(position_.deferred, {}))
-    if (doubt_about(name) == logs::Doubt::unplaced) forget_table(name);
+    if (suspension_reason_of(name) == logs::SuspensionReason::unknown_parent) forget_table(name);
   position_.resumed.clear();
 }
 
 void PostgresReader::admit(const std::string& name) {
-  position_.members[name] = newcomers_.at(name).oid;
-  newcomers_.erase(name);
-  tables_.keep_to(position_.members);
+  position_.members[name] = joining_tables_.at(name).oid;
+  joining_tables_.erase(name);
+  tables_.restrict_to(position_.members);
   coverage_ = slot_.coverage(tables_);
   position_.publication = coverage_.text();
 }
 
-// It is done only when others have joined, so that a table which is renamed and comes back is not taken for a new one.
+// Members that no longer exist are forgotten only when other tables have joined. So a table that is renamed and then
+// renamed back is not taken for a new one.
 void PostgresReader::forget_dropped_members() {
   const std::vector<std::string> present = tables_.matching();
   std::erase_if(position_.members,
                 [&](const auto& one) { return !std::binary_search(present.begin(), present.end(), one.first); });
-  tables_.keep_to(position_.members);
+  tables_.restrict_to(position_.members);
 }
 
 }  // namespace waybill::postgres

@@ -6,11 +6,13 @@
 namespace waybill::postgres {
 namespace {
 
-/// A row has the low 32 bits of its transaction's id. It is taken to be the newest id that has them.
+/// The full id of the transaction that wrote the row `t`. Its xmin has only the low 32 bits, so this takes the newest
+/// id with those bits.
 constexpr const char* kWriterOfRow =
     "((SELECT pg_snapshot_xmax(pg_current_snapshot())::text::bigint) - "
     "((SELECT pg_snapshot_xmax(pg_current_snapshot())::text::bigint) - t.xmin::text::bigint & 4294967295))";
-/// The field of cmin is reused when the row is locked or deleted. Such a row must not move before others.
+/// The number of the statement that wrote the row. cmin is overwritten when the row is locked or deleted, so such a row
+/// is sorted last in its transaction, where it can't overtake another.
 constexpr const char* kStatementOfRow = "CASE WHEN t.xmax::text = '0' THEN t.cmin::text::bigint ELSE 4294967296 END";
 constexpr std::string_view kFilesOfTable = R"(
 SELECT concat(pg_relation_filenode(own), ' ', (SELECT sum(pg_relation_filenode(relid)::bigint)
@@ -20,7 +22,8 @@ std::string cast_parameter(const logs::Column& column) {
   return "CAST(CAST(? AS text) AS " + column.definition + ")" + column.collation;
 }
 
-// A row's place in its file changes when the table is written anew.
+// Sorts by transaction, statement and ctid. A ctid changes when the table is rewritten, so the table's files are part
+// of the order's signature.
 logs::LogTable::Order order_of_writing(const logs::LogTable& table) {
   const auto of_type = [](const char* type) {
     return logs::Column{.name = {}, .type = type, .collation = {}, .nullable = false, .definition = type};
@@ -37,8 +40,8 @@ void guard_deletion(remote::Connection& connection) {
   pipeline.execute("SET LOCAL lock_timeout = '10ms'");
 }
 
-// Every role may read the table, so that no dump fails on it. A row whose written_in is still its xmin has come with
-// the files of the cluster that wrote it, and not from a dump.
+// Every role may read the table, so that no dump fails on it. If a row's written_in still equals its xmin, the row came
+// with the data files of the cluster that wrote it, and not from a dump.
 constexpr logs::PositionRecord::Sql kRecordSql{
     .create =
         "CREATE TABLE IF NOT EXISTS waybill_log_position (slot text PRIMARY KEY, position text NOT NULL, "
@@ -49,8 +52,9 @@ constexpr logs::PositionRecord::Sql kRecordSql{
     .update =
         "UPDATE waybill_log_position SET position = ?, written_in = pg_current_xact_id()::xid::text "
         "WHERE slot = ? AND position = ?",
-    // A subscriber stops at the first change of a table that it lacks.
-    .objection = R"(
+    // The table is not created if another publication would include it, because a subscriber stops at the first change
+    // of a table that it lacks.
+    .creation_obstacle = R"(
 SELECT /* report */ reason FROM (
     SELECT 'the account lacks the rights' AS reason WHERE has_schema_privilege(current_schema(), 'CREATE') IS NOT TRUE
     UNION ALL SELECT 'publication ' || pubname || ' would pass a new table on to subscribers that lack it'

@@ -1,4 +1,5 @@
-// Where a reader of PostgreSQL's log goes on, and what it first makes on the server.
+// The start of a PostgresReader: it takes the reader's lock, decides where to continue and whether the log has a gap,
+// and creates the publication and the slot if they are missing.
 
 #include <thread>
 
@@ -31,8 +32,8 @@ bool soon_answers_yes(Connection& connection, std::string_view question, const s
 
 }  // namespace
 
-// A lock or a setting would stay in a session that the pooler gives to the application next. There the slot and the
-// record keep two readers apart.
+// Behind a pooler no lock is taken, because it would stay in a session that the application gets next. The slot and the
+// position record still keep two readers apart there.
 bool take_reader_lock(Connection& connection, const std::string& slot) {
   if (!connection.is_pooled() && !soon_answers_yes(connection, kReaderLock, slot)) return false;
   (void)soon_answers_yes(connection, kSlotIsFree, slot);  // A slot that stays active is refused where it is used.
@@ -49,7 +50,8 @@ void connect_for_log(std::optional<ReplicationConnection>& stream, const Postgre
                                             error.what() + ")");
 }
 
-// The record's commit waits for no standby: one that lacks it only repeats a little.
+// With synchronous_commit = local, writing the record waits for no standby. If a standby without the latest record is
+// promoted, a few events are merely repeated.
 PostgresReader::PostgresReader(PostgresOptions login, const logs::LogOptions& options, PositionKeeper keeper,
                                const std::shared_ptr<remote::Connection>& locked)
     : LogReader(locked ? locked : std::make_shared<Connection>(login), options, keeper, log_server()),
@@ -60,19 +62,20 @@ PostgresReader::PostgresReader(PostgresOptions login, const logs::LogOptions& op
     statements.driver().execute("SET synchronous_commit = local; SET idle_session_timeout = '" +
                                     std::to_string(logs::kLockIdleLimit.count()) + "s'",
                                 "begin a session");
-  // What a new table lacks is no reason to stop the others, and only the position tells which ones are new.
+  // With a pattern, a problem of a new table must not stop the others. Only the position tells which tables are new, so
+  // locate() checks the tables.
   if (tables_.pattern().empty())
     require_tables(record_.read().has_value());
   else
     logs::require_no_error(slot_.server_requirements());
-  if (!take_reader_lock(session(), slot_.name())) refuse_rival();
+  if (!take_reader_lock(session(), slot_.name())) throw_log_in_use();
   connect_for_log(stream_, login_, session().is_pooled());
   server_ = ServerIdentity::of(*stream_);
   if (first_text(statements.get(kServerStart)) != server_.started)
     throw StorageError(ErrorCode::unavailable, "the URL has led to two servers, as during a failover");
   const std::string table = tables_.any().quoted_name();
   for (const Query row(statements.get(kRelationName).add(table)); row->next();)
-    wanted_ = {row->count(0), std::string(row->text(1))};
+    single_table_ = {row->count(0), std::string(row->text(1))};
 }
 
 void PostgresReader::require_tables(bool has_record) {
@@ -81,7 +84,7 @@ void PostgresReader::require_tables(bool has_record) {
   warn_of_unlogged_rows(findings);
 }
 
-// The server sends nothing in place of such rows, and their owner may want it so.
+// The server silently omits filtered rows and those of foreign tables. That may be intended, so it is only a warning.
 void PostgresReader::warn_of_unlogged_rows(const std::vector<Finding>& findings) {
   for (const Finding& one : findings)
     if (one.name == "log-row-filter" || one.name == "log-foreign") warn(one.detail);
@@ -89,43 +92,45 @@ void PostgresReader::warn_of_unlogged_rows(const std::vector<Finding>& findings)
 
 void PostgresReader::locate() {
   const ReplicationSlot::State state = slot_.state();
-  if (!state.stranger.empty()) logs::require_no_error({stranger_finding(slot_.name(), state.stranger)});
-  if (state.is_active) refuse_rival();
+  if (!state.foreign_holder.empty())
+    logs::require_no_error({foreign_holder_finding(slot_.name(), state.foreign_holder)});
+  if (state.is_active) throw_log_in_use();
   if (!tables_.pattern().empty()) {
-    tables_.keep_to(position_.members);
+    tables_.restrict_to(position_.members);
     require_tables(recorded_.has_value());
-    tables_.keep_to({});
+    tables_.restrict_to({});
   }
   const bool is_new = !state.has_slot || state.is_invalidated;
   const bool is_sought = !feed_.seek.empty() && feed_.seek != "table";
   const bool has_run = !position_.at.empty() && !is_sought;
-  // A relay without a disk that has kept no record has only its slot.
+  // A relay with a store in memory and without a record has no position, and continues from its slot alone.
   const bool goes_on =
       has_run || (!recorded_ && !is_sought && !state.has_marker && (state.has_been_read || state.made_publication));
   end_ = server_.end;
   std::string gap;
   is_sought ? seek(state) : void(gap = has_run ? follow_position(state) : begin_without_position(state));
   if (position_.node != server_.started && !position_.node.empty()) position_.has_outlasted = gap.empty();
-  if (!gap.empty()) begin_again(gap);
+  if (!gap.empty()) recover_from_gap(gap);
   if (is_sought || !gap.empty()) forget_deferred();
   position_.server = server_.text();
   position_.node = server_.started;
   position_.version = major_version(session());
-  claim_with_marker(state);
+  register_with_marker(state);
 
   if (state.is_invalidated) slot_.drop_slot();
-  if (!tables_.pattern().empty()) relations_.look();  // It tells which tables of the pattern have been detached.
+  if (!tables_.pattern().empty())
+    relations_.refresh_children();  // It tells which tables of the pattern have been detached.
   choose_members(has_run && gap.empty());
   const bool was_unpublished = publish() && !is_new;
   has_unpublished_ = was_unpublished && goes_on && gap.empty();
   if (was_unpublished && !has_unpublished_) {
-    // A slot that is older than its publication fails on what lies between them.
+    // A slot fails on the changes between its own creation and that of a later publication, so a new source skips them.
     if (!goes_on) at_ = std::max(at_, end_ = ServerIdentity::of(*stream_).end);
     await_open_transactions();
   }
   position_.publication = has_unpublished_ ? "0" : coverage_.text();
-  if (position_.table_oid == 0 && tables_.pattern().empty()) position_.table_oid = wanted_.oid;
-  check();
+  if (position_.table_oid == 0 && tables_.pattern().empty()) position_.table_oid = single_table_.oid;
+  check_server();
   first_ = state.confirmed;
   at_ = std::max(at_, first_);
   const std::string snapshot = is_new ? create_slot() : "";
@@ -136,7 +141,8 @@ void PostgresReader::locate() {
 
 std::string PostgresReader::follow_position(const ReplicationSlot::State& state) {
   if (position_.node != server_.started && !position_.node.empty()) {
-    // Ids of transactions are given again after a restore. Those of the record are right if it was restored too.
+    // Transaction ids are used again after a restore. The record's horizon is valid only if the record was restored
+    // with the data files.
     const bool has_own_record =
         recorded_ && record_.is_in_database() &&
         first_integer(connection_->statements().get(kRecordCameWithFiles).add(slot_.name())) == 1;
@@ -148,7 +154,7 @@ std::string PostgresReader::follow_position(const ReplicationSlot::State& state)
     refuse_other_server("it is of a later timeline, so this may be a former primary");
   const SharedHistory history = shared_history(position_, server_, questions_to(login_, server_, slot_));
   at_ = history.resume;
-  // A record that is in this database was written on its history.
+  // A record in this database was written in this server's history, so its place is valid here.
   if (recorded_ && record_.is_in_database() && recorded_->server == server_.text())
     at_ = std::max(at_, std::min(parse_lsn(recorded_->at), parse_lsn(position_.at)));
   if (history.has_diverged) {
@@ -158,7 +164,8 @@ std::string PostgresReader::follow_position(const ReplicationSlot::State& state)
   return gap_before_slot(state, history);
 }
 
-// pg_upgrade takes a slot along only if it has been read to its end.
+// Another cluster means a gap, except after pg_upgrade from version 17 or later. That keeps the slot, and only if the
+// slot has been read to its end.
 std::string PostgresReader::follow_into_other_cluster(const ReplicationSlot::State& state) {
   if (!is_same_database()) refuse_other_server("it is of another cluster");
   const std::uint64_t earlier = recorded_ ? recorded_->version : 0;
@@ -185,12 +192,12 @@ std::string PostgresReader::gap_before_slot(const ReplicationSlot::State& state,
                : slot + " is ahead of the store's position, as after a restore of the store, or if it was made anew";
   if (is_from_record_ && !position_.store.empty() && !position_.is_complete && state.confirmed > known)
     return "the store that was fed before had not delivered all that it had read";
-  // Without a record, a slot that is further may be the work of another relay.
+  // Without a record, a slot that is ahead may just have been advanced by another relay, which is no gap.
   const bool can_tell = recorded_ || history.has_diverged;
   return can_tell && state.restart > known ? slot + " begins behind the position, as if it was made anew" : "";
 }
 
-// Without a record, only the slot can tell whether somebody has read the table.
+// Without a position or a record, only the slot and the publication show whether a reader has run before.
 std::string PostgresReader::begin_without_position(const ReplicationSlot::State& state) {
   if (recorded_ || state.has_marker || !feed_.seek.empty()) return {};
   if (state.is_invalidated || (!state.has_slot && state.made_publication)) return gap_before_slot(state, {});
@@ -230,11 +237,13 @@ void PostgresReader::seek(const ReplicationSlot::State& state) {
   position_.publication.clear();
 }
 
-void PostgresReader::claim_with_marker(const ReplicationSlot::State& state) {
-  const std::string refusal = claim();
+// Registers the reader. If no store and no record can keep the position, the marker slot remembers instead that the
+// existing rows are still to be read.
+void PostgresReader::register_with_marker(const ReplicationSlot::State& state) {
+  const std::string refusal = register_reader();
   has_marker_ = state.has_marker;
   if (refusal.empty() || keeper_ == PositionKeeper::caller) return;
-  // A record that stays as it is would set the next reader back.
+  // An existing record that can't be updated would send the next reader back to an old position.
   if (recorded_) refuse_without_record(refusal);
   const bool is_others = state.has_slot && !state.is_invalidated && !state.has_marker && position_.at.empty();
   if (position_.reads_existing && is_others && feed_.seek.empty()) {
@@ -256,7 +265,8 @@ bool PostgresReader::publish() {
   return true;
 }
 
-/// Returns the name of a snapshot that shows just what was committed before the slot's first transaction.
+/// Creates the slot. If the existing rows are to be read, returns the name of a snapshot that shows exactly what was
+/// committed before the slot's first transaction.
 std::string PostgresReader::create_slot() try {
   const bool exports = position_.reads_existing;
   std::string options = exports ? "EXPORT_SNAPSHOT" : "NOEXPORT_SNAPSHOT";
@@ -270,7 +280,8 @@ std::string PostgresReader::create_slot() try {
   throw StorageError(error.code(), "a new slot must wait for all open transactions, and one outlasts timeout=");
 }
 
-/// Without a name, the snapshot is of this moment, and the stream has the rows since the position too.
+/// Begins to read the tables in the snapshot of this name. With an empty name the snapshot is taken now, so it overlaps
+/// with the stream.
 void PostgresReader::open_snapshot(const std::string& name) {
   auto connection = std::make_unique<Connection>(login_);
   connection->pipeline().begin("REPEATABLE READ, READ ONLY");
@@ -278,19 +289,20 @@ void PostgresReader::open_snapshot(const std::string& name) {
   // Without row_security, a policy that hides rows is an error instead of a loss.
   connection->pipeline().execute("SET LOCAL statement_timeout = 0; SET LOCAL row_security = off");
   const int socket = PQsocket(connection->handle());
-  // All rows of a table that has been copied look new.
+  // If the table was replaced by a copy, all its rows have a new xmin, and the horizon can't select those of the gap.
   const bool is_replaced =
-      position_.table_oid != 0 && position_.table_oid != wanted_.oid && tables_.any().has_rising_ranks();
+      position_.table_oid != 0 && position_.table_oid != single_table_.oid && tables_.any().has_rising_ranks();
   if (is_replaced && position_.fills_gap) require_floors("the table was replaced by one that was not published");
   const bool knows_gap = position_.horizon != 0 && !is_replaced;
   read_table({std::move(connection), socket}, knows_gap ? written_from(position_.horizon) : "");
-  if (position_.fills_gap && tables_.pattern().empty()) position_.table_oid = wanted_.oid;
+  if (position_.fills_gap && tables_.pattern().empty()) position_.table_oid = single_table_.oid;
   if (is_replaced) position_.horizon = 0;
   if (!name.empty())
     stream_->run("IDENTIFY_SYSTEM");  // Any command ends the transaction that has exported the snapshot.
 }
 
-// What they have inserted is not in the log, and must therefore be in the snapshot.
+// Waits for the transactions that began before the table was published. The log lacks their inserts, so the snapshot
+// must be taken after they have ended.
 void PostgresReader::await_open_transactions() {
   if (session().is_read_only()) return;
   const std::int64_t newest = connection_->statements().integer(kNewTransaction);

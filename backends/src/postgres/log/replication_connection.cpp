@@ -32,17 +32,17 @@ ReplicationConnection::ReplicationConnection(PostgresOptions options)
   if (PQstatus(handle_.get()) != CONNECTION_OK) throw failed_connection(handle_.get());
   PQsetNoticeProcessor(
       handle_.get(), [](void* /*unused*/, const char* /*notice*/) {}, nullptr);
-  // A pooler that ignores the wish for replication fails here, before any setting reaches a session that it shares.
+  // A pooler that ignores replication=database fails here, before any setting reaches a session that it shares.
   run("IDENTIFY_SYSTEM");
-  // The stream has values as this session would show them. A server that is busy with other tables' changes speaks up
-  // after half of wal_sender_timeout, and a new slot waits for the open transactions as for a lock.
+  // The stream formats values with this session's settings. A server that is busy with other tables' changes sends a
+  // keepalive after half of wal_sender_timeout. lock_timeout limits how long a new slot waits for open transactions.
   const std::int64_t limit = timeout_ / std::chrono::milliseconds{1};
   run("SET TimeZone = 'UTC'; SET DateStyle = 'ISO'; SET bytea_output = 'hex'; SET statement_timeout = 0; "
       "SET idle_session_timeout = 0; SET lock_timeout = " +
       std::to_string(limit * 4 / 5) + "; SET wal_sender_timeout = " + std::to_string(limit));
 }
 
-// A server that finds the connection closed ends without reading the last status.
+// Ends the stream in order, because a server that finds the connection closed does not read the last status message.
 ReplicationConnection::~ReplicationConnection() {
   try {
     if (!is_streaming_ || PQputCopyEnd(handle_.get(), nullptr) != 1) return;

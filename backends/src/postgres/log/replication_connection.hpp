@@ -9,10 +9,11 @@ namespace waybill::postgres {
 using Lsn = std::uint64_t;
 
 [[nodiscard]] std::string lsn_text(Lsn lsn);
-/// Returns 0 for a text that is none.
+/// Returns 0 if the text is not an LSN.
 [[nodiscard]] Lsn parse_lsn(std::string_view text);
 
-/// Thread-confined. Throws ServerError, also when the server has been silent for the options' timeout.
+/// A libpq connection that runs replication commands and then streams a slot. Thread-confined. Throws ServerError, also
+/// when the server has been silent for the options' timeout.
 class ReplicationConnection {
  public:
   explicit ReplicationConnection(PostgresOptions options);

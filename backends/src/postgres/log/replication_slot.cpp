@@ -49,7 +49,7 @@ SELECT name, pubinsert AND has_any AND lacking IS NULL, publication.oid::bigint,
     CASE WHEN age(entry.xmin) < age(publication.xmin) THEN entry.xmin ELSE publication.xmin END::text::bigint,
     COALESCE(CASE WHEN is_listed THEN lacking END, name)
 FROM tables LEFT JOIN publication ON true LEFT JOIN pg_publication_rel AS entry ON entry.oid = last ORDER BY name)";
-// The last column keeps what the publication's other subscribers get.
+// The last column is a value for `publish` that adds inserts, and keeps what the publication's other subscribers get.
 constexpr std::string_view kPublicationKind = R"(
 SELECT pubinsert, puballtables,
     concat_ws(', ', 'insert', CASE WHEN pubupdate THEN 'update' END, CASE WHEN pubdelete THEN 'delete' END, 'truncate')
@@ -117,7 +117,7 @@ ReplicationSlot::State ReplicationSlot::state() {
     state.restart = parse_lsn(row->text(5));
     state.has_been_read = row->integer(6) != 0;
     state.fails_over = row->integer(7) != 0;
-    state.stranger = row->text(8);
+    state.foreign_holder = row->text(8);
   }
   const std::optional<std::string> comment = first_text(statements_.get(kPublicationComment).add(publication_));
   state.has_publication = comment.has_value();
@@ -129,7 +129,7 @@ std::string ReplicationSlot::Coverage::text() const {
   return std::to_string(mark[0]) + ' ' + std::to_string(mark[1]) + ' ' + std::to_string(mark[2]);
 }
 
-// Of several tables one may be dropped, so an entry that is gone means nothing.
+// One table of a pattern may have been dropped, so a lower OID or count is no sign of a gap.
 bool ReplicationSlot::Coverage::is_later_than(std::string_view earlier) const {
   if (earlier.empty()) return false;
   std::array<std::uint64_t, 3> then{};
@@ -152,7 +152,8 @@ ReplicationSlot::Coverage ReplicationSlot::coverage(logs::LogTables& tables) {
   return all;
 }
 
-// A publication of updates or deletes would make the application's fail on a table without a replica identity.
+// A new publication has no updates or deletes. With them, the application's UPDATE and DELETE would fail on a table
+// without a replica identity.
 std::string ReplicationSlot::publishing_sql(const Coverage& coverage, bool has_publication) const {
   const std::string name = enclosed(publication_, '"');
   const std::string tables = backends::list_of(coverage.missing);
@@ -162,7 +163,7 @@ std::string ReplicationSlot::publishing_sql(const Coverage& coverage, bool has_p
   for (const Query row(statements_.get(kPublicationKind).add(publication_)); row->next();) {
     if (row->integer(0) == 0)
       return "ALTER PUBLICATION " + name + " SET (publish = '" + std::string(row->text(2)) + "')";
-    // Among all tables, it lacks only a partition whose rows it has under the name of their root.
+    // A publication of all tables can lack only a partition, whose rows it publishes under the name of their root.
     if (row->integer(1) != 0) return "ALTER PUBLICATION " + name + " SET (publish_via_partition_root = false)";
   }
   return "ALTER PUBLICATION " + name + " ADD TABLE " + tables;

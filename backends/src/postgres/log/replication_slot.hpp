@@ -1,8 +1,9 @@
 #pragma once
-// What a source has on a PostgreSQL server beside its record: a publication of its tables' inserts, and a slot.
+// The objects that a source has on a PostgreSQL server, apart from its position record: a publication of its tables'
+// inserts, and a logical replication slot.
 //
-// A relay with no disk and no right to keep a record has one more: a physical slot that holds no log, and is there
-// while the rows that were in the table before have not all been read.
+// A relay with a store in memory, whose account may not write the record, has a third object, the "marker". It is a
+// physical slot that holds no log, and that exists only until the table's existing rows have all been read.
 
 #include "log/log_reader.hpp"
 #include "postgres/log/replication_connection.hpp"
@@ -19,26 +20,27 @@ inline constexpr std::uint64_t kFailoverSlotsFrom = 17;
 /// A relay's connection for replication holds this advisory lock, by which others tell it from any other reader.
 inline constexpr const char* kMarkAsRelay = "SELECT pg_advisory_lock_shared(1463899470, 0)";
 
-/// Reads and changes these through a usual connection. Throws StorageError.
+/// Inspects, creates and drops those objects through an ordinary connection. Throws StorageError.
 class ReplicationSlot {
  public:
   struct State {
     bool has_slot{false};
     bool has_marker{false};
     bool is_active{false};
-    std::string stranger{};  ///< Names the process that reads the slot, unless that is a relay.
+    std::string foreign_holder{};  ///< Describes the process that reads the slot, unless that is a relay.
     bool is_invalidated{false};
-    bool has_been_read{false};  ///< The server's statistics, which a crash resets, count transactions for it.
-    bool fails_over{false};
-    Lsn confirmed{0};
-    Lsn restart{0};  ///< It lies before `confirmed`, and never before the slot's creation.
+    bool has_been_read{false};  ///< The slot's statistics, which a crash resets, count at least one transaction.
+    bool fails_over{false};     ///< The slot is a failover slot.
+    Lsn confirmed{0};           ///< The slot's confirmed_flush_lsn.
+    Lsn restart{0};  ///< The slot's restart_lsn. It lies before `confirmed`, and never before the slot's creation.
     bool has_publication{false};
     bool made_publication{false};  ///< The publication was created for this slot.
   };
-  /// How the publication has the tables now.
+  /// How the publication covers the followed tables now. A table that was removed and added again looks published, but
+  /// its entry has a higher OID, so comparing two coverages reveals the gap.
   struct Coverage {
-    std::vector<std::string> missing{};  ///< The quoted names of those whose inserts it does not have.
-    /// The OID of the publication, the highest one of its entries for the tables, and how many are partitioned.
+    std::vector<std::string> missing{};  ///< The quoted names of the tables whose inserts are not published.
+    /// The publication's OID, the highest OID of its entries for the tables, and the number of partitioned tables.
     std::array<std::uint64_t, 3> mark{};
     std::uint32_t since{0};  ///< The last transaction that has changed one of these.
 
@@ -56,7 +58,7 @@ class ReplicationSlot {
   [[nodiscard]] Coverage coverage(logs::LogTables& tables);
   /// Returns what must hold before the log can be followed. `is_known` says that the source has a record.
   [[nodiscard]] std::vector<Finding> requirements(logs::LogTables& tables, bool is_known);
-  /// Returns those of them that concern no table.
+  /// Returns only the requirements that concern no table.
   [[nodiscard]] std::vector<Finding> server_requirements();
 
   /// Publishes the tables that are still missing. Call it within change_schema(). Throws as for an unmet requirement if
@@ -65,7 +67,7 @@ class ReplicationSlot {
   void create_marker();
   void drop_marker();
   void drop_slot();
-  /// Drops all three, but no publication that somebody else has made. Returns their names.
+  /// Drops the slot, the marker, and the publication if Waybill created it for this slot. Returns what was dropped.
   std::vector<std::string> remove();
 
  private:

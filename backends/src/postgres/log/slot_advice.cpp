@@ -20,7 +20,8 @@ SELECT /* report */ EXISTS (SELECT FROM pg_stat_activity WHERE application_name 
     (SELECT count(*) FROM pg_stat_replication JOIN pg_stat_activity AS sender USING (pid) WHERE sender.datid IS NULL),
     COALESCE(current_setting('synchronized_standby_slots', true), ''), current_database()::text)";
 
-// A slot may hold events that no table has. Only decoding it would tell, and that would lock its reader out.
+// The advice never is to just drop the slot, because it may hold events that no table has. Only decoding the slot would
+// tell, and that would lock its reader out.
 std::string unread_slot_advice(const std::string& slot, bool is_waybills) {
   if (is_waybills)
     return "another source of Waybill has it: start that one; only when it has caught up, end it for good with "
@@ -52,7 +53,7 @@ void add_held_log(Statements& statements, const std::string& name, std::vector<F
   }
 }
 
-// Patroni's settings can't be seen from SQL, so only a slot that it has kept shows that it was told.
+// Patroni's settings can't be seen from SQL. Only a slot that has survived shows that it is configured as permanent.
 Finding patroni_finding(const std::string& slot, std::string_view database, bool has_outlasted) {
   if (has_outlasted)
     return {
@@ -82,9 +83,9 @@ Finding standby_finding(const std::string& slot, bool can_fail_over, std::string
 
 }  // namespace
 
-Finding stranger_finding(const std::string& slot, const std::string& stranger) {
+Finding foreign_holder_finding(const std::string& slot, const std::string& foreign_holder) {
   return {Finding::Level::error, "log-slot-reader",
-          "slot " + slot + " is held by the server's " + stranger + ", which is no relay of Waybill",
+          "slot " + slot + " is held by the server's " + foreign_holder + ", which is no relay of Waybill",
           "stop that program, or give this source another slot="};
 }
 
@@ -96,8 +97,8 @@ std::vector<Finding> slot_advice(Connection& connection, ReplicationSlot& slot, 
                         "synchronous_standby_names has *, so the source may acknowledge commits in a standby's place",
                         "list the standbys by their names in synchronous_standby_names"});
   add_held_log(statements, slot.name(), findings);
-  if (const std::string stranger = slot.state().stranger; !stranger.empty()) {
-    findings.push_back(stranger_finding(slot.name(), stranger));
+  if (const std::string foreign_holder = slot.state().foreign_holder; !foreign_holder.empty()) {
+    findings.push_back(foreign_holder_finding(slot.name(), foreign_holder));
     findings.back().level = Finding::Level::warning;  // Before a takeover, the connector still runs.
   }
   for (const Query row(statements.get(kTopology)); row->next();) {

@@ -1,15 +1,15 @@
 #pragma once
-// What `doctor` says of slots beyond what a source needs to run.
+// The advice of `waybill doctor` about replication slots, beyond what a source requires to run.
 
 #include "postgres/log/replication_slot.hpp"
 
 namespace waybill::postgres {
 
-/// Tells how much log the slot holds, which other slots hold some without being read, and what would make the slot
-/// outlast a failover. `has_outlasted` is that of LogPosition. Throws StorageError.
+/// Tells how much log the slot holds, which other slots hold log without being read, and what would make the slot
+/// survive a failover. `has_outlasted` is LogPosition::has_outlasted. Throws StorageError.
 [[nodiscard]] std::vector<Finding> slot_advice(Connection& connection, ReplicationSlot& slot, bool has_outlasted);
 
-/// Says that another program than a relay reads the slot. `stranger` is that of ReplicationSlot::State.
-[[nodiscard]] Finding stranger_finding(const std::string& slot, const std::string& stranger);
+/// Reports that a program other than a relay reads the slot. `foreign_holder` comes from ReplicationSlot::State.
+[[nodiscard]] Finding foreign_holder_finding(const std::string& slot, const std::string& foreign_holder);
 
 }  // namespace waybill::postgres

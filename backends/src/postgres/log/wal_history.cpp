@@ -57,7 +57,8 @@ SharedHistory shared_history(const logs::LogPosition& position, const ServerIden
   // A position of version 0.2 does not say since when its server had run.
   const bool has_run_since = position.node == server.started || position.node.empty();
   if (has_run_since && at <= server.end) return {at, at};
-  // A copy of the disk has the same timeline, and its log may have grown past the position again.
+  // A server that was restored from a copy of its disk has the same timeline, and its log may have grown past the
+  // position again.
   if (last >= server.end) return {0, 0, true};
   const ReplicationSlot::State state = ask.slot();
   if (!state.has_slot || state.is_invalidated || last < state.confirmed || position.committed == Timestamp{})

@@ -1,6 +1,7 @@
 #pragma once
-// Whether a position holds on a server. After a failover or a restore, the log may have other transactions at the
-// places that were read.
+// Decides whether a saved position is valid in a server's log. Comparing LSNs is not enough: after a failover or a
+// restore, the log may have other transactions at the LSNs that were already read. So this also compares timelines, and
+// after a restart it checks that the slot still sends the last transaction with the same LSN and commit time.
 
 #include <functional>
 
@@ -25,16 +26,17 @@ inline constexpr const char* kServerStart = "SELECT extract(epoch FROM pg_postma
 
 /// What a server's log has in common with the one that was read.
 struct SharedHistory {
-  Lsn known{0};              ///< Up to here this log has no row that was not read.
+  Lsn known{0};              ///< Up to this place, the server's log has no row that was not read.
   Lsn resume{0};             ///< It is safe to go on from here, or from the slot if that is further.
   bool has_diverged{false};  ///< Rows were read that this log does not have.
 };
 
-/// What else the comparison may have to learn from the server. Each answer takes a query or a connection.
+/// The facts that the comparison fetches only if it needs them, because each costs a query or a connection.
 struct WalQuestions {
   std::function<std::string()> timeline_history;  ///< Returns the history file of the server's timeline.
   std::function<ReplicationSlot::State()> slot;
-  /// Returns the first transaction that the slot sends from that place on, or nullopt if it passes the place without.
+  /// Returns the first transaction that the slot sends from this place on, or nullopt if it passes the place without
+  /// sending one.
   std::function<std::optional<Begin>(Lsn)> first_transaction;
 };
 
@@ -44,8 +46,8 @@ struct WalQuestions {
 /// Compares a position of this cluster with its log.
 [[nodiscard]] SharedHistory shared_history(const logs::LogPosition& position, const ServerIdentity& server,
                                            const WalQuestions& ask);
-/// Returns whether the slot may move on to the position `safe`, whose events are stored or delivered. The reader is at
-/// `current`, and has found its slot at `first`.
+/// Returns whether the slot may advance to the position `safe`, whose events are stored or delivered. `current` is the
+/// reader's position, and `first` is where the slot was when the reader started.
 [[nodiscard]] bool may_release(const logs::LogPosition& safe, const logs::LogPosition& current, Lsn first);
 [[nodiscard]] std::uint64_t timeline_of(const logs::LogPosition& position);
 
