@@ -1,4 +1,4 @@
-// Takes a consumer's messages into a store or through its inbox, and acknowledges them only after the commit.
+// The loop of every source, whether it reads a broker or a database's log.
 
 #include <algorithm>
 #include <atomic>
@@ -15,6 +15,12 @@
 namespace waybill::input {
 namespace {
 
+/// Receives batches from a consumer, and passes them to a MessageSink. run() is for one thread; stop(), status() and
+/// allows_delivery() may be called from others.
+///
+/// A batch is acknowledged only after the store has committed it. So a crash repeats messages, which the store
+/// recognises by their event numbers, but loses none. When the broker or the store has a temporary failure, the loop
+/// waits and tries again, except in a drain.
 class BrokerSource final : public IEventSource {
  public:
   BrokerSource(SourceKind kind, BrokerSourceOptions options, SourceContext context)
@@ -55,7 +61,7 @@ class BrokerSource final : public IEventSource {
 
   [[nodiscard]] SourceStatus status() const override { return health_.status(); }
 
-  // A source that ends by itself renews no lease, and yet what it has read must go out.
+  // A source that ends by itself (a drain, or a `count`) stops renewing its lease, but its events must still go out.
   [[nodiscard]] bool allows_delivery() const noexcept override {
     if (kind_.allows_delivery == nullptr || sink_.is_durable() || drain_ || options_.count != 0) return true;
     return is_open_ && kind_.allows_delivery(*consumer_);
@@ -74,15 +80,15 @@ class BrokerSource final : public IEventSource {
         save_progress();
         if (drain_) throw;
         health_.set_denied(dynamic_cast<const SourceDenied*>(&error) != nullptr);
-        more = wait_out(error.what());
+        more = back_off(error.what());
       }
     }
   }
 
   void open_consumer() {
     std::string reader;
-    use_notes([&] { reader = store_origin(sink_.plain_store()); });
-    use_notes([&] { place_ = read_source_place(sink_.plain_store(), sink_.source()); });
+    access_metadata([&] { reader = store_origin(sink_.plain_store()); });
+    access_metadata([&] { place_ = read_source_place(sink_.plain_store(), sink_.source()); });
     wanted_bytes_ = place_.wanted_bytes;
     consumer_ = kind_.open(sink_, context_, std::move(reader), place_.checkpoint);
     is_open_ = true;
@@ -136,8 +142,8 @@ class BrokerSource final : public IEventSource {
     return true;
   }
 
-  /// Acknowledges what was stored before the store failed. An error here is only logged, so that the store's is
-  /// reported.
+  /// Acknowledges the messages that were stored before the store failed. An error here is only logged, so that the
+  /// caller can rethrow the store's error.
   void acknowledge_stored() noexcept {
     try {
       wanted_bytes_ = sink_.refused_bytes();
@@ -159,8 +165,8 @@ class BrokerSource final : public IEventSource {
     return trouble.empty() || room_ > 0 ? trouble : "the store is full (max_events or max_bytes); " + trouble;
   }
 
-  /// Publishes the counts, and stores losses and checkpoint. The losses are recorded first, because nobody would find
-  /// them again behind a checkpoint that is stored.
+  /// Publishes the counts, and stores the losses and the checkpoint. The losses are stored first: after a crash between
+  /// the two, a saved checkpoint would keep the next run from noticing them.
   void save_progress() {
     health_.wait_for("its store");
     const std::vector<brokers::Loss> losses = consumer_->take_losses();
@@ -170,31 +176,33 @@ class BrokerSource final : public IEventSource {
     health_.count(counts);
     for (const brokers::Loss& loss : losses) {
       log_(LogLevel::warning, loss_in_words(loss.count.value_or(0), 0) + ": " + loss.reason);
-      use_notes([&] { record_loss(sink_.plain_store(), sink_.source(), loss.count, loss.reason); });
+      access_metadata([&] { record_loss(sink_.plain_store(), sink_.source(), loss.count, loss.reason); });
     }
     const SourcePlace place{consumer_->checkpoint(), wanted_bytes_};
     if (place != std::exchange(place_, place))
-      use_notes([&] { write_source_place(sink_.plain_store(), sink_.source(), place); });
+      access_metadata([&] { write_source_place(sink_.plain_store(), sink_.source(), place); });
   }
 
-  /// Goes on without the notes where they are denied, so that an account that may only append events can consume.
-  void use_notes(const std::function<void()>& call) {
+  /// Reads or writes the source's metadata entries. If that is denied, the source continues without them, so that an
+  /// account which may only append events can still consume.
+  void access_metadata(const std::function<void()>& call) {
     try {
       sink_.retry(call);
     } catch (const StorageError& error) {
       if (error.code() != ErrorCode::denied) throw;
-      if (!std::exchange(notes_denied_, true))
+      if (!std::exchange(is_metadata_denied_, true))
         log_(LogLevel::warning, std::string{"the source's place and losses are not recorded: "} + error.what());
     }
   }
 
   /// A drain ends at any error except a lock, because it is normal that other writers hold one.
   bool wait_for_store(const StorageError& error) {
-    return (error.code() == ErrorCode::busy || !drain_) && wait_out(error.what());
+    return (error.code() == ErrorCode::busy || !drain_) && back_off(error.what());
   }
 
-  /// Returns false when the source was stopped meanwhile.
-  bool wait_out(const std::string& trouble) {
+  /// Reports the trouble and waits before the next try, keeping the consumer alive. Returns false if the source was
+  /// stopped.
+  bool back_off(const std::string& trouble) {
     warn(trouble + "; trying again");
     for (Duration left = backoff_.next(); left > Duration{0}; left -= kWait) {
       health_.wait_for("its store or its broker");
@@ -232,9 +240,9 @@ class BrokerSource final : public IEventSource {
   std::unique_ptr<brokers::IConsumer> consumer_;
   std::atomic<bool> is_open_{false};  ///< Other threads may now read `consumer_`.
   SourcePlace place_;                 ///< The place as it is stored.
-  std::size_t wanted_bytes_{0};
+  std::size_t wanted_bytes_{0};       // The size of the last event that found no room in the store, or 0.
   std::size_t room_{SIZE_MAX};
-  bool notes_denied_{false};
+  bool is_metadata_denied_{false};
   bool is_announced_{false};
   Clock::time_point quiet_since_{};
   Backoff backoff_;

@@ -9,8 +9,8 @@
 namespace waybill::input {
 
 BufferedEvents::BufferedEvents(IEventRepository& store, const std::string& source)
-    : store_(store), note_(notes::named(notes::kBuffered, source)) {
-  std::istringstream left(store_.note(note_).value_or(""));
+    : store_(store), metadata_name_(notes::named(notes::kBuffered, source)) {
+  std::istringstream left(store_.note(metadata_name_).value_or(""));
   for (Range range{}; left >> range.first >> range.last;) ranges_.push_back(range);
 }
 
@@ -21,8 +21,8 @@ void BufferedEvents::add(std::int64_t id) {
     ranges_.push_back({id, id});
 }
 
-BufferedEvents::Census BufferedEvents::count() {
-  Census census;
+BufferedEvents::StoreContents BufferedEvents::scan_store() {
+  StoreContents contents;
   auto range = ranges_.begin();
   for (Page page{.limit = 500, .after_id = {}, .payloads = false};;) {
     const std::vector<Event> events = store_.query({}, page);
@@ -31,26 +31,26 @@ BufferedEvents::Census BufferedEvents::count() {
     for (const Event& event : events) {
       while (range != ranges_.end() && range->last < event.id) ++range;
       if (range != ranges_.end() && range->first <= event.id)
-        census.own.push_back(event.id);
+        contents.own.push_back(event.id);
       else
-        census.has_foreign = true;
+        contents.has_foreign = true;
     }
   }
   ranges_.clear();
-  for (const std::int64_t id : census.own) add(id);
+  for (const std::int64_t id : contents.own) add(id);
   counted_ranges_ = ranges_.size();
-  return census;
+  return contents;
 }
 
-bool BufferedEvents::has_any() { return !ranges_.empty() && !count().own.empty(); }
+bool BufferedEvents::has_any() { return !ranges_.empty() && !scan_store().own.empty(); }
 
-bool BufferedEvents::has_foreign() { return count().has_foreign; }
+bool BufferedEvents::has_foreign() { return scan_store().has_foreign; }
 
 bool BufferedEvents::drop() {
   constexpr std::string_view kReason = "it will be read from the log again";
-  if (const Census census = count(); !census.own.empty()) {
+  if (const StoreContents contents = scan_store(); !contents.own.empty()) {
     EventFilter filter;
-    filter.ids = census.own;
+    filter.ids = contents.own;
     (void)store_.cancel(filter, kReason, SIZE_MAX);
     if constexpr (kWithSubscriptions)
       if (Subscriptions subscriptions(store_); subscriptions.any()) {
@@ -65,11 +65,11 @@ bool BufferedEvents::drop() {
 void BufferedEvents::hand_over() {
   std::string text;
   for (const Range& range : ranges_) text += std::to_string(range.first) + ' ' + std::to_string(range.last) + ' ';
-  store_.set_note(note_, text);
+  store_.set_note(metadata_name_, text);
 }
 
-void BufferedEvents::tidy() {
-  if (ranges_.size() > 2 * counted_ranges_ + 4096) (void)count();
+void BufferedEvents::compact() {
+  if (ranges_.size() > 2 * counted_ranges_ + 4096) (void)scan_store();
 }
 
 }  // namespace waybill::input

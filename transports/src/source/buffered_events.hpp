@@ -1,5 +1,6 @@
 #pragma once
-// A store in memory may have several sources. When one of them loses its log, its events alone have to go.
+// When a source loses its log to another relay, it must remove its undelivered events from its store in memory. It
+// can't simply empty the store, because other sources may share it.
 
 #include <vector>
 
@@ -7,40 +8,43 @@
 
 namespace waybill::input {
 
-/// Knows the events that one source has put into a store in memory. Thread-confined. Throws the store's errors.
+/// Tracks the ids of the events that one source has put into a store in memory. Thread-confined. Throws the store's
+/// errors.
 class BufferedEvents {
  public:
-  /// It begins with those that an earlier run of the source has left by hand_over().
+  /// Begins with the events that an earlier run of the source has left with hand_over().
   BufferedEvents(IEventRepository& store, const std::string& source);
 
-  /// Ids must rise.
+  /// Notes a new event. Each id must be higher than the previous one.
   void add(std::int64_t id);
-  /// Returns whether one of the events is still in the store. This reads the whole store, as the next two do.
+  /// Returns whether one of this source's events is still in the store. Like the next two, it reads the whole store.
   [[nodiscard]] bool has_any();
+  /// Returns whether the store has an event that does not come from this source.
   [[nodiscard]] bool has_foreign();
-  /// Removes the events from the store, so that they can be appended again. Returns false while some are left, as their
-  /// deliveries are under way.
+  /// Cancels and purges this source's events, so that they can be appended again. Returns false while some are left
+  /// because their deliveries are under way.
   [[nodiscard]] bool drop();
   /// Leaves the events to the source's next run on this store, as after a reload.
   void hand_over();
-  /// Keeps its own memory in proportion to the store's.
-  void tidy();
+  /// Forgets the ids of purged events once there are many, so that this object's memory stays proportional to the
+  /// store's.
+  void compact();
 
  private:
   struct Range {
     std::int64_t first;
     std::int64_t last;
   };
-  struct Census {
+  struct StoreContents {
     std::vector<std::int64_t> own;
     bool has_foreign{false};
   };
 
-  /// Also forgets the events that have left the store.
-  Census count();
+  /// Reads all events of the store, and forgets the ids of those that have left it.
+  StoreContents scan_store();
 
   IEventRepository& store_;
-  const std::string note_;
+  const std::string metadata_name_;
   std::vector<Range> ranges_;
   std::size_t counted_ranges_{0};
 };

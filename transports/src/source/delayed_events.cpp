@@ -14,7 +14,7 @@ namespace {
 constexpr std::size_t kPage = 250;
 constexpr std::size_t kMostImminent = 1000;
 constexpr Duration kImminent = std::chrono::seconds{2};
-/// It is longer than the pause between two tries to connect.
+/// hold() postpones an event by this time, which is longer than the pause between two tries to connect.
 constexpr Duration kHeldFor = std::chrono::seconds{45};
 
 /// Returns the words of a reference that name the row: its table and its key.
@@ -23,7 +23,8 @@ std::string row_in(std::string_view reference) {
   return std::string(reference);
 }
 
-/// A row that is gone can't say when it is due. The store knows, unless hold() has put its own time there.
+/// Returns the due time of an event whose row is gone. The stored time is the latest known, unless it looks like one
+/// that hold() has set. The time that the row had when it was read is then used, if it is earlier.
 Timestamp due_without_row(const Event& event, Timestamp stored, Timestamp as_read) {
   const Duration ahead = stored - event.update_time;
   const bool is_held = ahead > kHeldFor / 2 && ahead < kHeldFor + kImminent;
@@ -33,40 +34,43 @@ Timestamp due_without_row(const Event& event, Timestamp stored, Timestamp as_rea
 }  // namespace
 
 DelayedEvents::DelayedEvents(IEventRepository& store, const std::string& source)
-    : store_(store), note_(log_delays_name(source)), prefix_(source + LogRow::kDelayed) {
+    : store_(store), metadata_name_(log_delays_name(source)), prefix_(source + LogRow::kDelayed) {
   refresh();
 }
 
-void DelayedEvents::refresh() { is_in_use_ = is_in_use_ || !read_source_place(store_, note_).checkpoint.empty(); }
+void DelayedEvents::refresh() {
+  is_in_use_ = is_in_use_ || !read_source_place(store_, metadata_name_).checkpoint.empty();
+}
 
 void DelayedEvents::notice(std::span<const LogEvent> rows) {
   const auto is_delayed = [&](const LogEvent& row) { return row.reference.starts_with(prefix_); };
   if (is_in_use_ || std::none_of(rows.begin(), rows.end(), is_delayed)) return;
-  write_source_place(store_, note_, {"yes"});
+  write_source_place(store_, metadata_name_, {"yes"});
   is_in_use_ = true;
 }
 
-bool DelayedEvents::is_time() {
-  if (steady_time() - looked_at_ < kLookEvery) return false;
-  looked_at_ = steady_time();
+bool DelayedEvents::start_poll_if_due() {
+  if (steady_time() - polled_at_ < kPollInterval) return false;
+  polled_at_ = steady_time();
   return true;
 }
 
 void DelayedEvents::follow(const LookUp& look_up) {
-  if (!is_in_use_ || (has_followed_ && !is_time())) return;
+  if (!is_in_use_ || (has_followed_ && !start_poll_if_due())) return;
   const Timestamp now = store_.now();
   if (!has_followed_) for_all_due_before(now + 2 * kHeldFor, [&](const Events& some) { compare(some, look_up); });
   has_followed_ = true;
   Events imminent = delayed(store_.sample_backlog(kMostImminent), now + kImminent);
   compare(imminent, look_up);
-  Events others = delayed(next_page(swept_), Timestamp::max());
+  Events others = delayed(next_page(sweep_cursor_), Timestamp::max());
   std::erase_if(others, [&](const Event& one) {
     return *one.next_retry_time < now + kImminent && imminent.size() < kMostImminent;
   });
   compare(others, look_up);
 }
 
-// An event nearly always has the number of its row. One that is made of a key may have got a suffix, and is searched.
+// An event nearly always has the number that its row gives, and is found by that. But a number that is made of a key
+// may have got a suffix (RowNumbers), and then all pending events must be searched.
 void DelayedEvents::follow_deleted(std::span<const LogEvent> rows, const LookUp& look_up) {
   if (!is_in_use_) return;
   Events found;
@@ -91,17 +95,18 @@ void DelayedEvents::follow_deleted(std::span<const LogEvent> rows, const LookUp&
 }
 
 void DelayedEvents::hold() {
-  if (!is_in_use_ || (!std::exchange(has_followed_, false) && steady_time() - looked_at_ < kHeldFor / 4)) return;
+  if (!is_in_use_ || (!std::exchange(has_followed_, false) && steady_time() - polled_at_ < kHeldFor / 4)) return;
   const Timestamp now = store_.now();
   for_all_due_before(now + kHeldFor / 2, [&](const Events& some) {
     std::vector<const Event*> events;
     for (const Event& event : some) events.push_back(&event);
     change(events, now + kHeldFor);
   });
-  looked_at_ = steady_time();
+  polled_at_ = steady_time();
 }
 
-// `waybill send` makes an event due at the time of that change, and the operator has the last word.
+// `waybill send` sets an event's due time to its update time. Such an event is left out, so that the row can't override
+// the operator.
 DelayedEvents::Events DelayedEvents::delayed(Events events, Timestamp until) const {
   std::erase_if(events, [&](const Event& one) {
     return one.publish_status != Status::pending || one.version != 0 || !one.next_retry_time ||
@@ -145,7 +150,7 @@ void DelayedEvents::compare(const Events& events, const LookUp& look_up) {
   for (const auto& [due, some] : changes) change(some, due);
 }
 
-/// Without a time, the events are cancelled.
+/// Sets the events' due time, or cancels them if `due` is nullopt.
 void DelayedEvents::change(const std::vector<const Event*>& events, std::optional<Timestamp> due) {
   const bool takes_ids = store_.consuming() != nullptr || store_.store_traits().is_in_memory;
   for (std::span rest(events); !rest.empty();) {

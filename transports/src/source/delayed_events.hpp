@@ -1,6 +1,6 @@
 #pragma once
-// Until a delayed event is due, the application may cancel or delete its row, or change its due time. This carries
-// such changes from the table into the store.
+// Until a delayed event is due, the application may cancel or delete its row, or change its due time. The source reads
+// only inserts from the log, so it has to poll the table for such changes, and apply them to the event in its store.
 
 #include "waybill/change_log.hpp"
 #include "waybill/event_repository.hpp"
@@ -8,10 +8,16 @@
 
 namespace waybill::input {
 
-/// Costs nothing until the source has had a delayed event. Thread-confined. Throws the StorageError of the store.
+/// Keeps a source's delayed events in step with their rows. Thread-confined. Throws the StorageError of the store.
+///
+/// Comparing all delayed events each time would be too slow for a large backlog. So each poll compares those that are
+/// due within two seconds, and one page of the others. While the table can't be queried, hold() postpones the events
+/// that are about to be due, so that none goes out that may have been cancelled.
+///
+/// It makes no queries until the source has had its first delayed event.
 class DelayedEvents {
  public:
-  static constexpr Duration kLookEvery = std::chrono::milliseconds{400};
+  static constexpr Duration kPollInterval = std::chrono::milliseconds{400};
   using LookUp = std::function<std::vector<std::optional<RowState>>(std::span<const std::string>)>;
 
   DelayedEvents(IEventRepository& store, const std::string& source);
@@ -19,34 +25,36 @@ class DelayedEvents {
   [[nodiscard]] bool is_in_use() const noexcept { return is_in_use_; }
   /// Learns whether another relay has stored delayed events meanwhile.
   void refresh();
-  /// Call it before the rows are stored.
+  /// Notes whether one of the rows is delayed. Call it before the rows are stored.
   void notice(std::span<const LogEvent> rows);
-  /// Compares the events that are due next with their rows, and some of the others, if it is time for that.
+  /// Compares the events that are due next, and a page of the others, with their rows. It does so once per
+  /// kPollInterval.
   void follow(const LookUp& look_up);
   /// Compares the events of LogBatch::deleted with their rows at once.
   void follow_deleted(std::span<const LogEvent> rows, const LookUp& look_up);
-  /// Keeps events from going out while nobody can look at their rows. A later follow() gives them their time again.
+  /// Postpones the events that are due soon, while their rows can't be queried. The next follow() restores their due
+  /// times.
   void hold();
 
  private:
   using Events = std::vector<Event>;
 
-  [[nodiscard]] bool is_time();
-  /// Returns those of this source that have not been tried, and are due before `until`.
+  [[nodiscard]] bool start_poll_if_due();
+  /// Returns those of the events that are this source's delayed ones, have not been tried, and are due before `until`.
   [[nodiscard]] Events delayed(Events events, Timestamp until) const;
-  /// Returns the pending events behind `after`, and moves that on, or back to the start.
+  /// Returns the next page of pending events after the id `after`, and advances `after`. At the end it resets it.
   [[nodiscard]] Events next_page(std::optional<std::int64_t>& after);
   void for_all_due_before(Timestamp until, const std::function<void(const Events&)>& work);
   void compare(const Events& events, const LookUp& look_up);
   void change(const std::vector<const Event*>& events, std::optional<Timestamp> due);
 
   IEventRepository& store_;
-  const std::string note_;
-  const std::string prefix_;  ///< That of the references of this source's delayed events.
+  const std::string metadata_name_;
+  const std::string prefix_;  ///< How the references of this source's delayed events begin.
   bool is_in_use_{false};
-  bool has_followed_{false};  ///< The last call was one of follow(), so no event is held or has been missed.
-  std::optional<std::int64_t> swept_;
-  Duration looked_at_{};
+  bool has_followed_{false};  ///< follow() was called since the last hold(), so no event is postponed or overlooked.
+  std::optional<std::int64_t> sweep_cursor_;
+  Duration polled_at_{};
 };
 
 }  // namespace waybill::input

@@ -14,7 +14,8 @@ namespace {
 
 constexpr std::size_t kEventsAtOnce = 1000;
 constexpr int kRangesAtOnce = 8;
-/// With many waiting ranges the pauses grow longer, until about one range is looked at in a second.
+/// The longest pause between two scans of a range. With many ranges it is longer, so that about one is scanned a
+/// second.
 constexpr Duration kUsualLongestPause = std::chrono::seconds{5};
 
 std::uint64_t distance_of(std::int64_t first, std::int64_t last) {
@@ -29,31 +30,33 @@ std::size_t bytes_of(const std::vector<std::string>& references) {
 
 }  // namespace
 
-std::optional<Timestamp> row_due(const Event& event, bool is_owed, Duration age, Timestamp now) {
+std::optional<Timestamp> row_due(const Event& event, bool awaits_subscription, Duration age, Timestamp now) {
   const Timestamp later = now + Duration{1};
   if (event.publish_status == Status::cancelled) return std::nullopt;
   if (event.publish_status != Status::succeeded) return later + age;
-  return is_owed ? std::max(event.update_time + age, later) : event.update_time + age;
+  return awaits_subscription ? std::max(event.update_time + age, later) : event.update_time + age;
 }
 
 DeliveredRows::DeliveredRows(IEventRepository& store, const std::string& source, Duration age)
     : store_(store),
-      note_(log_cleaning_name(source)),
+      metadata_name_(log_cleaning_name(source)),
       prefix_(source + ' '),
       age_(age),
       least_pause_(std::max<Duration>(age / 100, std::chrono::milliseconds{500})) {}
 
 bool DeliveredRows::erase_some(const EraseRows& erase) {
-  if (!has_begun_) newest_ = noted_ = detail::parse_number<std::int64_t>(read_source_place(store_, note_).checkpoint);
+  if (!has_begun_)
+    newest_ = saved_checkpoint_ =
+        detail::parse_number<std::int64_t>(read_source_place(store_, metadata_name_).checkpoint);
   has_begun_ = true;
-  const bool has_new = look_at_new_events(erase);
+  const bool has_new = scan_new_events(erase);
   bool has_due = true;
   for (int count = 0; count < kRangesAtOnce && has_due && (count == 0 || !failure_); ++count)
-    has_due = look_again(erase);
+    has_due = rescan_due_range(erase);
   join_ranges();
-  if (const auto done = waiting_.empty() ? newest_ : waiting_.front().first - 1; done != noted_) {
-    write_source_place(store_, note_, {std::to_string(*done)});
-    noted_ = done;
+  if (const auto done = waiting_.empty() ? newest_ : waiting_.front().first - 1; done != saved_checkpoint_) {
+    write_source_place(store_, metadata_name_, {std::to_string(*done)});
+    saved_checkpoint_ = done;
   }
   if (failure_) throw StorageError(*std::exchange(failure_, std::nullopt));
   return has_new || has_due;
@@ -63,7 +66,7 @@ void DeliveredRows::hurry() {
   for (Range& range : waiting_) range.due = {};
 }
 
-/// Returns the ranges of those events whose rows are left.
+/// Deletes the rows of those events that are due for it. Returns the ranges of the events whose rows are left.
 DeliveredRows::Ranges DeliveredRows::erase_among(std::span<const Event> events, Duration pause,
                                                  const EraseRows& erase) {
   std::vector<Event> ours;
@@ -73,10 +76,11 @@ DeliveredRows::Ranges DeliveredRows::erase_among(std::span<const Event> events, 
   std::vector<Event> delivered;
   for (const Event& event : ours)
     if (row_due(event, false, age_, now).value_or(Timestamp::max()) <= now) delivered.push_back(event);
-  const std::set<std::int64_t> owed = owed_to_subscriptions(store_, delivered);
+  const std::set<std::int64_t> awaiting_subscription = owed_to_subscriptions(store_, delivered);
   std::vector<std::string> references;
   for (const Event& event : delivered)
-    if (row_due(event, owed.contains(event.id), age_, now) <= now) references.push_back(detail::row_header(event));
+    if (row_due(event, awaiting_subscription.contains(event.id), age_, now) <= now)
+      references.push_back(detail::row_header(event));
   bool is_erased = true;
   try {
     if (!references.empty()) erase(references);
@@ -87,7 +91,7 @@ DeliveredRows::Ranges DeliveredRows::erase_among(std::span<const Event> events, 
   Ranges left;
   bool follows_waiting = false;
   for (const Event& event : ours) {
-    const std::optional<Timestamp> due = row_due(event, owed.contains(event.id), age_, now);
+    const std::optional<Timestamp> due = row_due(event, awaiting_subscription.contains(event.id), age_, now);
     const bool waits = due && (*due > now || !is_erased);
     if (waits && !follows_waiting) left.push_back({event.id, event.id, now, Timestamp::max(), pause});
     follows_waiting = waits;
@@ -98,7 +102,7 @@ DeliveredRows::Ranges DeliveredRows::erase_among(std::span<const Event> events, 
   return left;
 }
 
-bool DeliveredRows::look_at_new_events(const EraseRows& erase) {
+bool DeliveredRows::scan_new_events(const EraseRows& erase) {
   const std::vector<Event> events = store_.query({}, {.limit = kEventsAtOnce, .after_id = newest_, .payloads = false});
   if (events.empty()) return false;
   const Ranges left = erase_among(events, least_pause_, erase);
@@ -107,10 +111,10 @@ bool DeliveredRows::look_at_new_events(const EraseRows& erase) {
   return events.size() == kEventsAtOnce;
 }
 
-/// Takes the range that has been due for the longest time. Returns false if none is due.
-bool DeliveredRows::look_again(const EraseRows& erase) {
+/// Scans the range that has been due for the longest time. Returns false if none is due.
+bool DeliveredRows::rescan_due_range(const EraseRows& erase) {
   const Timestamp now = store_.now();
-  // A time that was noted before the clock was set back means nothing.
+  // If the clock has been set back since a range was scanned, its due time is meaningless, and it is due at once.
   const auto due_of = [&](const Range& one) { return one.seen > now + kUsualLongestPause ? Timestamp{} : one.due; };
   const auto range = std::min_element(waiting_.begin(), waiting_.end(),
                                       [&](const Range& a, const Range& b) { return due_of(a) < due_of(b); });
@@ -127,7 +131,7 @@ bool DeliveredRows::look_again(const EraseRows& erase) {
   return true;
 }
 
-// Joining two ranges only costs another look at the events between them, so the shortest result is chosen.
+// Merging two ranges only costs a rescan of the events between them, so the pair with the shortest span is merged.
 void DeliveredRows::join_ranges() {
   while (waiting_.size() > kMostRanges) {
     const auto length = [](auto one) { return distance_of(one->first, one[1].last); };
@@ -185,7 +189,7 @@ PurgedRows::References PurgedRows::take_due_rows() {
 
 // The new rows go first. A list that fails goes to the end, so each is tried in its turn.
 void PurgedRows::erase_due(const EraseRows& erase) {
-  may_pass_ = true;
+  is_error_transient_ = true;
   std::size_t bytes = 0;
   for (const References& some : due_) bytes += bytes_of(some);
   for (; bytes > most_bytes_; due_.pop_front()) {
@@ -196,7 +200,7 @@ void PurgedRows::erase_due(const EraseRows& erase) {
   try {
     for (; !due_.empty(); due_.pop_front()) erase(due_.front());
   } catch (const StorageError& error) {
-    may_pass_ = waiting_helps(error.code());
+    is_error_transient_ = waiting_helps(error.code());
     std::rotate(due_.begin(), due_.begin() + 1, due_.end());
     throw;
   }

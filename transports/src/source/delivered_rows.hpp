@@ -1,5 +1,6 @@
 #pragma once
-// Deletes rows from a followed table when nobody is owed their events any more, for the option delete_after.
+// Implements the option delete_after, which deletes a row from the followed table once its event has been delivered to
+// its route and to all subscriptions.
 
 #include <deque>
 #include <functional>
@@ -14,11 +15,18 @@ namespace waybill::input {
 using EraseRows = std::function<void(std::span<const std::string>)>;
 
 /// Returns the earliest time at which an event's row may be deleted, as far as that is known `now`, or nullopt if the
-/// row is to be kept. Only a time up to `now` allows it. `is_owed` says that a subscription has yet to get the event.
-[[nodiscard]] std::optional<Timestamp> row_due(const Event& event, bool is_owed, Duration age, Timestamp now);
+/// row must be kept. A later time than `now` only says when to check again. `awaits_subscription` says that a
+/// subscription has yet to get the event.
+[[nodiscard]] std::optional<Timestamp> row_due(const Event& event, bool awaits_subscription, Duration age,
+                                               Timestamp now);
 
-/// Finds those rows in a store that keeps its events. It goes through the events once, and returns to those that had
-/// to wait. Thread-confined. Throws the StorageError of the store, and what EraseRows throws; no row is then forgotten.
+/// Finds the rows to delete for a store that keeps its finished events. Thread-confined. Throws the StorageError of the
+/// store, and whatever EraseRows throws; no row is forgotten in either case.
+///
+/// A single cursor over the events would stop at the first undelivered one, and keep all later rows. Scanning all
+/// events each time would cost too much. So this goes through the events once, and remembers the ranges of ids whose
+/// rows have to wait. It rescans each range after a growing pause, and merges neighbours to bound its memory. The store
+/// keeps the id before the first range, from which a restart continues.
 class DeliveredRows {
  public:
   static constexpr std::size_t kMostRanges = 2048;
@@ -27,7 +35,7 @@ class DeliveredRows {
 
   /// Deletes some of the rows that are due. Returns whether there may be more.
   bool erase_some(const EraseRows& erase);
-  /// Has the next calls look at all waiting events again, without the usual pauses.
+  /// Makes the next calls of erase_some() check all waiting ranges, without the usual pauses.
   void hurry();
   [[nodiscard]] std::size_t waiting_ranges() const noexcept { return waiting_.size(); }
 
@@ -36,53 +44,56 @@ class DeliveredRows {
   struct Range {
     std::int64_t first;
     std::int64_t last;
-    Timestamp seen;
-    Timestamp due;
-    Duration pause;  ///< It grows with each look, so that a backlog which does not move costs little.
+    Timestamp seen;  ///< When the range was last scanned.
+    Timestamp due;   ///< When it is to be scanned again.
+    Duration pause;  ///< It grows with each scan, so that a backlog which does not move costs little.
   };
   using Ranges = std::vector<Range>;
 
   [[nodiscard]] Ranges erase_among(std::span<const Event> events, Duration pause, const EraseRows& erase);
-  [[nodiscard]] bool look_at_new_events(const EraseRows& erase);
-  [[nodiscard]] bool look_again(const EraseRows& erase);
+  [[nodiscard]] bool scan_new_events(const EraseRows& erase);
+  [[nodiscard]] bool rescan_due_range(const EraseRows& erase);
   void join_ranges();
 
   IEventRepository& store_;
-  const std::string note_;
+  const std::string metadata_name_;
   const std::string prefix_;
   const Duration age_;
   const Duration least_pause_;
   bool has_begun_{false};
-  std::optional<std::int64_t> newest_;   ///< The events up to this id have been looked at.
-  std::optional<std::int64_t> noted_;    ///< The store's note says that no row waits up to this id.
-  Ranges waiting_;                       ///< They are in the order of the ids.
-  std::optional<StorageError> failure_;  ///< That of EraseRows, until erase_some() has done its other work.
+  std::optional<std::int64_t> newest_;            ///< The events up to this id have been scanned at least once.
+  std::optional<std::int64_t> saved_checkpoint_;  ///< The store's metadata entry says that no row waits up to this id.
+  Ranges waiting_;                                ///< The ranges are sorted by id.
+  std::optional<StorageError> failure_;  ///< An error of EraseRows, which erase_some() throws after its other work.
 };
 
-/// Finds those rows for a store in memory, which purges each event as soon as nobody needs it. So the rows are
-/// remembered as they are read, and deleted when their events have left the store. Thread-confined.
+/// Finds the rows to delete for a store in memory. Thread-confined. Such a store purges each event as soon as it is
+/// delivered everywhere, so the event's reference would be gone when it is needed. This class therefore remembers each
+/// row as it is read, and deletes it when its event has left the store.
 class PurgedRows {
  public:
-  /// Of rows that can't be deleted, it remembers references of `most_bytes` at most.
+  /// `most_bytes` limits the memory for the references of rows whose deletion has failed. The excess is given up.
   PurgedRows(IEventRepository& store, std::size_t most_bytes) : store_(store), most_bytes_(most_bytes) {}
 
-  /// Call it before the rows are stored,
+  /// Remembers the rows. Call it before they are stored.
   void add(std::span<const LogEvent> rows);
-  /// and this afterwards. If the store has refused a row, only those are remembered whose events are found in it.
+  /// Call it after the rows are stored. If the store has refused some, only the rows whose events it has are
+  /// remembered.
   void note_stored(bool has_refused_some);
   /// Deletes the rows that are due, and tries again where that has failed. Throws the store's errors and those of
   /// `erase`.
   void erase_due(const EraseRows& erase);
 
-  /// Returns whether rows are left after an error that will pass. The position must then stay where it is, so that the
-  /// next run reads them again.
-  [[nodiscard]] bool holds_position() const noexcept { return !due_.empty() && may_pass_; }
+  /// Returns whether rows are left after a temporary error. The position must then stay where it is, so that the next
+  /// run reads them again.
+  [[nodiscard]] bool holds_position() const noexcept { return !due_.empty() && is_error_transient_; }
   /// Returns how many rows were given up since the last call, for lack of memory.
   [[nodiscard]] std::size_t take_forgotten() noexcept { return std::exchange(forgotten_, 0); }
 
  private:
   struct Row {
-    std::string event_no;  ///< As it is stored. A row that repeats another's event waits for that one.
+    /// The number as the store has it. A row that repeats another row's event waits for that event.
+    std::string event_no;
     std::string reference;
   };
   using References = std::vector<std::string>;
@@ -96,7 +107,7 @@ class PurgedRows {
   std::vector<Row> stored_;
   std::deque<References> due_;  ///< Each list is deleted on its own, so that one that fails holds up no other.
   std::size_t forgotten_{0};
-  bool may_pass_{true};
+  bool is_error_transient_{true};
 };
 
 }  // namespace waybill::input

@@ -1,4 +1,4 @@
-// Follows a log by a durable store, which takes any number of events and keeps the position in a note.
+// Follows a log with a durable store, which keeps both the events and the position.
 
 #include "source/log_consumer.hpp"
 #include "source/undelivered.hpp"
@@ -8,6 +8,9 @@
 namespace waybill::input {
 namespace {
 
+/// An event is safe as soon as the store has committed it, so the position advances without waiting for deliveries. The
+/// position is saved in a metadata entry of the store. The position record in the followed database gets a second,
+/// earlier position, up to which all events are delivered. Another store can continue from there if this one is lost.
 class DurableLogConsumer final : public LogConsumer {
  public:
   explicit DurableLogConsumer(Setting setting) : LogConsumer(std::move(setting), PositionKeeper::caller) {}
@@ -21,7 +24,7 @@ class DurableLogConsumer final : public LogConsumer {
   // Another relay may have read on while this one was not connected.
   void take_over(DelayedEvents& delayed) override {
     std::string noted;
-    sink().retry([&] { noted = read_source_place(sink().plain_store(), note_).checkpoint; });
+    sink().retry([&] { noted = read_source_place(sink().plain_store(), metadata_name_).checkpoint; });
     sink().retry([&] { delayed.refresh(); });
     positions_.note_was_read(noted);
   }
@@ -39,10 +42,10 @@ class DurableLogConsumer final : public LogConsumer {
     return positions_.reported().position;
   }
 
-  // The note comes first, so a server that is ahead of the note proves a gap.
+  // The store's entry is written before the server is told. A slot that is ahead of the entry then proves a gap.
   void write_position(const std::string& position) override {
     if (positions_.in_note() != position) {
-      sink().retry([&] { write_source_place(sink().plain_store(), note_, {position}); });
+      sink().retry([&] { write_source_place(sink().plain_store(), metadata_name_, {position}); });
       positions_.note_was_written(position);
     }
     LogConsumer::write_position(position);
@@ -51,10 +54,10 @@ class DurableLogConsumer final : public LogConsumer {
   /// Saves the position, and watches for the delivery of the events before it.
   void save_and_watch() {
     const bool has_moved = positions_.has_moved();
-    // The store may hold events of an earlier run, so the first position counts as one behind rows.
+    // The store may hold undelivered events of an earlier run, so the first position is treated as if it followed rows.
     const bool has_rows = positions_.safe().rows != positions_.saved().rows || positions_.saved().position.empty();
     save();
-    if (has_moved) beside_events([&] { undelivered_.add(positions_.saved(), has_rows ? 1 : 0); });
+    if (has_moved) run_best_effort([&] { undelivered_.add(positions_.saved(), has_rows ? 1 : 0); });
   }
 
   void report_if_due() {
@@ -62,9 +65,10 @@ class DurableLogConsumer final : public LogConsumer {
     if (!positions_.is_report_due(now)) return;
     const LogProgress before = positions_.reported();
     LogProgress delivered = before;
-    beside_events([&] {
-      (void)undelivered_.look();
-      // What a subscription is still owed does not show in an event's status.
+    run_best_effort([&] {
+      (void)undelivered_.refresh();
+      // An event's status does not show whether the subscriptions have got it, so with subscriptions nothing is
+      // reported.
       if (sink().plain_store().note(notes::kSubscriptions).value_or("").empty()) delivered = undelivered_.delivered();
     });
     positions_.note_reported(delivered, now);
@@ -72,9 +76,9 @@ class DurableLogConsumer final : public LogConsumer {
       with_reader([&](ILogReader& reader) { reader.note_delivered(delivered.position); });
   }
 
-  const std::string note_{log_place_name(sink().source())};
+  const std::string metadata_name_{log_place_name(sink().source())};
   DurablePositions positions_;
-  Undelivered undelivered_{sink().plain_store(), SIZE_MAX};  ///< It has each position that was saved.
+  Undelivered undelivered_{sink().plain_store(), SIZE_MAX};  ///< It has an entry for each position that was saved.
 };
 
 }  // namespace

@@ -11,18 +11,20 @@ namespace waybill::input {
 namespace {
 
 constexpr Duration kEraseEvery = std::chrono::seconds{1};
-/// A reader that reads nothing would keep PostgreSQL from shutting down, and might hold a snapshot open.
+/// A reader is closed if it has not been read from for this long, as while the store is full. It would keep PostgreSQL
+/// from shutting down, and might hold a snapshot open.
 constexpr Duration kLongestUnread = std::chrono::seconds{10};
-/// So often the URL is tried again while it leads to a server that gets no commits.
-constexpr Duration kLookElsewhere = std::chrono::seconds{5};
+/// While the server gets no new commits, as a stopped replica, the source reconnects this often. The URL may lead to
+/// another server by then.
+constexpr Duration kReconnectAfterTrouble = std::chrono::seconds{5};
 constexpr std::size_t kMostBatchBytes = std::size_t{1} << 20U;
 
-/// Is true while it lives.
-struct Raised {
-  explicit Raised(bool& raised) : flag(raised) { flag = true; }
-  ~Raised() { flag = false; }
-  Raised(const Raised&) = delete;
-  Raised& operator=(const Raised&) = delete;
+/// Sets a flag for its own lifetime.
+struct ScopedFlag {
+  explicit ScopedFlag(bool& raised) : flag(raised) { flag = true; }
+  ~ScopedFlag() { flag = false; }
+  ScopedFlag(const ScopedFlag&) = delete;
+  ScopedFlag& operator=(const ScopedFlag&) = delete;
   bool& flag;
 };
 
@@ -51,17 +53,17 @@ std::vector<brokers::Message> LogConsumer::receive(Duration wait) {
 }
 
 std::vector<LogEvent> LogConsumer::receive_rows(Duration wait) {
-  const Raised receiving(is_receiving_);
-  if (delayed_->is_in_use()) wait = std::min(wait, DelayedEvents::kLookEvery / 4);
+  const ScopedFlag receiving(is_receiving_);
+  if (delayed_->is_in_use()) wait = std::min(wait, DelayedEvents::kPollInterval / 4);
   const std::size_t room = wait_for_room(wait);
-  // Until the next batch tells more, nothing is known of what the log has got meanwhile.
+  // The source counts as behind until the next batch shows otherwise, since the log may have grown meanwhile.
   if (lag_) lag_ = {true, {}, lag_->bytes, lag_->held_bytes};
 
-  rest_if_unread();
-  if (!trouble_.empty() && has_caught_up_ && steady_time() - connected_at_ >= kLookElsewhere) reader_.reset();
+  close_stream_if_idle();
+  if (!trouble_.empty() && has_caught_up_ && steady_time() - connected_at_ >= kReconnectAfterTrouble) reader_.reset();
   if (!reader_ && (room > 0 || delayed_->is_in_use())) connect();
   if (needs_lease()) renew_lease();
-  if (!tend_buffer() || !reader_) return {};
+  if (!maintain_buffer() || !reader_) return {};
 
   save_if_due();
   follow_delayed_events();
@@ -92,19 +94,21 @@ std::vector<LogEvent> LogConsumer::take(LogBatch batch) {
   for (std::string& reason : batch.losses) losses_.push_back({std::nullopt, std::move(reason)});
   sink().retry([&] { delayed_->notice(batch.events); });
   note_rows(batch.events);
-  // Without this, relays that each live for less than the pause between two saves would all repeat the same backlog.
+  // The end of the backlog is saved at once. Otherwise relays that each run for less than the pause between two saves
+  // would all repeat the same backlog.
   const bool ends_backlog = has_caught_up_ && std::exchange(reads_backlog_, false) && keeper_ == PositionKeeper::log;
   positions().note_returned(std::move(batch.position), batch.events.size(), batch.is_milestone || ends_backlog);
   if (batch.events.empty()) acknowledge();
   return std::move(batch.events);
 }
 
-// A store that is full of delayed events gets room only if they go out, so their rows are looked at meanwhile too.
+// Is called while the source waits, as for room in the store. A store that is full of delayed events gets room only
+// when they go out, so their rows must be polled during that wait too.
 void LogConsumer::keep_alive() {
   if (is_receiving_) return;
-  const Raised receiving(is_receiving_);
-  (void)tend_buffer();
-  rest_if_unread();
+  const ScopedFlag receiving(is_receiving_);
+  (void)maintain_buffer();
+  close_stream_if_idle();
   if (needs_lease()) {
     const bool has_failed = failure_.has_value();
     try {
@@ -125,7 +129,7 @@ std::string LogConsumer::trouble() const {
 }
 
 void LogConsumer::finish() {
-  const Raised receiving(is_receiving_);
+  const ScopedFlag receiving(is_receiving_);
   if (context().drain && !trouble_.empty()) context().log(LogLevel::warning, trouble_);
   if (context().drain && !obstacle_.empty()) context().log(LogLevel::warning, obstacle_);
   if (steady_time() - read_at_ >= kLongestUnread) reader_.reset();
@@ -140,7 +144,7 @@ void LogConsumer::finish() {
     if (last != safe.position) write_position(last);
   }
   reader_.reset();
-  resting_.reset();
+  idle_reader_.reset();
 }
 
 void LogConsumer::with_reader(const std::function<void(ILogReader&)>& call) {
@@ -155,14 +159,14 @@ void LogConsumer::with_log(const std::function<void()>& call) try {
   const auto* of_storage = dynamic_cast<const StorageError*>(&error);
   failure_ = of_storage != nullptr ? of_storage->code() : ErrorCode::invalid;
   reader_.reset();
-  resting_.reset();
+  idle_reader_.reset();
   has_caught_up_ = false;
-  if (const auto* in_use = dynamic_cast<const LogInUse*>(&error)) note_rival(in_use->recorded());
+  if (const auto* in_use = dynamic_cast<const LogInUse*>(&error)) handle_other_reader(in_use->recorded());
   if (failure_ == ErrorCode::denied) throw SourceDenied(sink().source() + ": " + error.what());
   throw TransportError(sink().source() + ": " + error.what());
 }
 
-void LogConsumer::beside_events(const std::function<void()>& call) try { call(); } catch (const StorageError& error) {
+void LogConsumer::run_best_effort(const std::function<void()>& call) try { call(); } catch (const StorageError& error) {
   if (error.code() != ErrorCode::busy && last_warning_ != error.what())
     context().log(LogLevel::warning, last_warning_ = error.what());
 }
@@ -170,7 +174,7 @@ void LogConsumer::beside_events(const std::function<void()>& call) try { call();
 // The reader is kept only once it has started, so an error in between leaves none behind.
 void LogConsumer::connect() {
   const Duration asked = steady_time();
-  std::unique_ptr<ILogReader> reader = std::move(resting_);
+  std::unique_ptr<ILogReader> reader = std::move(idle_reader_);
   if (!reader) with_log([&] { reader = setting_.log->connect(keeper_); });
   read_at_ = connected_at_ = steady_time();
   take_over(*delayed_);
@@ -178,40 +182,41 @@ void LogConsumer::connect() {
   try {
     with_log([&] { reader->start(positions().returned().position); });
   } catch (const TransportError&) {
-    // The record may name this relay by now, so the next start would not tell.
-    if (reader->was_replaced()) note_rival({});
+    // The record may name this relay by now, so the next start would not notice that it had been replaced.
+    if (reader->was_replaced()) handle_other_reader({});
     throw;
   }
-  if (reader->was_replaced()) note_rival({});
+  if (reader->was_replaced()) handle_other_reader({});
   lease_.note_confirmed(asked, steady_time());
   reader_ = std::move(reader);
   reads_backlog_ = true;
 }
 
-/// Throws unless that is a relay for which this one can stand by.
-void LogConsumer::note_rival(const LogFeed& rival) {
-  if (rival.reader == feed_.reader)
+/// Notes that another reader has or had the log. Throws if that is this relay's own earlier connection, or a relay that
+/// feeds another store, because this relay can't be a standby for either.
+void LogConsumer::handle_other_reader(const LogFeed& other_reader) {
+  if (other_reader.reader == feed_.reader)
     throw TransportError(sink().source() + ": the log is still locked, probably by this relay's earlier connection");
   lease_.note_other_reader();
   note_replaced();
-  if (rival.reader.empty() || rival.store.empty() || rival.store == feed_.store) return;
+  if (other_reader.reader.empty() || other_reader.store.empty() || other_reader.store == feed_.store) return;
   failure_ = ErrorCode::schema;
-  throw TransportError(sink().source() + ": the log" + detail::feeds_another_store(rival));
+  throw TransportError(sink().source() + ": the log" + detail::feeds_another_store(other_reader));
 }
 
 void LogConsumer::renew_lease() {
   if (!is_connected()) connect();
   const Duration asked = steady_time();
   if (!lease_.is_renewal_due(asked)) return;
-  with_log([&] { (reader_ ? reader_ : resting_)->renew(); });
+  with_log([&] { (reader_ ? reader_ : idle_reader_)->renew(); });
   lease_.note_confirmed(asked, steady_time());
 }
 
-// With a durable store, another relay may as well take over.
-void LogConsumer::rest_if_unread() {
+// With undelivered events in memory, the lock is kept on an idle connection. Otherwise another relay may take over.
+void LogConsumer::close_stream_if_idle() {
   if (!reader_ || steady_time() - read_at_ < kLongestUnread) return;
-  if (needs_lease()) with_log([&] { resting_ = reader_->reopen(); });
-  if (resting_) resting_->introduce(feed_);
+  if (needs_lease()) with_log([&] { idle_reader_ = reader_->reopen(); });
+  if (idle_reader_) idle_reader_->introduce(feed_);
   reader_.reset();
 }
 
@@ -232,7 +237,7 @@ std::vector<std::optional<RowState>> LogConsumer::look_up(std::span<const std::s
 
 void LogConsumer::follow_delayed_events() {
   // A relay that stands by leaves the events of a shared store to the one that reads.
-  beside_events([&] {
+  run_best_effort([&] {
     if (reader_ && trouble_.empty())
       delayed_->follow(std::bind_front(&LogConsumer::look_up, this));
     else if (failure_ != ErrorCode::busy || keeper_ == PositionKeeper::log)
@@ -240,10 +245,10 @@ void LogConsumer::follow_delayed_events() {
   });
 }
 
-/// Returns whether there may be more.
+/// Returns whether more rows may be due for deletion.
 bool LogConsumer::erase_delivered_rows() {
   bool has_more = false;
-  beside_events([&] { has_more = delivered_rows_->erase_some(std::bind_front(&LogConsumer::erase_rows, this)); });
+  run_best_effort([&] { has_more = delivered_rows_->erase_some(std::bind_front(&LogConsumer::erase_rows, this)); });
   return has_more;
 }
 

@@ -1,8 +1,5 @@
 #pragma once
-// Reads a database's log as a consumer reads a broker, and outlives its connections. Its one rule: the saved position
-// never passes an event that is neither delivered nor durably stored. log_positions.hpp keeps that rule.
-//
-// This class has what both modes do. The rest is in durable_log_consumer.cpp and straight_log_consumer.cpp.
+// Presents a database's log as a broker's consumer, so that BrokerSource can run the same loop for both.
 
 #include "source/delayed_events.hpp"
 #include "source/delivered_rows.hpp"
@@ -12,18 +9,25 @@
 
 namespace waybill::input {
 
-/// Thread-confined.
+/// Keeps an ILogReader connected, and saves its position. Thread-confined, except for allows_delivery().
+///
+/// It guarantees that the saved position never passes an event that is neither delivered nor durably stored, so a crash
+/// can repeat events but not lose them. log_positions.hpp tracks the positions for that. After an error the reader is
+/// discarded, and the next call connects again and continues after the last batch.
+///
+/// This class has what both modes share. durable_log_consumer.cpp has the rest for a durable store, and
+/// straight_log_consumer.cpp for a store that is only a buffer.
 class LogConsumer : public brokers::IConsumer {
  public:
   struct Setting {
     std::shared_ptr<const IChangeLog> log;
     MessageSink& sink;
     const SourceContext& context;
-    std::string origin;  ///< It is the store's.
+    std::string origin;  ///< The store's origin.
   };
 
   std::vector<brokers::Message> receive(Duration wait) final;
-  /// Does the same without making messages of the rows.
+  /// Works like receive(), but returns the rows without converting them to messages.
   [[nodiscard]] std::vector<LogEvent> receive_rows(Duration wait);
   void keep_alive() final;
   [[nodiscard]] bool ready() const override { return has_caught_up_; }
@@ -44,29 +48,31 @@ class LogConsumer : public brokers::IConsumer {
   /// Returns whether events leave the store as soon as they are finished.
   [[nodiscard]] bool purges_events() const;
 
-  /// Connects if need be. Throws the log's errors as TransportError, so that they are told from those of the store.
+  /// Calls `call` with the reader, and connects first if need be. The log's errors are thrown as TransportError, so
+  /// that the caller can tell them from the store's.
   void with_reader(const std::function<void(ILogReader&)>& call);
-  /// Runs work that events need not wait for. If the store fails, it is left for the next time.
-  void beside_events(const std::function<void()>& call);
-  /// Throws StorageError if the rows can't be deleted, so that this holds no event back.
+  /// Runs work that must not hold up the events. A StorageError is at most logged, and the work is left for the next
+  /// time.
+  void run_best_effort(const std::function<void()>& call);
+  /// Deletes the rows. A failure is thrown as StorageError and keeps the reader, so that it does not hold up any event.
   void erase_rows(std::span<const std::string> references);
   [[nodiscard]] const ReaderLease& lease() const noexcept { return lease_; }
-  [[nodiscard]] bool is_connected() const noexcept { return reader_ || resting_; }
+  [[nodiscard]] bool is_connected() const noexcept { return reader_ || idle_reader_; }
   void save();
-  /// Writes the position to where the next run finds it. Here that is the log's server.
+  /// Writes the position to where the next run finds it. The base class confirms it to the log's server.
   virtual void write_position(const std::string& position);
 
  private:
-  // What each mode does in its own way, in the order of the calls. It also has acknowledge(), which must not save: the
-  // caller records a batch's losses first.
+  // The hooks that each mode implements, in the order of their calls. Each mode also implements acknowledge(), which
+  // must not save the position, because the caller has yet to record the batch's losses.
 
   [[nodiscard]] virtual LogPositions& positions() noexcept = 0;
   /// Returns whether the store has events that only the log's reader may deliver.
   [[nodiscard]] virtual bool needs_lease() const { return false; }
   /// It is called when another relay reads the log, or has done so meanwhile. That may be in the midst of any work.
   virtual void note_replaced() {}
-  /// Looks after the events that this relay may no longer deliver. Returns whether more may be read now.
-  virtual bool tend_buffer() { return true; }
+  /// Discards the buffered events that this relay may no longer deliver. Returns whether more may be read now.
+  virtual bool maintain_buffer() { return true; }
   /// Returns how many bytes of events the store may get now.
   [[nodiscard]] virtual std::size_t wait_for_room(Duration wait) = 0;
   /// It is called when this relay has become the log's reader, before it starts to read.
@@ -80,9 +86,9 @@ class LogConsumer : public brokers::IConsumer {
 
   void with_log(const std::function<void()>& call);
   void connect();
-  void note_rival(const LogFeed& rival);
+  void handle_other_reader(const LogFeed& other_reader);
   void renew_lease();
-  void rest_if_unread();
+  void close_stream_if_idle();
   [[nodiscard]] std::vector<LogEvent> take(LogBatch batch);
   [[nodiscard]] std::vector<std::optional<RowState>> look_up(std::span<const std::string> references);
   void follow_delayed_events();
@@ -95,31 +101,33 @@ class LogConsumer : public brokers::IConsumer {
   std::optional<DeliveredRows> delivered_rows_;  ///< It is set with delete_after, unless purges_events().
   Duration erased_at_{};
   std::string last_warning_;
-  bool is_receiving_{false};  ///< A wait for the store then calls keep_alive() in the midst of other work.
+  /// Guards against reentry: a wait for the store calls keep_alive() in the midst of other work.
+  bool is_receiving_{false};
 
   // The connection.
   std::unique_ptr<ILogReader> reader_;
-  std::unique_ptr<ILogReader> resting_;  ///< It takes the place of `reader_` while nothing is read, and is not started.
+  /// Holds the lock in place of `reader_` while nothing is read. It is not started.
+  std::unique_ptr<ILogReader> idle_reader_;
   ReaderLease lease_;
   Duration connected_at_{};
   Duration read_at_{};
-  std::optional<ErrorCode> failure_;  ///< That of the last call of the log, if it has failed.
+  std::optional<ErrorCode> failure_;  ///< The error code of the last call of the log, if that call failed.
 
-  // What its batches have said.
+  // What the batches have reported.
   std::vector<brokers::Loss> losses_;
   std::string trouble_;
-  std::string obstacle_;  ///< It is shown like trouble_, but is no reason to doubt the server.
+  std::string obstacle_;  ///< It is shown like trouble_, but does not cause a reconnect.
   std::optional<LogLag> lag_;
   bool has_caught_up_{false};
   bool reads_backlog_{false};  ///< This connection has not caught up yet.
 };
 
-/// For a store that keeps its events and the position through a crash.
+/// Makes the consumer for a store that keeps its events and the position through a crash.
 [[nodiscard]] std::unique_ptr<LogConsumer> make_durable_consumer(LogConsumer::Setting setting);
-/// For any other store.
+/// Makes the consumer for any other store, such as one in memory.
 [[nodiscard]] std::unique_ptr<LogConsumer> make_straight_consumer(LogConsumer::Setting setting);
 
-/// Returns who reads for this store. `origin` is the store's.
+/// Returns the identity of a new reader for this store, which has this `origin`.
 [[nodiscard]] LogFeed feed_of(IEventRepository& store, std::string origin);
 
 }  // namespace waybill::input

@@ -64,7 +64,8 @@ void StraightPositions::note_delivered(const LogProgress& delivered) {
 }
 
 void StraightPositions::note_deleted() {
-  // These rows have waited a pause for their deletion. After another, a crash would repeat twice as many events.
+  // These rows have already waited one pause for their deletion. A second pause before the save would double the number
+  // of events that a crash repeats.
   if (deleted_.rows != delivered_.rows) hurry_save();
   deleted_ = delivered_;
   check();

@@ -1,9 +1,10 @@
 #pragma once
-// How far a source has come in a log, and when that is saved. Nothing here has a clock, a store or a connection.
+// Tracks how far a source has come in a log, and decides when to save that. These classes use no clock, store or
+// connection.
 //
-// The invariant, in the order of the log:   saved <= safe <= stored <= returned
-//
-// A new run goes on from `saved`, so every event before `safe` must outlast a crash or have been delivered.
+// A batch passes four stages: the reader has returned it, the store has taken it, its events are safe, and its position
+// is saved. In the order of the log, `saved <= safe <= stored <= returned` always holds. A new run continues from
+// `saved`, so an event is safe only if it survives a crash or has been delivered.
 
 #include <cstdint>
 #include <optional>
@@ -13,25 +14,28 @@
 
 namespace waybill::input {
 
-/// A position in a log, with the numbers of rows and of milestones before it. Only the log can compare its text.
+/// A position in a log, with the numbers of rows and of milestones before it. Only the reader understands the
+/// position's text, so the counts serve to compare positions. A milestone is a batch whose position must be saved at
+/// once.
 struct LogProgress {
   std::string position{};
   std::uint64_t rows{0};
   std::uint64_t milestones{0};
 };
 
-/// Each save is a commit, so it is not made for each batch, and seldom where only other tables move the position.
+/// Each save costs a commit, so the position is not saved after every batch. It is saved even more seldom while only
+/// other tables' changes move it.
 inline constexpr Duration kSaveAfterRows = std::chrono::seconds{1};
 inline constexpr Duration kSaveWithoutRows = std::chrono::seconds{10};
 
-/// What both modes have in common. They differ in what is safe. Thread-compatible.
+/// The positions that both modes have. The subclasses differ in what counts as safe. Thread-compatible.
 class LogPositions {
  public:
   virtual ~LogPositions() = default;
 
-  /// It lies behind the last batch of the log. A new connection goes on from there.
+  /// Returns the position after the last batch that was read. A new connection continues from there.
   [[nodiscard]] const LogProgress& returned() const noexcept { return returned_; }
-  /// It lies behind the last batch that the store has taken.
+  /// Returns the position after the last batch that the store has taken.
   [[nodiscard]] const LogProgress& stored() const noexcept { return stored_; }
   [[nodiscard]] virtual const LogProgress& safe() const noexcept = 0;
   [[nodiscard]] const LogProgress& saved() const noexcept { return saved_; }
@@ -57,15 +61,16 @@ class LogPositions {
   Duration saved_at_{};
 };
 
-/// A durable store makes an event safe by taking it. The log is also told how far the store has delivered, so that
-/// another store could go on from there: reported <= saved.
+/// The positions for a durable store, where an event is safe as soon as it is stored. The position record is also told
+/// how far the events are delivered, so that another store could continue from there: `reported <= saved`.
 class DurablePositions final : public LogPositions {
  public:
   [[nodiscard]] const LogProgress& safe() const noexcept override { return stored(); }
 
-  /// Returns the position that the store's note had when it was last read or written.
+  /// Returns the position that the store's metadata entry had when it was last read or written.
   [[nodiscard]] const std::string& in_note() const noexcept { return in_note_; }
-  /// If the note has changed, another relay has read on, and this one goes on from there.
+  /// Takes the position from that entry. If it has changed, another relay has read on, and this one continues from
+  /// there.
   void note_was_read(const std::string& position);
   void note_was_written(const std::string& position) { in_note_ = position; }
 
@@ -81,8 +86,8 @@ class DurablePositions final : public LogPositions {
   Duration reported_at_{};
 };
 
-/// Straight through, only its delivery makes an event safe. Where delivered rows are deleted, it takes that too, since
-/// nobody would find the row again: safe <= delivered <= stored.
+/// The positions for a store that is only a buffer, where an event is safe once it is delivered. With delete_after its
+/// row must also be deleted, because no later run would find the row again: `safe <= delivered <= stored`.
 class StraightPositions final : public LogPositions {
  public:
   explicit StraightPositions(bool deletes_rows) : deletes_rows_(deletes_rows) {}

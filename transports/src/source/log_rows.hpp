@@ -1,5 +1,6 @@
 #pragma once
-// The rows of a log as events, and as the messages in which those that give no event are kept.
+// Converts the rows of a log to events. A row that gives no event becomes a message instead, so that it can be stored
+// as a dead event like any unreadable message.
 
 #include "source/message_reader.hpp"
 #include "waybill/change_log.hpp"
@@ -11,17 +12,18 @@ struct PreparedRow {
   std::string refusal{};  ///< It says why there is no event.
 };
 
-/// Makes the row's event ready for a store, and moves it out. A row that is refused keeps it.
+/// Validates the row's event for a store, and moves it into the result. A row that is refused keeps its event.
 [[nodiscard]] PreparedRow prepare_event(LogEvent& row, const Limits& limits);
 /// The message has the row's fields as headers, and its payload as the body.
 [[nodiscard]] brokers::Message message_of_row(LogEvent row);
-/// Gives the dead event that keeps such a message the row's aggregate, if that is valid, so that later events wait.
+/// Puts the dead event for such a message into the row's own aggregate, if that is valid. The aggregate's later events
+/// then wait behind it.
 void put_into_aggregate(NewEvent& dead, const brokers::Message& message);
-/// The reason of a dead event ends so if it is a row of this source that was only too large.
+/// Returns how the failure reason ends for a row of this source that is dead only because it was too large.
 [[nodiscard]] inline std::string oversized_mark(const std::string& source) {
   return "; `waybill retry` sends it all the same (" + source + ")";
 }
-/// Reads such a message. It implements SourceKind::read.
+/// Converts a message from message_of_row() back to an event. It implements SourceKind::read.
 [[nodiscard]] MessageContent read_row(const brokers::Message& message, std::string_view spare_number,
                                       const Limits& limits);
 

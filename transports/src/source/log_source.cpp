@@ -28,7 +28,8 @@ SourceKind kind_of_log(std::shared_ptr<const IChangeLog> log) {
     const auto make = sink.is_durable() ? make_durable_consumer : make_straight_consumer;
     return make({log, sink, context, std::move(origin)});
   };
-  // What has become due while no source ran may have been cancelled meanwhile.
+  // Events that became due while no source ran may have been cancelled meanwhile, so they wait until their rows are
+  // checked.
   kind.prepare = [](MessageSink& sink) { DelayedEvents(sink.plain_store(), sink.source()).hold(); };
   kind.receive_rows = [](brokers::IConsumer& consumer, Duration wait) {
     return static_cast<LogConsumer&>(consumer).receive_rows(wait);
@@ -43,7 +44,7 @@ SourceKind kind_of_log(std::shared_ptr<const IChangeLog> log) {
   return kind;
 }
 
-/// Starts a reader with a wish, and saves where that leaves it.
+/// Implements --adopt and --seek: starts a reader with that request, and saves the position at which it arrives.
 void set_position(const IChangeLog& log, const SourceContext& context, bool adopts, const std::string& place) {
   const std::unique_ptr<IEventRepository> store = context.store.connect();
   const bool is_durable = store->consuming() != nullptr;
@@ -77,7 +78,8 @@ Source log_source(std::shared_ptr<const IChangeLog> log, BrokerSourceOptions opt
     const std::unique_ptr<IEventRepository> store = context.store.connect();
     if (store->consuming() == nullptr && keeps_rows_a_while)
       throw ConfigError("delete_after: a store in memory forgets what it has delivered; write 0s, or use sqlite:FILE");
-    // With a new origin at each start, a receiver would take the repetitions after a crash for new events.
+    // A store in memory gets its origin from the URL. With a new origin at each start, a receiver would take the
+    // repetitions after a crash for new events.
     if (store->consuming() == nullptr) {
       (void)store->replace_note(kOriginNote, "", origin);
       (void)store->replace_note(notes::kRefilled, "", "yes");

@@ -10,7 +10,7 @@
 namespace waybill::input {
 namespace {
 
-/// Sets either `checked` or the refusal.
+/// Validates the item's event against the limits, and sets `checked` or `refusal`.
 void check_item(Item& item, const Limits& limits) {
   try {
     if (!item.checked)
@@ -23,14 +23,14 @@ void check_item(Item& item, const Limits& limits) {
 }
 
 void take_item(Item item, const brokers::Message& message, const Limits& limits, MessageContent& content,
-               Travel travel = Travel::none) {
+               TransitPart transit_part = TransitPart::none) {
   if (item.is_cloudevent) {
-    if (brokers::add_address(item.event, message)) travel = Travel::address;
+    if (brokers::add_address(item.event, message)) transit_part = TransitPart::address;
     mark_received(item.event, {});
   }
   if (item.refusal.empty()) check_item(item, limits);
   if (item.refusal.empty())
-    content.events.push_back({*std::move(item.checked), travel});
+    content.events.push_back({*std::move(item.checked), transit_part});
   else if (content.refusal.empty())
     content.refusal = std::move(item.refusal);
 }
@@ -58,7 +58,7 @@ MessageContent MessageReader::read(const brokers::Message& message, std::string_
   // A faulty CloudEvent is a message like any other, and keeps its attributes among the headers or in the payload.
   content = {};
   try {
-    take_item({.event = mapping_.event_of(message, spare_number)}, message, limits, content, Travel::headers);
+    take_item({.event = mapping_.event_of(message, spare_number)}, message, limits, content, TransitPart::headers);
   } catch (const InvalidEvent& error) {
     content.refusal = error.what();
   }

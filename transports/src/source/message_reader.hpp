@@ -11,16 +11,17 @@
 
 namespace waybill::input {
 
-/// The part of an event that tells how it travelled, and so may differ when it comes again.
-enum class Travel {
+/// Names the part of an event that depends on how its message was sent, and so may differ when the same event arrives
+/// again. A difference in that part alone is no conflict with the stored event.
+enum class TransitPart {
   none,
-  address,  ///< brokers::add_address() has changed the event.
-  headers,  ///< The event is made of a plain message, whose headers may name its sender's run or try.
+  address,  ///< The topic, routing key or aggregate id, which brokers::add_address() has filled in.
+  headers,  ///< The headers of a plain message, which may name its sender's run or attempt.
 };
 
 struct MessageEvent {
   waybill::detail::CheckedEvent event;
-  Travel travel{Travel::none};
+  TransitPart transit_part{TransitPart::none};
 };
 
 struct MessageContent {

@@ -15,7 +15,8 @@
 namespace waybill::input {
 namespace {
 
-/// Senders number their events each for itself; the remark of a received event names its origin.
+/// Two senders may use the same event number, so the inbox's key also has the event's source, and its remark, which
+/// names the origin of a received event.
 std::string inbox_number(const NewEvent& event) {
   return fitted(event.event_no + " " + event.event_source + " " + event.remark.value_or(""));
 }
@@ -71,7 +72,7 @@ void MessageSink::begin(std::function<brokers::Message(std::size_t)> message_at)
   refusals_.clear();
   batch_.clear();
   message_of_.clear();
-  travels_.clear();
+  transit_parts_.clear();
   origins_.clear();
   kept_ = 0;
 }
@@ -82,15 +83,15 @@ std::string MessageSink::spare_number(std::size_t message) const {
 
 void MessageSink::read(const brokers::Message& message, const std::string& spare_number) {
   MessageContent content = kind_.read(message, spare_number, limits_);
-  for (MessageEvent& one : content.events) add_event(std::move(one.event), one.travel);
+  for (MessageEvent& one : content.events) add_event(std::move(one.event), one.transit_part);
   refusals_.push_back(std::move(content.refusal));
 }
 
-/// The event is one of the message whose refusal is noted next.
-void MessageSink::add_event(detail::CheckedEvent&& event, Travel travel) {
+/// The event belongs to the current message, whose entry the caller adds to refusals_ afterwards.
+void MessageSink::add_event(detail::CheckedEvent&& event, TransitPart transit_part) {
   batch_.add(std::move(event));
   message_of_.push_back(refusals_.size());
-  travels_.push_back(travel);
+  transit_parts_.push_back(transit_part);
 }
 
 void MessageSink::pass_events(std::function<void(std::size_t)> on_progress) {
@@ -111,7 +112,7 @@ void MessageSink::append(std::size_t first, std::size_t count) {
   }
   for (const AppendResult& result : results) {
     if (on_inserted_ && result.status == AppendStatus::inserted) on_inserted_(result.id);
-    if (result.status == AppendStatus::conflict && !differs_only_by_travel(first))
+    if (result.status == AppendStatus::conflict && !differs_only_in_transit(first))
       refusals_[message_of_[first]] =
           result.difference + " differs from the event that is stored as " + shown_number(events()[first].event_no);
     else
@@ -120,12 +121,14 @@ void MessageSink::append(std::size_t first, std::size_t count) {
   }
 }
 
-/// An event is the same on whichever topic, or by whichever other way, it has come first.
-bool MessageSink::differs_only_by_travel(std::size_t at) {
-  const std::optional<Event> stored = travels_[at] != Travel::none ? store_->find(events()[at].event_no) : std::nullopt;
+/// Returns whether a conflicting event equals the stored one except for its TransitPart, as when it first came by
+/// another topic. It is then a repetition.
+bool MessageSink::differs_only_in_transit(std::size_t at) {
+  const std::optional<Event> stored =
+      transit_parts_[at] != TransitPart::none ? store_->find(events()[at].event_no) : std::nullopt;
   if (!stored || stored->event_source != events()[at].event_source) return false;
   NewEvent event = events()[at];
-  if (travels_[at] == Travel::headers) {
+  if (transit_parts_[at] == TransitPart::headers) {
     event.event_headers = stored->event_headers;
   } else {
     event.topic = stored->topic;
@@ -135,10 +138,10 @@ bool MessageSink::differs_only_by_travel(std::size_t at) {
   return store_->append({&event, 1}).front().status != AppendStatus::conflict;
 }
 
-/// They are passed on before they are recorded, and outside a transaction, because their receiver may be slow or write
-/// to the same store.
+/// Passes the events that the inbox has not seen to `on_new`, and then records them in the inbox. The callback runs
+/// outside a transaction, because it may be slow or write to the same store.
 void MessageSink::pass_new_events() {
-  std::set<std::string> fresh;
+  std::set<std::string> new_numbers;
   std::vector<Event> passed;
   for (std::size_t at = 0; at < events().size(); ++at) {
     const NewEvent& event = events()[at];
@@ -148,14 +151,14 @@ void MessageSink::pass_new_events() {
     });
     bool seen = false;
     retry([&] { seen = consuming_->is_consumed(options_.inbox, number); });
-    if (seen || !fresh.insert(number).second) continue;
+    if (seen || !new_numbers.insert(number).second) continue;
     Event& shown = passed.emplace_back();
     static_cast<EventContent&>(shown) = event;
     shown.create_time = event.create_time.value_or(SystemClock{}.now());
   }
   if (auto whole = detail::with_long_texts(passed)) passed = *std::move(whole);
   if (!passed.empty()) options_.on_new(passed);
-  const std::vector<std::string> numbers(fresh.begin(), fresh.end());
+  const std::vector<std::string> numbers(new_numbers.begin(), new_numbers.end());
   if (!numbers.empty()) retry([&] { consuming_->mark_consumed(options_.inbox, numbers); });
   counts_.taken += numbers.size();
   counts_.repeated += events().size() - numbers.size();
@@ -199,7 +202,8 @@ void MessageSink::keep_dead(std::size_t end) {
   counts_.dead += refused;
 }
 
-/// A part that the store refuses is halved until it fits, or the event at fault is alone.
+/// Writes the events. If the store refuses them as invalid or for lack of room, each half is written separately, until
+/// a part fits or the event at fault is alone.
 void MessageSink::in_parts(const Writer& writer, std::size_t first, std::size_t count) {
   try {
     retry([&] { writer.write(first, count); }, count == 1);

@@ -13,10 +13,15 @@
 
 namespace waybill::input {
 
-/// Turns messages into events and stores them. Thread-confined.
+/// Turns a source's messages or rows into events, and stores them. Thread-confined.
+///
+/// One bad message must neither stop the source nor get lost. So a message that gives no event, or that the store
+/// refuses, is stored as a dead event that holds the whole message. A batch is written at once if possible. If the
+/// store refuses it, it is halved until the parts fit or the event at fault is alone.
 class MessageSink {
  public:
-  /// Is asked when a call of the store has failed in a way that waiting may mend. It returns true after waiting.
+  /// Is called when the store has failed in a way that may be temporary. It waits and returns true, or gives up with
+  /// false.
   using WaitForStore = std::function<bool(const StorageError&)>;
 
   /// Connects to the store. The kind must outlive the sink. Throws ConfigError and StorageError.
@@ -27,14 +32,14 @@ class MessageSink {
   /// Returns false for a store that is not known to last. A message that gives no event is then only logged and counted
   /// as dead.
   [[nodiscard]] bool is_durable() const noexcept { return consuming_ != nullptr; }
-  /// Returns the connection without what is wrapped around it.
+  /// Returns the store's connection without its decorators.
   [[nodiscard]] IEventRepository& plain_store() const noexcept { return plain_store_; }
   /// Returns about how many more events of that size can be taken.
   [[nodiscard]] std::size_t room(std::size_t payload_bytes) const;
 
-  /// Returns when each message is an event or kept as dead. After an exception, kept() tells how far it came.
+  /// Stores each message as events, or as a dead event. After an exception, kept() tells how many are stored.
   void take(std::span<const brokers::Message> messages);
-  /// Does the same for the rows of a log, and moves their events out. kept() says nothing of them.
+  /// Stores the rows of a log in the same way, and moves their events out. kept() does not apply to rows.
   void take(std::span<LogEvent> rows);
   /// Returns how many of the last take()'s messages, from the first on, are stored.
   [[nodiscard]] std::size_t kept() const noexcept { return kept_; }
@@ -47,11 +52,11 @@ class MessageSink {
   [[nodiscard]] SourceStatus& counts() noexcept { return counts_; }
   /// Returns the size of payload and headers of the last event that found no room, or 0.
   [[nodiscard]] std::size_t refused_bytes() const noexcept { return refused_bytes_; }
-  /// From now on, `note` is called with the id of each new event.
+  /// Sets a callback that gets the id of each event that is inserted from now on.
   void on_inserted(std::function<void(std::int64_t)> note) { on_inserted_ = std::move(note); }
 
  private:
-  /// Says how some events are written, whole or in parts.
+  /// Tells in_parts() how to write a range of events.
   struct Writer {
     std::span<const NewEvent> events;
     std::function<void(std::size_t first, std::size_t count)> write;
@@ -63,11 +68,11 @@ class MessageSink {
   void begin(std::function<brokers::Message(std::size_t)> message_at);
   [[nodiscard]] std::string spare_number(std::size_t message) const;
   void read(const brokers::Message& message, const std::string& spare_number);
-  void add_event(detail::CheckedEvent&& event, Travel travel);
+  void add_event(detail::CheckedEvent&& event, TransitPart transit_part);
   void store_batch();
   void pass_events(std::function<void(std::size_t)> on_progress);
   void append(std::size_t first, std::size_t count);
-  [[nodiscard]] bool differs_only_by_travel(std::size_t at);
+  [[nodiscard]] bool differs_only_in_transit(std::size_t at);
   void pass_new_events();
   [[nodiscard]] std::vector<NewEvent> wrapped(const brokers::Message& message, std::size_t at) const;
   void keep_dead(std::size_t end);
@@ -89,22 +94,22 @@ class MessageSink {
   const LogSink log_;
   std::unique_ptr<IEventRepository> store_;
   IEventRepository& plain_store_;
-  IConsumingStore* const consuming_;  ///< It is that of plain_store_, or null.
+  IConsumingStore* const consuming_;  ///< It comes from plain_store_, and is null unless that store is durable.
   const Limits limits_;
   SourceStatus counts_;
   std::function<void(std::int64_t)> on_inserted_;
-  std::string run_;  ///< The run's random name, with a count, names a message that has no position.
+  std::string run_;  ///< A random name of this run. With a count, it numbers the messages that have no position.
   std::uint64_t earlier_messages_{0};
   std::size_t refused_bytes_{0};
   std::optional<RowNumbers> row_numbers_;
   std::vector<PreparedRow> prepared_;  ///< It is a member only so that each take() uses the same memory.
   // These describe the current batch.
   std::function<brokers::Message(std::size_t)> message_at_;  ///< Returns a message that is to be kept as dead.
-  std::vector<std::string> refusals_;                        ///< The list has one entry for each message.
+  std::vector<std::string> refusals_;  ///< For each message, why it gives no event, or an empty text.
   detail::CheckedBatch batch_;
-  std::vector<std::size_t> message_of_;  ///< The list has one entry for each event.
-  std::vector<Travel> travels_;          ///< The list has one entry for each event.
-  std::vector<RowOrigin> origins_;       ///< The list has one entry for each event, or none if no row has a home.
+  std::vector<std::size_t> message_of_;     ///< For each event, the index of its message.
+  std::vector<TransitPart> transit_parts_;  ///< For each event, the part that may differ from an earlier copy.
+  std::vector<RowOrigin> origins_;  ///< For each event, where its row was read. It is empty if no row has a home.
   std::size_t kept_{0};
 };
 

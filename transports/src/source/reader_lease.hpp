@@ -1,6 +1,7 @@
 #pragma once
-// Straight through, only the log's reader may deliver: its successor reads the same events again, and goes on with
-// newer ones. A relay that is frozen or cut off can't know that it has a successor, so its right to deliver runs out.
+// With a store in memory, only the log's current reader may deliver. Its successor reads the same events again and
+// continues with newer ones, so a late delivery by the former reader would break their order. A relay that is frozen or
+// cut off can't learn that it has a successor, so its right to deliver expires unless the server keeps confirming it.
 
 #include <atomic>
 #include <utility>
@@ -9,13 +10,14 @@
 
 namespace waybill::input {
 
-/// It has no clock. is_valid() is thread-safe; the rest is for one thread.
+/// That right to deliver. The caller passes in all times. is_valid() is thread-safe; the rest is for one thread.
 class ReaderLease {
  public:
   static constexpr Duration kLength = std::chrono::seconds{3};
   static constexpr Duration kRenewEvery = std::chrono::milliseconds{900};
 
-  /// Between these times, the server has said that this relay is the reader.
+  /// Notes that the server has confirmed this relay as the reader, at some time between `asked` and `answered`. The
+  /// lease counts from the earlier time, and the wait for a predecessor's lease from the later one.
   void note_confirmed(Duration asked, Duration answered) noexcept {
     until_ = asked + kLength;
     if (std::exchange(has_predecessor_, false)) reads_from_ = answered + kLength;

@@ -13,7 +13,8 @@ namespace {
 constexpr std::size_t kMostNamed = 10;
 constexpr std::size_t kMostParts = 1'000'000;
 
-// The first part of a row is in that row's aggregate.
+// Cancels the dead events that hold a message. The first part is cancelled by its number, because for a row of a log it
+// is in that row's aggregate.
 void cancel_parts(input::MessageSink& sink, const Event& first, const EventFilter& dead) {
   EventFilter parts = dead;
   parts.aggregate_type = input::kMessageAggregate;
@@ -24,7 +25,8 @@ void cancel_parts(input::MessageSink& sink, const Event& first, const EventFilte
     sink.retry([&] { static_cast<void>(sink.plain_store().cancel(filter, "the message was read again", kMostParts)); });
 }
 
-/// Returns why a row that was too large still is, or "". It keeps its place among the events.
+/// Requeues the dead event of an oversized row if it fits the limit now, so that it keeps its place among the events.
+/// Returns why it is still too large, or "".
 std::string release_oversized(input::MessageSink& sink, const Event& event, EventFilter dead) {
   if (event.event_payload.size() > sink.plain_store().store_traits().limits.max_payload_bytes)
     return *event.fail_reason;
@@ -33,7 +35,8 @@ std::string release_oversized(input::MessageSink& sink, const Event& event, Even
   return {};
 }
 
-/// Returns why the message still gives no event, or "", or nullopt if this event does not begin one of the source.
+/// Returns why the message still gives no event, or "" on success. Returns nullopt if this dead event is not the first
+/// part of a message of this source.
 std::optional<std::string> read_again(input::MessageSink& sink, const Event& event, const EventFilter& dead) {
   if (event.fail_reason.value_or("").ends_with(input::oversized_mark(sink.source())))
     return release_oversized(sink, event, dead);

@@ -27,26 +27,27 @@ struct NumberHolder {
 
 std::string_view table_of_home(std::string_view home) { return home.substr(0, home.find('.')); }
 
-// A row that is found in the table may have been written to an earlier filling, and copied, as by a migration.
+// For a row that was read from the table, only the table part of the home is compared. The row may have been written
+// before the table was replaced, and then copied, as by a migration.
 bool is_same_row(const NumberHolder& holder, const NewEvent& event, const RowOrigin& origin) {
   if (!content_difference(*holder.event, event).empty()) return false;
   if (holder.home == RowNumbers::kUnknownHome || origin.home == RowNumbers::kUnknownHome) return true;
   return origin.is_logged ? holder.home == origin.home : table_of_home(holder.home) == table_of_home(origin.home);
 }
 
-/// Returns the numbers that an event may get instead of its own. The second is for a row that is just like an earlier
-/// one of its table.
-std::array<std::string, 2> spare_numbers(const NewEvent& event, const std::string& home) {
+/// Returns the two numbers that an event may get if its own is taken. The second is for a row with the same content as
+/// an earlier row of its table.
+std::array<std::string, 2> fallback_numbers(const NewEvent& event, const std::string& home) {
   Event shortened;
   static_cast<EventContent&>(shortened) = event;
   const auto whole = detail::with_long_texts({&shortened, 1});
-  const std::string front = (whole ? whole->front() : shortened).event_no + '~';
+  const std::string prefix = (whole ? whole->front() : shortened).event_no + '~';
   std::string content =
       event.aggregate_type + '\0' + event.aggregate_id + '\0' + event.event_type + '\0' + event.event_payload;
   std::erase(content, ' ');  // JSON has other blanks in the log than in the table.
   const std::uint64_t hash = detail::fnv1a(content);
-  return {front + detail::hex_digits(detail::fnv1a(table_of_home(home), hash)),
-          front + detail::hex_digits(detail::fnv1a(home + event.event_headers.value_or(""), hash))};
+  return {prefix + detail::hex_digits(detail::fnv1a(table_of_home(home), hash)),
+          prefix + detail::hex_digits(detail::fnv1a(home + event.event_headers.value_or(""), hash))};
 }
 
 std::vector<Event> find_numbers(IEventRepository& store, std::span<const std::string> numbers) {
@@ -116,7 +117,7 @@ std::vector<bool> RowNumbers::assign(detail::CheckedBatch& batch, std::size_t fi
       return is_new || is_same_row(holder->second, event, origins[at]);
     };
     if (origins[at].home.empty() || take_number()) continue;
-    for (std::string& spare : spare_numbers(event, origins[at].home)) {
+    for (std::string& spare : fallback_numbers(event, origins[at].home)) {
       batch.relabel(first + at, [&](NewEvent& renumbered) {
         renumbered.event_no = std::move(spare);
         detail::shorten_long_texts(renumbered);

@@ -1,6 +1,13 @@
 #pragma once
-// Different rows are different events, even if their keys are equal. A row keeps its number unless the store has that
-// for another row. It then gets a suffix, which is the same whenever it is read.
+// Gives different rows different event numbers, even if their keys are equal.
+//
+// An event number that is only a row's key is not unique. Another table may have the same key, and so may the same
+// table after a TRUNCATE. The store would drop the second row as a repetition, or refuse it as a conflict. So each such
+// row has a "home" (LogEvent::home), which identifies its table and the time since that was last emptied.
+//
+// A stored event is the same row only if its content and its home match. A row keeps its number unless the store has
+// that number for another row. It then gets a suffix that is derived from its content and its home, so that a
+// repetition of the row gets the same suffix.
 
 #include <mutex>
 
@@ -12,11 +19,11 @@ namespace waybill::input {
 
 /// Where an event's row was read.
 struct RowOrigin {
-  std::string home{};  ///< As LogEvent::home. If it is empty, the number alone names the event.
-  bool is_logged{false};
+  std::string home{};     ///< As LogEvent::home. If it is empty, the number alone names the event.
+  bool is_logged{false};  ///< The row was read from the log, and not from the table.
 };
 
-/// Thread-confined. Throws the StorageError of the store.
+/// Assigns those numbers for one store. Thread-confined. Throws the StorageError of the store.
 class RowNumbers {
  public:
   /// The home of a row that is told from others by its content only.
@@ -29,7 +36,8 @@ class RowNumbers {
   /// Gives the events from `first` on, one for each origin, their numbers, and records their homes. Returns for each
   /// whether its number was still free.
   std::vector<bool> assign(detail::CheckedBatch& batch, std::size_t first, std::span<const RowOrigin> origins);
-  /// Returns whether it is the first home that the store has had. Its events need no header to say so.
+  /// Returns whether this is the first home that the store has had, which a metadata entry records. Events of that home
+  /// need no header to name it, so a source with a single table adds none.
   [[nodiscard]] bool is_first(const std::string& home);
 
  private:

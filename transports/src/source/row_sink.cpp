@@ -16,7 +16,8 @@ constexpr std::size_t kLargestOnServer = std::size_t{4} << 20U;
 constexpr std::size_t kLargestInFile = std::size_t{256} << 20U;
 constexpr Duration kNeverDue = std::chrono::years{100};
 
-enum class RowFate { event, gone, oversized, unreadable };
+/// `gone` is a delayed row that was found deleted after its due time; see LogRow::kGone.
+enum class RowKind { event, gone, oversized, unreadable };
 
 RowOrigin origin_of_row(const LogEvent& row) { return {row.home, !row.place.starts_with(LogRow::kExisting)}; }
 
@@ -26,22 +27,22 @@ void MessageSink::take(std::span<LogEvent> rows) {
   prepared_.clear();
   prepared_.reserve(rows.size());
   for (LogEvent& row : rows) prepared_.push_back(prepare_event(row, limits_));
-  const auto fate_of = [&](std::size_t at) {
-    if (prepared_[at].event) return rows[at].flaw.empty() ? RowFate::event : RowFate::gone;
-    return rows[at].event.event_payload.size() > limits_.max_payload_bytes ? RowFate::oversized : RowFate::unreadable;
+  const auto row_kind_of = [&](std::size_t at) {
+    if (prepared_[at].event) return rows[at].flaw.empty() ? RowKind::event : RowKind::gone;
+    return rows[at].event.event_payload.size() > limits_.max_payload_bytes ? RowKind::oversized : RowKind::unreadable;
   };
   for (std::size_t first = 0, end = 1; first < rows.size(); first = end++) {
-    const RowFate fate = fate_of(first);
-    if (fate == RowFate::oversized && keep_oversized(rows[first], prepared_[first].refusal)) continue;
-    while (end < rows.size() && fate != RowFate::oversized && fate_of(end) == fate) ++end;
+    const RowKind row_kind = row_kind_of(first);
+    if (row_kind == RowKind::oversized && keep_oversized(rows[first], prepared_[first].refusal)) continue;
+    while (end < rows.size() && row_kind != RowKind::oversized && row_kind_of(end) == row_kind) ++end;
     const std::span<LogEvent> alike = rows.subspan(first, end - first);
     begin_rows(alike);
-    if (fate == RowFate::gone) {
+    if (row_kind == RowKind::gone) {
       take_gone(alike, std::span(prepared_).subspan(first, alike.size()));
       continue;
     }
     for (std::size_t at = first; at < end; ++at)
-      if (fate == RowFate::event)
+      if (row_kind == RowKind::event)
         add_row(prepared_[at]);
       else
         refusals_.push_back(std::move(prepared_[at].refusal));
@@ -60,11 +61,11 @@ void MessageSink::begin_rows(std::span<LogEvent> rows) {
 }
 
 void MessageSink::add_row(PreparedRow& row) {
-  add_event(*std::move(row.event), Travel::none);
+  add_event(*std::move(row.event), TransitPart::none);
   refusals_.emplace_back();
 }
 
-// They are stored as cancelled, so that they are counted, and an operator can still send them.
+// Stores the events of deleted rows as cancelled, so that they are counted, and an operator can still send them.
 void MessageSink::take_gone(std::span<LogEvent> rows, std::span<PreparedRow> prepared) {
   log_(LogLevel::warning, "cancelled " + counted(rows.size(), "delayed event") + "; " +
                               shown_number(prepared.front().event->get().event_no) + ": " + LogRow::kGone);
@@ -112,7 +113,8 @@ bool MessageSink::keep_oversized(const LogEvent& row, const std::string& refusal
   return true;
 }
 
-// A store in memory takes no dead events, and the log keeps their rows. An event that is never due stands in for each.
+// A store in memory takes no dead events, and the log still has their rows. A placeholder that is never due is stored
+// for each, so that the later events of its aggregate wait.
 void MessageSink::hold_aggregates(std::span<const NewEvent> dead) {
   if (!plain_store_.store_traits().is_in_memory) return;
   for (NewEvent event : dead) {

@@ -15,7 +15,7 @@
 
 namespace waybill::input {
 
-/// A source's database refuses the login or a privilege, which waiting alone does not mend.
+/// The source's database has refused its login or a privilege, which waiting alone will not fix.
 class SourceDenied : public TransportError {
  public:
   using TransportError::TransportError;
@@ -31,13 +31,14 @@ class SourceHealth {
   /// Notes what the call to the broker that began with the last wait_for() has brought.
   void received(std::span<const brokers::Message> messages);
   void received(std::span<const LogEvent> rows) { note_batch(rows.size()); }
-  /// Takes the state after a batch or an error. Returns whether the trouble is another one than before.
+  /// Updates the status after a batch or an error. Returns whether `trouble` differs from the previous one.
   bool report(const std::string& trouble, std::optional<std::uint64_t> lag, const std::optional<LogLag>& measured = {});
   /// Notes whether the latest error was a SourceDenied. A report without trouble ends that.
   void set_denied(bool is_denied);
-  /// Takes the lag of a log that has brought nothing so far. That does not yet show that an error is over.
+  /// Updates the lag of a log that has returned no rows so far. An earlier error stays, since this does not prove it
+  /// over.
   void catch_up(const LogLag& measured);
-  /// Takes the five counters of `counts`.
+  /// Copies the counters `taken`, `repeated`, `dead`, `lost` and `uncounted_losses`.
   void count(const SourceStatus& counts);
   /// Notes that the source has ended, so that it is neither behind nor hanging from now on.
   void end();
@@ -59,7 +60,7 @@ class SourceHealth {
   Clock::time_point caught_up_{Clock::now()};  ///< All that came before this time has been read.
   bool has_caught_up_{false};                  ///< Until then, caught_up_ may only be the source's start.
   Clock::time_point call_begun_{Clock::now()};
-  const char* waits_for_{"its store"};  ///< The text is null after the end.
+  const char* waits_for_{"its store"};  ///< What the current call waits for. It is null after end().
 };
 
 }  // namespace waybill::input

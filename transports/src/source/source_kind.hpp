@@ -1,5 +1,5 @@
 #pragma once
-// What differs between the sources of brokers and those of databases' logs. All else is one loop and one sink.
+// Describes what differs between a broker's source and a log's source. Both share BrokerSource and MessageSink.
 
 #include <functional>
 #include <memory>
@@ -17,7 +17,7 @@ struct SourceKind {
   std::string shown{};      ///< The URL without secrets.
   const char* peer{};       ///< What the source waits for, as its status says it: "its broker".
   std::size_t in_flight{};  ///< The most messages of a batch.
-  Duration longest_call{};  ///< The longest that a sound call of the consumer takes.
+  Duration longest_call{};  ///< A call of the consumer that takes longer is reported as hanging.
   /// The consumer's position stays before the events that are not delivered yet, so a store in memory loses none.
   bool awaits_delivery{false};
   bool knows_end{false};  ///< The consumer is ready() only when it has returned all that was there at its start.

@@ -1,7 +1,4 @@
-// Follows a log straight through. The store is only a buffer, so the position waits for deliveries.
-//
-// The buffer is delivered only under the reader's lease. If another relay has read meanwhile, this one drops its buffer
-// and begins anew, as a new process would.
+// Follows a log "straight through": the store is only a buffer, usually in memory.
 
 #include <algorithm>
 #include <thread>
@@ -14,6 +11,12 @@
 namespace waybill::input {
 namespace {
 
+/// A crash loses the buffer, so the position advances only past delivered events, and reading pauses while the buffer
+/// is full. The position is kept in the position record, or on PostgreSQL at least by the slot.
+///
+/// A store in memory delivers only while the ReaderLease is valid. If another relay has read the log meanwhile, that
+/// relay has sent the same events and newer ones. This one then discards its buffer and starts again, as a new process
+/// would.
 class StraightLogConsumer final : public LogConsumer {
  public:
   explicit StraightLogConsumer(Setting setting) : LogConsumer(std::move(setting), PositionKeeper::log) {
@@ -33,8 +36,8 @@ class StraightLogConsumer final : public LogConsumer {
   void acknowledge() override {
     const std::uint64_t refused_before = std::exchange(refused_, sink().counts().dead);
     is_storing_ = false;
-    if (is_giving_up()) return;
-    if (buffered_) buffered_->tidy();
+    if (is_discarding()) return;
+    if (buffered_) buffered_->compact();
     if (purged_rows_) purged_rows_->note_stored(refused_ != refused_before);
     has_refused_row_ = has_refused_row_ || refused_ != refused_before;
     if (!has_refused_row_) positions_.note_stored();
@@ -45,13 +48,13 @@ class StraightLogConsumer final : public LogConsumer {
   [[nodiscard]] bool ready() const override { return has_room_ ? LogConsumer::ready() : undelivered_.is_stuck(); }
 
   [[nodiscard]] std::string trouble() const override {
-    const std::string cause = holdup();
+    const std::string cause = blocking_reason();
     if (cause.empty()) return LogConsumer::trouble();
     return cause + ", so the position in the log stays before it; a durable store, such as sqlite:FILE, would keep it";
   }
 
  private:
-  /// What the store has of this source.
+  /// The state of this source's events in the store.
   enum class Buffer {
     empty,
     filled,
@@ -62,29 +65,30 @@ class StraightLogConsumer final : public LogConsumer {
   LogPositions& positions() noexcept override { return positions_; }
 
   [[nodiscard]] bool needs_lease() const override { return buffer_ == Buffer::filled; }
-  [[nodiscard]] bool is_giving_up() const { return buffer_ == Buffer::outdated || buffer_ == Buffer::dropping; }
+  [[nodiscard]] bool is_discarding() const { return buffer_ == Buffer::outdated || buffer_ == Buffer::dropping; }
 
   void note_replaced() override {
     if (buffered_ && !positions_.returned().position.empty()) buffer_ = Buffer::outdated;
   }
 
-  bool tend_buffer() override {
+  bool maintain_buffer() override {
     if (!buffered_) return true;
     if (buffer_ == Buffer::filled && !is_storing_ && undelivered_.is_empty()) buffer_ = Buffer::empty;
-    if (buffer_ == Buffer::outdated) give_up(*buffered_, "another relay has taken over the log");
+    if (buffer_ == Buffer::outdated) discard_buffer(*buffered_, "another relay has taken over the log");
     if (buffer_ == Buffer::filled && !is_connected() && !lease().is_valid(steady_time())) {
-      (void)undelivered_.has_any_left();  // It purges what was delivered.
+      (void)undelivered_.has_any_left();  // This call purges the delivered events.
       if (!is_storing_ && !buffered_->has_any())
         buffer_ = Buffer::empty;
       else if (buffered_->has_foreign())
-        give_up(*buffered_, "the log can't be reached, and the store's other events must not wait for it");
+        discard_buffer(*buffered_, "the log can't be reached, and the store's other events must not wait for it");
     }
     if (buffer_ == Buffer::dropping && buffered_->drop() && !is_storing_) buffer_ = Buffer::empty;
-    return !is_giving_up() && lease().may_read(steady_time());
+    return !is_discarding() && lease().may_read(steady_time());
   }
 
-  // An event that leaves the store counts as delivered, so all that watches the events must forget them first.
-  void give_up(BufferedEvents& buffered, const std::string& why) {
+  // An event that leaves the store counts as delivered. So the positions and the rows to delete are reset first, before
+  // the events are removed.
+  void discard_buffer(BufferedEvents& buffered, const std::string& why) {
     if (undelivered_.has_any_left() && buffered.has_any())
       warn(sink().source() + ": " + why +
            "; the events in memory are dropped here, and will be read from the log again");
@@ -98,7 +102,7 @@ class StraightLogConsumer final : public LogConsumer {
   std::size_t wait_for_room(Duration wait) override {
     const Duration until = steady_time() + wait;
     for (Duration pause = std::chrono::milliseconds{2};; pause = std::min(pause + pause / 2, wait / 4)) {
-      const std::size_t room = tend_buffer() ? undelivered_.look() : 0;
+      const std::size_t room = maintain_buffer() ? undelivered_.refresh() : 0;
       positions_.note_delivered(undelivered_.delivered());
       has_room_ = room > 0;
       if (has_room_ || steady_time() >= until) return room;
@@ -123,7 +127,7 @@ class StraightLogConsumer final : public LogConsumer {
   }
 
   void save_last() override {
-    if (buffered_ && (!context().drain || is_giving_up())) buffered_->hand_over();
+    if (buffered_ && (!context().drain || is_discarding())) buffered_->hand_over();
     if (undelivered_.has_any_left() && context().drain)
       warn("the next run reads the log again from the first event that was not delivered");
     positions_.note_delivered(undelivered_.delivered());
@@ -137,15 +141,16 @@ class StraightLogConsumer final : public LogConsumer {
 
   [[nodiscard]] bool deletes_rows() const { return settings().delete_after && purges_events(); }
 
-  [[nodiscard]] std::string holdup() const {
+  [[nodiscard]] std::string blocking_reason() const {
     if (has_refused_row_) return "a row has given no event";
     // A drain ends with what is left to do now, and save_last() tells of the rest.
     if (context().drain && !undelivered_.is_stuck()) return {};
-    return undelivered_.holdup();
+    return undelivered_.blocking_reason();
   }
 
   void delete_rows(PurgedRows& rows) {
-    beside_events([&] { rows.erase_due([this](std::span<const std::string> references) { erase_rows(references); }); });
+    run_best_effort(
+        [&] { rows.erase_due([this](std::span<const std::string> references) { erase_rows(references); }); });
     deleted_at_ = steady_time();
     if (const std::size_t count = rows.take_forgotten(); count != 0)
       warn("gave up deleting " + counted(count, "delivered row") + ", as too many are waiting");
@@ -155,11 +160,11 @@ class StraightLogConsumer final : public LogConsumer {
   void warn(const std::string& text) const { context().log(LogLevel::warning, text); }
 
   StraightPositions positions_{deletes_rows()};
-  Undelivered undelivered_{sink().plain_store(), settings().buffer};  ///< It has each batch.
+  Undelivered undelivered_{sink().plain_store(), settings().buffer};  ///< It has an entry for each batch.
   std::optional<PurgedRows> purged_rows_;
   Duration deleted_at_{};
-  std::size_t batch_bytes_{0};   ///< The events of the last batch take so much of the buffer.
-  std::uint64_t refused_{0};     ///< So many rows had given no event at the last acknowledge().
+  std::size_t batch_bytes_{0};   ///< The bytes that the last batch's events take in the buffer.
+  std::uint64_t refused_{0};     ///< The number of rows that had given no event at the last acknowledge().
   bool has_refused_row_{false};  ///< Only the log keeps such a row, so the position must never pass it.
   bool has_room_{true};
   bool is_storing_{false};                  ///< The last batch is not acknowledged yet.

@@ -7,10 +7,10 @@
 namespace waybill::input {
 namespace {
 
-/// A purge reads every event, so behind one that is not finished it is tried only this often.
+/// A purge reads every event. So while the oldest event is unfinished, a purge is tried only this often.
 constexpr Duration kPurgeEvery = std::chrono::milliseconds{100};
 constexpr Duration kStuckAfter = std::chrono::seconds{10};
-constexpr Duration kLongHoldup = std::chrono::minutes{1};
+constexpr Duration kLongBlocking = std::chrono::minutes{1};
 constexpr std::size_t kMostUnboundedBatches = 1000;
 
 }  // namespace
@@ -44,7 +44,8 @@ std::optional<Event> Undelivered::end_event(bool newest) const {
   return events.empty() ? std::nullopt : std::optional(std::move(events.front()));
 }
 
-// The store purges no event that a subscription is owed, so one rule serves routes and subscriptions.
+// The store does not purge an event that a subscription has yet to get. So in a store in memory, the oldest remaining
+// event marks the delivered position for both routes and subscriptions.
 void Undelivered::purge() {
   purged_at_ = steady_time();
   has_gaps_ = has_gaps_ || !purges_;
@@ -54,7 +55,7 @@ void Undelivered::purge() {
   oldest_ = end_event(false);
 }
 
-std::size_t Undelivered::look() {
+std::size_t Undelivered::refresh() {
   oldest_ = end_event(false);
   const bool is_blocked = oldest_ && !is_final(oldest_->publish_status);
   const bool is_due = steady_time() - purged_at_ >= kPurgeEvery;
@@ -72,7 +73,7 @@ std::size_t Undelivered::look() {
 
 bool Undelivered::has_any_left() {
   purge();
-  (void)look();
+  (void)refresh();
   return !batches_.empty();
 }
 
@@ -83,7 +84,8 @@ void Undelivered::clear() {
   is_stuck_ = false;
 }
 
-// Without this, one event that waits for its retry would stop all others once the batches behind it fill the buffer.
+// Counts only the bytes of the events that are still in the store. Otherwise one event that waits for its retry would
+// stop the source as soon as the delivered batches after it add up to the buffer's size.
 void Undelivered::recount() {
   for (Batch& batch : batches_) batch.bytes = 0;
   auto batch = batches_.begin();
@@ -104,12 +106,12 @@ void Undelivered::recount() {
   }
 }
 
-std::string Undelivered::holdup() const {
+std::string Undelivered::blocking_reason() const {
   if (!oldest_ || batches_.empty()) return {};
   const std::string event = "event " + shown_number(oldest_->event_no);
   if (is_dead(*oldest_)) return event + " is dead (" + oldest_->fail_reason.value_or("") + ")";
   if (is_stuck_) return event + " is not delivered, and the buffer is full";
-  return steady_time() - batches_.front().added < kLongHoldup ? "" : event + " has waited for over a minute";
+  return steady_time() - batches_.front().added < kLongBlocking ? "" : event + " has waited for over a minute";
 }
 
 }  // namespace waybill::input

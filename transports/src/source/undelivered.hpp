@@ -1,5 +1,6 @@
 #pragma once
-// A store in memory loses its events with the process, so the position in a log must stay before those that it holds.
+// Works out up to which position in a log all events are delivered. A store in memory loses its events with the
+// process, so the saved position must not pass that one.
 
 #include <deque>
 #include <optional>
@@ -10,11 +11,14 @@
 
 namespace waybill::input {
 
-/// Knows which batches of a log still have unfinished events in the store. It purges the others from one that is known
-/// to be in memory. Thread-confined.
+/// Tracks which batches of a log still have unfinished events in the store. Thread-confined.
+///
+/// The relay does not report its deliveries to the source. But ids rise, so each batch remembers the store's highest id
+/// after it was appended, and is delivered once the oldest unfinished event has a higher id. This class also purges the
+/// finished events from a store in memory, and limits the bytes that such a store holds.
 class Undelivered {
  public:
-  /// About what a store in memory needs for an event, beside its texts.
+  /// The approximate overhead of an event in a store in memory, in addition to its texts.
   static constexpr std::size_t kBytesAroundEvent = 1200;
 
   Undelivered(IEventRepository& store, std::size_t most_bytes)
@@ -22,20 +26,21 @@ class Undelivered {
 
   /// Notes a batch whose events have just been appended.
   void add(LogProgress progress, std::size_t bytes);
-  /// Purges what is finished, and returns for how many more bytes there is room.
-  [[nodiscard]] std::size_t look();
-  /// Looks, and returns whether an event is left.
+  /// Purges the finished events, updates delivered(), and returns how many more bytes the buffer can take.
+  [[nodiscard]] std::size_t refresh();
+  /// Purges and refreshes at once, and returns whether an unfinished batch is left.
   [[nodiscard]] bool has_any_left();
   /// Forgets all batches, and what was delivered.
   void clear();
 
-  /// The rest answer as of the last look().
+  /// The following methods answer as of the last refresh().
   [[nodiscard]] const LogProgress& delivered() const noexcept { return delivered_; }
   [[nodiscard]] bool is_empty() const noexcept { return batches_.empty(); }
   /// Returns whether the store is full, and nothing has been delivered or tried for a while.
   [[nodiscard]] bool is_stuck() const noexcept { return is_stuck_; }
-  /// Names the event that holds the position if it is dead or has done so for long, and is empty otherwise.
-  [[nodiscard]] std::string holdup() const;
+  /// Describes the event that holds the position back, if it is dead, blocks a full buffer, or has waited for over a
+  /// minute. Otherwise the result is empty.
+  [[nodiscard]] std::string blocking_reason() const;
 
  private:
   struct Batch {

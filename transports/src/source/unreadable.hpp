@@ -15,8 +15,8 @@ namespace waybill::input {
 
 inline constexpr const char* kMessageAggregate = "waybill.message";
 
-/// Returns one event, or several parts if the message does not fit into one payload. They are one aggregate. `identity`
-/// tells the message from all others, and gives the numbers.
+/// Returns the dead event that holds the message, or several in one aggregate if it does not fit into one payload.
+/// `identity` must be unique to the message, because the event numbers are derived from it.
 [[nodiscard]] std::vector<NewEvent> unreadable_events(const brokers::Message& message, std::string_view source,
                                                       std::string_view identity, const Limits& limits);
 
