@@ -25,7 +25,7 @@ void for_each_line(Position& position, Visit visit) {
   visit("floor_times", position.floor_times), visit("unordered", position.unordered);
   visit("emptied", position.emptied), visit("fresh", position.fresh), visit("aside", position.aside);
   visit("firsts", position.firsts), visit("listed", position.listed), visit("attached", position.attached);
-  visit("rewritten", position.rewritten), visit("bases", position.bases);
+  visit("rewritten", position.rewritten), visit("bases", position.bases), visit("released", position.released);
 }
 constexpr std::size_t kFirstLines = 5;
 

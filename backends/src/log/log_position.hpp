@@ -57,6 +57,9 @@ struct LogPosition {
   std::string store_file{};
   Timestamp written{};      ///< The time at which the database's record was written.
   bool is_complete{false};  ///< The reader has signed off with all delivered that it had read.
+  /// PostgreSQL, and only in the record of a durable store: the LSN up to which the slot may have been advanced, and
+  /// behind it the `server` on which that was. The record's `at` is no such bound, since it waits for the deliveries.
+  std::string released{};
 
   // On which history.
   std::string server{};       ///< PostgreSQL: the cluster and its timeline. MySQL: the server's UUID.

@@ -107,6 +107,7 @@ std::string LogReader::claim(std::string refusal) {
   position_.store_file = feed_.file;
   position_.written = {};
   position_.is_complete = false;
+  position_.released.clear();
   if (keeper_ == PositionKeeper::caller && feed_.store.empty()) return "the store has no origin";
   // Without a place in the log, a record only says whether whoever takes it begins with the table.
   LogPosition record = recorded_.value_or(
@@ -126,6 +127,7 @@ std::string LogReader::claim(std::string refusal) {
 
 void LogReader::keep_record(LogPosition position) {
   if (!keeps_record_) return;
+  if (position.released.empty() && recorded_) position.released = recorded_->released;
   const std::string refusal = record_.write(position);
   if (!refusal.empty() && keeper_ == PositionKeeper::log) refuse_without_record(refusal);
   if (refusal.empty()) recorded_ = std::move(position);

@@ -238,10 +238,23 @@ def replica_with_a_purged_transaction_of_its_own(shop):
     failover(shop)
 
 
+def move_beginning_of_slots(shop):
+    """A slot's beginning follows its reader only from one checkpoint to the next, or else every 15 seconds."""
+    [(place,)] = shop.sql("SELECT pg_current_wal_lsn()")
+
+    def has_moved():
+        shop.sql("CHECKPOINT")
+        shop.write()
+        return not shop.sql(f"SELECT 1 FROM pg_replication_slots WHERE restart_lsn <= '{place}'")
+    eventually(has_moved, "the slots to move")
+
+
 @step()
 def restore_from_disk(shop):
     """Before the relays are back, the log grows past their position again."""
     data, copy = shop.primary.folder / "data", shop.folder / "copy"
+    if shop.kind == "postgres":
+        move_beginning_of_slots(shop)  # They then begin after the events that were last recorded as delivered.
     shop.primary.stop()
     run("cp", "-a", data, copy)
     shop.primary.start()
@@ -252,8 +265,6 @@ def restore_from_disk(shop):
         copy.rename(data)
         shop.primary.start()
         shop.write(2)
-    # The store's record may be older than the slot's beginning, which then looks like a new one.
-    shop.may_report_loss = shop.kind == "postgres" and "file"
 
 
 def mysql_tool(server, which, *words, stdin=""):

@@ -12,6 +12,9 @@ using logs::ByteReader;
 /// Updates, deletes, origins, types and the messages of applications bring no new row.
 constexpr std::string_view kKindsWithoutRows = "UDOYM";
 constexpr std::size_t kMostSamples = 100;
+/// Writing the position record adds to the log itself. Without this least step, that would call for the next record, and
+/// an idle database would be written to for ever.
+constexpr Lsn kLeastReleaseWithoutRows = Lsn{64} << 10U;
 
 // A transaction that is visible may not have been flushed yet, so its commit is only known to lie before what is
 // inserted into the log.
@@ -247,10 +250,24 @@ Timestamp PostgresReader::last_commit() const {
   return begun_.commit == 0 ? Timestamp{} : kServerEpoch + Duration{begun_.time};
 }
 
+Lsn PostgresReader::recorded_release() const {
+  std::string_view words = recorded_ ? std::string_view(recorded_->released) : std::string_view{};
+  const Lsn lsn = parse_lsn(detail::cut_word(words));
+  return words == server_.text() ? lsn : 0;
+}
+
 void PostgresReader::release(const logs::LogPosition& safe) {
   const Lsn lsn = earliest(earliest(parse_lsn(safe.at), safe.deferred), safe.resumed);
   if (!may_release(safe, position_, first_)) return;
   if (std::exchange(has_marker_, false)) slot_.drop_marker();
+  if (keeper_ == PositionKeeper::caller && recorded_ && record_.is_in_database() && !has_signed_off_) {
+    // After a restore, only the record can tell how far the slot had come, and so whether it is still the same slot.
+    const Lsn released = recorded_release();
+    if (parse_lsn(safe.transaction) < released && lsn < released + kLeastReleaseWithoutRows) return;
+    logs::LogPosition record = *recorded_;
+    record.released = lsn_text(lsn) + ' ' + server_.text();
+    keep_record(std::move(record));
+  }
   open_stream();
   stream_->send_status(received_, lsn, false);
   // With synchronous_standby_names = '*', commits may wait for any reader whose last status confirms something.

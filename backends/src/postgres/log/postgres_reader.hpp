@@ -90,6 +90,8 @@ class PostgresReader final : public logs::LogReader {
   [[nodiscard]] LogLag lag() const override;
   [[nodiscard]] Timestamp last_commit() const override;
   void release(const logs::LogPosition& safe) override;
+  /// Returns the place up to which the record says that the slot was advanced on this server, or 0.
+  [[nodiscard]] Lsn recorded_release() const;
   bool aim_at_end() override;
   void await_commits() override;
   void await_own_commit();

@@ -149,8 +149,10 @@ std::string PostgresReader::follow_position(const ReplicationSlot::State& state)
   const SharedHistory history = shared_history(position_, server_, questions_to(login_, server_, slot_));
   at_ = history.resume;
   // A record that is in this database was written on its history.
-  if (recorded_ && record_.is_in_database() && recorded_->server == server_.text())
-    at_ = std::max(at_, std::min(parse_lsn(recorded_->at), parse_lsn(position_.at)));
+  if (recorded_ && record_.is_in_database()) {
+    const Lsn delivered = recorded_->server == server_.text() ? parse_lsn(recorded_->at) : 0;
+    at_ = std::max(at_, std::min(std::max(delivered, recorded_release()), parse_lsn(position_.at)));
+  }
   if (history.has_diverged) {
     note_divergence();
     warn("the database has lost commits that were read, as by a restore or a failover");
