@@ -12,9 +12,13 @@ namespace {
 
 using Catch::Matchers::Contains;
 
+const std::string kReadyWithoutPreset =
+    "init: sqlite:a.db is ready, without a preset: no order, only five attempts, no purging. `waybill init --store "
+    "sqlite:a.db --preset production` changes that\n";
+
 TEST_CASE("init again changes nothing") {
   const Cli cli;
-  CHECK(cli.on_store({"init"}).err == "init: sqlite:a.db is ready\n");
+  CHECK(cli.on_store({"init"}).err == kReadyWithoutPreset);
   cli.put({event_json("E1")});
   CHECK(Json::parse(cli.ok({"init", "--json"})) == Json{{"store", "sqlite:a.db"}, {"ready", true}});
   CHECK(cli.stats().at("by_status").at("pending") == 1);
@@ -88,7 +92,7 @@ TEST_CASE("doctor reports a missing index beside all else, and init makes it") {
   }
   CHECK(doctor_says(cli, "routes").at("level") == "ok");
   CHECK_THAT(cli.on_store({"init"}).err, Contains("created index idx_outbox_failed of biz_outbox_event"));
-  CHECK(cli.on_store({"init"}).err == "init: sqlite:a.db is ready\n");
+  CHECK(cli.on_store({"init"}).err == kReadyWithoutPreset);
   (void)cli.ok({"doctor"});
 }
 

@@ -190,9 +190,23 @@ TEST_CASE_METHOD(ManyEndpoints, "a run of deaths at one endpoint is warned of, b
     append_for("wrong", 1);
     append_for("good", 1);
     run_for(relay, 0s);
-    REQUIRE(log.size() == (round < 9 ? 1U : 2U));  // The first failure is logged too.
+    REQUIRE(log.size() == (round < 9 ? 2U : 3U));  // The first failure and the first death are logged too.
   }
   CHECK(log.back() == "*: 5 events in a row are dead at topic=wrong (400)");
+}
+
+TEST_CASE_METHOD(ManyEndpoints, "the first dead event is logged at once, and those that follow are summed up") {
+  Relay relay = worker(*store);
+  answers["wrong"] = Outcome::rejected("400");
+  append_for("wrong", 1);
+  run_for(relay, 0s);
+  CHECK(log.back() == "*: 1 is dead: 400");
+  log.clear();
+  append_for("wrong", 3);
+  run_for(relay, 9s);
+  CHECK(log.empty());
+  run_for(relay, 1s);
+  CHECK(log == std::vector<std::string>{"*: 4 and 2 more are dead: 400"});
 }
 
 }  // namespace

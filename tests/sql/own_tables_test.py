@@ -58,7 +58,7 @@ class Store(unittest.TestCase):
         before = self.everything()
         planned = self.waybill("init", "--dry-run").stdout.splitlines()
         self.assertEqual(self.everything(), before)
-        said = [line for line in self.waybill("init").stderr.splitlines() if not line.endswith("is ready")]
+        said = [line for line in self.waybill("init").stderr.splitlines() if " is ready" not in line]
         self.assertEqual(len(said), len(planned), (said, planned))
         self.assertEqual(self.waybill("init", "--dry-run").stdout, "")
         self.assertEqual(self.findings(), {})
@@ -70,7 +70,7 @@ class OnEachDatabase(RefusedRows):
         before = self.everything()
         self.assertIn("would create table biz_outbox_event\n", self.waybill("init", "--dry-run").stdout)
         self.assertEqual(self.everything(), before)
-        self.assertRegex(self.waybill("init").stderr, r"\Ainit: .* is ready\n\Z")
+        self.assertRegex(self.waybill("init").stderr, r"\Ainit: .* is ready, without a preset: no order.*\n\Z")
         self.put("E1")
         self.assertEqual(self.mend(), "")
         self.assertIn("WAYBILL OK", self.waybill("check").stdout)

@@ -20,6 +20,7 @@
 #include "output/text.hpp"
 #include "process_memory.hpp"
 #include "session.hpp"
+#include "store/store_setup.hpp"
 #include "verb.hpp"
 #include "verbs/control.hpp"
 #include "verbs/subscriptions.hpp"
@@ -158,9 +159,8 @@ int fail(const Verb& verb, const Session& session, int status, const std::string
 std::string advice_for(const StorageError& error, const Session& session) {
   switch (error.code()) {
     case ErrorCode::schema:
-      // A newer schema, say, wants something else; the message says what.
-      if (std::string_view(error.what()).find("`waybill init`") == std::string_view::npos) break;
-      return "run: " + command_for(session, "init");
+      if (error.schema_fault() == SchemaFault::other) break;  // The message says what to do.
+      return "run: " + init_command_for(error, session);
     case ErrorCode::busy:
       if (!session.common.store.starts_with("sqlite:")) break;  // A server's message has its own advice.
       return "somebody else holds the lock; try again (on SQLite a longer busy_timeout in the URL helps)";
@@ -244,7 +244,8 @@ std::optional<int> read_options(const Verb& verb, Session& session, CLI::App& ap
   } catch (const CLI::ParseError& error) {
     return fail(verb, session, kUsage, explain(error) + "; see waybill " + std::string{verb.name} + " --help");
   } catch (const ConfigError& error) {
-    const bool means_out = verb.name == "setup" && std::string_view{error.what()}.starts_with("--config: can't read");
+    const bool means_out =
+        verb.name == "setup" && !session.common.config.empty() && ::access(session.common.config.c_str(), F_OK) != 0;
     return fail(verb, session, kUsage, error.what(), means_out ? "-o FILE names the file that is to be written" : "");
   }
 }

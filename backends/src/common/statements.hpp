@@ -34,6 +34,9 @@ struct Driver {
   std::shared_ptr<const TimeZone> own_zone{};      ///< The zone of waybill's event tables; nullptr means UTC.
   /// Replaces `prepare` for those tables when they are not in UTC. Its statements still take and return UTC.
   std::function<std::unique_ptr<Statement>(std::string sql)> prepare_in_zone{};
+  /// A lower schema version means that a process is still creating the tables, or has died doing so. That happens only
+  /// where each CREATE TABLE is committed by itself.
+  std::size_t least_whole_version{0};
 };
 
 /// Finds a query in a dialect's kQueries, which are sorted by name. Returns nothing for an unknown name.

@@ -22,8 +22,6 @@ using Level = Finding::Level;
 using backends::checked;
 using backends::index_finding;
 
-constexpr std::string_view kNoStatus = "never delivered, because their publish_status is none of 0 to 4: ";
-
 /// Returns the statement that gives a key of the outbox these columns. The application may rely on its old key, which
 /// therefore stays under another name unless the new one does all that it did.
 std::string key_change_sql(const std::optional<backends::TableShape>& theirs, const std::string& name,
@@ -121,11 +119,14 @@ Finding charset_finding(Connection& connection, const std::string& table) {
   return {Level::error, "charset", collation + " can't hold every character", charset_advice(connection, table)};
 }
 
-Finding row_finding(Statements& statements) {
+/// Sets `lack_status` if the finding is about rows with an unknown status, which is a fault of the writers.
+Finding row_finding(Statements& statements, bool& lack_status) {
   const Query row(statements.get(texts::odd_rows));
   (void)row->next();
-  if (row->integer(1) != 0)
-    return {Level::warning, "rows", std::string(kNoStatus) + std::to_string(row->integer(1)),
+  lack_status = row->integer(1) != 0;
+  if (lack_status)
+    return {Level::warning, "rows",
+            "never delivered, because their publish_status is none of 0 to 4: " + std::to_string(row->integer(1)),
             "UPDATE biz_outbox_event SET publish_status = 0 WHERE publish_status NOT BETWEEN 0 AND 4 AND deleted = 0"};
   if (row->integer(0) >= 0) return {Level::ok, "rows", "ids are below 2^63, each status is known", {}};
   return {Level::warning, "rows",
@@ -190,7 +191,8 @@ std::vector<Finding> Connection::outbox_findings() {
   Statements& statements = statements_;
   std::vector<Finding> findings = drift_findings(statements, shape_rules({}), backends::kJobsName);
   // Rows of an unknown status are among the findings about writers.
-  if (Finding rows = checked("rows", [&] { return row_finding(statements); }); !rows.detail.starts_with(kNoStatus))
+  bool lack_status = false;
+  if (Finding rows = checked("rows", [&] { return row_finding(statements, lack_status); }); !lack_status)
     findings.push_back(std::move(rows));
   findings.push_back(checked("id-order", [&] { return id_order_finding(statements); }));
   findings.push_back(checked("order-index", [&] { return order_finding(statements); }));
@@ -205,7 +207,8 @@ std::vector<Finding> Connection::writer_findings(Statements& statements) {
   std::vector<Finding> findings = own_writer_findings(statements, shape_rules({}));
   if (!statements.texts().is_outbox()) return findings;
   // A table that this can't be asked of has a finding above.
-  if (Finding rows = checked("rows", [&] { return row_finding(statements); }); rows.detail.starts_with(kNoStatus))
+  bool lack_status = false;
+  if (Finding rows = checked("rows", [&] { return row_finding(statements, lack_status); }); lack_status)
     findings.push_back(std::move(rows));
   return findings;
 }

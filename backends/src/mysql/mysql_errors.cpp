@@ -12,6 +12,7 @@ struct Row {
   unsigned number;
   ErrorCode meaning;
   const char* advice;
+  SchemaFault fault{SchemaFault::other};
 };
 
 constexpr const char* kExpired = "the password has expired; give the user a new one: ALTER USER … IDENTIFIED BY";
@@ -75,14 +76,15 @@ constexpr Row kRows[] = {
     {1419, ErrorCode::denied, "with a binary log, a trigger needs SUPER or log_bin_trust_function_creators"},
     {1049, ErrorCode::schema, "the database does not exist; create it: CREATE DATABASE"},
     {1046, ErrorCode::schema, "name the database in the URL"},
-    {1146, ErrorCode::schema, "a table is missing; create it with `waybill init`"},
-    {1054, ErrorCode::schema, "a column is missing; run `waybill init`, then `waybill doctor`"},
-    {1176, ErrorCode::schema, "an index is missing; run `waybill init`, then `waybill doctor`"},
-    {1267, ErrorCode::schema, "a table's collation has changed; run `waybill init`, then `waybill doctor`"},
+    {1146, ErrorCode::schema, "a table is missing; create it with `waybill init`", SchemaFault::missing_table},
+    {1054, ErrorCode::schema, "a column is missing; run `waybill init`, then `waybill doctor`", SchemaFault::outdated},
+    {1176, ErrorCode::schema, "an index is missing; run `waybill init`, then `waybill doctor`", SchemaFault::outdated},
+    {1267, ErrorCode::schema, "a table's collation has changed; run `waybill init`, then `waybill doctor`",
+     SchemaFault::outdated},
     {1364, ErrorCode::schema,
      "the column id needs AUTO_INCREMENT; run `waybill init`. In a table that you made, INSERT with ids of your own, "
-     "or add "
-     "convert=true to the URL of `init`"},
+     "or add convert=true to the URL of `init`",
+     SchemaFault::outdated},
     {1114, ErrorCode::full, "the table is full; nothing was written"},
     {1021, ErrorCode::full, "the server's disk is full; free some and try again"},
     {3, ErrorCode::full, "the server could not write; look at its disk"},
@@ -163,7 +165,8 @@ ServerError::ServerError(unsigned number, const std::string& what)
                            .lock_timeout = number == kLockWaitTimeout,
                            .duplicate = number == kDuplicateEntry,
                            .refuses_row = refuses_row(number),
-                           .lacks_right = row_of(number).meaning == ErrorCode::denied && number != kStatementLog}),
+                           .lacks_right = row_of(number).meaning == ErrorCode::denied && number != kStatementLog,
+                           .schema_fault = row_of(number).fault}),
       number_(number) {}
 
 void throw_error(unsigned number, const std::string& doing, const std::string& message) {

@@ -342,7 +342,8 @@ backends::Driver driver_of(MYSQL* mysql, SessionWitness* witness) {
           .list_places = true,
           .id_before = id_before,
           .has_table = can_select,
-          .kept_name = fitted};
+          .kept_name = fitted,
+          .least_whole_version = 9};
 }
 
 }  // namespace waybill::mysql

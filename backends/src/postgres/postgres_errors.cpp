@@ -10,6 +10,7 @@ struct Meaning {
   std::string_view start;  ///< The SQLSTATE, or its class.
   ErrorCode code;
   std::string_view advice;
+  SchemaFault fault{SchemaFault::other};
 };
 
 constexpr std::string_view kRunInit = "run `waybill init`, then `waybill doctor`";
@@ -21,11 +22,11 @@ constexpr std::array<Meaning, 19> kMeanings{{
     {"25006", ErrorCode::unavailable, "the server is read-only: a standby, or a failover is under way"},
     {"26000", ErrorCode::unavailable, "a pooler has moved the session to another server connection"},
     {"42501", ErrorCode::denied, "GRANT it; docs/reference/postgres.md lists what each role needs"},
-    {"42P01", ErrorCode::schema, "create it with `waybill init`"},
-    {"42703", ErrorCode::schema, kRunInit},
-    {"42883", ErrorCode::schema, kRunInit},
-    {"42804", ErrorCode::schema, kRunInit},
-    {"42P10", ErrorCode::schema, kRunInit},
+    {"42P01", ErrorCode::schema, "create it with `waybill init`", SchemaFault::missing_table},
+    {"42703", ErrorCode::schema, kRunInit, SchemaFault::outdated},
+    {"42883", ErrorCode::schema, kRunInit, SchemaFault::outdated},
+    {"42804", ErrorCode::schema, kRunInit, SchemaFault::outdated},
+    {"42P10", ErrorCode::schema, kRunInit, SchemaFault::outdated},
     {"3F000", ErrorCode::schema, "name an existing schema with schema= in the store's URL"},
     {"53100", ErrorCode::full, "the server's disk is full; free some and try again"},
     {"XX001", ErrorCode::corrupt, "restore the table from a backup"},
@@ -74,7 +75,8 @@ ServerError error_of(const PGresult* result) {
            .lock_timeout = state == "55P03",
            .duplicate = state == "23505",
            .refuses_row = meaning.code == ErrorCode::invalid || (was_raised && meaning.code == ErrorCode::denied),
-           .lacks_right = meaning.code == ErrorCode::denied}};
+           .lacks_right = meaning.code == ErrorCode::denied,
+           .schema_fault = meaning.fault}};
 }
 
 // libpq tells no SQLSTATE here. A server that answers in another language counts as unavailable.

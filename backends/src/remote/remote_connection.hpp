@@ -29,9 +29,11 @@ class ServerError : public StorageError {
     bool duplicate{false};    ///< A unique key has refused a row.
     bool refuses_row{false};  ///< A key, a constraint, a trigger or a column's type has refused a row.
     bool lacks_right{false};
+    SchemaFault schema_fault{SchemaFault::other};
   };
 
-  ServerError(ErrorCode code, const std::string& what, Traits traits) : StorageError(code, what), traits_(traits) {}
+  ServerError(ErrorCode code, const std::string& what, Traits traits)
+      : StorageError(code, what, traits.schema_fault), traits_(traits) {}
   [[nodiscard]] const Traits& traits() const noexcept { return traits_; }
 
  private:

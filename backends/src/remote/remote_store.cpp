@@ -125,7 +125,7 @@ void Store::rethrow_with(const char* doing, const StorageError& error) const {
   const std::string text = std::string(doing) + " on '" + settings_.database + "': " + error.what();
   if (const auto* server = dynamic_cast<const ServerError*>(&error); server != nullptr && server->traits().refuses_row)
     throw backends::Refusal(error.code(), text);
-  throw StorageError(error.code(), text);
+  throw StorageError(error.code(), text, error.schema_fault());
 }
 
 void Store::run_guarded(const char* doing, const Task& task) {

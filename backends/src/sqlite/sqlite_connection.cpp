@@ -95,7 +95,10 @@ std::unique_ptr<SQLite::Database> open_database(const SqliteOptions& options, Ba
     return io.open(options.path, SQLite::OPEN_READWRITE | SQLite::OPEN_NOMUTEX | create);
   } catch (const SQLite::Exception& error) {
     if (options.mode != OpenMode::create && !is_on_disk(options.path))
-      throw StorageError(ErrorCode::schema, "'" + options.path + "' does not exist; create it with `waybill init`");
+      throw StorageError(ErrorCode::schema,
+                         "'" + options.path + "' does not exist; create it with `waybill init --preset " +
+                             (options.profile == SqliteProfile::device ? "device`" : "production`"),
+                         SchemaFault::new_store);
     throw_error(error.getExtendedErrorCode(), "open '" + options.path + "'", error.what());
   }
 }

@@ -11,6 +11,7 @@ struct Row {
   int code;
   ErrorCode meaning;
   const char* advice;
+  SchemaFault fault{SchemaFault::other};
 };
 
 // Extended codes come first: the first row that fits decides.
@@ -44,7 +45,7 @@ constexpr std::array<Row, 24> kRows{{
     {SQLITE_MISMATCH, ErrorCode::invalid, "the value has the wrong type"},
     {SQLITE_RANGE, ErrorCode::invalid, "a parameter does not exist"},
     {SQLITE_ERROR, ErrorCode::schema,
-     "the tables are not what waybill expects; run `waybill init`, then `waybill doctor`"},
+     "the tables are not what waybill expects; run `waybill init`, then `waybill doctor`", SchemaFault::outdated},
 }};
 
 }  // namespace
@@ -53,7 +54,7 @@ void throw_error(int extended_code, const std::string& doing, const std::string&
   const std::string text = doing + ": " + message;
   for (const Row& row : kRows)
     if (row.code == extended_code || row.code == (extended_code & 0xff))
-      throw StorageError(row.meaning, text + " (" + row.advice + ")");
+      throw StorageError(row.meaning, text + " (" + row.advice + ")", row.fault);
   throw StorageError(ErrorCode::unavailable, text);
 }
 

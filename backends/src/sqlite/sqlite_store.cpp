@@ -252,7 +252,8 @@ void Store::run_guarded(const char* doing, const Task& task) {
                              "': the file system has become read-only; work goes on once it is writable (see the "
                              "kernel's log, check it, and remount it)");
     if (dynamic_cast<const InvalidEvent*>(&error) != nullptr) throw;
-    throw StorageError(error.code(), std::string(doing) + " on '" + options_.path + "': " + error.what());
+    throw StorageError(error.code(), std::string(doing) + " on '" + options_.path + "': " + error.what(),
+                       error.schema_fault());
   }
 }
 

@@ -28,14 +28,25 @@ enum class ErrorCode {
          code == ErrorCode::full;
 }
 
+/// Why a store has failed with ErrorCode::schema. `waybill init` and init_store() mend all but `other`.
+enum class SchemaFault {
+  other,          ///< the tables are too new or unfit, or the code is another one; the text says what to do
+  new_store,      ///< the store has no tables yet, so it can be given a preset without harm
+  missing_table,  ///< some of its tables are missing
+  outdated,       ///< the tables are too old, or have lost a column, an index or a trigger
+};
+
 /// A store failed. The text never holds a password or a payload.
 class StorageError : public std::runtime_error {
  public:
-  StorageError(ErrorCode code, const std::string& what) : std::runtime_error(what), code_(code) {}
+  StorageError(ErrorCode code, const std::string& what, SchemaFault fault = SchemaFault::other)
+      : std::runtime_error(what), code_(code), fault_(fault) {}
   [[nodiscard]] ErrorCode code() const noexcept { return code_; }
+  [[nodiscard]] SchemaFault schema_fault() const noexcept { return fault_; }
 
  private:
   ErrorCode code_;
+  SchemaFault fault_;
 };
 
 /// An event broke a limit of limits.hpp (code `invalid`); nothing of its batch was written.

@@ -264,7 +264,7 @@ HealthFacts read_health_facts(IEventRepository& store, std::span<const std::stri
   } catch (const StorageError& error) {
     // The level is unknown all the same, but a missing index or column has a cause worth telling.
     if (findings.empty()) throw;
-    throw StorageError(error.code(), error.what() + ("; " + findings.front().detail));
+    throw StorageError(error.code(), error.what() + ("; " + findings.front().detail), error.schema_fault());
   }
 }
 

@@ -197,7 +197,8 @@ void Judge::keep(const Attempted& attempted, const Event& event, const Outcome& 
     case Outcome::Kind::not_attempted:
       return give_back(attempted, event, outcome, done);
   }
-  if (is_failure(settlement.command) && !settlement.next_retry_time)
+  const bool dies = is_failure(settlement.command) && !settlement.next_retry_time;
+  if (dies)
     if (const std::string run = deaths_.died(event, outcome); !run.empty())
       log(LogLevel::warning, route_.name + ": " + run + (route_.advice.empty() ? "" : "; " + route_.advice));
   if (is_failure(settlement.command)) {
@@ -205,6 +206,7 @@ void Judge::keep(const Attempted& attempted, const Event& event, const Outcome& 
     settlement.took = attempted.took;
   }
   done.add(std::move(settlement), place_, event.event_type);
+  if (dies) done.origins.back().event_no = event.event_no;
 }
 
 std::int32_t Judge::attempts_for(const Attempted& attempted, const Event& event, const Outcome& outcome) const {

@@ -13,6 +13,7 @@ struct Outcomes {
     std::string event_type;
     bool is_superseded{false};  ///< Its id and token have gone to another event, so it must not be recorded.
     bool is_too_old{false};     ///< The event is cancelled because of Route::max_age, and does not count as dead.
+    std::string event_no{};     ///< It is set only if the settlement makes the event dead, for the log.
   };
   std::vector<Settlement> settlements{};
   std::vector<Origin> origins{};  ///< There is one for each settlement.

@@ -2,13 +2,12 @@
 
 #include <algorithm>
 #include <iterator>
-#include <map>
 #include <utility>
 
 #include "invariant.hpp"
 #include "relay/dispatcher.hpp"
 #include "relay/running.hpp"
-#include "utf8.hpp"
+#include "relay/undelivered_log.hpp"
 #include "waybill/detail/pacer.hpp"
 #include "waybill/detail/wording.hpp"
 
@@ -17,8 +16,6 @@ namespace {
 
 /// Most locks are those of another relay or of the heartbeat, and last for one commit.
 constexpr Duration kFirstLockedPause = std::chrono::milliseconds{5};
-/// A stale backlog expires in many batches, which must not fill the log.
-constexpr Duration kLogExpiriesEvery = std::chrono::minutes{1};
 
 void skip_locked_rows(std::span<Settlement> settlements) {
   for (Settlement& settlement : settlements) settlement.skip_locked = true;
@@ -90,7 +87,6 @@ class Relay::Impl {
   void retry_locked(StepResult& result);
   void say_when_locked(StepResult& result) const;
   void account(Outcomes& outcomes, std::span<const SettleStatus> statuses, StepResult& result);
-  void log_expiries();
   [[nodiscard]] StepResult completed(StepResult result);
   void log(LogLevel level, const std::string& line) const;
 
@@ -107,8 +103,7 @@ class Relay::Impl {
   bool has_slow_events_{false};  ///< The store has yet to learn that events have been under way for long.
   std::optional<Timestamp> next_recovery_;
   Timestamp last_time_{};
-  std::map<std::size_t, std::uint64_t> unlogged_expiries_;  ///< The key is the route's index.
-  std::optional<Timestamp> expiries_logged_;
+  UndeliveredLog undelivered_;
 };
 
 Relay::Relay(IEventRepository& repository, std::vector<Route> routes, RelayOptions options,
@@ -147,7 +142,7 @@ StepResult Relay::Impl::step() {
   exchange(result);
   dispatcher.set_next_due(result, time_for_gates());
   say_when_locked(result);
-  if (!expiries_logged_ || std::chrono::abs(now - *expiries_logged_) >= kLogExpiriesEvery) log_expiries();
+  undelivered_.flush_if_due(now, log_);
   if (result.recovered > 0 && result.recovered == options_.recovery_limit) result.more = true;
   return completed(std::move(result));
 }
@@ -259,7 +254,7 @@ StepResult Relay::Impl::finish() {
   }
   settle(unsettled_, result);
   retry_locked(result);
-  log_expiries();
+  undelivered_.flush(log_);
   if (std::exchange(has_slow_events_, false)) (void)repository_.write_deferred();
   if (locked_.settlements.empty() || dispatcher.held() > 0) return completed(std::move(result));
   for (Settlement& settlement : locked_.settlements) settlement.skip_locked = false;
@@ -335,7 +330,7 @@ std::vector<Event> Relay::Impl::settle_and_claim(const ClaimRequest& request, St
     const std::size_t route = first_match(dispatcher.routes(), event.publish_channel, event.topic);
     ++result.dead;
     telemetry_.count("events_dead_total", {dispatcher.name_of(route), event.event_type}, 1);
-    log(LogLevel::warning, utf8::for_message(event.event_no) + " is dead: " + event.fail_reason.value_or(""));
+    undelivered_.add_dead(dispatcher.name_of(route), event.event_no, event.fail_reason.value_or(""));
   }
   result.claimed += claimed.size();
   result.looked = request.limit > 0;
@@ -356,8 +351,10 @@ void Relay::Impl::account(Outcomes& answered, std::span<const SettleStatus> stat
     const Outcomes::Origin& origin = outcomes.origins[at];
     const bool is_expiry = settlement.command == Command::expire;
     if (statuses[at] == SettleStatus::locked) {
-      if (!is_expiry) locked_.add(settlement, origin.route, origin.event_type);
-      if (origin.is_too_old) locked_.origins.back().is_too_old = true;
+      if (!is_expiry) {
+        locked_.settlements.push_back(settlement);
+        locked_.origins.push_back(origin);
+      }
       if (is_first_try && options_.debug)
         options_.debug("event " + std::to_string(settlement.token.id) + ": its row is locked; the outcome is put off");
       continue;
@@ -377,23 +374,14 @@ void Relay::Impl::account(Outcomes& answered, std::span<const SettleStatus> stat
     }
     if (origin.is_too_old) {
       ++result.expired;
-      ++unlogged_expiries_[origin.route];
+      undelivered_.add_expired(labels.route, dispatcher.routes()[origin.route].max_age.value_or(Duration{0}));
       telemetry_.count("events_expired_total", labels, 1);
     } else if (is_failure(settlement.command) && !settlement.next_retry_time) {
       ++result.dead;
+      undelivered_.add_dead(labels.route, origin.event_no, settlement.reason);
       telemetry_.count("events_dead_total", labels, 1);
     }
   }
-}
-
-void Relay::Impl::log_expiries() {
-  for (const auto& [place, events] : unlogged_expiries_) {
-    const Route& route = dispatcher.routes()[place];
-    log(LogLevel::warning, route.name + ": " + counted(events, "event") + " expired undelivered after its max_age of " +
-                               format_duration(route.max_age.value_or(Duration{0})));
-    expiries_logged_ = last_time_;
-  }
-  unlogged_expiries_.clear();
 }
 
 void Relay::Impl::log(LogLevel level, const std::string& line) const {

@@ -3,16 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "service/scheme_traits.hpp"
 #include "waybill/sender.hpp"
 
 namespace waybill {
-namespace {
-
-bool knows_no_store(std::string_view url) {
-  return url.starts_with("stdout:") || url.starts_with("exec:") || url.starts_with("zmq+");
-}
-
-}  // namespace
 
 /// Lets a store's own sender begin a delivery only in a slot that is free among all stores. Those who were refused
 /// one are served in the order of their arrival, so that a store with a backlog can't keep a quiet one out.
@@ -169,8 +163,7 @@ class SharedDestination::Borrower final : public ITransport {
   [[nodiscard]] std::string finished() const override { return own_ ? own_->finished() : destination_.finished(); }
   [[nodiscard]] ISender* window_sender() override {
     ISender* own = own_ ? own_->window_sender() : nullptr;
-    // A service limits the calls of all workers itself, and each of its slots takes many events.
-    if (own == nullptr || destination_.route_.url.starts_with("service:")) return own;
+    if (own == nullptr || traits_of_scheme(destination_.route_.url).limits_own_calls) return own;
     if (!sharer_) sharer_ = std::make_unique<SlotSharer>(destination_, *own);
     return sharer_.get();
   }
@@ -191,7 +184,7 @@ SharedDestination::SharedDestination(const RouteOptions& route, unsigned workers
     : route_(route),
       workers_(workers),
       patience_(patience),
-      is_pooled_(knows_no_store(route.url)),
+      is_pooled_(traits_of_scheme(route.url).is_shared_by_stores),
       gate_(route.policy.make_gate()) {}
 
 bool SharedDestination::serves(const RouteOptions& route) const {
@@ -202,10 +195,8 @@ bool SharedDestination::serves(const RouteOptions& route) const {
          theirs.max_pause == ours.max_pause && route.event_types == route_.event_types;
 }
 
-// zmq+pub is refused without replay= too: positions of several stores would keep falling back, and each time the
-// subscribers would report a gap.
 void SharedDestination::add_store() {
-  if (++stores_ > 1 && route_.url.starts_with("zmq+pub"))
+  if (++stores_ > 1 && traits_of_scheme(route_.url).serves_one_store)
     throw ConfigError("route '" + route_.name() +
                       "' is that of several stores, but the positions and the replay of zmq+pub are those of one: give "
                       "each store a [[store.route]] with an address of its own, or use zmq+ack");

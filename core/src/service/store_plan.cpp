@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "rules/ruled_options.hpp"
+#include "service/scheme_traits.hpp"
 #include "service/subscription_service.hpp"
 #include "waybill/detail/route_state.hpp"
 #include "waybill/detail/wording.hpp"
@@ -79,8 +80,9 @@ class LoggedTransport final : public ITransport {
 };
 
 std::string advice_for(const std::string& url, const std::string& general) {
-  if (!url.starts_with("http") || url.find("retry_on=4xx") != std::string::npos) return general;
-  return "with retry_on=4xx in the URL refused events are tried again" + (general.empty() ? "" : "; " + general);
+  const std::string option{traits_of_scheme(url).retries_rejected_with};
+  if (option.empty() || url.find(option) != std::string::npos) return general;
+  return "with " + option + " in the URL refused events are tried again" + (general.empty() ? "" : "; " + general);
 }
 
 void choose_routes(StorePlan& plan) {
@@ -250,11 +252,9 @@ RuledPlan::RuledPlan(const StorePlan& given, IEventQueries& store)
   const bool names_workers =
       given.options.workers != 1 || std::count(given.options.named.begin(), given.options.named.end(), "workers") != 0;
   if (names_workers || rules_.value("pipeline") != "yes") return;
-  // While one worker waits for Kafka's receipts, the other reads the store. Other destinations stay with one, since a
-  // program or a handler may not expect two calls at once.
   for (std::size_t at = 0; at < plan_.workers.size(); ++at)
     if (const RouteOptions& route = plan_.served.routes[at];
-        route.url.starts_with("kafka:") && !route.workers && !plan_.destinations[at]->is_shared())
+        traits_of_scheme(route.url).gains_from_second_worker && !route.workers && !plan_.destinations[at]->is_shared())
       plan_.workers[at] = 2;
 }
 

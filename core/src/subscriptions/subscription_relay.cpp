@@ -9,6 +9,7 @@
 #include "pacing.hpp"
 #include "queue.hpp"
 #include "relay/running.hpp"
+#include "relay/undelivered_log.hpp"
 #include "scans.hpp"
 #include "waybill/wait.hpp"
 #include "workers.hpp"
@@ -94,6 +95,7 @@ class SubscriptionRelay::Impl {
 
   IEventRepository& store_;
   subscribed::WorkerContext context_;
+  UndeliveredLog undelivered_;
   OutageWatch outages_;
   subscribed::Catalog catalog_;
   subscribed::SenderLoop loop_;       ///< Senders refer to it, so it is declared before those who own them.
@@ -251,6 +253,7 @@ SubscriptionRelay::Step SubscriptionRelay::Impl::step(std::size_t room, bool wor
     has_any_ = write_with_heartbeat([&](Transaction& txn) { exchange(txn, done = {}, room, works); });
     account(done, step);
   }
+  undelivered_.flush_if_due(begun, context_.log);
   hand_out_blocking(room, works, step);
   update_watch();
   if (!has_any_) {
@@ -291,8 +294,12 @@ void SubscriptionRelay::Impl::exchange(Transaction& txn, Exchange& done, std::si
 void SubscriptionRelay::Impl::account(Exchange& done, Step& step) {
   StepResult& result = step.result;
   ITelemetry& telemetry = context_.telemetry;
-  for (const auto& [lease, place] : done.died)
-    telemetry.count("events_dead_total", {lease->dispatcher->name_of(0), lease->done.origins[place].event_type}, 1);
+  for (const auto& [lease, place] : done.died) {
+    const std::string_view name = lease->dispatcher->name_of(0);
+    const Outcomes::Origin& origin = lease->done.origins[place];
+    telemetry.count("events_dead_total", {name, origin.event_type}, 1);
+    undelivered_.add_dead(name, origin.event_no, lease->done.settlements[place].reason);
+  }
   result.dead = done.died.size();
   for (const auto& lease : done.recovered) {
     result.recovered += lease->claim.events.size();

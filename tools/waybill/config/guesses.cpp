@@ -154,8 +154,10 @@ std::string guess_for_key(std::string_view key) {
   for (const VerbApp& one : all_verbs()) {
     const CLI::Option* option = one.verb->name == "relay" ? flag_of(*one.app, flag) : nullptr;
     if (option == nullptr) continue;
-    return flag + (option->get_group() == kCommonGroup ? " belongs at the top of the file, above the first section"
-                                                       : " belongs in [relay], and holds for all routes");
+    // `init` reads no [relay], and is the command that stores the preset.
+    const bool is_for_all_verbs = option->get_group() == kCommonGroup || flag == "preset";
+    return flag + (is_for_all_verbs ? " belongs at the top of the file, above the first section"
+                                    : " belongs in [relay], and holds for all routes");
   }
   const std::string meant = guess_for_setting(key);
   return meant.empty() ? guess_for_url_option(key) : meant;

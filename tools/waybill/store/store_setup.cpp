@@ -8,6 +8,7 @@
 #include <filesystem>
 #include <string_view>
 
+#include "config/command_line.hpp"
 #include "store/store_file.hpp"
 #include "waybill/detail/choice.hpp"
 #include "waybill/detail/notes.hpp"
@@ -40,23 +41,8 @@ Url without_recovery(Url url) {
   return url;
 }
 
-/// MySQL commits each table by itself, so another process may be creating them, or may have died doing so. No release
-/// has left a version below 9 there.
-bool is_half_created(const Session& session, std::string_view error) {
-  constexpr int kFirstReleased = 9;
-  if (const std::string scheme = session.store_url().scheme; scheme != "mysql" && scheme != "mariadb") return false;
-  for (int version = 1; version < kFirstReleased; ++version)
-    if (error.find("has schema version " + std::to_string(version) + ",") != std::string_view::npos) return true;
-  return false;
-}
-
-/// The code `schema` also stands for tables that are too old, too new or unfit; the advice tells them apart.
-bool lacks_tables(const Session& session, const StorageError& error) {
-  const std::string_view text = error.what();
-  const auto advises = [&](std::string_view advice) { return text.find(advice) != std::string_view::npos; };
-  return error.code() == ErrorCode::schema &&
-         (advises("create it with `waybill init`") || advises("create them with `waybill init`") ||
-          is_half_created(session, text));
+bool lacks_tables(const StorageError& error) {
+  return error.schema_fault() == SchemaFault::new_store || error.schema_fault() == SchemaFault::missing_table;
 }
 
 /// Opens the store for work, and throws what that throws.
@@ -97,14 +83,41 @@ void create_missing_tables(const Session& session) {
   try {
     give_preset_if_unused(session);
   } catch (const StorageError& error) {
-    if (!lacks_tables(session, error)) throw;
+    if (!lacks_tables(error)) throw;
     const std::string path = store_file(session.store_url()).path;
     if (!path.empty() && is_absent(path) && ::access((path + "-mark").c_str(), F_OK) == 0)
       session.log()(LogLevel::error, "the store that was at '" + path +
                                          "' is gone, with its events; `waybill restore` brings a backup back");
-    (void)create_store(session, session.store_url());
-    session.log()(LogLevel::info, "created the tables of " + session.store_name());
+    const auto store = create_store(session, session.store_url());
+    session.log()(LogLevel::info,
+                  "created the tables of " + session.store_name() + without_preset_in_words(*store, session));
   }
+}
+
+std::string init_command_for(const StorageError& error, const Session& session) {
+  if (error.schema_fault() == SchemaFault::other) return {};
+  const std::string command = command_for(session, "init");
+  if (error.schema_fault() != SchemaFault::new_store) return command;
+  const Url url = session.store_url();
+  if (url.option("preset") != nullptr) return command;
+  const std::string* profile = url.option("profile");
+  const bool is_device = profile != nullptr && !detail::find_choice(*profile, "device").empty();
+  return command + " --preset " + (is_device ? "device" : "production");
+}
+
+std::string preset_command_for(const IEventRepository& store, const Session& session) {
+  return command_for(session, "init") + " --preset " + (store.store_traits().spares_flash ? "device" : "production");
+}
+
+std::string without_preset_in_words(IEventRepository& store, const Session& session) {
+  const StoreRules rules = read_rules(store);
+  if (rules.find("preset") != nullptr || store.store_traits().is_in_memory) return {};
+  std::string off;
+  if (rules.value("order") != "aggregate") off += ", no order";
+  if (rules.find("retry") == nullptr) off += ", only five attempts";
+  if (rules.find("purge-after") == nullptr && !store.store_traits().has_existing_table) off += ", no purging";
+  if (off.empty()) return {};
+  return ", without a preset:" + off.substr(1) + ". `" + preset_command_for(store, session) + "` changes that";
 }
 
 std::optional<TableModel> adopted_table_of(const Session& session) {
@@ -127,7 +140,7 @@ bool check_store(const Session& session, bool create_tables) {
     const auto recovers_by = [&](std::string_view choices) {
       return recover != nullptr && !detail::find_choice(*recover, choices).empty();
     };
-    if (create_tables && lacks_tables(session, error))
+    if (create_tables && lacks_tables(error))
       session.log()(LogLevel::info, "the tables of " + session.store_name() + " will be created");
     else if (error.code() == ErrorCode::corrupt && recovers_by("salvage"))
       session.log()(LogLevel::warning, "'" + path + "' is damaged, and will be salvaged");

@@ -18,6 +18,13 @@ constexpr const char* kCreateTablesHelp = "create the tables if the store has no
 /// and this user may have no right to alter them.
 void create_missing_tables(const Session& session);
 
+/// Returns the command that mends this error, or "" if `init` does not. For a new store it names a preset.
+[[nodiscard]] std::string init_command_for(const StorageError& error, const Session& session);
+/// Returns the command that gives the store the preset that suits it.
+[[nodiscard]] std::string preset_command_for(const IEventRepository& store, const Session& session);
+/// Returns the end of a sentence that says what is off in a store without a preset, or "". Throws StorageError.
+[[nodiscard]] std::string without_preset_in_words(IEventRepository& store, const Session& session);
+
 /// Implements `--check`: throws what opening the store for work would throw. Returns false if there is nothing to open
 /// yet, because the start will create it.
 bool check_store(const Session& session, bool create_tables);

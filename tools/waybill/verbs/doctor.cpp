@@ -15,6 +15,7 @@
 #include "output/text.hpp"
 #include "session.hpp"
 #include "store/store_file.hpp"
+#include "store/store_setup.hpp"
 #include "verb.hpp"
 #include "waybill/transports/broker.hpp"
 #include "waybill/transports/connectors.hpp"
@@ -81,8 +82,7 @@ Finding ahead_finding(IEventRepository& store) {
 
 /// Describes a check that can't run, or a store that can't be opened.
 Finding failure(const char* name, const StorageError& error, const Session& session) {
-  const bool init_helps = std::string_view(error.what()).find("`waybill init`") != std::string_view::npos;
-  return {Level::error, name, error.what(), init_helps ? command_for(session, "init") : std::string{}};
+  return {Level::error, name, error.what(), init_command_for(error, session)};
 }
 
 Finding verdict_finding(IEventRepository& store, const Session& session) {
@@ -93,9 +93,8 @@ Finding verdict_finding(IEventRepository& store, const Session& session) {
 }
 
 Finding with_way_to_preset(Finding finding, IEventRepository& store, const Session& session) {
-  if (finding.name == "preset" && finding.detail.starts_with("none"))
-    finding.advice = "to adopt one: " + command_for(session, "init") + " --preset " +
-                     (store.store_traits().spares_flash ? "device" : "production");
+  if (finding.name == "preset" && read_rules(store).find("preset") == nullptr)
+    finding.advice = "to adopt one: " + preset_command_for(store, session);
   return finding;
 }
 

@@ -166,7 +166,8 @@ int run(const InitOptions& options, const Session& session) {
   if (session.common.json)
     print_line(object_text({{"store", session.store_name()}, {"ready", true}, {"preset", preset, !preset.empty()}}));
   else
-    session.tell("init: " + session.store_name() + " is ready" + preset_in_words(rules));
+    session.tell("init: " + session.store_name() + " is ready" + preset_in_words(rules) +
+                 without_preset_in_words(*repository, session));
   return kDone;
 }
 

@@ -74,9 +74,9 @@ std::string deliveries_text(std::size_t count) {
 }
 
 /// Sums up the events that a filter has chosen in vain. They all have the same kind of reason.
-std::string refusals_text(const decltype(ChangeResult::refused)& refused) {
+std::string refusals_text(const decltype(ChangeResult::refused)& refused, const ManualVerb& manual) {
   constexpr std::size_t kMostNamed = 5;
-  if (const auto& [number, why] = refused.front(); !why.starts_with("too late"))
+  if (const auto& [number, why] = refused.front(); &manual != &kCancel)
     return "warning: left out " + counted(refused.size(), "event") + "; " + shown_number(number) + ": " + why;
   std::string text =
       "warning: too late for " + counted(refused.size(), "event") + " that a relay had taken, and that may arrive:";
@@ -107,7 +107,7 @@ int run_change(const ManualOptions& options, const ManualVerb& manual, const Ses
     request.progress = [&](std::size_t changed) { std::fprintf(stderr, "\r%s: %zu %s\x1b[K\r", verb, changed, done); };
   const auto [changed, refused, deliveries, left_out] = manual.run(*store, request);
   const bool is_search = request.numbers.empty();
-  if (is_search && !refused.empty()) session.complain(verb, refusals_text(refused));
+  if (is_search && !refused.empty()) session.complain(verb, refusals_text(refused, manual));
   for (const auto& [number, why] : std::span(refused).first(is_search ? 0 : refused.size())) {
     const std::string meant = guess_for_event(number, *store, verb);
     session.complain(verb, shown_number(number) + ": " + why + (meant.empty() ? "" : "; " + meant));

@@ -36,19 +36,9 @@ struct ShowOptions {
   bool payload{false};
 };
 
-/// Says where a delivered event went, as far as the routes that relays have now can tell.
-std::string route_remark(const Event& event, IEventQueries& store, const TransportRegistry& transports) {
-  const auto routes = saved_routes(store).value_or(std::vector<RouteState>{});
-  const std::size_t place = first_match(routes, event.publish_channel, event.topic);
-  if (place == routes.size()) return {};
-  const std::string target = routes[place].target();
-  const auto transport = transports.entries().find(target.substr(0, target.find(':')));
-  const bool is_known = target.find(':') != std::string::npos && transport != transports.entries().end();
-  return "; such events go to " + target + (is_known ? " (" + transport->second.help + ")" : "");
-}
-
-/// Says what has become of an event that its route is done with.
-std::string outcome_of(const Event& event, IEventRepository& store, const Session& session) {
+/// Says what has become of an event that its route is done with. The store does not record where an event was
+/// delivered, and today's routes may lead elsewhere, so no destination is named.
+std::string outcome_of(const Event& event, IEventRepository& store) {
   const std::string archived = event.archived ? "; moved to the archive" : "";
   if (is_cancelled_too_late(store, event))
     return "cancelled too late: a relay had taken it already, so it may have arrived" + archived;
@@ -60,7 +50,7 @@ std::string outcome_of(const Event& event, IEventRepository& store, const Sessio
          (event.retry_count > 0
               ? " after it had failed " + counted(static_cast<std::uint64_t>(event.retry_count), "time")
               : "") +
-         archived + route_remark(event, store, session.transports);
+         archived;
 }
 
 /// Says why no subscription has a delivery of an event whose route sends nothing.
@@ -93,7 +83,7 @@ void print_outlook(const Event& event, std::vector<Explanation> reasons, const s
     return print_line(missing.empty() ? "succeeded: delivered to " + counted(deliveries.size(), "subscription")
                                       : "not delivered to " + missing);
   }
-  const std::string outcome = printable_line(outcome_of(event, store, session));
+  const std::string outcome = printable_line(outcome_of(event, store));
   if (missing.empty() || event.publish_status == Status::cancelled) return print_line(outcome);
   print_line("not delivered to " + missing);
   print_line((event.publish_status == Status::succeeded ? "for its route, it has " : "for its route, it was ") +

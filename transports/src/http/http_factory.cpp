@@ -143,7 +143,7 @@ class FreshHttpTransport final : public ITransport, public ISender {
 
 TransportRegistry::Entry entry(const std::string& scheme) {
   return {[](const Url& url, const OpenContext& context) { return std::make_unique<FreshHttpTransport>(url, context); },
-          scheme + "://[USER@]HOST[:PORT]/PATH", "CloudEvents over HTTP, signed as Standard Webhooks",
+          scheme + "://[USER@]HOST[:PORT]/PATH", "CloudEvents over HTTP, optionally signed as Standard Webhooks",
           http_option_specs(), [](const Url& url, const Event& event) { (void)UrlTemplate(url, "").fill(event); }};
 }
 

@@ -31,8 +31,9 @@ inline constexpr std::array<std::pair<std::string_view, std::string_view>, 3> kM
   return model == *known_table("biz_message_event");
 }
 
-[[noreturn]] inline void refuse_table(const TableModel& model, const std::string& what) {
-  throw StorageError(ErrorCode::schema, "table '" + model.table + "': " + what);
+[[noreturn]] inline void refuse_table(const TableModel& model, const std::string& what,
+                                      SchemaFault fault = SchemaFault::other) {
+  throw StorageError(ErrorCode::schema, "table '" + model.table + "': " + what, fault);
 }
 
 /// What waybill writes into the table, where it has a column for it.

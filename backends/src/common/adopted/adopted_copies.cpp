@@ -178,8 +178,8 @@ bool RowCopies::is_copying(const std::vector<Trigger>& all) const {
 void RowCopies::require_current() {
   const std::vector<Trigger> all = triggers();
   if (!is_copying(all) && std::any_of(all.begin(), all.end(), [](const Trigger& one) { return one.runs; }))
-    refuse_table(model_,
-                 "its rows are copied by a trigger for another mapping or filter; renew it with `waybill init`");
+    refuse_table(model_, "its rows are copied by a trigger for another mapping or filter; renew it with `waybill init`",
+                 SchemaFault::outdated);
 }
 
 Finding RowCopies::missing_trigger() const {

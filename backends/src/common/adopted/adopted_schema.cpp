@@ -24,11 +24,12 @@ std::optional<std::string> served_table(Statements& statements, const TableModel
   return statements.note(served_note(statements.driver(), model.delivery_table));
 }
 
-/// It names `init` only where that helps, since the command turns such a mention into its advice.
 [[noreturn]] void refuse_taken(const TableModel& model, const std::string& owner, bool may_be_renamed = false) {
-  refuse_table(model, model.delivery_table + " belongs to table '" + owner +
-                          "'; give this one a delivery_table of another name in the [table] section of a file" +
-                          (may_be_renamed ? ", or run `waybill init` if it is that table under a new name" : ""));
+  refuse_table(model,
+               model.delivery_table + " belongs to table '" + owner +
+                   "'; give this one a delivery_table of another name in the [table] section of a file" +
+                   (may_be_renamed ? ", or run `waybill init` if it is that table under a new name" : ""),
+               may_be_renamed ? SchemaFault::outdated : SchemaFault::other);
 }
 
 /// Returns the note with the present name of a table that was renamed.
@@ -120,7 +121,8 @@ AdoptedTable adopted(Statements& statements, const TableModel& model, TableFacts
 
 [[noreturn]] void refuse_without(const TableModel& model, const std::string& side_table) {
   throw StorageError(ErrorCode::schema,
-                     "table '" + model.table + "' has no " + side_table + " beside it; create it with `waybill init`");
+                     "table '" + model.table + "' has no " + side_table + " beside it; create it with `waybill init`",
+                     SchemaFault::missing_table);
 }
 
 void require_served(const TableModel& model, const std::optional<std::string>& served) {

@@ -43,9 +43,9 @@ std::optional<Statements> with_added_columns(Statements& upkeep, std::span<const
   if (added.empty()) return std::nullopt;
   TableTexts texts = upkeep.texts();
   const TableFacts archive = read_columns(upkeep, texts.table + "_archive");
-  const auto refuse = [&](const std::string& column, const std::string& why) {
+  const auto refuse = [&](const std::string& column, const std::string& why, SchemaFault fault = SchemaFault::other) {
     throw StorageError(ErrorCode::schema,
-                       "the values of column " + column + " of " + texts.table + " would be lost: " + why);
+                       "the values of column " + column + " of " + texts.table + " would be lost: " + why, fault);
   };
   for (const TableFacts::Column& column : added) {
     if (column.name.find_first_of("{}?") != std::string::npos)
@@ -58,7 +58,8 @@ std::optional<Statements> with_added_columns(Statements& upkeep, std::span<const
     Statements own(upkeep.driver(), upkeep.texts());  // The cache of `upkeep` can't tell one column from another.
     for (const std::int64_t id : ids)
       if (first_integer(own.get(kHasValue, nullptr, {{"column", name}}).add_id(id)))
-        refuse(column.name, archive.name + " has no such column; `waybill init` adds it, unless you made that table");
+        refuse(column.name, archive.name + " has no such column; `waybill init` adds it, unless you made that table",
+               SchemaFault::outdated);
   }
   return Statements(upkeep.driver(), std::move(texts));
 }

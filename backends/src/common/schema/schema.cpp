@@ -26,10 +26,14 @@ void require_current(Statements& statements, const std::string& where) {
   const std::size_t newest = statements.driver().migrations;
   if (found == newest) return;
   if (found == 0)
-    throw StorageError(ErrorCode::schema, where + " has no waybill tables; create them with `waybill init`");
-  throw StorageError(ErrorCode::schema, where + " has schema version " + std::to_string(found) +
-                                            ", this waybill needs " + std::to_string(newest) +
-                                            "; bring it up to date with `waybill init`");
+    throw StorageError(ErrorCode::schema,
+                       where + " has no waybill tables; create them with `waybill init --preset production`",
+                       SchemaFault::new_store);
+  throw StorageError(
+      ErrorCode::schema,
+      where + " has schema version " + std::to_string(found) + ", this waybill needs " + std::to_string(newest) +
+          "; bring it up to date with `waybill init`",
+      found < statements.driver().least_whole_version ? SchemaFault::missing_table : SchemaFault::outdated);
 }
 
 void make_parts(Statements& statements, const std::vector<MissingPart>& parts, const LogSink& log) {

@@ -8,7 +8,8 @@ public final class MissingTablesException extends SQLNonTransientException {
     private static final long serialVersionUID = 1L;
 
     MissingTablesException(SQLException cause) {
-        super("the database has no waybill tables; create them with `waybill init` or Schema.create(connection)",
+        super("the database has no waybill tables; create them with `waybill init --preset production` "
+                        + "or Schema.create(connection, \"production\")",
                 cause.getSQLState(), cause.getErrorCode(), cause);
     }
 }

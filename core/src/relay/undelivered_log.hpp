@@ -1,0 +1,73 @@
+#pragma once
+// Tells the operator of the events that a relay has given up.
+
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "utf8.hpp"
+#include "waybill/detail/wording.hpp"
+#include "waybill/telemetry.hpp"
+#include "waybill/time.hpp"
+
+namespace waybill {
+
+/// Logs the events that have died or expired, once the store has recorded that. A line for each event would fill the
+/// log when a whole backlog is rejected or stale. So the first is logged at once, and those that follow within
+/// kLogEvery are summed up in one line for each destination. Thread-compatible.
+class UndeliveredLog {
+ public:
+  static constexpr Duration kLogEvery = std::chrono::seconds{10};
+
+  /// `event_no` is empty if the relay has not read the event, as when its lease has run out.
+  void add_dead(std::string_view destination, std::string_view event_no, std::string_view reason) {
+    Unlogged& unlogged = unlogged_[std::string(destination)];
+    ++unlogged.dead;
+    unlogged.last_event_no = event_no;
+    unlogged.last_reason = reason;
+  }
+
+  void add_expired(std::string_view destination, Duration max_age) {
+    Unlogged& unlogged = unlogged_[std::string(destination)];
+    ++unlogged.expired;
+    unlogged.max_age = max_age;
+  }
+
+  void flush_if_due(Timestamp now, const LogSink& log) {
+    if (unlogged_.empty() || (logged_at_ && std::chrono::abs(now - *logged_at_) < kLogEvery)) return;
+    logged_at_ = now;
+    flush(log);
+  }
+
+  /// The sink may be empty.
+  void flush(const LogSink& log) {
+    for (const auto& [destination, one] : std::exchange(unlogged_, {})) {
+      if (log && one.dead > 0) log(LogLevel::warning, destination + ": " + deaths_in_words(one));
+      if (log && one.expired > 0)
+        log(LogLevel::warning, destination + ": " + counted(one.expired, "event") +
+                                   " expired undelivered after its max_age of " + format_duration(one.max_age));
+    }
+  }
+
+ private:
+  struct Unlogged {
+    std::uint64_t dead{0};
+    std::string last_event_no{};
+    std::string last_reason{};
+    std::uint64_t expired{0};
+    Duration max_age{0};
+  };
+
+  [[nodiscard]] static std::string deaths_in_words(const Unlogged& one) {
+    constexpr std::size_t kLongestReason = 300;
+    const std::string event = one.last_event_no.empty() ? "an event" : utf8::for_message(one.last_event_no);
+    return event + (one.dead == 1 ? " is dead: " : " and " + std::to_string(one.dead - 1) + " more are dead: ") +
+           utf8::for_message(one.last_reason, kLongestReason);
+  }
+
+  std::map<std::string, Unlogged> unlogged_;
+  std::optional<Timestamp> logged_at_;
+};
+
+}  // namespace waybill
