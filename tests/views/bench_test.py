@@ -23,7 +23,7 @@ def main(command):
     lines = lines_of(command, "views")
     assert [(line["title"].split(",")[0], line["other"]["is"]) for line in lines] == BASELINES, lines
     lines = lines_of(command, "steady")
-    assert [line["unit"] for line in lines] == ["events/s", "events/s", "times"], lines
+    assert [line["unit"] for line in lines] == ["events/s", "events/s", "times", "events/s"], lines
     counts = [line["details"]["events"] for line in lines_of(command, "trouble")]
     assert counts == [200, 198, 199, 200, 100], "it measures no stalled event, and of an outage only its own"
 

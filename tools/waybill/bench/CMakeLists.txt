@@ -59,6 +59,7 @@ if(WAYBILL_WITH_SQLITE)
     measures/steady.cpp
     measures/wear.cpp
     measures/wire.cpp
+    baselines/bare_loop.cpp
     baselines/naive.cpp
     tcp_meter.cpp)
   # Its linux/tcp.h defines what netinet/tcp.h does too.

@@ -5,6 +5,8 @@
 
 #include "measures/measures.hpp"
 #include "server.hpp"
+#include "waybill/backends/open.hpp"
+#include "waybill/relay_service.hpp"
 
 namespace waybill::bench {
 
@@ -34,12 +36,11 @@ RunSummary run_to_the_end(const OurStore& store, const std::filesystem::path& fi
   return runner.run();
 }
 
-double drain(const OurStore& store, const std::filesystem::path& file, std::unique_ptr<ITransport> transport,
-             bool overlap) {
-  RunnerOptions options;
-  options.overlap = overlap;
+namespace {
+
+double rate_of_drain(const std::function<StepResult()>& run) {
   const auto start = std::chrono::steady_clock::now();
-  const StepResult total = run_to_the_end(store, file, std::move(transport), options).total;
+  const StepResult total = run();
   const double seconds = seconds_since(start);
   check_interrupt();
   if (total.released + total.retried + total.rejected > 0)
@@ -47,8 +48,18 @@ double drain(const OurStore& store, const std::filesystem::path& file, std::uniq
   return static_cast<double>(total.delivered) / seconds;
 }
 
+}  // namespace
+
+double drain_by_rules(const OurStore& store, const std::filesystem::path& file, std::unique_ptr<ITransport> transport) {
+  RelayService relay(
+      {.stores = {{open_store(store.url_of(file)), {{.url = "bench:"}}}}, .maintenance = {.every = Duration{0}}},
+      {[&](const std::string&, const OpenContext&) { return std::move(transport); }});
+  relay.open(RelayService::Until::drained);
+  return rate_of_drain([&] { return relay.drain().summary.total; });
+}
+
 double drain_to_nobody(const Context& context, const std::filesystem::path& file) {
-  return drain(context.store, file, std::make_unique<NullTransport>(), false);
+  return drain_by_rules(context.store, file, std::make_unique<NullTransport>());
 }
 
 namespace {
@@ -72,7 +83,11 @@ void add_drain_round(Context& context, bool write_once, std::uint64_t events, Dr
   }
   const std::optional<double> server_before = server_cpu();
   const double before = cpu_seconds();
-  rounds.rates.push_back(drain(context.store.for_relay(write_once), file, std::make_unique<NullTransport>()));
+  RunnerOptions options;
+  options.overlap = true;
+  rounds.rates.push_back(rate_of_drain([&] {
+    return run_to_the_end(context.store.for_relay(write_once), file, std::make_unique<NullTransport>(), options).total;
+  }));
   rounds.own_cpu.push_back(each(cpu_seconds() - before));
   if (const std::optional<double> after = server_cpu(); after && server_before)
     rounds.server_cpu.push_back(each(*after - *server_before));

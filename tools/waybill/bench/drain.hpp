@@ -24,10 +24,11 @@ class NullTransport final : public ITransport {
 RunSummary run_to_the_end(const OurStore& store, const std::filesystem::path& file,
                           std::unique_ptr<ITransport> transport, RunnerOptions options);
 
-/// Drains the store and returns the events per second. Throws std::runtime_error if the destination refuses any.
-[[nodiscard]] double drain(const OurStore& store, const std::filesystem::path& file,
-                           std::unique_ptr<ITransport> transport, bool overlap = true);
-/// Drains to a NullTransport, which measures the store alone.
+/// Drains a store as `waybill relay --drain` does, by the store's rules and without an option, but makes no pass of
+/// maintenance. Returns the events per second. Throws std::runtime_error if the destination refuses any.
+[[nodiscard]] double drain_by_rules(const OurStore& store, const std::filesystem::path& file,
+                                    std::unique_ptr<ITransport> transport);
+/// Drains so to a NullTransport, which measures the store alone.
 [[nodiscard]] double drain_to_nobody(const Context& context, const std::filesystem::path& file);
 
 }  // namespace waybill::bench

@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <stdexcept>
 
+#include "process.hpp"
+
 namespace waybill::bench {
 
 std::string Server::name_of(const File& file) {
@@ -51,6 +53,13 @@ void Server::fill(const File& file, const FillRows& rows) const {
         "('n', n, 'note', REPEAT('x', 230)), " + state + " FROM numbers");
   }
   load(file, inserts);
+}
+
+double Server::seconds_of(const File& file, const std::string& sql) const {
+  const Session session = connect(file);
+  const auto start = std::chrono::steady_clock::now();
+  session(sql);
+  return seconds_since(start);
 }
 
 std::shared_ptr<Server> server_of([[maybe_unused]] const Url& url) {

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstdint>
 #include <filesystem>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -27,6 +28,8 @@ struct FillRows {
 class Server {
  public:
   using File = std::filesystem::path;
+  /// A connection. It runs a statement as a transaction of its own, and returns the rows. Thread-confined.
+  using Session = std::function<std::vector<std::vector<std::string>>(const std::string& sql)>;
   virtual ~Server() = default;
 
   /// Returns `mysql` or `postgres`.
@@ -51,7 +54,8 @@ class Server {
   [[nodiscard]] virtual std::shared_ptr<void> hold_snapshot(const File& file) const = 0;
   [[nodiscard]] virtual std::uint64_t deadlocks(const File& file) const = 0;
   /// Returns the seconds that a statement takes on a connection that is open already.
-  [[nodiscard]] virtual double seconds_of(const File& file, const std::string& sql) const = 0;
+  [[nodiscard]] double seconds_of(const File& file, const std::string& sql) const;
+  [[nodiscard]] virtual Session connect(const File& file) const = 0;
 
  protected:
   [[nodiscard]] static std::string name_of(const File& file);

@@ -88,11 +88,9 @@ class MysqlServer final : public Server {
     return rows.empty() ? 0 : std::stoull(rows.front().front());
   }
 
-  [[nodiscard]] double seconds_of(const File& file, const std::string& sql) const override {
-    MysqlClient client(url_of(file));
-    const auto start = std::chrono::steady_clock::now();
-    client.run(sql);
-    return seconds_since(start);
+  [[nodiscard]] Session connect(const File& file) const override {
+    return
+        [client = std::make_shared<MysqlClient>(url_of(file))](const std::string& sql) { return client->query(sql); };
   }
 
  private:

@@ -148,11 +148,10 @@ class PostgresServer final : public Server {
         client.query("SELECT deadlocks FROM pg_stat_database WHERE datname = current_database()").front().front());
   }
 
-  [[nodiscard]] double seconds_of(const File& file, const std::string& sql) const override {
-    PostgresClient client(url_of(file));
-    const auto start = std::chrono::steady_clock::now();
-    client.run(sql);
-    return seconds_since(start);
+  [[nodiscard]] Session connect(const File& file) const override {
+    return [client = std::make_shared<PostgresClient>(url_of(file))](const std::string& sql) {
+      return client->query(sql);
+    };
   }
 
  private:

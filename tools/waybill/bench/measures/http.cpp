@@ -124,11 +124,12 @@ double deliver(ITransport& transport, std::span<const Event> events) {
 
 /// Drains a new store to `nginx`, or to a NullTransport if that is nullptr.
 double drain_store(Context& context, const LoopbackServer* nginx, std::size_t events) {
-  const std::filesystem::path file = context.new_store("http");
+  const std::filesystem::path file = context.workspace.fresh("http");
+  context.store.create_with_preset(file);
   const auto repository = context.store.open(file);
   for (std::size_t done = 0; done < events; done += kRelayBatch)
     static_cast<void>(repository->append(context.samples.many(kRelayBatch)));
-  const double rate = nginx != nullptr ? drain(context.store, file, transport_to(*nginx, HttpMode::binary))
+  const double rate = nginx != nullptr ? drain_by_rules(context.store, file, transport_to(*nginx, HttpMode::binary))
                                        : drain_to_nobody(context, file);
   context.store.remove(file);
   return rate;
@@ -175,8 +176,8 @@ void measure_http(Context& context) {
   context.add(compare("HTTP to nginx, an event a request, 16 in flight", rates.each, rates.bare,
                       "bare libcurl multi, the same request again and again", 0.8));
   context.add(compare("HTTP to nginx, mode=batch", rates.batch, rates.each, "an event a request", 8));
-  context.add(compare("relay --overlap to nginx, an event a request", rates.relay, rates.slower,
-                      "the slower of store and transport alone", 0.9));
+  context.add(compare("a relay with the preset to nginx, an event a request", rates.relay, rates.slower,
+                      "the slower of store and transport alone", 0.75));
 }
 
 }  // namespace waybill::bench

@@ -5,6 +5,7 @@
 #include <stdexcept>
 #include <thread>
 
+#include "baselines/bare_loop.hpp"
 #include "baselines/sqlite_handle.hpp"
 #include "drain.hpp"
 #include "measures/fixture.hpp"
@@ -54,12 +55,12 @@ struct SteadyPhase {
 /// A running relay, and the programs around it.
 class SteadyLoad {
  public:
-  SteadyLoad(Context& context, const Store& store, const std::filesystem::path& file)
+  SteadyLoad(Context& context, const Store& store, const std::filesystem::path& file, MaintenanceOptions maintenance)
       : most_waiting_(context.sizes.finished / 100),
         producer_(store.connect()),
         application_(store.connect()),
         monitor_(store.connect()),
-        relay_({.stores = {{store, {{.url = "null:"}}}}, .maintenance = {.every = Duration{0}}},
+        relay_({.stores = {{store, {{.url = "null:"}}}}, .maintenance = maintenance},
                {[](const std::string&, const OpenContext&) { return std::make_unique<NullTransport>(); }}) {
     if (context.store.is_sqlite()) {
       file_ = open_database(file);
@@ -173,17 +174,17 @@ void purge_slice(const Store& store, unsigned slice, std::uint64_t expected) {
 
 /// Each has a value for each round.
 struct SteadyRounds {
-  std::vector<double> purged, delivered, sustained, p99_beside, p99_without, p99_ratio;
+  std::vector<double> purged, delivered, sustained, bare, deleting, p99_beside, p99_without, p99_ratio;
 };
 
 void add_steady_lines(Context& context, const SteadyRounds& rounds) {
-  context.add({"steady",
-               "sustained rate",
-               "events/s",
-               median(rounds.sustained),
-               {},
-               "written, delivered, counted and purged at once, behind " + std::to_string(context.sizes.finished) +
-                   " finished rows"});
+  const std::string method = "written, delivered, counted and purged at once, behind " +
+                             std::to_string(context.sizes.finished) + " finished rows";
+  if (rounds.bare.empty())
+    context.add({"steady", "sustained rate", "events/s", median(rounds.sustained), {}, method});
+  else
+    context.add(compare_rates("steady", "sustained rate", rounds.sustained, rounds.bare,
+                              "a bare SQL loop on the same table", at_least(0.85), method));
   context.add(compare_rates("steady", "purging to delivering", rounds.purged, rounds.delivered, "delivered meanwhile",
                             at_least(1),
                             "a whole pass of maintenance, against the rows delivered meanwhile at full load"));
@@ -192,6 +193,27 @@ void add_steady_lines(Context& context, const SteadyRounds& rounds) {
   line.details = {{"beside_ms", median(rounds.p99_beside)}, {"without_ms", median(rounds.p99_without)}};
   line.note =
       formatted("%.2f against %.2f ms, at half the sustained rate", line.details[0].second, line.details[1].second);
+  context.add(compare_rates("steady", "sustained rate with purge-after=1s", rounds.deleting, rounds.sustained,
+                            "the preset's purge-after", {}, "each event is deleted when it has been delivered"));
+}
+
+/// Returns the rate of each round on a store that keeps no history.
+std::vector<double> rates_when_deleting(Context& context) {
+  const std::filesystem::path file = context.workspace.fresh("deleting");
+  context.store.create_with_preset(file);
+  std::vector<double> rates;
+  {
+    const Store store = open_store(context.store.url_of(file));
+    change_rules(*store.connect(), {{"purge-after", "1s"}});
+    SteadyLoad load(context, store, file, {});
+    const auto work = [&] { pause_for(std::chrono::seconds{3 * context.sizes.contention_seconds}); };
+    for (unsigned round = 1; round <= context.rounds; ++round) {
+      context.progress("steady: with purge-after=1s, round " + std::to_string(round));
+      rates.push_back(load.beside(kAsFastAsDelivered, work).delivered);
+    }
+  }
+  context.store.remove(file);
+  return rates;
 }
 
 }  // namespace
@@ -203,7 +225,7 @@ void measure_steady(Context& context) {
   {
     unsigned slice = 2 * context.rounds;
     const Store store = store_with_history(context, file, slice, of_slice);
-    SteadyLoad load(context, store, file);
+    SteadyLoad load(context, store, file, {.every = Duration{0}});  // The passes are made here, and timed.
     const auto purge = [&] { purge_slice(store, --slice, of_slice); };
     for (unsigned round = 1; round <= context.rounds; ++round) {
       context.progress("steady: round " + std::to_string(round));
@@ -221,7 +243,13 @@ void measure_steady(Context& context) {
                                  rounds.p99_without.emplace_back(percentile(without.commits_ms, 0.99)));
     }
   }
+  Samples samples{3 * kFirstSample, 3};
+  for (unsigned round = 1; context.store.server() != nullptr && round <= context.rounds; ++round) {
+    context.progress("steady: the bare loop, round " + std::to_string(round));
+    rounds.bare.push_back(run_bare_loop(*context.store.server(), file, samples, of_slice));
+  }
   context.store.remove(file);
+  rounds.deleting = rates_when_deleting(context);
   add_steady_lines(context, rounds);
 }
 

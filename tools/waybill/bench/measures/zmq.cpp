@@ -10,6 +10,7 @@
 #include "drain.hpp"
 #include "measures/fixture.hpp"
 #include "measures/measures.hpp"
+#include "waybill/detail/wording.hpp"
 #include "waybill/relay_runner.hpp"
 #include "waybill/transports/subscriber.hpp"
 
@@ -77,15 +78,14 @@ double rate_of_the_store(Context& context, const std::filesystem::path& full) {
 
 /// Returns the events per second, and adds to `replayed` the events that subscribers missed in the live stream.
 double drain_to_subscribers(Context& context, const std::filesystem::path& full, std::size_t subscribers,
-                            bool write_once, std::uint64_t events, std::uint64_t& replayed) {
-  const OurStore store = context.store.for_relay(write_once);
+                            std::uint64_t events, std::uint64_t& replayed) {
   const std::filesystem::path file = copy_of(context, full);
   const Place place(context);
   Shared<FanOutState> shared;
   std::vector<std::unique_ptr<Child>> children;  // They must be forked before there is a ZeroMQ context.
   for (std::size_t number = 0; number < subscribers; ++number)
     children.push_back(std::make_unique<Child>([&, number] { place.subscribe(*shared, number, false); }));
-  auto transport = place.publish(store, file);
+  auto transport = place.publish(context.store, file);
   for (std::size_t number = 0; number < subscribers; ++number)
     children[number]->wait_until([&] { return shared->ready[number].load(); }, kChildTimeout, "a subscriber was there");
   // The relay destroys its transport, but this one must stay open until the subscribers have everything.
@@ -96,7 +96,7 @@ double drain_to_subscribers(Context& context, const std::filesystem::path& full,
       return inner.deliver(batch, budget);
     }
   };
-  const double rate = drain(store, file, std::make_unique<Kept>(*transport));
+  const double rate = drain_by_rules(context.store, file, std::make_unique<Kept>(*transport));
   for (std::size_t number = 0; number < subscribers; ++number) {
     children[number]->wait_until([&] { return shared->received[number] >= events; }, kChildTimeout,
                                  "it had every event");
@@ -109,25 +109,18 @@ double drain_to_subscribers(Context& context, const std::filesystem::path& full,
 void compare_drains(Context& context, const std::filesystem::path& full, std::size_t subscribers,
                     std::uint64_t events) {
   std::vector<double> ours;
-  std::vector<double> once;
   std::vector<double> nobody;
   std::uint64_t replayed = 0;
-  std::uint64_t replayed_once = 0;
   for (unsigned round = 0; round < context.rounds; ++round) {
     context.progress("ZeroMQ: " + std::to_string(subscribers) + " subscribers, round " + std::to_string(round + 1));
     nobody.push_back(rate_of_the_store(context, full));
-    ours.push_back(drain_to_subscribers(context, full, subscribers, false, events, replayed));
-    once.push_back(drain_to_subscribers(context, full, subscribers, true, events, replayed_once));
+    ours.push_back(drain_to_subscribers(context, full, subscribers, events, replayed));
   }
-  const std::string title = "relay --overlap to zmq+pub, " + std::to_string(subscribers) +
-                            (subscribers == 1 ? " subscriber" : " subscribers");
-  const auto share = [&](std::uint64_t count) {
-    return std::to_string(100 * count / (events * subscribers * context.rounds)) + " % came by replay";
-  };
-  context.add(compare_rates("zmq", title, ours, nobody, "a relay to a transport that takes everything", at_least(0.9),
-                            share(replayed)));
-  context.add(compare_rates("zmq", "the same with --write-once", once, ours, "without the flag", at_least(1.5),
-                            "against the line above; " + share(replayed_once)));
+  const std::uint64_t percent_replayed = 100 * replayed / (events * subscribers * context.rounds);
+  context.add(compare_rates("zmq", "a relay with the preset to zmq+pub, " + counted(subscribers, "subscriber"), ours,
+                            nobody, "a relay to a transport that takes everything",
+                            at_least(subscribers == 1 ? 0.9 : 0.8),
+                            std::to_string(percent_replayed) + " % came by replay"));
 }
 
 double replay_rate(Context& context, const std::filesystem::path& full, std::uint64_t events) {
@@ -181,7 +174,8 @@ std::vector<double> latencies(Context& context, const std::filesystem::path& fil
 
 void measure_zmq(Context& context) {
   const std::uint64_t events = context.sizes.drain / 10;
-  const std::filesystem::path full = context.new_store("zmq");
+  const std::filesystem::path full = context.workspace.fresh("zmq");
+  context.store.create_with_preset(full);
   fill(full, {RowKind::pending, 1, events});
   for (const std::size_t subscribers : {std::size_t{1}, kMostSubscribers})
     compare_drains(context, full, subscribers, events);

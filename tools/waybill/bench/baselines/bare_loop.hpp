@@ -1,0 +1,15 @@
+#pragma once
+// The baseline of the steady state: the least SQL that takes events through Waybill's own table, with its indexes.
+
+#include "samples.hpp"
+#include "server.hpp"
+
+namespace waybill::bench {
+
+/// Inserts `events` rows, reads them and marks them as delivered, while a second connection deletes as many of the
+/// oldest rows. It takes no locks, keeps no order, counts nothing, and never rests. Returns the events per second.
+/// Throws std::runtime_error.
+[[nodiscard]] double run_bare_loop(const Server& server, const Server::File& file, Samples& samples,
+                                   std::uint64_t events);
+
+}  // namespace waybill::bench
