@@ -26,7 +26,7 @@ void for_each_line(Position& position, Visit visit) {
   visit("floor_times", position.floor_times), visit("unordered", position.unordered);
   visit("emptied", position.last_bulk_removal), visit("fresh", position.unverified), visit("aside", position.suspended);
   visit("firsts", position.first_rows), visit("listed", position.listed), visit("attached", position.attached);
-  visit("rewritten", position.rewritten), visit("bases", position.bases);
+  visit("rewritten", position.rewritten), visit("bases", position.bases), visit("released", position.released);
 }
 constexpr std::size_t kFirstLines = 5;
 

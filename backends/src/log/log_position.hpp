@@ -63,6 +63,9 @@ struct LogPosition {
   std::string store_file{};
   Timestamp written{};      ///< When the position record was written.
   bool is_complete{false};  ///< The reader stopped cleanly, and had delivered everything that it had read.
+  /// PostgreSQL, and only in the record of a durable store: the LSN up to which the slot may have been advanced, and
+  /// behind it the `server` on which that was. The record's `at` is no such bound, since it waits for the deliveries.
+  std::string released{};
 
   // Which server's history the position belongs to.
   std::string server{};       ///< PostgreSQL: the cluster and its timeline. MySQL: the server's UUID.

@@ -107,6 +107,7 @@ std::string LogReader::register_reader(std::string refusal) {
   position_.store_file = feed_.file;
   position_.written = {};
   position_.is_complete = false;
+  position_.released.clear();
   if (keeper_ == PositionKeeper::caller && feed_.store.empty()) return "the store has no origin";
   // A new record has no place in the log yet. It only tells the next reader whether to begin with the table's rows.
   LogPosition record = recorded_.value_or(
@@ -126,6 +127,7 @@ std::string LogReader::register_reader(std::string refusal) {
 
 void LogReader::write_position_record(LogPosition position) {
   if (!keeps_record_) return;
+  if (position.released.empty() && recorded_) position.released = recorded_->released;
   const std::string refusal = record_.write(position);
   if (!refusal.empty() && keeper_ == PositionKeeper::log) refuse_without_record(refusal);
   if (refusal.empty()) recorded_ = std::move(position);

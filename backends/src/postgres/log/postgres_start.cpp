@@ -154,9 +154,11 @@ std::string PostgresReader::follow_position(const ReplicationSlot::State& state)
     refuse_other_server("it is of a later timeline, so this may be a former primary");
   const SharedHistory history = shared_history(position_, server_, questions_to(login_, server_, slot_));
   at_ = history.resume;
-  // A record in this database was written in this server's history, so its place is valid here.
-  if (recorded_ && record_.is_in_database() && recorded_->server == server_.text())
-    at_ = std::max(at_, std::min(parse_lsn(recorded_->at), parse_lsn(position_.at)));
+  // A record in this database was written in this server's history, so its places are valid here.
+  if (recorded_ && record_.is_in_database()) {
+    const Lsn delivered = recorded_->server == server_.text() ? parse_lsn(recorded_->at) : 0;
+    at_ = std::max(at_, std::min(std::max(delivered, recorded_release()), parse_lsn(position_.at)));
+  }
   if (history.has_diverged) {
     note_divergence();
     warn("the database has lost commits that were read, as by a restore or a failover");
