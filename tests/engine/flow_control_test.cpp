@@ -205,7 +205,7 @@ TEST_CASE_METHOD(Flowing, "an endpoint is no longer reported as down once no eve
   };
   CHECK(is_down_after(1s));
   CHECK(is_down_after(59s));
-  CHECK(flow.lapses_at() == now + 20s);
+  CHECK(flow.down_expires_at() == now + 20s);
   CHECK(is_down_after(19s));
   CHECK_FALSE(is_down_after(1s));
 }
@@ -278,7 +278,7 @@ TEST_CASE_METHOD(Flowing, "an event is not blamed for overload answers while oth
     send(unlucky, overload());
     send(lucky, Outcome::delivered());
   }
-  CHECK(flow.repeats_of(unlucky) == 0);
+  CHECK(flow.repeated_refusals_of(unlucky) == 0);
 }
 
 TEST_CASE_METHOD(Flowing, "concurrency is reduced when requests queue up at the receiver, and recovers afterwards") {

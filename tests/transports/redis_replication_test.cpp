@@ -9,7 +9,7 @@ namespace {
 using namespace brokers::redis;
 using std::chrono::seconds;
 
-Observation primary_with(std::int64_t replicas, Rival rival = Rival::none) {
+Observation primary_with(std::int64_t replicas, OtherPrimary rival = OtherPrimary::none) {
   return {{replicas, true, "first", "0", 2}, rival, replicas == 0 ? std::optional{true} : std::nullopt};
 }
 
@@ -17,7 +17,7 @@ struct Watched {
   [[nodiscard]] bool trusts(const Observation& seen, seconds time) {
     return reason_to_wait(seen, known, std::chrono::steady_clock::time_point{std::chrono::hours{1} + time}).empty();
   }
-  Recollection known{};
+  HostHistory known{};
 };
 
 TEST_CASE("one Redis replica is not taken for two") {
@@ -69,7 +69,7 @@ TEST_CASE("a silent Redis replica is waited for once, and not again when Redis d
   CHECK(host.trusts(with_a_silent_one(primary_with(left)), seconds{100}));
   CHECK(host.trusts(primary_with(left), seconds{110}));
   // It excuses no other sign of a failover.
-  CHECK_FALSE(host.trusts(with_a_silent_one(primary_with(left, Rival::unrelated)), seconds{120}));
+  CHECK_FALSE(host.trusts(with_a_silent_one(primary_with(left, OtherPrimary::unrelated)), seconds{120}));
   CHECK(host.trusts(primary_with(left + 2), seconds{130}));
   CHECK_FALSE(host.trusts(with_a_silent_one(primary_with(left)), seconds{140}));
 }
@@ -84,7 +84,7 @@ TEST_CASE("time spent waiting out one Redis failover does not count towards the 
 
 TEST_CASE("a Redis without replicas is trusted at once, unless Sentinel may have promoted its replica") {
   const auto trusts = [](std::optional<bool> had_replicas, std::optional<bool> has_sentinel) {
-    return Watched{}.trusts({{0, had_replicas}, Rival::none, has_sentinel}, seconds{0});
+    return Watched{}.trusts({{0, had_replicas}, OtherPrimary::none, has_sentinel}, seconds{0});
   };
   CHECK(trusts(false, true));
   CHECK(trusts(true, false));
@@ -97,15 +97,15 @@ TEST_CASE("a Redis without replicas is trusted at once, unless Sentinel may have
 TEST_CASE("of two Redis primaries, only the one that was promoted from the other is trusted") {
   const Primary old{.history = "first", .parent = "0"};
   const Primary promoted{.history = "second", .parent = "first"};
-  CHECK(rival_of(old, promoted) == Rival::successor);
-  CHECK(rival_of(promoted, old) == Rival::none);
-  CHECK(rival_of(old, old) == Rival::none);
-  CHECK(rival_of(old, {.history = "other", .parent = "0"}) == Rival::unrelated);
-  CHECK(rival_of({}, {}) == Rival::unrelated);
+  CHECK(classify_other_primary(old, promoted) == OtherPrimary::successor);
+  CHECK(classify_other_primary(promoted, old) == OtherPrimary::none);
+  CHECK(classify_other_primary(old, old) == OtherPrimary::none);
+  CHECK(classify_other_primary(old, {.history = "other", .parent = "0"}) == OtherPrimary::unrelated);
+  CHECK(classify_other_primary({}, {}) == OtherPrimary::unrelated);
   Watched host;
-  CHECK_FALSE(host.trusts(primary_with(1, Rival::successor), seconds{0}));
-  CHECK_FALSE(host.trusts(primary_with(1, Rival::successor), seconds{1000}));
-  CHECK_FALSE(host.trusts(primary_with(1, Rival::unrelated), seconds{1000}));
+  CHECK_FALSE(host.trusts(primary_with(1, OtherPrimary::successor), seconds{0}));
+  CHECK_FALSE(host.trusts(primary_with(1, OtherPrimary::successor), seconds{1000}));
+  CHECK_FALSE(host.trusts(primary_with(1, OtherPrimary::unrelated), seconds{1000}));
 }
 
 }  // namespace

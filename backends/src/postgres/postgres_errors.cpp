@@ -76,6 +76,7 @@ ServerError error_of(const PGresult* result) {
            .duplicate = state == "23505",
            .refuses_row = meaning.code == ErrorCode::invalid || (was_raised && meaning.code == ErrorCode::denied),
            .lacks_right = meaning.code == ErrorCode::denied,
+           .lacks_object = state == "42704",
            .schema_fault = meaning.fault}};
 }
 

@@ -30,6 +30,7 @@ class ServerError : public StorageError {
     bool duplicate{false};    ///< A unique key has refused a row.
     bool refuses_row{false};  ///< A key, a constraint, a trigger or a column's type has refused a row.
     bool lacks_right{false};
+    bool lacks_object{false};  ///< The server does not know an object that is no table, such as a publication.
     SchemaFault schema_fault{SchemaFault::other};
   };
 

@@ -367,7 +367,7 @@ std::vector<ListedRelay> RelayRegistration::rivals(IEventRepository& store) cons
   return relays;
 }
 
-bool RelayRegistration::yields_to_rival(IEventRepository& store, const LogSink& log) {
+bool RelayRegistration::yields_to_conflicting_relay(IEventRepository& store, const LogSink& log) {
   const std::vector<ListedRelay> found = rivals(store);
   const std::string rival = found.empty() ? "" : found.front().owner;
   if (std::exchange(rival_, rival) == rival || rival.empty()) return !found.empty();

@@ -47,7 +47,7 @@ class RelayRegistration {
   [[nodiscard]] std::vector<ListedRelay> rivals(IEventRepository& store) const;
   /// Returns whether a conflicting relay runs, so that this one must claim as usual, and logs each new one. It
   /// implements WriteOnceOptions::has_rival. One thread may call it concurrently with the other methods.
-  [[nodiscard]] bool yields_to_rival(IEventRepository& store, const LogSink& log);
+  [[nodiscard]] bool yields_to_conflicting_relay(IEventRepository& store, const LogSink& log);
   /// Removes the entry, and releases the locks of the routes.
   void leave(IEventRepository& store) const;
   /// Returns 0 until the first sign().

@@ -15,13 +15,13 @@ namespace waybill {
 /// This reason is recorded for an event that has expired.
 inline constexpr std::string_view kOlderThanMaxAge = "expired: it waited longer than max_age";
 /// A time that was written in an unknown time zone may seem earlier than it is, by this much at most.
-inline constexpr Duration kLocalTimeDoubt = std::chrono::hours{14};
+inline constexpr Duration kLocalTimeMargin = std::chrono::hours{14};
 
 /// Computes a lower bound of each event's age, as described at the top of this file. Thread-compatible.
 class AgeLimit {
  public:
   explicit AgeLimit(const StoreTraits& store)
-      : zone_margin_(store.may_have_local_times ? kLocalTimeDoubt : Duration{0}) {}
+      : zone_margin_(store.may_have_local_times ? kLocalTimeMargin : Duration{0}) {}
 
   /// Compares the store's clock with a stopwatch to detect steps forward, which must not make events older.
   void observe_clock(Timestamp now, Duration stopwatch);

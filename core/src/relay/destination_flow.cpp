@@ -174,7 +174,7 @@ std::optional<Timestamp> DestinationFlow::next_probe(Timestamp now, const FlowSe
   std::optional<Timestamp> next;
   const auto consider = [&](const FlowControl& flow, const FlowSettings& own) {
     for (const std::optional<Timestamp>& time :
-         {std::optional(flow.pause_end()), flow.next_round(now, own), flow.lapses_at()})
+         {std::optional(flow.pause_end()), flow.next_round(now, own), flow.down_expires_at()})
       if (time > now) next = std::min(next.value_or(*time), *time);
   };
   consider(whole_, of_whole(settings));

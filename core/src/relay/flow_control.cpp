@@ -171,7 +171,7 @@ void FlowControl::note_failure(const Event& event, const Outcome& outcome, const
   const bool has_timed_out = settings.timeout > 0s && now.time - tried.begun.time > settings.timeout / 2;
   if (is_failed_attempt(outcome) && !has_timed_out) raise_limits(tried, now.time);
   if (outcome.overloaded && retry_after_of(outcome) <= kLongestRetryAfterOfRate)
-    note_overload(is_event_specific ? repeats_of(event) : 0, tried, now);
+    note_overload(is_event_specific ? repeated_refusals_of(event) : 0, tried, now);
   // A queue that has outgrown the timeout shows no more, but must still be given the time to shrink.
   const bool is_still_behind = concurrency_ != kNoLimit && delivered_.number < tried.begun.number;
   if (has_timed_out && (is_still_behind || has_queued(tried, settings)) && tried.begun.number > concurrency_cut_at_)
@@ -266,7 +266,7 @@ void FlowControl::note_claim(Timestamp now, const FlowSettings& settings) noexce
   if (now - idle_since_.emplace(idle_since_.value_or(now)) >= kDownExpiresAfter) end_pause();
 }
 
-std::optional<Timestamp> FlowControl::lapses_at() const noexcept {
+std::optional<Timestamp> FlowControl::down_expires_at() const noexcept {
   return idle_since_ ? std::optional(*idle_since_ + kDownExpiresAfter) : std::nullopt;
 }
 
@@ -391,14 +391,14 @@ std::int32_t FlowControl::attempts_for(const Event& event, const Outcome& outcom
   return has_outlasted_policy ? event.max_retry_count - event.retry_count : 0;
 }
 
-unsigned FlowControl::repeats_of(const Event& event) const {
+unsigned FlowControl::repeated_refusals_of(const Event& event) const {
   const auto found = refused_.find(event.id);
   return found == refused_.end() ? 0 : found->second.repeats;
 }
 
 std::optional<Duration> FlowControl::wait_of(const Event& event, const Outcome& outcome,
                                              const FlowSettings& settings) const {
-  if (const unsigned repeats = outcome.never_counts ? repeats_of(event) : 0) {
+  if (const unsigned repeats = outcome.never_counts ? repeated_refusals_of(event) : 0) {
     const Seconds wait = std::min<Seconds>(Seconds{std::pow(kRefusedGrowth, repeats)}, kLongestRefusedWait);
     return std::max(retry_after_of(outcome), std::chrono::round<Duration>(wait));
   }

@@ -143,7 +143,7 @@ class FlowControl {
   /// it.
   void note_claim(Timestamp now, const FlowSettings& settings) noexcept;
   /// Returns when note_claim() will end the condition `down` if no event comes.
-  [[nodiscard]] std::optional<Timestamp> lapses_at() const noexcept;
+  [[nodiscard]] std::optional<Timestamp> down_expires_at() const noexcept;
   /// Ends all pauses and Retry-After waits that are kept here, as `waybill try` asks.
   void try_now(Timestamp now) noexcept;
 
@@ -158,7 +158,7 @@ class FlowControl {
   [[nodiscard]] std::optional<Duration> wait_of(const Event& event, const Outcome& outcome,
                                                 const FlowSettings& settings) const;
   /// Returns how often the event was refused again although other events were delivered in between.
-  [[nodiscard]] unsigned repeats_of(const Event& event) const;
+  [[nodiscard]] unsigned repeated_refusals_of(const Event& event) const;
   /// Returns the length of the next pause: a fifth of the time that the trouble has lasted, within the settings'
   /// bounds.
   [[nodiscard]] Duration pause(Timestamp now, const FlowSettings& settings) const noexcept;
@@ -206,7 +206,7 @@ class FlowControl {
   struct RefusedEvent {
     std::uint64_t at{0};       ///< The Moment::number of its last failure.
     std::uint64_t outages{0};  ///< The value of outages() at that failure.
-    unsigned repeats{0};       ///< See repeats_of().
+    unsigned repeats{0};       ///< See repeated_refusals_of().
     unsigned failures{0};
     /// Without a preset, the same event would be every probe. So at this number of failures it is deferred, which lets
     /// another event be the probe.

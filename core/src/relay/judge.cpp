@@ -114,7 +114,7 @@ Gate::Report Judge::report(EndedEvents& ended, Timestamp now) const {
     Outcome& outcome = ended.outcomes[at];
     if (!is_ambiguous_failure(outcome)) continue;
     const FlowControl& flow = gate.flow().judge_of(ended.events[at], outcome);
-    if (flow.down_since() || (ended.terms.is_probe && flow.repeats_of(ended.events[at]) == 0)) continue;
+    if (flow.down_since() || (ended.terms.is_probe && flow.repeated_refusals_of(ended.events[at]) == 0)) continue;
     outcome.kind = Outcome::Kind::retry;
     outcome.maybe_all = false;
   }
@@ -244,7 +244,7 @@ void Judge::settle_without_attempt(const Attempted& attempted, const Event& even
     const LockedGate gate(*route_.gate, &route_.retry);
     const FlowControl& flow = gate.flow().judge_of(event, outcome);
     std::optional<Duration> wait = flow.wait_of(event, outcome, gate.settings());
-    repeats = outcome.never_counts ? flow.repeats_of(event) : 0;
+    repeats = outcome.never_counts ? flow.repeated_refusals_of(event) : 0;
     if (is_held_by_gate && setting_.holds_retries && event.retry_count < event.max_retry_count) {
       settlement.charge = {0, event.max_retry_count};
     } else {

@@ -270,7 +270,7 @@ Duration Window::await_paced_start(Duration longest) {
   return Duration{0};
 }
 
-std::optional<Duration> Window::time_to_opening() {
+std::optional<Duration> Window::time_to_paced_start() {
   const Duration now = time();
   const std::lock_guard lock(mutex_);
   const std::optional<Duration> opening = throttle_->take_next_paced_start();

@@ -126,7 +126,7 @@ class Window final : public IWindow {
   [[nodiscard]] Duration await_paced_start(Duration longest);
   /// Returns the time until the rate lets a waiting event begin, or nullopt if no event waits for the rate. It never
   /// sleeps.
-  [[nodiscard]] std::optional<Duration> time_to_opening();
+  [[nodiscard]] std::optional<Duration> time_to_paced_start();
 
   /// Begins the waiting events of the oldest claim as one batch, in their order and including followers.
   [[nodiscard]] std::vector<BegunEvent*> begin_together();

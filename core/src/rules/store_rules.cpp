@@ -62,7 +62,7 @@ void add_gains_of_preset(const StoreRules& rules, const StoreTraits& store, std:
   std::string command = "waybill rules";
   for (const auto& [name, gain] :
        {std::pair{"retry", "a failed event is tried again within a second, and then at slowly growing intervals"},
-        std::pair{"probes", "a destination in trouble gets a trickle of events, and is probed more often at first"}}) {
+        std::pair{"probes", "bad events hold up no good ones, and a destination is probed more often at first"}}) {
     const Rule* rule = rules.find(name);
     const std::string value{preset_value(require_rule_spec(name), rules.value("preset"), store)};
     if (rule != nullptr && (rule->origin != Rule::Origin::preset || rule->value == value)) continue;

@@ -35,7 +35,7 @@ RunnerEntry::RunnerEntry(IEventRepository& store, const RunnerOptions& options, 
   free_partitions_of_dead_relays(store_, log_);
   if (registration_.must_be_listed()) sign();
   follows_write_once_ = finds_write_once_relays(store_, registration_);
-  set_rival_search([this](IEventRepository& own) { return registration_.yields_to_rival(own, log_); });
+  set_rival_search([this](IEventRepository& own) { return registration_.yields_to_conflicting_relay(own, log_); });
 }
 
 RunnerEntry::~RunnerEntry() {
@@ -53,7 +53,8 @@ void RunnerEntry::sign() try { (void)registration_.sign(store_, {}); } catch (co
 }
 
 void RunnerEntry::set_rival_search(std::function<bool(IEventRepository&)> search) {
-  if (const WriteOnce* once = store_.write_once()) once->shared().set_default_rival_search(std::move(search));
+  if (const WriteOnce* once = store_.write_once())
+    once->shared().set_default_conflicting_relay_search(std::move(search));
 }
 
 }  // namespace waybill

@@ -22,6 +22,8 @@ struct SchemeTraits {
   /// With the rule `pipeline`, one worker reads the store while another waits for the receipts. A program or a handler
   /// may not expect two calls at once, so this is not the default.
   bool gains_from_second_worker{false};
+  /// The options that a store's rules add to its URL hold for subscriptions too, and not only for routes.
+  bool takes_rules_in_subscriptions{false};
   /// The option of its URL with which rejected events are tried again, if it has one.
   std::string_view retries_rejected_with{};
 };
@@ -34,6 +36,7 @@ struct SchemeTraits {
       {.prefix = "zmq+", .is_shared_by_stores = true},
       {.prefix = "service:", .limits_own_calls = true},
       {.prefix = "kafka:", .gains_from_second_worker = true},
+      {.prefix = "redis", .takes_rules_in_subscriptions = true},
       {.prefix = "http", .retries_rejected_with = "retry_on=4xx"},
   });
   for (const SchemeTraits& one : kKnown)

@@ -134,7 +134,9 @@ std::optional<WriteOnce> StoreService::open_write_once() {
   if (!listed_.write_once) return std::nullopt;
   WriteOnceOptions options = plan_.write_once_options();
   options.owner = listed_.partition_owner;
-  options.has_rival = [this](IEventRepository& store) { return registration_.yields_to_rival(store, plan_.log); };
+  options.has_rival = [this](IEventRepository& store) {
+    return registration_.yields_to_conflicting_relay(store, plan_.log);
+  };
   return WriteOnce(std::move(options));
 }
 
@@ -153,7 +155,7 @@ std::unique_ptr<RelayRunner> StoreService::open_runner() {
   const auto has_max_age = [](const RouteOptions& route) { return route.max_age.has_value(); };
   if (traits_.may_have_local_times && std::any_of(plan_.served.routes.begin(), plan_.served.routes.end(), has_max_age))
     plan_.log(LogLevel::warning, "the table's times may be local, so events expire up to " +
-                                     format_duration(kLocalTimeDoubt) +
+                                     format_duration(kLocalTimeMargin) +
                                      " later than max_age says -> add time_zone=UTC, or your writers' zone, to the "
                                      "store's URL");
   RunnerOptions options = options_;

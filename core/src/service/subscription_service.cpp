@@ -6,6 +6,7 @@
 #include <thread>
 
 #include "relay/running.hpp"
+#include "service/scheme_traits.hpp"
 #include "waybill/detail/route_state.hpp"
 #include "waybill/detail/threads.hpp"
 #include "waybill/health.hpp"
@@ -88,8 +89,7 @@ class SubscriptionThread final : public SubscriptionService {
     options.idle_poll = plan_.options.idle_poll;
     options.shutdown_deadline = plan_.options.shutdown_deadline;
     const auto open = [&plan = plan_](Subscription one, Timestamp now) {
-      // What the rules add to other URLs is for routes only.
-      if (plan.connectors.url_by_rules && one.to.starts_with("redis"))
+      if (plan.connectors.url_by_rules && traits_of_scheme(one.to).takes_rules_in_subscriptions)
         one.to = plan.connectors.url_by_rules(one.to, plan.rules);
       return plan.wrapped("subscription:" + one.name,
                           plan.connectors.open_subscription(one, now, plan.transport_context()));

@@ -131,7 +131,7 @@ void WriteOnce::Shared::renew(IEventRepository& store, Timestamp now) {
   loaded_at_ = now;
 }
 
-void WriteOnce::Shared::set_default_rival_search(std::function<bool(IEventRepository&)> search) {
+void WriteOnce::Shared::set_default_conflicting_relay_search(std::function<bool(IEventRepository&)> search) {
   const std::lock_guard lock(mutex);
   if (!options.has_rival) finds_conflicting_relay_ = std::move(search);
 }

@@ -70,7 +70,7 @@ class WriteOnce::Shared {
   [[nodiscard]] bool must_claim() const { return has_conflicting_relay_ || is_slow(); }
   /// Sets the function that detects conflicting relays, unless the options have one. Unlike the other methods, it locks
   /// the mutex itself.
-  void set_default_rival_search(std::function<bool(IEventRepository&)> search);
+  void set_default_conflicting_relay_search(std::function<bool(IEventRepository&)> search);
 
   const WriteOnceOptions options;
   std::mutex mutex;

@@ -232,7 +232,8 @@ void add_timing_options(CLI::App& app, RelayArguments& arguments) {
                "how long a claim holds; after that time, another relay may claim a crashed relay's events",
                {10 * kMillisecond, 24 * kHour});
   add_duration(app, "--poll", arguments.service.poll,
-               "how often the store is asked for due events; an idle relay on SQLite waits five times as long",
+               "the longest wait between two claims; new events are found sooner. An idle relay on SQLite waits five "
+               "times as long",
                {kMillisecond, kHour});
   add_duration(app, "--recovery", arguments.service.recovery,
                "how often to look for events whose lease has run out, such as a crashed relay's, to deliver them again",

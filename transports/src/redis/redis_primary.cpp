@@ -17,7 +17,7 @@ constexpr std::int64_t kMostReplicas = 1000;
 /// transports.
 struct HostHistories {
   std::mutex mutex;
-  std::map<std::string, Recollection> by_host;
+  std::map<std::string, HostHistory> by_host;
 };
 
 HostHistories& host_histories() {
@@ -41,7 +41,7 @@ std::optional<bool> ask_for_sentinel(const Settings& settings, const Host& host)
 }
 
 struct OtherHosts {
-  Rival rival{Rival::none};
+  OtherPrimary rival{OtherPrimary::none};
   std::int64_t replicas{0};
 };
 
@@ -55,7 +55,8 @@ OtherHosts ask_other_hosts(Settings settings, const Host& own, const Primary& pr
       if (value_of(*hello, "role") == "replica") ++others.replicas;
       // The shards of a cluster are all primaries, and its planned failover loses nothing.
       if (value_of(*hello, "role") == "master" && value_of(*hello, "mode") != "cluster")
-        others.rival = std::max(others.rival, rival_of(primary, ask_primary(*connection).value_or(Primary{})));
+        others.rival =
+            std::max(others.rival, classify_other_primary(primary, ask_primary(*connection).value_or(Primary{})));
     } catch (const TransportError&) {
       continue;  // A host that is down must not stop the others.
     }
@@ -103,7 +104,7 @@ std::optional<Primary> count_replicas(Connection& connection) {
 }
 
 bool has_other_primary(const Settings& settings, const Host& host) {
-  return ask_other_hosts(settings, host, {}).rival != Rival::none;
+  return ask_other_hosts(settings, host, {}).rival != OtherPrimary::none;
 }
 
 // The other hosts are asked after this one, so a replica that it has lost to a promotion shows as a primary.

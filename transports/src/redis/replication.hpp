@@ -66,28 +66,28 @@ struct Primary {
 }
 
 /// How another primary among the URL's hosts is related to the one in use. The later value weighs more.
-enum class Rival {
+enum class OtherPrimary {
   none,       ///< It is the same server, or the old primary that this one has replaced.
   unrelated,  ///< Either may be the right one, as when an old primary has been restarted.
   successor,  ///< It was promoted from the one in use.
 };
 
-[[nodiscard]] inline Rival rival_of(const Primary& own, const Primary& other) {
-  if (own.history.empty() || other.history.empty()) return Rival::unrelated;
-  if (other.parent == own.history) return Rival::successor;
-  return other.history == own.history || other.history == own.parent ? Rival::none : Rival::unrelated;
+[[nodiscard]] inline OtherPrimary classify_other_primary(const Primary& own, const Primary& other) {
+  if (own.history.empty() || other.history.empty()) return OtherPrimary::unrelated;
+  if (other.parent == own.history) return OtherPrimary::successor;
+  return other.history == own.history || other.history == own.parent ? OtherPrimary::none : OtherPrimary::unrelated;
 }
 
 struct Observation {
   Primary primary{};
-  Rival rival{Rival::none};
+  OtherPrimary rival{OtherPrimary::none};
   std::optional<bool> has_sentinel{};  ///< It is asked only of a primary without replicas, and may be refused.
 
   bool operator==(const Observation&) const = default;
 };
 
 /// What a process remembers of one host, from connection to connection.
-struct Recollection {
+struct HostHistory {
   std::int64_t replicas{0};  ///< The number of its replicas when it was last trusted.
   /// The observation that last suggested a failover. The wait starts again whenever it changes.
   std::optional<Observation> suspicious{};
@@ -97,7 +97,7 @@ struct Recollection {
 /// Returns what suggests that the primary is being replaced, or an empty text.
 [[nodiscard]] inline std::string evidence_of_failover(const Observation& seen, std::int64_t replicas_before) {
   const Primary& primary = seen.primary;
-  if (seen.rival != Rival::none) return "another of the URL's hosts is a primary too";
+  if (seen.rival != OtherPrimary::none) return "another of the URL's hosts is a primary too";
   if (primary.replicas < replicas_before)
     return "it has only " + std::to_string(primary.replicas) + " of its " + std::to_string(replicas_before) +
            " replicas";
@@ -108,12 +108,14 @@ struct Recollection {
 }
 
 /// Returns why nothing may be sent to this primary now. If the text is empty, all its replicas confirm an entry.
-[[nodiscard]] inline std::string reason_to_wait(Observation seen, Recollection& known,
+[[nodiscard]] inline std::string reason_to_wait(Observation seen, HostHistory& known,
                                                 std::chrono::steady_clock::time_point now) {
-  if (seen.rival == Rival::successor) return "it is the old primary: another of the URL's hosts has been promoted";
+  if (seen.rival == OtherPrimary::successor)
+    return "it is the old primary: another of the URL's hosts has been promoted";
   // Events have waited for a silent replica already, and it is no news when Redis drops it.
   const std::int64_t silent = std::exchange(seen.primary.silent, 0);
-  const bool has_waited = silent > 0 && seen.rival == Rival::none && seen.primary.replicas + silent >= known.replicas;
+  const bool has_waited =
+      silent > 0 && seen.rival == OtherPrimary::none && seen.primary.replicas + silent >= known.replicas;
   const std::string evidence = evidence_of_failover(seen, known.replicas);
   if (!evidence.empty() && std::exchange(known.suspicious, seen) != seen) known.suspicious_since = now;
   if (has_waited) known.suspicious_since = now - kLongestFailover;

@@ -12,8 +12,8 @@ using logs::ByteReader;
 /// Updates, deletes, origins, types and the messages of applications bring no new row.
 constexpr std::string_view kKindsWithoutRows = "UDOYM";
 constexpr std::size_t kMostSamples = 100;
-/// Writing the position record adds to the log itself. Without this least step, that would call for the next record, and
-/// an idle database would be written to for ever.
+/// Writing the position record adds to the log itself. Without this least step, that would call for the next record,
+/// and an idle database would be written to for ever.
 constexpr Lsn kLeastReleaseWithoutRows = Lsn{64} << 10U;
 
 // A visible transaction may not have been flushed yet. So a sample's end is the log's insert position, not its flush
@@ -76,9 +76,8 @@ bool PostgresReader::advance(Duration wait) try {
   if (bytes) take_message(*bytes);
   return bytes.has_value();
 } catch (const ServerError& error) {
-  // Before version 18, the slot fails (error 42704) on a change that was written while the publication did not exist.
-  const bool lacks_publication = std::string_view(error.what()).find("[42704]") != std::string_view::npos;
-  if (!lacks_publication || stream_->is_streaming() || session().is_read_only()) throw;
+  // Before version 18, the slot fails on a change that was written while the publication did not exist.
+  if (!error.traits().lacks_object || stream_->is_streaming() || session().is_read_only()) throw;
   coverage_ = slot_.coverage(tables_);
   if (!coverage_.missing.empty()) throw;
   fill_unpublished(true);
