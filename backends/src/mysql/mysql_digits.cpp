@@ -73,7 +73,7 @@ std::optional<std::string> rounding_of(Statements& statements) {
   return std::nullopt;
 }
 
-void DigitWatch::check(Statements& statements, std::span<const NewEvent> events) {
+void DigitWatch::look(Statements& statements, std::span<const NewEvent> events) {
   if (!log_) return;
   const auto event = std::find_if(events.begin(), events.end(), loses_digits);
   if (event == events.end()) return;

@@ -18,7 +18,7 @@ namespace waybill::mysql {
 class DigitWatch {
  public:
   explicit DigitWatch(LogSink log) : log_(std::move(log)) {}
-  void check(Statements& statements, std::span<const NewEvent> events);
+  void look(Statements& statements, std::span<const NewEvent> events);
 
  private:
   LogSink log_;  ///< It is reset after the first such event, so that the warning comes once.

@@ -17,7 +17,7 @@ class Store final : public remote::Store {
   [[nodiscard]] const MysqlOptions& options() const noexcept { return options_; }
   [[nodiscard]] Connection& connection() { return static_cast<Connection&>(remote::Store::connection()); }
 
-  void before_append(std::span<const NewEvent> events) override { digits_.check(table().upkeep(), events); }
+  void before_append(std::span<const NewEvent> events) override { digits_.look(table().upkeep(), events); }
   std::vector<Event> read_indexed(Statements& view, const EventFilter& filter, const Page& page,
                                   std::string_view columns) override;
   bool has_indexed_backlog(Statements& view) override;

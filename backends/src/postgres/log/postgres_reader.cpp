@@ -272,7 +272,7 @@ void PostgresReader::release(const logs::LogPosition& safe) {
     if (parse_lsn(safe.transaction) < released && lsn < released + kLeastReleaseWithoutRows) return;
     logs::LogPosition record = *recorded_;
     record.released = lsn_text(lsn) + ' ' + server_.text();
-    keep_record(std::move(record));
+    write_position_record(std::move(record));
   }
   open_stream();
   stream_->send_status(received_, lsn, false);
